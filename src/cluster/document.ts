@@ -1,8 +1,8 @@
 /**
- * The keyring document of a group: the keyring file without the data of one node, as the shared
- * storage holds it. It names its place, and has a MAC under the active peer key. Hazard: whoever
- * can write the storage can put anything there, also an older document or that of another
- * database. So every reader uses `acceptDocument`. docs/formats/etcd.md.
+ * A group's keyring document, which is the keyring file without node-specific data, as kept in the
+ * shared storage. It records its own location and has a MAC under the active peer key. Hazard:
+ * anyone who can write to the storage can put anything there, including an older document or one
+ * from another database, so every reader uses `acceptDocument`. See docs/formats/etcd.md.
  * @module
  */
 import type { KeyId } from "../base/brand.ts";
@@ -23,7 +23,7 @@ import { Keystore } from "../crypto/keystore.ts";
 import type { Primitives } from "../platform/crypto/primitives.ts";
 import type { DocumentPlace } from "../storage/log/cluster-log.ts";
 
-/** Stands for the node id, which the format requires. */
+/** A placeholder for the node id, which the format requires. */
 const ofAllNodes = "cluster";
 const wasReplaced = "was replaced by key";
 const domain = "strongroom/1/document\0";
@@ -36,7 +36,7 @@ export function withoutEpochs(document: KeyringFileDocument, nodeId: string): Ke
   return { ...document, nodeId, keys, clear };
 }
 
-/** The shared document with the id and the epochs of this node. */
+/** The shared document with this node's id and epochs. */
 export function withEpochs(
   shared: KeyringFileDocument,
   own: KeyringFileDocument,
@@ -69,7 +69,7 @@ export function areUnrelated(one: KeyringFileDocument, other: KeyringFileDocumen
 }
 
 /**
- * The key that authenticates links and liveness records. Without encryption it is the public index
+ * The key that authenticates links and liveness records. Without encryption, it is the public index
  * key.
  */
 export function peerKeyIdOf(document: KeyringFileDocument): number {
@@ -110,7 +110,7 @@ function refuse(detail: string): never {
 
 /**
  * Reads a document without authenticating it. Use the result only to explain a refusal.
- * @throws CLUSTER_DOCUMENT_REFUSED unless it is well-formed and names this place.
+ * @throws CLUSTER_DOCUMENT_REFUSED unless it is well-formed and belongs to this location.
  */
 export function peekDocument(bytes: Buffer, place: DocumentPlace): KeyringFileDocument {
   let read: ReadKeyringFile;
@@ -124,11 +124,11 @@ export function peekDocument(bytes: Buffer, place: DocumentPlace): KeyringFileDo
   if ((document.clear === null) !== document.keys.size > 0)
     refuse("it must have either wrapped keys or an unencrypted index key");
   if (!Buffer.from(keyringFileText(document, mac, place)).equals(bytes))
-    refuse(`it was edited, or is not that of group ${place.group} under ${place.root}`);
+    refuse(`it was edited, or does not belong to group ${place.group} under ${place.root}`);
   return document;
 }
 
-/** As `peekDocument`; null if there is no document, or it is not well-formed. */
+/** Like `peekDocument`, but returns null if the document is missing or malformed. */
 export function claimedDocument(
   bytes: Buffer | null,
   place: DocumentPlace,
@@ -144,18 +144,20 @@ export function claimedDocument(
 /** What a node knows about a group before it reads the group's document. */
 export interface ExpectedDocument {
   readonly place: DocumentPlace;
-  /** Cluster id as hex digits; null if the node knows none. */
+  /** The cluster id in hexadecimal, or null if the node does not know it. */
   readonly cluster: string | null;
   /** For the node's own group: the history id of its data. */
   readonly historyId?: string;
-  /** The highest active peer key that the node knows of; 0 if it knows no keys of the group. */
+  /**
+   * The highest active peer key that the node knows of, or 0 if it knows none of the group's keys.
+   */
   readonly floor: number;
   readonly encryption: Encryption;
 }
 
 export interface AcceptedDocument {
   readonly document: KeyringFileDocument;
-  /** Derived from the key `peerKeyIdOf(document)`. The receiver zeroes it. */
+  /** Derived from the key `peerKeyIdOf(document)`. The caller must zero it. */
   readonly secret: Buffer;
 }
 
@@ -166,10 +168,10 @@ export interface AcceptDeps {
 
 /**
  * Decides whether a document from the shared storage can be trusted. It unwraps only the active
- * peer key. A wrapped key is bound to cluster id, purpose and key id, so only somebody with a
- * configured KEK can present a key under another id.
- * @throws CLUSTER_DOCUMENT_REFUSED, CLUSTER_OTHER; KEK_* and KEY_WRAP_DAMAGED if the KEKs do not
- *   open the peer key. Only a retryable error leaves the decision open.
+ * peer key. A wrapped key is bound to cluster id, purpose and key id, so only someone with a
+ * configured KEK can present a key under a different id.
+ * @throws CLUSTER_DOCUMENT_REFUSED, CLUSTER_OTHER; KEK_* and KEY_WRAP_DAMAGED if the KEKs cannot
+ *   unwrap the peer key. Only a retryable error leaves the decision open.
  */
 export async function acceptDocument(
   bytes: Buffer,
@@ -192,7 +194,7 @@ export async function acceptDocument(
     const wrapped = wrappedDeks(document.keys).filter((key) => key.keyId === keyId);
     moveToKeystore(await unwrapAll(wrapped, document.cluster, keks), keystore);
     if (!sameTag(encodeDocument(document, place, { keystore, primitives }), bytes))
-      refuse("its MAC is not valid");
+      refuse("its MAC is invalid");
     return { document, secret: peerSecretOf(keystore, keyId) };
   } finally {
     keystore.close();
@@ -200,8 +202,8 @@ export async function acceptDocument(
 }
 
 /**
- * Checks the peer key that a node is about to use. A check at the start is not enough: the shared
- * storage can show a current document once, and hide it from the next read.
+ * Checks the peer key that a node is about to use. Checking at startup is not enough, because the
+ * shared storage could return a current document once and then hide it from the next read.
  * @throws CLUSTER_DOCUMENT_REFUSED if the join token says that the key is old.
  */
 export function requirePeerKey(
@@ -209,15 +211,17 @@ export function requirePeerKey(
   { peerKeyMin = 0 }: { readonly peerKeyMin?: number | undefined },
 ): void {
   if (keyId < peerKeyMin)
-    refuse(`the join token or --peer-key-min asks for peer key ${peerKeyMin}`);
+    refuse(`the join token or --peer-key-min requires peer key ${peerKeyMin}`);
 }
 
-/** True if `acceptDocument` has refused the document for good. */
+/** True if `acceptDocument` has rejected the document permanently. */
 export function isRefusal(error: unknown): error is StrongroomError {
   return isStrongroomError(error) && !error.retryable && error.code !== "NODE_STOPPING";
 }
 
-/** True if it has refused the document for its old peer key, as in a restored etcd. */
+/**
+ * True if the document was rejected because of an old peer key, as happens with a restored etcd.
+ */
 export function isOutdated(error: unknown): boolean {
   return isStrongroomError(error, "CLUSTER_DOCUMENT_REFUSED") && error.detail.includes(wasReplaced);
 }

@@ -1,7 +1,7 @@
 /**
- * Ends the halt of a member that has failed at a log entry. The member opens its group again, and
- * `EntryGuard` decides what follows: it drops the entry, follows a verdict, copies the leader's
- * data, or tries again. In between it stays halted, so that an operator can skip the entry.
+ * Recovers a member that has halted at a log entry. The member reopens its group, and `EntryGuard`
+ * decides whether to drop the entry, follow a verdict, copy the leader's data or try again. Between
+ * attempts the member stays halted, so that an operator can skip the entry.
  * @module
  */
 import { leaderHasApplied } from "../replica/api/ask-positions.ts";
@@ -9,7 +9,7 @@ import type { Replica } from "../replica/replica.ts";
 import type { ClusterLog } from "../storage/log/cluster-log.ts";
 
 const pollMs = 500;
-/** If no leader has got past the entry by then, the member tries it again. */
+/** If no leader has passed the entry within this time, the member retries it. */
 const haltMsMax = 30_000;
 
 export class EntryRepair {
@@ -22,7 +22,7 @@ export class EntryRepair {
     this.log = log;
   }
 
-  /** Call it a few times per second, once the node has joined or has started halted. */
+  /** Call a few times per second once the node has joined, or has started in the halted state. */
   tick(): void {
     const { state, entryGuard } = this.replica;
     if (entryGuard.remedy === null || state.haltedBy === null || this.isStarted) return;

@@ -1,7 +1,7 @@
 /**
- * The leader gives its list of groups to each other group. Hazard: a new group has an empty list.
- * The shared storage could show it an old document of any group, whose peer key has leaked. Slots
- * reach the new group over the same connection as this list, so etcd cannot hold back only the
+ * The leader sends its list of groups to every other group. Hazard: a new group has an empty list,
+ * so the shared storage could show it an old document of any group, whose peer key has leaked.
+ * Slots reach the new group over the same connection as this list, so etcd cannot withhold just the
  * list.
  * @module
  */
@@ -15,7 +15,7 @@ const retryMs = 1000;
 export class Introductions {
   private readonly sideOf: (group: number) => GroupSide;
   private readonly clock: Clock;
-  /** When each group is due, on the monotonic clock. Infinity: done, or in progress. */
+  /** When to contact each group next, on the monotonic clock. Infinity if done or in progress. */
   private readonly dueMs = new Map<number, number>();
 
   constructor(sideOf: (group: number) => GroupSide, clock: Clock) {
@@ -24,9 +24,9 @@ export class Introductions {
   }
 
   /**
-   * Call it a few times per second while this node leads.
+   * Call a few times per second while this node is the leader.
    * @param others - The groups that this node has accepted.
-   * @param known - All groups that it knows, with its own.
+   * @param known - All groups that it knows, including its own.
    */
   tick(others: Iterable<number>, known: () => GroupList): void {
     for (const group of others) {

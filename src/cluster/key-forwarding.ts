@@ -1,8 +1,8 @@
 /**
- * Lets an operator use any node of a cluster for key operations. Changes of the keyring are log
- * entries, so the leader makes them. Work on the files of the store runs on every live node. The
- * other operations concern the asked node only. A repeated request has the same id, so it is safe
- * to send it again to another leader.
+ * Lets an operator run key operations through any node of a cluster. Keyring changes are log
+ * entries, so they run on the leader. Work on the store's files runs on every live node, and all
+ * other operations affect only the node that was called. A retried request keeps its id, so it is
+ * safe to resend it to a new leader.
  * @module
  */
 

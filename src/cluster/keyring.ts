@@ -1,7 +1,7 @@
 /**
- * Keeps the keyring document of the group up to date while this node leads. New nodes, nodes that
- * were away and other groups get their keys from it. Hazard: somebody may delete or replace it at
- * any time. So the leader reads it again regularly, and rewrites it unless it is valid and newer.
+ * Keeps the group's keyring document up to date while this node is the leader. New nodes, nodes
+ * that were offline and other groups get their keys from it. Hazard: someone may delete or replace
+ * it at any time, so the leader rereads it regularly, and rewrites it unless it is valid and newer.
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
@@ -11,7 +11,7 @@ import type { ClusterRoot } from "../storage/log/cluster-log.ts";
 import { awaitsRecovery } from "../storage/log/cluster-recovery.ts";
 import { acceptDocument, compareDocuments, encodeDocument, isRefusal } from "./document.ts";
 
-/** Pause between two reads of a document that should not have changed. */
+/** The interval between reads of a document that should not have changed. */
 const checkMs = 1000;
 const retryDeadlineMs = 5000;
 const pollMs = 20;
@@ -19,14 +19,14 @@ const pollMs = 20;
 export class KeyringPublisher {
   private readonly root: ClusterRoot;
   private readonly node: NodeContext;
-  /** This node's document at the last check, and the time of the next one. */
+  /** This node's document at the last check, and the time of the next check. */
   private checked: KeyringFileDocument | null = null;
   private nextMs = 0;
-  /** The shared document that this node has last written or found correct. */
+  /** The shared document that this node last wrote or found to be correct. */
   private good: Buffer | null = null;
   /** A valid shared document that is newer than `checked`. */
   private newer: Buffer | null = null;
-  /** The document of this node that the shared storage had at the last check. */
+  /** The version of this node's document that the shared storage held at the last check. */
   private shared: KeyringFileDocument | null = null;
   private busy = false;
 
@@ -51,13 +51,13 @@ export class KeyringPublisher {
     }
   }
 
-  /** Resolves once the shared document is that of this node. @throws LOG_UNREACHABLE. */
+  /** Resolves once the shared document matches this node's. @throws LOG_UNREACHABLE. */
   async published(): Promise<void> {
     const { keeper, clock, scheduler } = this.node;
     const endMs = clock.monotonicMs() + retryDeadlineMs;
     for (await this.publish(); this.shared !== keeper.document; await this.publish()) {
       if (clock.monotonicMs() > endMs)
-        throw new StrongroomError("LOG_UNREACHABLE", "etcd does not take the keyring document");
+        throw new StrongroomError("LOG_UNREACHABLE", "etcd does not accept the keyring document");
       await scheduler.delay(pollMs);
     }
   }

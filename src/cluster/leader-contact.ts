@@ -1,7 +1,7 @@
 /**
- * Knows whether clients of this node reach a leader. Health checks, ROLE, metrics and `cluster
- * doctor` all use it. Hazard: a node that is cut off hears of no new leader, so its last view of
- * etcd proves nothing. A leader needs a valid renewal, and a follower needs an answer of such a
+ * Tracks whether this node's clients can reach a leader. Health checks, ROLE, metrics and `cluster
+ * doctor` all use it. Hazard: a partitioned node never hears of a new leader, so its last view of
+ * etcd proves nothing. A leader needs a valid lease, and a follower needs a reply from such a
  * leader.
  * @module
  */
@@ -12,23 +12,23 @@ import type { Peers } from "../replica/api/peers.ts";
 import { statusCall } from "../replica/status.ts";
 import type { ClusterLog, Member } from "../storage/log/cluster-log.ts";
 
-/** A failover takes less time, so it does not make the other nodes unready. */
+/** Longer than a failover, so that a failover does not make the other nodes unready. */
 const silenceMsMax = 5000;
-/** Pause between two questions to the leader, after an answer and without one. */
+/** The interval between probes of the leader, after a success and after a failure. */
 const pausesMs = { reached: 1000, failed: 200 } as const;
 
 export interface LeaderContactDeps {
   readonly log: ClusterLog;
   readonly peers: Peers;
   readonly clock: Clock;
-  /** True while this node leads and accepts writes. */
+  /** True while this node is the leader and accepts writes. */
   readonly serves: () => boolean;
 }
 
 export class LeaderContact implements LeaderReach {
   private readonly deps: LeaderContactDeps;
   private reachedMs = Number.NEGATIVE_INFINITY;
-  /** The incarnation whose answer this node waits for. */
+  /** The incarnation whose reply this node is waiting for. */
   private asked: string | null = null;
   private askAtMs = 0;
 
@@ -48,18 +48,18 @@ export class LeaderContact implements LeaderReach {
   private cause(): string {
     const { space, isRenewed, leader, self } = this.deps.log;
     if (space.isFull) return "etcd is full";
-    if (!isRenewed) return "etcd does not answer this node, or has no quorum";
-    if (leader?.alive !== true) return "no node leads";
+    if (!isRenewed) return "etcd is not responding to this node, or has no quorum";
+    if (leader?.alive !== true) return "there is no leader";
     if (leader.incarnation === self.incarnation) return "this node cannot append to the log";
-    return `node ${leader.nodeId} does not answer as the leader at ${leader.peerAddress}`;
+    return `node ${leader.nodeId} is not responding as the leader at ${leader.peerAddress}`;
   }
 
-  /** This node has just been served by a leader, or is one. */
+  /** Records that this node has just reached a leader, or is the leader. */
   reached(): void {
     this.reachedMs = this.deps.clock.monotonicMs();
   }
 
-  /** Call it a few times per second. */
+  /** Call a few times per second. */
   tick(): void {
     const { log, clock } = this.deps;
     if (this.isLeader) this.reached();

@@ -1,11 +1,11 @@
 /**
- * Follows the log that several nodes share, leads the group when this node's turn comes, and
- * follows again when another node has taken over. All of this happens within one process.
+ * Follows the shared log, leads the group when this node wins an election, and returns to following
+ * when another node takes over, all within one process.
  *
- * Hazards: a deposed leader does not know which of its last entries are in the log. It reads on,
- * and answers each batch according to its entry. A subkey that continues after a lost leadership
- * could repeat a nonce, so each leadership registers a new session, with a new salt.
- * docs/decisions/0092-cluster-node.md.
+ * Hazards: a deposed leader does not know which of its last entries reached the log, so it keeps
+ * reading and answers each batch according to its entry. A subkey that stayed in use after a loss
+ * of leadership could repeat a nonce, so each term as leader registers a new session with a new
+ * salt. See docs/decisions/0092-cluster-node.md.
  * @module
  */
 
@@ -18,27 +18,32 @@ import type { ClusterLog } from "../storage/log/cluster-log.ts";
 import { leaveLog } from "./recovery/leave-log.ts";
 import { refuseOldCopy } from "./storage-registration.ts";
 
-/** Longest time that a client waits to learn the outcome of a write. */
+/** The maximum time that a client waits to learn the outcome of a write. */
 const outcomeMsMax = 5000;
-/** It waits this many failure timeouts, if they are longer. */
+/** A client waits for this many failure timeouts instead, if that is longer. */
 const outcomeTimeouts = 2.5;
-/** Pause after a failed registration, so that another node can lead. */
+/** The delay after a failed registration, which lets another node take over. */
 const failedPauseMs = 1000;
 const pollMs = 1;
 
 export class Leadership {
-  /** See `ClusterRole`. The log gives it to each new leader. */
+  /** See `ClusterRole`. Each new leader gets it from the log. */
   clockFloorMs = 0;
   private readonly replica: Replica;
   private readonly log: ClusterLog;
   private readonly encryption: Encryption;
   private stopping = false;
-  /** Counts the leaderships of this node. */
+  /** The number of times that this node has become the leader. */
   private term = 0;
-  /** The registration of the last leadership. It may still be running after its end. */
+  /**
+   * The registration for the last term as leader. It may still be running after that term has
+   * ended.
+   */
   private registering: Promise<void> = Promise.resolve();
   private running: Promise<void> = Promise.resolve();
-  /** The last use of `waitedMs`, and the last one after a long pause, on the monotonic clock. */
+  /**
+   * When `waitedMs` was last read, and when it was last read after a long pause (monotonic clock).
+   */
   private askedMs = 0;
   private resumedMs = 0;
 
@@ -48,23 +53,23 @@ export class Leadership {
     this.encryption = encryption;
     replica.role.follow(this.notLeader());
     log.onChange(() => {
-      // The error for writes names the present leader.
+      // The error for writes identifies the current leader.
       if (replica.state.clientRefusal !== null && replica.state.waitReason === null && !this.ends)
         replica.role.follow(this.notLeader());
     });
   }
 
-  /** True while this node leads and accepts writes. */
+  /** True while this node is the leader and accepts writes. */
   get serves(): boolean {
     return this.log.leads && this.replica.state.notLeader === null;
   }
 
-  /** Resolves when this node has ceased to apply entries. */
+  /** Resolves when this node has stopped applying entries. */
   get ended(): Promise<void> {
     return this.running;
   }
 
-  /** Begins to follow the log. Errors halt the group. */
+  /** Starts following the log. Any error halts the group. */
   start(): void {
     this.running = this.run().catch(async (error: Error) => {
       if (this.stopping) return;
@@ -75,7 +80,8 @@ export class Leadership {
 
   private notLeader(): StrongroomError {
     const { leader } = this.log;
-    const named = leader === null ? "no node leads now" : `the leader is ${leader.clientAddress}`;
+    const named =
+      leader === null ? "there is currently no leader" : `the leader is ${leader.clientAddress}`;
     return new StrongroomError("NODE_NOT_LEADER", named);
   }
 
@@ -95,13 +101,15 @@ export class Leadership {
     }
   }
 
-  /** The log has ended, and no other node can append to it. Registers, then accepts writes. */
+  /**
+   * Called at the end of the log, when no other node can append. Registers, then accepts writes.
+   */
   private lead(): void {
     const { replica, log } = this;
     const term = ++this.term;
     const leads = (): boolean => this.term === term && log.leads;
     this.clockFloorMs = log.clockFloorMs;
-    // Entries that are not in the log by now can never get there.
+    // Entries that are not in the log by now will never reach it.
     replica.proposer.giveUp(this.notLeader());
     const before = this.registering;
     this.registering = this.register(before, leads).catch(async (error: Error) => {
@@ -122,7 +130,7 @@ export class Leadership {
     if (!leads()) return;
     if (replica.isBehindKeyring) {
       const { appliedIndex } = replica.node.keeper.document;
-      const detail = `it is at log entry ${appliedIndex}, the log ends at ${this.log.last}`;
+      const detail = `it is at log entry ${appliedIndex}, but the log ends at ${this.log.last}`;
       throw new StrongroomError("SIDECAR_NEWER", detail);
     }
     const { needed } = replica.storageKeys;
@@ -156,7 +164,7 @@ export class Leadership {
 
   /**
    * How long the oldest write has waited for the log. Read it a few times per second. The count
-   * begins again after a long request, because the log's answer could not arrive meanwhile.
+   * restarts after a long request, because the log's reply could not arrive during that time.
    */
   get waitedMs(): number {
     const nowMs = this.replica.node.clock.monotonicMs();
@@ -165,7 +173,7 @@ export class Leadership {
     return nowMs - Math.max(this.replica.proposer.oldestMs, this.resumedMs);
   }
 
-  /** Answers the writes that did not get into the log, once that is certain. */
+  /** Answers the writes that did not reach the log, once that is certain. */
   private async settle(term: number): Promise<void> {
     const { proposer, machine, node } = this.replica;
     if (!proposer.hasOpenOutcomes) return;
@@ -177,11 +185,13 @@ export class Leadership {
     if (!isOver()) proposer.giveUp(this.notLeader());
   }
 
-  /** Lets another node lead, after all writes have been answered. */
+  /** Hands over leadership after all writes have been answered. */
   async resign(successor?: string): Promise<void> {
     if (!this.log.leads) return;
     const { replica } = this;
-    replica.role.handOver(new StrongroomError("NODE_NOT_LEADER", "this node hands over"));
+    replica.role.handOver(
+      new StrongroomError("NODE_NOT_LEADER", "this node is handing over leadership"),
+    );
     await this.drained();
     await replica.backup?.handOver();
     if (this.log.leads) await this.log.resign(successor, replica.guard.steady.follow());
@@ -193,16 +203,17 @@ export class Leadership {
     await withTimeout(node.scheduler, outcomeMsMax, proposer.drained());
   }
 
-  /** Ends the membership. Must come before the group stops. */
+  /** Ends the membership. Must be called before the group stops. */
   async stop(): Promise<void> {
     this.stopping = true;
     const { proposer, node } = this.replica;
     proposer.refuse(new StrongroomError("NODE_STOPPING"));
     if (this.log.leads) await this.drained();
-    // This also hands over, but does not wait long for a log that cannot be reached.
+    // This also hands over leadership, but does not wait long for an unreachable log.
     await this.log.close();
     proposer.abandon();
-    // An entry may wait for free space in memory, which a full disk never gives.
+    // An entry may be waiting for free memory, which never becomes available while the disk is
+    // full.
     await withTimeout(node.scheduler, outcomeMsMax, this.running);
     proposer.giveUp(new StrongroomError("NODE_STOPPING"));
   }

@@ -1,6 +1,6 @@
 /**
- * A node's part in a cluster: it follows or leads, registers its store through the leader, and
- * keeps the shared keyring document up to date.
+ * A node's membership in a cluster. The node follows or leads, registers its store through the
+ * leader, and keeps the shared keyring document up to date.
  * @module
  */
 
@@ -31,17 +31,19 @@ import { finalRefusals, StorageRegistration } from "./storage-registration.ts";
 import type { ClusterTrust } from "./trust.ts";
 
 const pollMs = 10;
-/** A leader that cannot apply or write for this long lets another node lead. */
+/** A leader that cannot apply entries or write for this long resigns. */
 const stuckMsMax = 5000;
-/** While the leadership cannot be renewed, clients wait this many failure timeouts for a write. */
+/**
+ * While the leader lease cannot be renewed, clients wait this many failure timeouts for a write.
+ */
 const answerTimeouts = 1.5;
-/** After a long request, a renewal gets this part of the failure timeout to arrive. */
+/** After a long request, a renewal has this fraction of the failure timeout to arrive. */
 const renewalShare = 0.1;
-/** Pause between two attempts to register. */
+/** The delay between registration attempts. */
 const retryMs = 200;
 /** A node that is farther behind would need too long to take over. */
 const behindEntriesMax = 50;
-/** A start waits this long for the documents of the other groups. */
+/** How long a starting node waits for the other groups' documents. */
 const meetingMsMax = 2000;
 
 interface MembershipParts {
@@ -67,23 +69,25 @@ export class Membership implements ClusterRole {
   /** True while a change of that list is in progress. */
   private listing = false;
   private readonly introductions: Introductions;
-  /** This node's incarnation when it enrolled last. */
+  /** This node's incarnation when it last enrolled. */
   private enrolled: string;
   private readonly changed: () => void;
   private readonly repair: EntryRepair;
   private readonly spread = new LeaderSpread();
   private hasJoined = false;
-  /** Null until the node serves. */
+  /** Null until the node is serving. */
   private rejoin: (() => Promise<void>) | null = null;
   private attempting = false;
-  /** True while the log does not answer. */
+  /** True while the log is not responding. */
   private cutOff = false;
-  /** When this leader noticed that its renewal had expired; null while it is valid. */
+  /** When this leader noticed that its lease had expired, or null while the lease is valid. */
   private expiredMs: number | null = null;
-  /** True while no further renewal arrives. */
+  /** True from the expiry of the lease until the next renewal arrives. */
   private isExpired = false;
   private retryAtMs = 0;
-  /** Since when a leader has lacked something: a KEK, disk space, a correct clock; 0: nothing. */
+  /**
+   * Since when the leader has lacked a KEK, disk space or a correct clock; 0 if it lacks nothing.
+   */
   private stuckSinceMs = 0;
 
   /** @param changed - Called after each change of `leads`. */
@@ -119,7 +123,8 @@ export class Membership implements ClusterRole {
   }
 
   /**
-   * Follows the log until this node leads, or has applied all entries and may write its store.
+   * Follows the log until this node becomes the leader, or has applied all entries and may write
+   * its store.
    * @throws the reason why the cluster refuses this node; the errors of `isDeparture`;
    *   NODE_STOPPING.
    */
@@ -137,19 +142,19 @@ export class Membership implements ClusterRole {
     this.leadership.start();
     while (state.haltedBy === null) {
       if (node.stopping()) throw new StrongroomError("NODE_STOPPING");
-      // A new block of a command must hold before clients are served.
+      // A new command block must be in effect before clients are served.
       if (this.leadership.serves && entryGuard.dropped === null) return;
       if (machine.appliedIndex >= last && this.registration.done && !this.log.leads) return;
       this.tick();
       await node.scheduler.delay(pollMs);
     }
-    // A node that cannot apply an entry starts halted, so that an operator can examine it.
-    // The entry with a refusal of this node may arrive before the answer of the leader.
+    // A node that cannot apply an entry starts halted, so that an operator can examine it. The
+    // entry that rejects this node may arrive before the leader's reply.
     const isRefused = isStrongroomError(state.haltedBy, ...finalRefusals);
     if (applier.haltedAt === 0 || isRefused || this.mustReopen) throw state.haltedBy;
   }
 
-  /** Call it a few times per second. */
+  /** Call a few times per second. */
   tick(): void {
     const { node } = this.replica;
     this.repair.tick();
@@ -168,7 +173,7 @@ export class Membership implements ClusterRole {
     });
   }
 
-  /** Call it after `join`. Resolves once this node knows the other groups, or after a while. */
+  /** Call after `join`. Resolves once this node knows the other groups, or after a timeout. */
   async meetGroups(): Promise<void> {
     const { cluster, scheduler } = this.replica.node;
     const groups = cluster?.groups;
@@ -185,7 +190,10 @@ export class Membership implements ClusterRole {
     await withTimeout(scheduler, meetingMsMax, meet());
   }
 
-  /** Gives the list of groups to `trust`. The leader also enters what it has accepted. */
+  /**
+   * Passes the list of groups to `trust`. The leader also adds the groups it has accepted to the
+   * list.
+   */
   private shareList(): void {
     const { engine, machine, isBehindKeyring } = this.replica;
     if (!this.hasList || machine.midEntry || isBehindKeyring) return;
@@ -197,14 +205,14 @@ export class Membership implements ClusterRole {
     const changes = listChanges(slots.rows, accepted);
     if (changes.length === 0) return;
     this.listing = true;
-    // After a failure the next tick, or the next leader, tries again.
+    // After a failure, the next tick or the next leader retries.
     const done = (): void => {
       this.listing = false;
     };
     slots.change(changes).then(done, done);
   }
 
-  /** An operator may have removed this node while it was silent. */
+  /** An operator may have removed this node while it was unresponsive. */
   private enroll(): void {
     const { self } = this.log;
     if (self.incarnation === this.enrolled) return;
@@ -215,7 +223,7 @@ export class Membership implements ClusterRole {
     });
   }
 
-  /** True if this node refuses writes for a reason of its own, such as its disk or its clock. */
+  /** True if this node refuses writes for a local reason, such as its disk or its clock. */
   private get refusesWrites(): boolean {
     const { writeRefusal } = this.replica;
     return writeRefusal !== null && !isShortage(writeRefusal);
@@ -233,7 +241,7 @@ export class Membership implements ClusterRole {
     void this.handOver();
   }
 
-  /** A leader that only refuses writes stays if no other node would accept them. */
+  /** A leader whose only problem is refusing writes stays on if no other node would accept them. */
   private async handOver(): Promise<void> {
     const { state, executor } = this.replica;
     const fails = state.haltedBy !== null || executor.waiting;
@@ -252,7 +260,10 @@ export class Membership implements ClusterRole {
     return serves && status.appliedIndex >= applied;
   }
 
-  /** Hands over to a node on a machine with fewer leaders. A slot migration would begin again. */
+  /**
+   * Hands over to a node on a machine with fewer leaders, unless that would restart a slot
+   * migration.
+   */
   private async spreadLeaders(): Promise<void> {
     const { node, machine } = this.replica;
     const groups = node.cluster?.groups;
@@ -264,9 +275,10 @@ export class Membership implements ClusterRole {
   }
 
   /**
-   * Bounds the time that clients wait while the log does not answer. Another node may lead by then,
-   * so the outcome of their writes is open. New writes are not accepted meanwhile: a client that
-   * sends its write again after each closed connection would have it executed many times.
+   * Limits how long clients wait while the log is not responding. Another node may be the leader by
+   * then, so the outcome of their writes is unknown. New writes are refused in the meantime,
+   * because a client that resends its write after each disconnect would have it executed many
+   * times.
    */
   private checkLog(): void {
     const { replica, log, leadership } = this;
@@ -279,14 +291,14 @@ export class Membership implements ClusterRole {
     const hasChanged = cutOff !== this.cutOff || isExpired !== this.isExpired;
     this.cutOff = cutOff;
     this.isExpired = isExpired;
-    // First, because a client that gets an error continues with its next command.
+    // This must come first, because a client that gets an error continues with its next command.
     if (hasChanged) this.changed();
     if (cutOff)
-      replica.proposer.abandon(new StrongroomError("CLUSTER_NO_LEADER", "etcd is silent"));
+      replica.proposer.abandon(new StrongroomError("CLUSTER_NO_LEADER", "etcd is not responding"));
     else if (silent) replica.proposer.abandon();
   }
 
-  /** @returns true if this node leads, and etcd has not renewed its leadership in time. */
+  /** @returns true if this node is the leader and etcd has not renewed its lease in time. */
   private checkRenewal(): boolean {
     const { log, replica } = this;
     if (!log.leads || log.isRenewed || log.space.isFull) {
@@ -327,12 +339,12 @@ export class Membership implements ClusterRole {
     );
   }
 
-  /** True while this node applies the entries of the log. */
+  /** True while this node is applying log entries. */
   get follows(): boolean {
     return this.replica.state.fault === null;
   }
 
-  /** True if the log does not continue the state of this node. */
+  /** True if the log does not continue from this node's state. */
   private get mustReopen(): boolean {
     return isDeparture(this.replica.state.haltedBy);
   }

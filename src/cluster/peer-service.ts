@@ -1,6 +1,6 @@
 /**
- * Answers the questions of other nodes about this node's data: its position, its digest and its
- * snapshot. The answers depend on whether the node has joined its group or is still waiting.
+ * Answers other nodes' requests for this node's position, digest and snapshot. The answers depend
+ * on whether the node has joined its group or is still waiting.
  * @module
  */
 import type { LogIndex } from "../base/brand.ts";
@@ -31,9 +31,9 @@ export const digestCall = definePeerCall(
 export const serviceCalls = [positionCall, durableCall, digestCall, adoptCall];
 
 export class PeerService implements PositionSource, SnapshotSource {
-  /** Replaced when a snapshot has replaced the state of this node. */
+  /** Changes when this node installs a snapshot. */
   replica: Replica;
-  /** Null unless the node is about to enter its group, or waits. */
+  /** Null unless the node is about to join its group or is waiting. */
   waiting: Waiting | null = null;
   private readonly secret: Uint8Array;
   private running: RunningDigest | null = null;
@@ -60,7 +60,7 @@ export class PeerService implements PositionSource, SnapshotSource {
 
   private get follows(): boolean {
     const { state, entryGuard } = this.replica;
-    // The state of a node that has omitted entries is not certain before the verdict.
+    // The state of a node that has omitted entries is uncertain until the verdict.
     return state.isServing && state.fault === null && entryGuard.omittedFrom === 0;
   }
 

@@ -34,11 +34,13 @@ test("remove group: an heir takes the slots of a lost group, and only once", asy
 });
 
 test("remove group: no heir takes slots that are in use, move, or have old keys", async () => {
-  await expect(removeGroup(cluster([0, 1, 2]).deps, 2, true, 0)).rejects.toThrow("its nodes run");
+  await expect(removeGroup(cluster([0, 1, 2]).deps, 2, true, 0)).rejects.toThrow(
+    "nodes are running",
+  );
   for (const heir of [2, 7])
     await expect(removeGroup(cluster().deps, 2, true, heir)).rejects.toThrow("GROUP_UNKNOWN");
   for (const [name, text, reason] of [
-    ["out", "1 given 1 150", "has not ended"],
+    ["out", "1 given 1 150", "still in progress"],
     ["leftover", "150", "old keys"],
   ]) {
     const { rows, owned, deps } = cluster();
@@ -65,7 +67,7 @@ test.each([
   const { rows, owned, deps } = cluster();
   rows[1].set(name, open);
   const running = { ...deps, running: [0, 1, 2] };
-  await expect(removeGroup(running, 2, true)).rejects.toThrow("has not ended");
+  await expect(removeGroup(running, 2, true)).rejects.toThrow("still in progress");
   await removeGroup(deps, 2, true, 0);
   expect(rows[1].get(name)?.trim()).toBe(ended);
   expect(owned()).toEqual([`0-${Number.parseInt(slots, 10) - 1}`, slots]);

@@ -1,7 +1,7 @@
 /**
- * Removes a group from the cluster. Hazard: a move could give slots to the group meanwhile. So the
- * group first refuses further moves in its own log. Then every other group marks it as removed in
- * its list, for good. Each step is safe to repeat.
+ * Removes a group from the cluster. Hazard: a slot migration could give slots to the group in the
+ * meantime, so the group first records in its own log that it refuses further migrations. Every
+ * other group then permanently marks it as removed in its list. Each step is safe to repeat.
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
@@ -13,7 +13,7 @@ import {
   type SlotState,
   type SlotTable,
 } from "../state/keyspace/slots/state.ts";
-import { dropMove, endMove, takeSlots } from "../state/keyspace/slots/steps.ts";
+import { dropMigration, endMigration, takeSlots } from "../state/keyspace/slots/steps.ts";
 import type { RowChange } from "../state/keyspace/stored-rows.ts";
 import type { GroupSide } from "./slots/group-side.ts";
 
@@ -22,7 +22,7 @@ type Side = Pick<GroupSide, "state" | "change">;
 export interface RemovalDeps {
   /** The groups of the cluster. */
   readonly groups: readonly number[];
-  /** Those of which a node runs. */
+  /** The groups with at least one running node. */
   readonly running: readonly number[];
   /** `ClusterGroups.markLost`. */
   readonly markLost: (group: number) => Promise<void>;
@@ -33,7 +33,7 @@ function refuse(detail: string): never {
   throw new StrongroomError("GROUP_REMOVAL_REFUSED", detail);
 }
 
-/** The other groups of the moves that have not ended. */
+/** The other groups involved in unfinished migrations. */
 function partnersOf(state: SlotState): number[] {
   const { outgoing } = state;
   const isOpen = (source: number): boolean =>
@@ -46,11 +46,11 @@ function partnersOf(state: SlotState): number[] {
 function useOf(state: SlotState): string | null {
   if (state.owned.includes(1)) return `it owns the slots ${formatSlots(state.owned)}`;
   if (state.rows.has(queuesRow)) return "it has queues; see `strongroom queues list`";
-  if (partnersOf(state).length > 0) return "a slot migration has not ended";
-  return state.leftover.includes(1) ? "it is still deleting the keys of moved slots" : null;
+  if (partnersOf(state).length > 0) return "a slot migration is still in progress";
+  return state.leftover.includes(1) ? "it is still deleting the keys of migrated slots" : null;
 }
 
-async function closeForMoves(side: Side): Promise<void> {
+async function refuseMigrations(side: Side): Promise<void> {
   const before = await side.state();
   const use = useOf(before);
   if (use !== null) refuse(use);
@@ -67,32 +67,35 @@ function orphansIn(states: readonly SlotState[]): SlotTable {
   return owned.map((isOwned) => 1 - isOwned);
 }
 
-/** A slot that moves has no owner for a moment. It must not pass for a slot of the lost group. */
+/** A migrating slot briefly has no owner, and must not be mistaken for a slot of the lost group. */
 function requireQuiet(states: readonly SlotState[], orphans: SlotTable, lost: number): void {
   const isSame = formatSlots(orphansIn(states)) === formatSlots(orphans);
   if (!isSame || states.flatMap(partnersOf).some((partner) => partner !== lost))
-    refuse("a slot migration has not ended");
+    refuse("a slot migration is still in progress");
 }
 
 /**
- * The step that ends a move from or to a lost group, which will never answer. A source keeps the
- * slots that it has not given yet. A target takes the slots of which it has all keys.
+ * The step that ends a migration from or to a lost group, which will never reply. A source keeps
+ * the slots that it has not handed over yet, and a target takes the slots whose keys it has fully
+ * received.
  */
 function lastStep(state: SlotState, lost: number, orphans: SlotTable): RowChange[] {
   const out = state.outgoing;
-  const move = state.incoming(lost);
+  const migration = state.incoming(lost);
   if (out?.target === lost && out.state !== "ended") {
     const problem = out.state === "copying" ? "the target was removed" : out.problem;
-    return endMove(state, { ...out, problem });
+    return endMigration(state, { ...out, problem });
   }
-  if (move?.state === "complete" && !difference(move.slots, orphans).includes(1))
-    return takeSlots(state, lost, move);
-  return move?.state === "complete" || move?.state === "receiving"
-    ? dropMove(state, lost, move)
+  if (migration?.state === "complete" && !difference(migration.slots, orphans).includes(1))
+    return takeSlots(state, lost, migration);
+  return migration?.state === "complete" || migration?.state === "receiving"
+    ? dropMigration(state, lost, migration)
     : [];
 }
 
-/** Repeats a change until none is left. Others may change the same rows meanwhile. */
+/**
+ * Applies changes until none is left, because other nodes may change the same rows concurrently.
+ */
 async function changeAll(sides: readonly Side[], changesOf: (state: SlotState) => RowChange[]) {
   for (const side of sides)
     for (let changes = changesOf(await side.state()); changes.length > 0; ) {
@@ -102,7 +105,7 @@ async function changeAll(sides: readonly Side[], changesOf: (state: SlotState) =
 }
 
 /**
- * @param force - Do not ask the group itself, because its nodes are gone. The other groups must
+ * @param force - Do not contact the group itself, because its nodes are gone. The other groups must
  *   still own all slots, unless there is an heir.
  * @param heir - The group that takes the remaining slots, without their keys.
  * @throws GROUP_REMOVAL_REFUSED, SLOTS_GROUP_UNKNOWN, CLUSTER_NO_LEADER, PEER_UNREACHABLE.
@@ -116,31 +119,31 @@ export async function removeGroup(
   if (heir !== undefined) {
     if (heir === group || !deps.groups.includes(heir))
       throw new StrongroomError("SLOTS_GROUP_UNKNOWN", `group ${heir}`);
-    if (deps.running.includes(group)) refuse("its nodes run, so its keys are not lost");
+    if (deps.running.includes(group)) refuse("its nodes are running, so its keys are not lost");
   }
   const others = deps.groups.filter((one) => one !== group).map(deps.sideOf);
   const read = (): Promise<SlotState[]> => Promise.all(others.map((side) => side.state()));
   const listed = (await read()).flatMap(({ rows }) => readGroupList(rows).get(group) ?? []);
   if (listed.length === 0) throw new StrongroomError("SLOTS_GROUP_UNKNOWN", `group ${group}`);
-  if (!force && !listed.some(({ removed }) => removed)) await closeForMoves(deps.sideOf(group));
+  if (!force && !listed.some(({ removed }) => removed)) await refuseMigrations(deps.sideOf(group));
   const states = await read();
-  const isMoving = states.some((state) => partnersOf(state).includes(group));
-  if (isMoving && (!force || deps.running.includes(group)))
-    refuse("a slot migration has not ended");
+  const isMigrating = states.some((state) => partnersOf(state).includes(group));
+  if (isMigrating && (!force || deps.running.includes(group)))
+    refuse("a slot migration is still in progress");
   const lost = orphansIn(states);
   if (heir !== undefined) requireQuiet(await read(), lost, group);
   else if (lost.includes(1))
     refuse("the other groups do not own all slots; if its data is lost, add --give-slots-to");
   const removal = new Map([[group, { ...listed[0], removed: true }]]);
   await changeAll(others, ({ rows }) => listChanges(rows, removal));
-  if (!isMoving && !lost.includes(1)) return;
-  // A node of the group that returns after all must not serve these slots, too.
+  if (!isMigrating && !lost.includes(1)) return;
+  // If a node of the group does come back, it must not serve these slots as well.
   await deps.markLost(group);
   await changeAll(others, (state) => lastStep(state, group, lost));
   if (heir === undefined) return;
   const side = deps.sideOf(heir);
   const orphans = orphansIn(await read());
-  if (difference(orphans, lost).includes(1)) refuse("a slot migration has not ended");
+  if (difference(orphans, lost).includes(1)) refuse("a slot migration is still in progress");
   requireQuiet(await read(), orphans, group);
   const state = await side.state();
   if (state.leftover.some((left, slot) => left === 1 && orphans[slot] === 1))

@@ -1,20 +1,23 @@
 /**
- * Spreads the leaders of the groups over the machines, because a leader does most of the work. A
- * machine is the host in the address for other nodes. Hazard: two leaders could move to the same
- * machine at once. So all nodes choose the same single handover.
+ * Balances the group leaders across machines, because a leader does most of the work. A machine is
+ * identified by the host in a node's peer address. Hazard: two leaders could move to the same
+ * machine at the same time, so all nodes choose the same single handover.
  * @module
  */
 import type { GroupSummary } from "../storage/log/cluster-groups.ts";
 import type { Member } from "../storage/log/cluster-log.ts";
 
-/** A handover must be due for this long, so that leaders stay while machines are restarted. */
+/**
+ * A handover must remain advisable for this long, so that leaders do not move while machines
+ * restart.
+ */
 export const steadyMs = 30_000;
 
 type Group = Pick<GroupSummary, "group" | "leader" | "members">;
 
 const machineOf = ({ peerAddress }: Member): string => peerAddress.replace(/:\d+$/, "");
 
-/** The next handover that makes the numbers of leaders more equal; null if there is none. */
+/** The next handover that would improve the balance, or null if there is none. */
 function nextHandover(groups: readonly Group[]): { group: number; to: Member } | null {
   const counts = new Map<string, number>();
   const leadersAt = (member: Member): number => counts.get(machineOf(member)) ?? 0;
@@ -34,9 +37,9 @@ export class LeaderSpread {
   private due: { readonly incarnation: string; readonly sinceMs: number } | null = null;
 
   /**
-   * Call it regularly.
+   * Call regularly.
    * @param nowMs - Monotonic time.
-   * @returns the node that should lead group `own` now; at most once in `steadyMs`.
+   * @returns the node that should now lead group `own`, at most once per `steadyMs`.
    */
   successor(groups: readonly Group[], own: number, nowMs: number): Member | null {
     const next = nextHandover(groups);

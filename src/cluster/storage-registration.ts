@@ -1,8 +1,8 @@
 /**
- * Registers a node that does not lead as a writer of its own store. The registration is a log
- * entry, so the leader proposes it. Until it is applied, the node keeps all changes in memory.
- * Hazard: a copy of a data directory that is started a second time. The registry knows a later
- * epoch than an old copy, and another salt than a clone. Both are refused, and no other node stops.
+ * Registers a follower as the writer of its own store. The registration is a log entry, so the
+ * leader proposes it, and the node keeps all changes in memory until it is applied. Hazard: someone
+ * may start a copy of a data directory. The registry has a later epoch than an old copy and a
+ * different salt from a clone, so both are rejected without stopping any other node.
  * @module
  */
 
@@ -24,8 +24,8 @@ export const hasNoEpochs = ({ keeper }: Replica["node"]): boolean =>
   [...keeper.document.keys.values()].every(({ localEpoch }) => localEpoch === 0);
 
 /**
- * True for a directory that may replace a lost one of the same node. It has epochs if it ended
- * during its first registration, but its store is empty then.
+ * True for a directory that may replace the node's lost directory. If the process exited during its
+ * first registration, the directory has epochs, but its store is empty.
  */
 const isNewDirectory = ({ node, store }: Replica): boolean =>
   hasNoEpochs(node) || store.durable.appliedIndex === 0;
@@ -40,14 +40,17 @@ export function refuseOldCopy(replica: Replica, keyId: number): void {
   const lastSeen = control.writer(keyId, identity.node16)?.lastSeen ?? 0;
   const known = keeper.epochOf(keyId);
   if (isNewDirectory(replica) || lastSeen <= known) return;
-  throw new StrongroomError("WRITER_ROLLED_BACK", `epoch ${known}, registered: ${lastSeen}`);
+  throw new StrongroomError(
+    "WRITER_ROLLED_BACK",
+    `epoch ${known}, but epoch ${lastSeen} is registered`,
+  );
 }
 
-/** After these refusals this node must stop. All other errors are problems of the leader. */
+/** After these errors, this node must stop. All other errors are the leader's problem. */
 export const finalRefusals = ["NODE_ID_COLLISION", "WRITER_CLONED", "WRITER_ROLLED_BACK"] as const;
-/** Refusals that may end with the next attempt: this node has not applied a key change yet. */
+/** Errors that a retry may resolve, because this node has not applied a key change yet. */
 const passing = ["CONTROL_KEY_NOT_ACTIVE", "CONTROL_KEY_UNKNOWN", "CONTROL_KEY_FENCED"] as const;
-/** A new directory may also not have applied the registrations of the lost one yet. */
+/** A new directory may not have applied the lost directory's registrations yet either. */
 const passingIfNew = [...passing, "WRITER_CLONED", "WRITER_ROLLED_BACK"] as const;
 
 /**
@@ -76,7 +79,7 @@ export class StorageRegistration {
   private readonly log: ClusterLog;
   /** Planned, but perhaps not registered yet. An unanswered request is repeated unchanged. */
   private planned: Registration | null = null;
-  /** A key that the leader has replaced. Each further request would add a refusal to the log. */
+  /** A key that the leader has replaced. Every further request would add a rejection to the log. */
   private replaced: number | null = null;
   /** True until the first registration of a new data directory. */
   private isNew: boolean;
@@ -101,7 +104,7 @@ export class StorageRegistration {
   }
 
   /**
-   * Makes one attempt. Does nothing without another leader.
+   * Makes one attempt. Does nothing unless another node is the leader.
    * @param again - Register a new incarnation, even if none is needed.
    * @throws NODE_ID_COLLISION, WRITER_CLONED, WRITER_ROLLED_BACK: this node must stop.
    * @returns false if it should be tried again.
@@ -110,7 +113,7 @@ export class StorageRegistration {
     if (this.done && !again) return true;
     const { storageKeys, control } = this.replica;
     const { leader, self } = this.log;
-    // The leader can be an earlier process of this node that the others have not given up yet.
+    // The leader can be an earlier process of this node that the others have not declared dead yet.
     if (control.keyringIndex === 0 || leader === null || leader.nodeId === self.nodeId)
       return false;
     if (storageKeys.needed === this.replaced || this.replica.isBehindKeyring) return false;

@@ -1,11 +1,11 @@
 /**
- * The peer keys that a node trusts: those of its own group, and those of each other group whose
+ * The peer keys that a node trusts: its own group's keys, and the keys of every other group whose
  * document it has accepted. They authenticate the links between nodes and the liveness records in
- * the shared storage. This object lasts as long as the process, also while the node replaces its
+ * the shared storage. This object lives as long as the process, even when the node replaces its
  * state.
  *
- * Hazard: an old peer key may have leaked. So a key is dropped as soon as a higher one is known to
- * be active, and no other group is accepted before the node has its list of groups.
+ * Hazard: an old peer key may have leaked. A key is therefore dropped as soon as a higher one is
+ * known to be active, and no other group is accepted before the node has its list of groups. See
  * docs/decisions/0102-untrusted-etcd.md.
  * @module
  */
@@ -32,11 +32,14 @@ import {
   peerSecretOf,
 } from "./document.ts";
 
-/** Shortest time between two reads of one group's document. */
+/** The minimum interval between reads of one group's document. */
 const rereadMs = 250;
-/** The same after a refusal, which may have cost a call to a KEK service. */
+/** The minimum interval after a rejection, which may have cost a call to a KEK service. */
 const refusedRereadMs = 1000;
-/** Shortest time between two alarms with one code, because an attacker can cause any number. */
+/**
+ * The minimum interval between alarms with the same code, because an attacker can trigger any
+ * number.
+ */
 const alarmPauseMs = 10_000;
 const livenessDomain = Buffer.from("strongroom/1/life\0");
 
@@ -45,7 +48,7 @@ interface TrustedGroup extends GroupKeys, ListedGroup {
   readonly historyId: string;
 }
 
-/** The reads of one group's document. */
+/** Tracks the reads of one group's document. */
 interface Reading {
   /** Infinity while a read is in progress. */
   nextMs: number;
@@ -78,13 +81,13 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
     this.parts.groups?.trust(this);
   }
 
-  /** Takes the keys of the own group from the keyring file, now and after each of its changes. */
+  /** Loads this group's keys from the keyring file, now and whenever the file changes. */
   use({ keeper, keystore }: Pick<NodeContext, "keeper" | "keystore">): void {
     const update = (): void => {
       const { document } = keeper;
       const active = peerKeyIdOf(document);
       const known = this.groups.get(this.own);
-      // While the node replays the log, it may know a later document than its file.
+      // While the node is replaying the log, it may know a document that is newer than its file.
       if (known !== undefined && active < known.active && document.generation <= known.generation)
         return;
       const ids = [active, ...addedPeerKeys(document)];
@@ -120,7 +123,7 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
     this.listeners.push(run);
   }
 
-  /** Takes the replicated list, and drops the groups that contradict it. */
+  /** Adopts the replicated list, and drops the groups that contradict it. */
   useList(list: GroupList): void {
     this.list = list;
     for (const [group, { cluster, floor }] of this.accepted) {
@@ -137,7 +140,7 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
     return new Map([...this.groups].filter(([group]) => group !== this.own));
   }
 
-  /** The list, with the own group and the newest floors. */
+  /** The list, including this node's group and the newest floors. */
   get known(): GroupList {
     return new Map([...(this.list ?? []), ...this.groups]);
   }
@@ -184,7 +187,7 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
   private isValid(group: number, text: Buffer, { keyId, tag }: LivenessMac): boolean {
     const keys = this.groups.get(group);
     if (keys === undefined) return false;
-    // Another node may know of a rotation before this one.
+    // Another node may learn of a rotation before this node does.
     if (keyId > keys.active) this.reread(group);
     const secret = keys.secrets.get(keyId);
     return secret !== undefined && sameTag(this.tagOf(secret, text), tag);
@@ -201,7 +204,7 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
     void this.turns.run(async () => {
       const isNew = await this.read(group, reading).catch((error: Error) => {
         if (!isStrongroomError(error)) throw error;
-        // Other alarms report an etcd that does not answer.
+        // An unresponsive etcd is reported by other alarms.
         if (!this.closed && !error.code.startsWith("LOG_")) this.report(error, group);
         return null;
       });
@@ -222,7 +225,7 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
       reading.judged = bytes;
       return this.take(group, accepted);
     } catch (error) {
-      // The operator may still add the KEK of that group.
+      // The operator may still add that group's KEK.
       if (isRefusal(error) && !error.code.startsWith("KEK_")) reading.judged = bytes;
       if (group === this.own && isOutdated(error) && awaitsRecovery(await root.recovery.inspect()))
         return false;
@@ -230,7 +233,7 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
       const detail =
         group === this.own
           ? "it belongs to another database, or to another copy of this one"
-          : "its cluster id has changed: a group that is created anew needs a new number";
+          : "its cluster id has changed; a recreated group needs a new number";
       throw new StrongroomError("CLUSTER_DOCUMENT_REFUSED", detail, { cause: error });
     }
   }
@@ -252,7 +255,7 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
   private take(group: number, { document, secret }: AcceptedDocument): boolean {
     const active = peerKeyIdOf(document);
     const cluster = document.cluster.toString("hex");
-    // Somebody with an old peer key of one group could otherwise present it as a new group.
+    // Otherwise, someone with a group's old peer key could present it as a new group.
     const twin = [...this.groups, ...(this.list ?? [])].find(
       ([number, one]) => number !== group && one.cluster === cluster,
     );
@@ -267,7 +270,7 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
     throw new StrongroomError("CLUSTER_DOCUMENT_REFUSED", `it has the keys of group ${twin[0]}`);
   }
 
-  /** Resolves when the documents that were due have been read. */
+  /** Resolves when all scheduled document reads have finished. */
   settled(): Promise<void> {
     return this.turns.run(async () => {});
   }

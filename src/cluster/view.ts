@@ -1,6 +1,6 @@
 /**
- * The cluster as the connections of clients and the admin service see it. The view lasts as long as
- * the node. The log and the state behind it are replaced when the node was left behind.
+ * The cluster as seen by client connections and the admin service. The view lives as long as the
+ * node, whereas the log and the state behind it are replaced if the node falls too far behind.
  * @module
  */
 
@@ -56,7 +56,7 @@ export const leaveCall = definePeerCall(
 export class MemberView implements ClusterMembership {
   readonly groups: ClusterGroups | null;
   readonly peers: Peers;
-  /** Answers the calls of other nodes; null before this node has opened its keys. */
+  /** Answers calls from other nodes. Null until this node has opened its keys. */
   service: PeerService | null = null;
   private readonly recovery: Recovery;
   private readonly root: ClusterParts["root"];
@@ -75,7 +75,7 @@ export class MemberView implements ClusterMembership {
     });
   }
 
-  /** Shows the cluster through this log from now on. The node has no usable state yet. */
+  /** Switches the view to this log. The node has no usable state yet. */
   entered(log: ClusterLog): void {
     this.present = log;
     this.membership = null;
@@ -83,7 +83,7 @@ export class MemberView implements ClusterMembership {
     this.changed();
   }
 
-  /** The node follows the log now, or leads. */
+  /** Called once the node is following the log or leading. */
   joined(membership: Membership): void {
     this.membership = membership;
     this.changed();
@@ -160,7 +160,7 @@ export class MemberView implements ClusterMembership {
     });
   }
 
-  /** One member for each node. After a restart, etcd has two for some seconds. */
+  /** One member per node. After a restart, etcd lists two for a few seconds. */
   private get newest(): Member[] {
     const aliveLast = this.members.toSorted((one, other) => +one.alive - +other.alive);
     return [...new Map(aliveLast.map((member) => [member.nodeId, member])).values()];
@@ -194,7 +194,10 @@ export class MemberView implements ClusterMembership {
   async removeGroup(group: number, force: boolean, heir?: number): Promise<void> {
     // The other groups close their links to this node before the last one has answered.
     if (group === this.groups?.own)
-      throw new StrongroomError("GROUP_REMOVAL_REFUSED", "ask a node of another group");
+      throw new StrongroomError(
+        "GROUP_REMOVAL_REFUSED",
+        "send the request to a node of another group",
+      );
     const all = this.groups?.all ?? [];
     const running = all.filter(({ members }) => members.some(({ alive }) => alive));
     const deps = {

@@ -132,10 +132,10 @@ test("cluster: the lead is handed over and back, and a killed leader is replaced
   await expect.poll(() => data.run("get c")).toBe('"2"');
   expect(await data.run("incr c")).toBe("(integer) 3");
   await isLeader(own);
-  await operator.sees(`(${address(other)}) does not run`);
+  await operator.sees(`(${address(other)}) is not running`);
   await operator.inspect("cluster");
   await alone.kill();
   await operator.go("Overview");
-  await operator.sees("Group 1: its leader does not answer.");
+  await operator.sees("Group 1: its leader is not responding.");
   await operator.sees("Failing");
 });

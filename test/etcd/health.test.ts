@@ -50,8 +50,8 @@ test("health: nodes that are cut off are unready, and say why", async () => {
   const follower = others.find((one) => one !== next) as TestNode;
   cluster.peers.unreachable.add(idOf(follower));
   await untilHealth([old, follower], "unready", "unready");
-  expect((await page(old, "/readyz")).text).toMatch(/CLUSTER_CUT_OFF.*etcd does not answer/);
-  expect((await page(follower, "/readyz")).text).toContain("does not answer as the leader");
+  expect((await page(old, "/readyz")).text).toMatch(/CLUSTER_CUT_OFF.*etcd is not responding/);
+  expect((await page(follower, "/readyz")).text).toContain("is not responding as the leader");
   expect((await page(old, "/healthz")).status).toBe(200);
   network.cut = false;
   cluster.peers.unreachable.clear();

@@ -278,7 +278,7 @@ test("hostile etcd: a node with a new token never runs with its old peer key", a
   await leader.node.close();
   for (const documentReads of [0, 1, 2]) {
     const away = cluster.open("b", { peerKeyMin: 5002, documentReads });
-    await expect(away).rejects.toThrow(/asks for peer key 5002/);
+    await expect(away).rejects.toThrow(/requires peer key 5002/);
   }
   const back = await cluster.open("b", { peerKeyMin: 5002 });
   expect(back.node.status().active.peer).toBe(5002);

@@ -131,7 +131,7 @@ test("etcd restored: no snapshot of another history replaces the newest store", 
   const keyringFile = () => cluster.disks.get("b")?.readFile("/data/encryption/keys.json");
   const before = keyringFile();
   // First the log still has the other entry at the node's index, and later it does not.
-  for (const cause of ["the log has another entry there", "no other node has it"]) {
+  for (const cause of ["the log has a different entry there", "no other node has it"]) {
     const b = await cluster.start("b");
     await until(() => b.node.status().writesRefused?.includes(cause) === true);
     expect(await b.run("get", "n")).toBe(bulk("50"));

@@ -45,7 +45,7 @@ async function firstProblem(cluster: FaultCluster): Promise<string | undefined> 
   });
   if (!output.includes('"problems"')) return "`cluster doctor` fails: see operator.log";
   // A node with a new disk has a new id, and nobody removes the old one.
-  return (JSON.parse(output).problems as string[]).find((text) => !text.includes("does not run"));
+  return (JSON.parse(output).problems as string[]).find((text) => !text.includes("is not running"));
 }
 
 /** @returns a text if the cluster does not heal. */

@@ -65,12 +65,12 @@ test("cluster: with several groups, the table shows the slots of each", () => {
 });
 
 const unwell: readonly [string, readonly ClusterMember[], RegExp][] = [
-  ["nobody leads", [member("a", { leads: false }), member("b")], /^no node leads/],
-  ["one node", [member("a")], /^only one node runs/],
+  ["nobody leads", [member("a", { leads: false }), member("b")], /^there is no leader/],
+  ["one node", [member("a")], /^only one node is running/],
   [
     "a silent node",
     [member("a"), member("b"), member("c", { alive: false, state: "unreachable" })],
-    /^node c .*not run/,
+    /^node c .*not running/,
   ],
   ["an unreachable node", [member("a"), member("b", { state: "unreachable" })], /at b:6382/],
   ["a halt", [member("a"), member("b", { state: "halted", problem: "[X]" })], /halted: \[X\]/],
@@ -99,7 +99,7 @@ test("cluster: doctor reports forks, the newest data, and the KEKs of every node
     "node b: KEK k fails",
   ]);
   expect(nodeProblems([node("a", 9, ["b"]), node("b", 12, ["a"])], members)).toEqual([
-    expect.stringMatching(/node a \(entry 9\) and node b \(entry 12\) fork/),
+    expect.stringMatching(/node a \(entry 9\) and node b \(entry 12\) have forked/),
   ]);
   expect(nodeProblems([node("a", 9, ["b"]), node("b", 12, [])], members)).toEqual([
     expect.stringMatching(/^node b \(entry 12\) has the newest data/),
@@ -114,9 +114,13 @@ const dead = { name: "", failure: "refused", quotaBytes: 0 };
 
 test.each([
   ["nothing", {}, []],
-  ["a dead member", { endpoints: [endpoint("x"), endpoint("y", dead)] }, [/http:..y does not/]],
+  [
+    "a dead member",
+    { endpoints: [endpoint("x"), endpoint("y", dead)] },
+    [/http:..y is not working/],
+  ],
   ["no quorum", { endpoints: [endpoint("x", dead), endpoint("y", dead)] }, [/no quorum/]],
-  ["an unknown member", { members: ["x", "y", "z"] }, [/lacks \(z\)/]],
+  ["an unknown member", { members: ["x", "y", "z"] }, [/setting \(z\)/]],
   ["an alarm", { alarms: [{ member: "y", kind: "NOSPACE" }] }, [/is full.*member y/]],
   ["little space", { endpoints: [endpoint("x"), endpoint("y", { usedBytes: 51 })] }, [/51 %/]],
 ])("cluster: in etcd, doctor reports %s", (_, changes, expected) => {

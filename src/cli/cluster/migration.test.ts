@@ -30,7 +30,7 @@ function scripted(script: (ErrorCode | [number: number, state: string, problem?:
 }
 
 test("migration: it starts again after a failover of minutes, and says so", async () => {
-  const undone: [number, string, string] = [1, "ended", "the leader of the group has changed"];
+  const undone: [number, string, string] = [1, "ended", "the group's leader has changed"];
   const outage: ErrorCode[] = ["CLUSTER_NO_LEADER", "PEER_UNREACHABLE", "ADMIN_NOT_RUNNING"];
   const { seen, done } = scripted([[0, "ended"], undone, ...outage, undone, [2, "ended"]]);
   await done;

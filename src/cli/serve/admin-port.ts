@@ -16,7 +16,7 @@ import type { AdminBackend } from "../../servers/admin/backend.ts";
 import { Overview } from "../../servers/admin/doctor/overview.ts";
 import { healthPages } from "../../servers/admin/health.ts";
 import { serveHealth } from "../../servers/admin/health-port.ts";
-import { doorLimits, type HttpServer, type HttpTls } from "../../servers/admin/http-server.ts";
+import { type HttpServer, type HttpTls, listenerLimits } from "../../servers/admin/http-server.ts";
 import { metricsPage } from "../../servers/admin/metrics/page.ts";
 import { keyringFileProbe } from "../../servers/admin/preconditions.ts";
 import {
@@ -81,7 +81,7 @@ async function openPort(
 async function openHealthPort(settings: Settings, admin: AdminServer): Promise<HttpServer | null> {
   const { "health-port": port, "health-bind": host, "health-metrics": metrics } = settings;
   if (port === 0) return null;
-  const limits = { ...doorLimits, connectionsMax: healthConnectionsMax };
+  const limits = { ...listenerLimits, connectionsMax: healthConnectionsMax };
   return serveHealth({ host, port, metrics, limits, pages: admin.pages });
 }
 
@@ -173,7 +173,10 @@ export async function openAdminPort(
     ...tokensOf(context, stateDir, dataDir),
     host: settings["admin-bind"],
     tls,
-    doorLimits: { ...doorLimits, connectionsMax: shareDescriptors(disk.descriptorsMax).admin },
+    listenerLimits: {
+      ...listenerLimits,
+      connectionsMax: shareDescriptors(disk.descriptorsMax).admin,
+    },
     progress: () => progress.text,
     ...(auditLog === null ? {} : { audit: auditLog }),
   };

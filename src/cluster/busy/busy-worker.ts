@@ -1,7 +1,8 @@
 /**
- * A worker thread that sends the busy sign while the main thread of a leader computes. Hazard: a
- * leader that hangs must be replaced. So the thread is silent if the process uses no CPU, as
- * with a dead disk, and after a time that no request needs. ThreadBusySigner starts it.
+ * A worker thread that sends busy signals while the leader's main thread is computing. Hazard: a
+ * leader that hangs must be replaced. The thread therefore stays silent if the process uses no CPU,
+ * as with a dead disk, and once the main thread has been blocked for longer than any request needs.
+ * ThreadBusySigner starts it.
  * @module
  */
 import { parentPort, workerData } from "node:worker_threads";
@@ -10,7 +11,7 @@ import { EtcdChannel } from "../../storage/log/etcd/client/channel.ts";
 import { busySign, type LeadingLiveness } from "../../storage/log/etcd/group/busy-sign.ts";
 import type { BusyWorkerData } from "./signer.ts";
 
-/** Several times the duration of the greatest work budget. */
+/** Several times the duration of the largest work budget. */
 const blockedMsMax = 60_000;
 /** A thread that waits for the disk between its steps still uses this share of a CPU. */
 const workingShare = 0.01;
@@ -43,6 +44,6 @@ setInterval(() => {
   if (turn !== seen.turn) seen = { turn, atMs: nowMs };
   else if (liveness !== null && nowMs - seen.atMs < blockedMsMax)
     if (workedMs - beforeMs > workingShare * periodMs)
-      // After a failure, the channel sends the next sign to another member.
+      // After a failure, the channel sends the next signal to another etcd member.
       channel.transact(busySign(liveness), 2 * periodMs).catch(() => {});
 }, periodMs);

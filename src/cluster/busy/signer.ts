@@ -1,7 +1,7 @@
 /**
- * Starts the thread that keeps a computing leader in office, and shows it that the main thread
- * runs. Hazard: a request may compute for longer than `--failure-timeout`. Without the thread, each
- * such request would cause a failover, which closes all clients.
+ * Starts the thread that keeps a busy leader from being replaced, and signals to it that the main
+ * thread is running. Hazard: a request may compute for longer than `--failure-timeout`. Without the
+ * thread, every such request would cause a failover, which disconnects all clients.
  * @module
  */
 import { extname } from "node:path";
@@ -11,17 +11,20 @@ import type { BusySigner, LeadingLiveness } from "../../storage/log/etcd/group/b
 
 export interface BusyWorkerData {
   readonly servers: Omit<EtcdServers, "connect">;
-  /** One counter. The main thread raises it at least once per `periodMs`, unless it is blocked. */
+  /**
+   * A single counter, which the main thread increments at least once per `periodMs` unless it is
+   * blocked.
+   */
   readonly turns: Int32Array;
   readonly periodMs: number;
 }
 
-/** The thread looks at the main thread this often while one renewal is valid. */
+/** How many times the thread checks the main thread during one leader lease. */
 const looksPerRenewal = 6;
 
 export class ThreadBusySigner implements BusySigner {
   private readonly data: BusyWorkerData;
-  /** It starts when this node first leads. */
+  /** Started when this node first becomes the leader. */
   private worker: Worker | null = null;
   private timer: NodeJS.Timeout | undefined;
 
@@ -37,7 +40,7 @@ export class ThreadBusySigner implements BusySigner {
 
   private start(): Worker {
     const { turns, periodMs } = this.data;
-    // The sources end in .ts, the files of a bundle or a package in .js.
+    // Source files end in .ts, but the files of a bundle or a package end in .js.
     const file = new URL(`busy-worker${extname(import.meta.url)}`, import.meta.url);
     const resourceLimits = { maxOldGenerationSizeMb: 32, maxYoungGenerationSizeMb: 1 };
     const worker = new Worker(file, {
@@ -47,7 +50,7 @@ export class ThreadBusySigner implements BusySigner {
       workerData: this.data,
     });
     worker.unref();
-    // Without the thread, a long request causes a failover. The next renewal starts another one.
+    // Without the thread, a long request causes a failover. The next renewal starts a new thread.
     worker.on("error", () => this.close());
     this.timer = setInterval(() => Atomics.add(turns, 0, 1), periodMs / 2).unref();
     return worker;

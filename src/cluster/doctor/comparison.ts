@@ -1,7 +1,7 @@
 /**
- * Compares the data of the nodes of a group at one log index. No node pauses for it, so the index
- * must lie ahead of all of them. If a node has passed it before it hears of it, the next attempt
- * chooses one that lies further ahead.
+ * Compares the data of a group's nodes at one log index. No node pauses for the comparison, so the
+ * index must be ahead of all of them. If a node has passed the index before the request arrives,
+ * the next attempt chooses one that is further ahead.
  * @module
  */
 import type { Scheduler } from "../../base/ports.ts";
@@ -15,7 +15,7 @@ export interface ComparisonDeps {
   readonly scheduler: Scheduler;
 }
 
-/** Entries between the most advanced node and the chosen index, in each attempt. */
+/** For each attempt, the number of entries between the most advanced node and the chosen index. */
 const leads = [0, 8, 64, 512] as const;
 const pollMs = 50;
 const pollsMax = 200;
@@ -38,7 +38,10 @@ function askAll({ members, digest, scheduler }: ComparisonDeps, index: number): 
 const reportsIn = (answers: readonly Answer[]): DigestReport[] =>
   answers.flatMap(({ report }) => (report instanceof Error ? [] : [report]));
 
-/** Takes one step. Call it until `isDone`: the nodes keep their work for some seconds. */
+/**
+ * Performs one step. Call repeatedly until `isDone`; the nodes keep their progress for a few
+ * seconds.
+ */
 export async function compareReplicas(deps: ComparisonDeps): Promise<Comparison> {
   let answers = await askAll(deps, 0);
   for (const lead of leads) {
@@ -57,7 +60,10 @@ export async function compareReplicas(deps: ComparisonDeps): Promise<Comparison>
   return outcome(0, answers, false);
 }
 
-/** The digests stay in the node: they would allow guesses about a small database. */
+/**
+ * The digests never leave the node, because they would help to guess the contents of a small
+ * database.
+ */
 function outcome(index: number, answers: readonly Answer[], isDone: boolean): Comparison {
   const digests = [...new Set(reportsIn(answers).flatMap(({ result }) => result?.digest ?? []))];
   const replicas = answers.map(({ nodeId, report }) => {

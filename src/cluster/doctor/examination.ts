@@ -1,7 +1,7 @@
 /**
  * Collects what `cluster doctor` needs beyond the status of the nodes: the health of etcd, the
- * positions of the nodes, and their KEKs. Every question has a time limit, because this runs while
- * parts of the cluster do not answer.
+ * positions of the nodes, and their KEKs. Every request has a timeout, because this runs while
+ * parts of the cluster are not responding.
  * @module
  */
 
@@ -40,7 +40,7 @@ export const probeKeyringCall = definePeerCall(
   },
 );
 
-/** Leaves out the nodes that do not answer. */
+/** Omits the nodes that do not respond. */
 export async function examineNodes(
   members: readonly Member[],
   peers: Peers,

@@ -1,6 +1,6 @@
 /**
- * A table with one hash for each key of a database, outside of the JavaScript heap. It has neither
- * names nor values: 64 bits of a digest stand for each. A key takes 32 to 64 bytes.
+ * A table with one hash for each key of a database, stored outside the JavaScript heap. It contains
+ * neither names nor values, only a 64-bit digest of each. A key takes 32 to 64 bytes.
  * @module
  */
 
@@ -17,7 +17,7 @@ export class KeyHashes {
   private ends: Float64Array;
   private used = 0;
 
-  /** @param expected - Number of keys for which the table need not grow. */
+  /** @param expected - The number of keys that the table can hold without growing. */
   constructor(expected: number) {
     const rows = Math.ceil(expected / loadMax) + 1024;
     this.words = new Int32Array(rows * rowWords);
@@ -25,9 +25,9 @@ export class KeyHashes {
   }
 
   /**
-   * @param name - Digest of database and key, at least 8 bytes, as `state`.
-   * @param state - Digest of everything that the key has; null if it does not exist.
-   * @param expireAt - Milliseconds since 1970; 0: never.
+   * @param name - Digest of database and key, at least 8 bytes long, like `state`.
+   * @param state - Digest of the key's entire state; null if it does not exist.
+   * @param expireAt - Milliseconds since 1970, or 0 if the key does not expire.
    */
   set(name: Buffer, state: Buffer | null, expireAt: number): void {
     if (this.used >= loadMax * this.ends.length) this.grow();
@@ -37,7 +37,7 @@ export class KeyHashes {
     this.ends[row] = state === null ? deleted : expireAt || Number.POSITIVE_INFINITY;
   }
 
-  /** The row of a name. The caller must set `ends` of a new one. */
+  /** Returns the row for a name. The caller must set `ends` for a new row. */
   private rowOf(high: number, low: number): number {
     const { words, ends } = this;
     let row = (high >>> 0) % ends.length;
@@ -64,7 +64,7 @@ export class KeyHashes {
     }
   }
 
-  /** Combines the keys that have not expired at a time, independently of their order. */
+  /** Combines the keys that have not expired at the given time, regardless of their order. */
   sum(nowMs: number): { readonly keys: number; readonly digest: string } {
     const { words, ends } = this;
     let keys = 0;

@@ -1,8 +1,8 @@
 /**
- * Computes the digest of a node's data at one log index, while the node goes on applying entries.
- * It hashes all keys in short steps, and notes the keys that change meanwhile. Right after the
- * chosen entry it hashes those again. Hazard: the clocks of the nodes differ, so only the time of
- * the log decides which keys have expired. docs/decisions/0106-healing-and-health.md.
+ * Computes the digest of a node's data at one log index while the node continues to apply entries.
+ * It hashes all keys in short steps, tracks the keys that change in the meantime, and rehashes
+ * those right after the chosen entry. Hazard: the nodes' clocks differ, so only the log's time
+ * decides which keys have expired. See docs/decisions/0106-healing-and-health.md.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -20,34 +20,36 @@ import type { ChangeObserver } from "../../state/keyspace/resident/ports.ts";
 import { keyDigest } from "../../state/machine/key-state.ts";
 import { KeyHashes } from "./key-hashes.ts";
 
-/** The node works this long, and then leaves as much time to its clients. */
+/** The node hashes for this long, then serves clients for the same time. */
 const stepMs = 5;
 const stepPagesMax = 50;
 const pageKeys = 50;
-/** So many changed keys may wait for the chosen entry. Clients wait while they are hashed. */
+/**
+ * Maximum number of changed keys left for the chosen entry. Clients wait while these are hashed.
+ */
 const changedKeysKept = 2000;
-/** Above this many, the keys change faster than the node can hash them. */
+/** Above this number, keys are changing faster than the node can hash them. */
 const changedKeysMax = 1_000_000;
-/** Stands for the queues, where other keys have the number of their database. */
+/** The pseudo database number that identifies queues. */
 const queuesPlace = 255;
-/** The work ends this long after the last question. */
+/** The computation stops this long after the last request. */
 const idleMsMax = 15_000;
 
 export class RunningDigest implements ChangeObserver {
-  /** True once the work has ended. Another question needs a new object. */
+  /** True once the computation has stopped. A later request needs a new object. */
   hasEnded = false;
   private readonly replica: Replica;
   private hashes: KeyHashes | null = null;
-  /** The place of the scan. It has ended once `database` is the number of databases. */
+  /** The scan position. The scan is complete once `database` equals the number of databases. */
   private next = { database: 0, cursor: 0n };
-  /** The last queue that the scan has passed; null at the end. The queues come first. */
+  /** The last queue scanned, or null once all are done. Queues are scanned first. */
   private lastQueue: string | null = "";
   private scanned = 0;
   /** The number of the database as one character, then one character per byte of the name. */
   private readonly changedKeys = new Set<string>();
   /** By index; null until the entry is applied. */
   private readonly results = new Map<number, DigestReport["result"]>();
-  /** It stays until the work ends, so that the other nodes can be compared meanwhile. */
+  /** Kept until the computation stops, so that the other nodes can be compared in the meantime. */
   private failure: Error | null = null;
   private askedMs: number;
 
@@ -58,8 +60,8 @@ export class RunningDigest implements ChangeObserver {
   }
 
   /**
-   * @param index - The entry after which the digest is wanted; 0 asks only for the progress.
-   * @throws the error that has ended the work, such as STORE_RECORD_DAMAGED.
+   * @param index - The entry after which to compute the digest; 0 only reports progress.
+   * @throws the error that stopped the computation, such as STORE_RECORD_DAMAGED.
    */
   report(index: number): DigestReport {
     const { node, machine } = this.replica;
@@ -130,7 +132,7 @@ export class RunningDigest implements ChangeObserver {
     const { node, machine, proposer, state } = this.replica;
     const endMs = node.clock.monotonicMs() + stepMs;
     if (this.changedKeys.size > changedKeysMax)
-      throw new StrongroomError("CLUSTER_NOT_COMPARED", "the keys change too fast");
+      throw new StrongroomError("CLUSTER_NOT_COMPARED", "keys are changing too fast");
     for (let page = 0; page < stepPagesMax && node.clock.monotonicMs() < endMs; page++) {
       if (this.changedKeys.size > changedKeysKept) this.hashChanged();
       else if (this.isScanned) break;
@@ -142,7 +144,7 @@ export class RunningDigest implements ChangeObserver {
     if (isAwaited && state.notLeader === null && proposer.writes === 0) proposer.expire(0, []);
   }
 
-  /** Runs reads at the time of the log. The node evicts what they have loaded afterwards. */
+  /** Runs reads at the log's time. The node evicts the loaded records afterwards. */
   private read(work: () => void): void {
     const { engine, databases, machine } = this.replica;
     const spec = look(() => {
@@ -162,7 +164,7 @@ export class RunningDigest implements ChangeObserver {
     else this.hashes.set(name, keyDigest(db, key, sha256), db.expireAt(key));
   }
 
-  /** A queue may be far larger than the memory, so only its summary and its last change count. */
+  /** A queue may be far larger than memory, so only its summary and its last change are hashed. */
   private hashQueue(key: Buffer): void {
     const { node, databases } = this.replica;
     const queue = new Queue(databases.internal, key.toString("latin1", treePrefix.length));
@@ -207,7 +209,7 @@ export class RunningDigest implements ChangeObserver {
     });
   }
 
-  /** Computes the result if the last applied entry is a chosen one. */
+  /** Computes the result if the last applied entry is one of the requested entries. */
   private finish(): void {
     const { machine, databases } = this.replica;
     const { appliedIndex, midEntry, timeMs } = machine;

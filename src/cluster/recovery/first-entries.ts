@@ -1,6 +1,7 @@
 /**
- * The entries that a node writes without leading: the first one of a new database, and the one that
- * continues a log after a recovery. Each opens a session in which nothing else is ever written.
+ * The entries that a node writes without being the leader: the first entry of a new database, and
+ * the entry that continues a log after a recovery. Each opens a session in which nothing else is
+ * ever written.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -39,8 +40,9 @@ function openingEntry(source: EntrySource, incarnation: IncarnationPlan): Buffer
 }
 
 /**
- * The entry that creates the keys of a new document. Its epochs need not be durable: nothing is
- * encrypted under them, and the registry has them before the node plans further ones.
+ * The entry that creates the keys of a new document. Its epochs need not be durable, because
+ * nothing is encrypted under them, and the registry records them before the node plans any later
+ * ones.
  */
 export function foundingEntry(
   document: KeyringFileDocument,
@@ -52,7 +54,7 @@ export function foundingEntry(
   return openingEntry({ ...deps, state, document }, planIncarnation(state, document, deps.random));
 }
 
-/** An entry that follows the history of this node. @throws SIDECAR_DISK_FULL, EPOCH_EXHAUSTED. */
+/** An entry that continues this node's history. @throws SIDECAR_DISK_FULL, EPOCH_EXHAUSTED. */
 export async function continuingEntry({ node, control }: Replica): Promise<Buffer> {
   const { keeper, random } = node;
   const incarnation = await keeper.take((document) => planIncarnation(control, document, random));

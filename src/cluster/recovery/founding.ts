@@ -1,8 +1,8 @@
 /**
- * Lets empty nodes create a new database. Hazard: after a loss of etcd, an empty node cannot tell
- * that the database exists on the disks of other nodes. So it creates one only together with as
- * many empty nodes as the group has: one surviving disk prevents it.
- * docs/decisions/0104-recovery.md.
+ * Lets empty nodes create a new database. Hazard: after etcd has lost its data, an empty node
+ * cannot tell that the database still exists on other nodes' disks. A database is therefore created
+ * only when as many empty nodes as the group has members agree, so that a single surviving disk
+ * prevents it. See docs/decisions/0104-recovery.md.
  * @module
  */
 import type { Alarm } from "../../base/alarm.ts";
@@ -13,9 +13,9 @@ import type { LogCondition, LogRecovery } from "../../storage/log/cluster-recove
 export interface FoundingDeps {
   readonly recovery: LogRecovery;
   readonly peerAddress: string;
-  /** Number of nodes of the group; undefined: this node founds nothing. */
+  /** The number of nodes in the group. If undefined, this node never creates a database. */
   readonly founders: number | undefined;
-  /** The reason why this node must not found a database; null if there is none. */
+  /** Why this node must not create a database, or null if it may. */
   readonly objection: string | null;
   /** Creates the keys. */
   readonly create: () => Promise<{ readonly document: Buffer; readonly entry: Buffer }>;
@@ -25,11 +25,11 @@ export interface FoundingDeps {
   readonly stopping: () => boolean;
 }
 
-/** The nodes of a new cluster may start this long after each other without an alarm. */
+/** The nodes of a new cluster may start this far apart without raising an alarm. */
 const retryDeadlineMs = 3000;
-/** Pause between two offers, before and after `retryDeadlineMs`. */
+/** The interval between offers, before and after `retryDeadlineMs`. */
 const pausesMs = { first: 50, later: 400 } as const;
-/** An offer counts for this long after this node has seen it change. */
+/** An offer remains valid for this long after this node saw it change. */
 const offerValidMs = 2000;
 
 /** Counts the nodes whose offers are being renewed. The offer of a dead process stays in etcd. */
@@ -50,14 +50,14 @@ class Offers {
 
 function obstacleIn({ isLost, hasEntries, hasMembers }: LogCondition): string | null {
   if (isLost) return "etcd has lost the log, or it is closed: run `strongroom cluster recover`";
-  if (hasMembers) return "nodes with data run, and have not written their keys to etcd yet";
+  if (hasMembers) return "nodes with data are running, but have not written their keys to etcd yet";
   return hasEntries ? "etcd has a log without its keys: start a node that has the data" : null;
 }
 
 /**
- * Waits until the group has a keyring document: because this node or another one has founded the
- * database, or after a recovery.
- * @returns the document, not verified.
+ * Waits until the group has a keyring document, either because a node has created the database or
+ * because of a recovery.
+ * @returns the unverified document.
  * @throws NODE_STOPPING, LOG_UNREACHABLE, LOG_ACCESS_DENIED, and the errors of `create`.
  */
 export async function awaitDocument(deps: FoundingDeps): Promise<Buffer> {
@@ -86,7 +86,7 @@ async function tryToFound(deps: FoundingDeps, offers: Offers): Promise<string | 
   const offered = await recovery.offer(deps.peerAddress);
   if (offered === null) return null;
   const count = offers.count(offered, clock.monotonicMs());
-  if (count < founders) return `${count} of ${founders} founders run`;
+  if (count < founders) return `${count} of ${founders} founders are running`;
   const { document, entry } = await deps.create();
   await recovery.found(document, entry);
   return null;

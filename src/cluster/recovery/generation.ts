@@ -1,7 +1,7 @@
 /**
- * Brings the keyring file of a node into the history that a recovery has chosen. Hazard: the file
- * is written before the store, so it can name keys whose entries are lost. The chosen history may
- * give the same ids to other keys. docs/formats/keyring-file.md.
+ * Aligns a node's keyring file with the history that a recovery has chosen. Hazard: the file is
+ * written before the store, so it can contain keys whose log entries are lost, and the chosen
+ * history may assign the same ids to different keys. See docs/formats/keyring-file.md.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -17,39 +17,39 @@ import { claimedDocument, compareDocuments, encodeDocument } from "../document.t
 
 /** The keyring document of this node's group in etcd. */
 export interface GroupDocument {
-  /** Null if there is none that this node accepts. @throws KEK_*, LOG_UNREACHABLE. */
+  /** Null if there is no document that this node accepts. @throws KEK_*, LOG_UNREACHABLE. */
   read(): Promise<KeyringFileDocument | null>;
   /**
-   * Replaces the keyring file by a result of `read` if that is newer, and keeps the node's epochs.
-   * The node must open its keys again afterwards.
-   * @returns true if it has replaced the file.
+   * Replaces the keyring file with a result of `read` if that is newer, keeping the node's epochs.
+   * The node must reopen its keys afterwards.
+   * @returns true if the file was replaced.
    */
   take(document: KeyringFileDocument | null): Promise<boolean>;
 }
 
 /**
- * Removes from the keyring file all changes that the node's state does not have. The epochs stay.
- * The node must open its keys again before it applies further entries.
+ * Removes all changes from the keyring file that the node's state does not contain, but keeps the
+ * epochs. The node must reopen its keys before it applies more entries.
  * @throws SIDECAR_NEWER if the store has data under a key that would be removed.
  */
 export async function rewindKeyringFile({ node, control, store, executor }: Replica) {
   const { keeper, identity } = node;
   if (keeper.document.appliedIndex <= control.keyringIndex) return;
   await executor.unwrapMissing();
-  // This cuts off an unfinished flush, and signs the manifest under a key that stays.
+  // This truncates an unfinished flush, and signs the manifest under a key that is kept.
   await store.rotate();
   const lost = store.stats().keys.find(({ keyId }) => keyId !== 0 && !control.keys.has(keyId));
   if (lost !== undefined)
     throw new StrongroomError("SIDECAR_NEWER", `the store has data under key ${lost.keyId}`);
   const document = documentOf(control, identity.id, (id) => keeper.epochOf(id), keeper.document);
-  assert(document !== null, "a node without a state has nothing to rewind to");
+  assert(document !== null, "a node without state has nothing to rewind to");
   await keeper.write(document);
 }
 
 /**
- * Takes a newer document, for a node whose state the log continues.
- * @returns `taken`: the node must open its keys again. `retired`: the document lacks a key that the
- *   store needs, so the node needs a snapshot.
+ * Adopts a newer document on a node whose state the log continues.
+ * @returns `taken` if the node must reopen its keys; `retired` if the document lacks a key that the
+ *   store needs, so that the node needs a snapshot.
  */
 export async function takeDocument(
   replica: Replica,
@@ -69,8 +69,8 @@ export async function takeDocument(
 }
 
 /**
- * Puts this node's keys into etcd if it has a newer peer key, while the log is lost. Nodes that
- * have missed the rotation could not take part in the recovery otherwise.
+ * While the log is lost, writes this node's keys to etcd if it has a newer peer key. Otherwise,
+ * nodes that missed the rotation could not take part in the recovery.
  * @param seen - The document in etcd.
  */
 export async function offerPeerKey(replica: Replica, root: ClusterRoot, seen: Buffer | null) {
@@ -80,7 +80,8 @@ export async function offerPeerKey(replica: Replica, root: ClusterRoot, seen: Bu
   const known = claimed === null ? firstKeyIds.peer : activeKey(claimed, "peer");
   // A key whose entry is lost must not become the floor of other nodes.
   if (activeKey(own, "peer") <= known || own.appliedIndex > control.keyringIndex) return;
-  // No node has missed the key of a restore, and its document would lock the original's nodes out.
+  // No node can have missed a key created by a restore, and its document would lock out the
+  // original's nodes.
   if (new Rotation(new KeyRequests(replica)).wasBecause("restore", "peer")) return;
   const bytes = encodeDocument(own, root.place, node);
   await (seen === null ? root.createKeyring(bytes) : root.replaceKeyring(seen, bytes));

@@ -1,7 +1,7 @@
 /**
- * The steps of a running node that cannot follow the log any more. Hazard: the node opens its group
- * again afterwards, and forgets what is only in memory. After a loss of etcd, that is the only copy
- * of the last seconds of writes. So the node flushes first.
+ * The steps that a running node takes when it can no longer follow the log. Hazard: the node then
+ * reopens its group and loses whatever is only in memory. If etcd has lost its data, that is the
+ * only copy of the last few seconds of writes, so the node flushes first.
  * @module
  */
 
@@ -11,20 +11,20 @@ import { retry } from "../../base/retry.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { matchLog, reportLoss } from "./log-match.ts";
 
-/** Pause between two flushes on a full disk. */
+/** The delay between flush attempts on a full disk. */
 const retryMs = 1000;
 
-/** True for a halt after which the node opens its group again, and compares it with the log. */
+/** True for a halt after which the node reopens its group and compares it with the log. */
 export function isDeparture(error: unknown): boolean {
   const codes = ["NODE_LEFT_BEHIND", "NODE_RESYNC_NEEDED", "LOG_LOST", "LOG_REPLACED"] as const;
   return isStrongroomError(error, ...codes);
 }
 
 /**
- * Saves the state of this node, if the error means that the log does not continue it.
- * @param error - Has ended the application of entries.
- * @param stopping - True once the node stops.
- * @returns the reason for the halt of the group.
+ * Saves this node's state if the error means that the log does not continue it.
+ * @param error - The error that stopped entries from being applied.
+ * @param stopping - Returns true once the node is stopping.
+ * @returns the reason for halting the group.
  */
 export async function leaveLog(
   replica: Replica,
@@ -42,7 +42,7 @@ export async function leaveLog(
   if (reason === null) return error;
   replica.role.leave(reason);
   log.wait(true);
-  // After a failure, the node reports the loss while it waits.
+  // If this fails, the node reports the loss while it is waiting.
   void reportLoss(replica, node.cluster.root.recovery).catch(() => {});
   // The flusher raises its own alarm. Any error but a full disk halts the group.
   await retry(node, { backoff: retryMs, retryIf: () => true }, async () => {
@@ -58,7 +58,7 @@ async function reasonOf(replica: Replica, error: Error): Promise<StrongroomError
   return logMatch === "fork" ? new StrongroomError("LOG_REPLACED", error.detail) : null;
 }
 
-/** A node whose store is not registered cannot flush. It has acknowledged no write. */
+/** A node whose store is not registered cannot flush, but it has not acknowledged any writes. */
 async function flush(replica: Replica): Promise<void> {
   const { storageKeys, machine, store, flusher, entryGuard } = replica;
   const isCertain = !machine.midEntry && entryGuard.omittedFrom === 0;

@@ -1,7 +1,7 @@
 /**
- * Compares the data of this node with the shared log. Hazard: etcd can lose entries, and another
- * node can write other entries at their indexes. The node's store may then be the only copy of
- * acknowledged writes. docs/decisions/0104-recovery.md.
+ * Compares this node's data with the shared log. Hazard: etcd can lose entries, and another node
+ * can write different entries at the same indexes. The node's store may then be the only copy of
+ * acknowledged writes. See docs/decisions/0104-recovery.md.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -15,12 +15,13 @@ import type { LogCondition, LogRecovery } from "../../storage/log/cluster-recove
 import { areUnrelated, claimedDocument, peerKeyIdOf } from "../document.ts";
 
 /**
- * `continues`: the log has the node's last entry, or begins with its successor. `behind`: the log
- * begins later. `ahead`: it ends earlier, or is empty. `fork`: it has another entry there.
+ * `continues`: the log contains the node's last entry or starts with the next one. `behind`: the
+ * log starts later. `ahead`: the log ends earlier or is empty. `fork`: it has a different entry at
+ * that index.
  */
 export type LogMatch = "continues" | "behind" | "ahead" | "fork";
 
-/** Waits while etcd does not answer. @throws LOG_CLOSED. */
+/** Waits for as long as etcd is not responding. @throws LOG_CLOSED. */
 export async function matchLog({ log, machine, control }: Replica): Promise<LogMatch> {
   const { appliedIndex } = machine;
   if (log.last < Math.max(1, appliedIndex)) return "ahead";
@@ -44,8 +45,8 @@ export async function matchLog({ log, machine, control }: Replica): Promise<LogM
 /**
  * Compares the keyring document in etcd with this node's file. The document is not verified, so the
  * result must never be a reason to change a file.
- * @returns `foreign` for another database; `copy` if the data of one is a restored or attached copy
- *   of the other's; `recovered` if it counts more recoveries.
+ * @returns `foreign` for a different database; `copy` if one is a restored or attached copy of the
+ *   other; `recovered` if the document records more recoveries.
  */
 export function lineageOf(
   { document }: LogCondition,
@@ -60,7 +61,7 @@ export function lineageOf(
   return claimed.generation > own.generation ? "recovered" : "same";
 }
 
-/** The number of recoveries in etcd's document; Infinity without one. It is not verified. */
+/** The unverified number of recoveries in etcd's document, or Infinity if there is no document. */
 export function claimedGeneration({ document }: LogCondition, { cluster }: NodeContext): number {
   assert(cluster !== null);
   return claimedDocument(document, cluster.root.place)?.generation ?? Number.POSITIVE_INFINITY;
@@ -68,7 +69,8 @@ export function claimedGeneration({ document }: LogCondition, { cluster }: NodeC
 
 /**
  * True if a recovery has chosen a history with an older peer key than this node trusts. The node
- * never returns to an older key, so it cannot talk to the others. It is not verified either.
+ * never goes back to an older key, so it cannot talk to the others. The document is not verified
+ * here either.
  */
 export function hasLaterPeerKey(seen: LogCondition, node: NodeContext): boolean {
   assert(node.cluster !== null);
@@ -77,14 +79,15 @@ export function hasLaterPeerKey(seen: LogCondition, node: NodeContext): boolean 
   return peerKeyIdOf(claimed) < (node.trust?.keysOf()?.active ?? 0);
 }
 
-/** The newest entry of which this node knows. Its keyring file can be ahead of its store. */
+/** The newest entry that this node knows of. Its keyring file can be ahead of its store. */
 export function knownIndex({ machine, node }: Replica): number {
   return Math.max(1, machine.appliedIndex, node.keeper.document.appliedIndex);
 }
 
 /**
- * Keeps every node from leading a log that ends before an entry of this node. A node whose history
- * an operator has given up, and one of another database, must not stop the group.
+ * Prevents any node from leading a log that ends before one of this node's entries. A node must not
+ * stop the group if an operator has discarded its history, or if it belongs to a different
+ * database.
  * @throws LOG_UNREACHABLE, LOG_ACCESS_DENIED.
  */
 export async function reportLoss(replica: Replica, recovery: LogRecovery): Promise<void> {

@@ -1,8 +1,9 @@
 /**
- * Directs `cluster recover` at the node that the operator asks: closes the log, waits until no node
- * can serve reads, collects the positions of the nodes, and lets the one that contains all others
- * continue the log. Each call takes one step, so nothing happens once the operator has stopped
- * asking. Until the last step, nothing is deleted. docs/decisions/0104-recovery.md.
+ * Coordinates `cluster recover` on the node that the operator has called. It closes the log, waits
+ * until no node can serve reads, collects the nodes' positions, and lets the node whose position
+ * contains all others continue the log. Each call performs one step, so nothing happens once the
+ * operator stops polling. Nothing is deleted before the last step. See
+ * docs/decisions/0104-recovery.md.
  * @module
  */
 
@@ -30,7 +31,7 @@ import type { Waiting } from "./waiting.ts";
 
 export interface RecoveryDeps {
   readonly recovery: LogRecovery;
-  /** The node and its membership, which are replaced whenever it opens its group again. */
+  /** The node and its membership, which are replaced whenever it reopens its group. */
   readonly present: () => { readonly node: NodeContext; readonly log: ClusterLog };
   readonly peers: Peers;
 }
@@ -48,9 +49,9 @@ export const adoptCall = definePeerCall(
   },
 );
 
-/** No renewal is valid for more than 30 s, and clocks may differ in speed by a tenth. */
+/** No lease is valid for more than 30 s, and clock rates may differ by 10 %. */
 const readWindowsMs = 33_000;
-/** The recovery is over after this time, even if no node leads yet. */
+/** The recovery ends after this time, even if there is no leader yet. */
 const startMsMax = 60_000;
 const jobsMax = 16;
 
@@ -60,13 +61,13 @@ interface Answer extends PositionAnswer {
 
 type Progress = Omit<RecoveryProgress, "isNew">;
 
-/** A recovery that an operator has asked for. */
+/** A recovery that an operator has requested. */
 interface Job {
-  /** That of its last step. */
+  /** The result of its last step. */
   phase: string;
-  /** True once it has seen the log closed. It does not close an open log again. */
+  /** True once the job has seen the log closed. It never closes a reopened log again. */
   hasClosed: boolean;
-  /** Set once it has told a node to continue the log, whose answer may be lost. */
+  /** Set once the job has told a node to continue the log, because the reply may be lost. */
   ordered: { member: Member; progress: Progress; atMs: number } | null;
 }
 
@@ -75,9 +76,9 @@ const nothing = { leftMs: 0, nodes: [], logLast: 0, chosen: "" } as const;
 export class Recovery {
   private readonly deps: RecoveryDeps;
   private readonly turns = new TurnQueue();
-  /** By id, the one with the oldest last step first. */
+  /** By id, least recently used first. */
   private readonly jobs = new Map<string, Job>();
-  /** The closure that this node has seen last, and when it saw it first. */
+  /** The last closure that this node has seen, and when it first saw it. */
   private closed = { closure: "", atMs: 0 };
 
   constructor(deps: RecoveryDeps) {
@@ -124,7 +125,7 @@ export class Recovery {
     return Math.max(0, Math.ceil(endMs - clock.monotonicMs()));
   }
 
-  /** Takes the steps that follow the closing. @param logGeneration - See `claimedGeneration`. */
+  /** Performs the steps after the log is closed. @param logGeneration - See `claimedGeneration`. */
   private async choose(
     request: RecoveryRequest,
     job: Job,
@@ -140,7 +141,8 @@ export class Recovery {
     if (leftMs > 0) return { ...progress, phase: "closed" };
     const answers = all.filter((one): one is Answer => one.report?.settledIn === closure);
     const counted = nodes.filter(({ state }) => state === "ready").length;
-    // A node that runs and is silent may have the newest data, however many others have answered.
+    // A running node that is not responding may have the newest data, however many others have
+    // replied.
     const areEnough = counted >= request.nodes && answers.length === all.length;
     const [newest] = answers.toSorted((a, b) => b.report.position.index - a.report.position.index);
     const named = answers.find(({ member }) => member.nodeId === request.from);
@@ -148,7 +150,8 @@ export class Recovery {
     if (chosen === undefined || !log.self.alive) return { ...progress, phase: "positions" };
     const { member, report } = chosen;
     if (report.position.index === 0) throw new StrongroomError("RECOVERY_NO_DATA", member.nodeId);
-    // A copy of etcd from before an earlier recovery may end with entries that it has given up.
+    // A copy of etcd from before an earlier recovery may end with entries that the recovery
+    // discarded.
     const end = logGeneration < report.generation ? positionAt(0, 0n) : await endOf(log);
     const objection = request.from === "" ? await this.objection(chosen, answers, end) : null;
     if (objection !== null) return { ...progress, phase: objection };
@@ -194,7 +197,7 @@ export class Recovery {
   }
 }
 
-/** The live members. A node that opens its group again has two for a moment. */
+/** The live members. A node that is reopening its group briefly appears twice. */
 function runningNodes({ members }: ClusterLog): Member[] {
   const byId = new Map(members.filter(({ alive }) => alive).map((one) => [one.nodeId, one]));
   return [...byId.values()].sort((one, other) => (one.nodeId < other.nodeId ? -1 : 1));
@@ -213,7 +216,7 @@ function describe({ member: { nodeId }, report }: PositionAnswer, closure: strin
   return { ...node, state: report.haltReason === "" ? "busy" : "halted" };
 }
 
-/** The position of the log's last entry, by its header; null if the log has changed. */
+/** The position of the log's last entry according to its header, or null if the log has changed. */
 async function endOf(log: ClusterLog): Promise<Position | null> {
   const last: LogIndex = log.last;
   if (last < log.first) return positionAt(0, 0n);

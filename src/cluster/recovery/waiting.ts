@@ -1,11 +1,11 @@
 /**
- * Decides how a node that has opened its store enters its group: it follows the log, it copies the
- * data of another node, or it waits. A waiting node neither serves nor leads, and keeps its store.
- * It tells its position, and a recovery may choose it to continue the log.
+ * Decides how a node joins its group after opening its store: it follows the log, copies another
+ * node's data, or waits. A waiting node keeps its store, but neither serves clients nor leads. It
+ * reports its position, and a recovery may choose it to continue the log.
  *
- * Hazard: the store may be the only copy of acknowledged writes. So only a node that contains its
- * position may replace it, and the keyring file changes only once the log has continued it.
- * docs/decisions/0104-recovery.md.
+ * Hazard: the store may be the only copy of acknowledged writes. Only a node that contains its
+ * position may therefore replace it, and the keyring file changes only once the log has continued
+ * it. See docs/decisions/0104-recovery.md.
  * @module
  */
 
@@ -38,7 +38,10 @@ import {
   reportLoss,
 } from "./log-match.ts";
 
-/** `reopen`: the keyring file or the log has changed. A list: copy from one of these nodes. */
+/**
+ * `reopen` means that the keyring file or the log has changed. A list contains the nodes to copy
+ * from.
+ */
 export type Entrance = "follow" | "reopen" | readonly Member[];
 
 const otherCopy =
@@ -47,7 +50,7 @@ const pauseMs = 250;
 const stopPollMs = 50;
 
 export class Waiting {
-  /** Id of the closure under which this node has applied all that it can. */
+  /** The id of the closure under which this node has applied everything it can. */
   settledIn: string | null = null;
   private readonly replica: Replica;
   private readonly log: ClusterLog;
@@ -56,7 +59,7 @@ export class Waiting {
   private readonly checkBackup: () => Promise<void>;
   private readonly turns = new TurnQueue();
   private logMatch: LogMatch = "continues";
-  /** The error of an entry of the closed log that this node cannot apply. */
+  /** The error from an entry of the closed log that this node cannot apply. */
   private stuck: Error | null = null;
   private reported = "";
 
@@ -71,9 +74,9 @@ export class Waiting {
   }
 
   /**
-   * Resolves once the node can enter its group.
-   * @param copyFrom - If not 0, copy the data of another node that has applied this entry, even
-   *   if the log has all entries.
+   * Resolves once the node can join its group.
+   * @param copyFrom - If not 0, copy the data of another node that has applied this entry, even if
+   *   the log has all entries.
    * @param onWait - Called each time that the node has to wait.
    * @throws NODE_STOPPING, LOG_ACCESS_DENIED, and errors of this node's disk.
    */
@@ -87,14 +90,14 @@ export class Waiting {
       } else if (found !== null) {
         this.settledIn = null;
         this.log.wait(false);
-        // The node may have applied entries, and etcd may have forgotten it.
+        // The node may have applied entries, and etcd may have lost its record.
         return found === "follow" && replica.state.waitReason !== null ? "reopen" : found;
       }
       await replica.node.scheduler.delay(pauseMs);
     }
   }
 
-  /** Reads of the log last as long as etcd does not answer. */
+  /** Log reads block for as long as etcd is not responding. */
   private async untilStopped<T>(work: Promise<T>): Promise<T> {
     const { scheduler, stopping } = this.replica.node;
     let isOver = false;
@@ -126,7 +129,8 @@ export class Waiting {
       this.logMatch = await matchLog(replica);
       const seen = await recovery.inspect();
       if (seen.isLost !== isLost) return null;
-      // Entries of a closed log are only in memory. Without that log, the store is all that counts.
+      // Entries from a closed log are applied only in memory. Without that log, only the store
+      // counts.
       const isUnflushed = replica.machine.appliedIndex > replica.store.durable.appliedIndex;
       if (isUnflushed && this.logMatch !== "continues") return "reopen";
       const lineage = lineageOf(seen, replica.node);
@@ -135,7 +139,7 @@ export class Waiting {
       // The operator may replace a closed group by its restored backup.
       if (lineage === "copy" && seen.closure === null && this.logMatch !== "continues")
         return this.forked(otherCopy);
-      // The document of a lost log may be that of a waiting node.
+      // If the log is lost, the document may come from a waiting node.
       if (this.logMatch === "continues" && (!isLost || lineage === "recovered")) {
         const outcome = await takeDocument(replica, this.shared);
         if (outcome === "taken") return "reopen";
@@ -144,9 +148,7 @@ export class Waiting {
       if (isLost && lineage === "same") await offerPeerKey(replica, root, seen.document);
       if (isLost) return await this.settle(seen, last);
       if (hasLaterPeerKey(seen, replica.node))
-        return this.forked(
-          "a recovery has chosen a node that lacks the last rotation of the peer key",
-        );
+        return this.forked("a recovery has chosen a node that missed the last peer key rotation");
       const lacksKeys = lineage === "same" && last < knownIndex(replica);
       if (this.logMatch !== "ahead" && !lacksKeys) return await this.enter(copyFrom);
       if (lineage !== "same") return this.forked("a recovery has chosen another node");
@@ -171,7 +173,7 @@ export class Waiting {
     return new StrongroomError("LOG_REPLACED", `${this.held}; ${cause}`);
   }
 
-  /** Applies the entries of a log that nobody can extend. */
+  /** Applies the entries of a log that no node can extend. */
   private async settle({ closure }: LogCondition, last: LogIndex): Promise<StrongroomError> {
     const { applier, machine } = this.replica;
     if (this.logMatch === "continues" && machine.appliedIndex < last && this.stuck === null) {
@@ -185,11 +187,11 @@ export class Waiting {
     return this.lost();
   }
 
-  /** For a log that is open, and does not end before this node's last entry. */
+  /** Handles a log that is open and does not end before this node's last entry. */
   private async enter(copyFrom: number): Promise<Entrance | StrongroomError> {
     const { log, replica, logMatch } = this;
-    if (logMatch === "fork") return this.forked("the log has another entry there");
-    // Without a leader, the node's own attempt at a failed entry may be the only way on.
+    if (logMatch === "fork") return this.forked("the log has a different entry there");
+    // Without a leader, retrying a failed entry on this node may be the only way forward.
     const prefersCopy = copyFrom === 1 || (copyFrom > 1 && otherLeader(log).length > 0);
     if (logMatch === "continues" && !prefersCopy) return "follow";
     const { position } = replica;
@@ -209,7 +211,7 @@ export class Waiting {
   }
 
   /**
-   * Handles `adoptCall`. The node opens its group again when it finds the log open.
+   * Handles `adoptCall`. The node reopens its group when it finds the log open.
    * @throws RECOVERY_INTERRUPTED, RECOVERY_BACKUP_*.
    */
   adopt({ closure, position, generation, ignoresBackup }: AdoptionOrder): Promise<void> {

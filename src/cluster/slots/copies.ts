@@ -1,7 +1,7 @@
 /**
- * Reads the keys of some slots while clients change them: first all keys, then again those that
- * have changed. Hazard: a change that is missed would be lost by the move. So every change of a key
- * is noted when it is applied, and its note is removed when the key is read.
+ * Reads the keys of a set of slots while clients are changing them: first all keys, then those that
+ * have changed since. Hazard: the migration would lose any change that is missed. Every change
+ * therefore marks its key when it is applied, and the mark is cleared when the key is read.
  * @module
  */
 
@@ -20,9 +20,9 @@ import { discardReply } from "../../state/machine/discard.ts";
 import { CopyQueue } from "./copy-queue.ts";
 import { ValueCopies } from "./value-copies.ts";
 
-/** Index slots of one step. Each may need a read from the disk. */
+/** Index slots per step. Each may require a disk read. */
 const scanStep = 32;
-/** Time after which a part is complete, because clients wait meanwhile. */
+/** The time limit for reading one part, because clients wait in the meantime. */
 const partMsMax = 4;
 /** This many elements take about as long to copy as one key. */
 const elementsPerKey = 10;
@@ -31,26 +31,30 @@ export interface CopiesDeps {
   readonly engine: Pick<Engine, "read">;
   readonly databases: Databases;
   readonly monotonicMs: () => number;
-  /** @throws StrongroomError if the node may not read any more. Its store may be closed then. */
+  /**
+   * @throws StrongroomError if the node may no longer read, in which case its store may be closed.
+   */
   readonly requireLeader: () => void;
 }
 
 export class SlotCopies implements ChangeObserver {
   /** Names of keys that have changed since they were read, one character per byte. */
   private readonly changedKeys = new Set<string>();
-  /** True once all keys have been deleted or exchanged. The move must begin again. */
+  /** True once all keys have been deleted or swapped, in which case the migration must restart. */
   isFlushed = false;
   readonly values: ValueCopies;
   private readonly queue = new CopyQueue();
   private readonly deps: CopiesDeps;
   private readonly slots: SlotTable;
   private readonly deletes: boolean;
-  /** Keys that the scan has found, and that are not read yet. */
+  /** Keys that the scan has found but that have not been read yet. */
   private found: Buffer[] = [];
   /** Null after the last step of the scan. */
   private cursor: bigint | null = 0n;
   private isScanned = false;
-  /** The keys of all slots: at the start of the scan, and those that it has passed. */
+  /**
+   * Key counts over all slots: the total at the start of the scan, and the number scanned so far.
+   */
   private readonly keys = { all: 0, passed: 0 };
 
   /** @param deletes - Find the keys without their values, to delete them. */
@@ -76,14 +80,14 @@ export class SlotCopies implements ChangeObserver {
     return this.isScanned ? 1 : Math.min(1, this.keys.passed / Math.max(1, this.keys.all));
   }
 
-  /** The work that is left for `nextChanged`, as a number of keys. 0: the copy is up to date. */
+  /** The work left for `nextChanged`, as a number of keys. 0 means that the copy is up to date. */
   get changes(): number {
     const elements = this.queue.length + this.values.remaining;
     return this.changedKeys.size + Math.ceil(elements / elementsPerKey);
   }
 
   /**
-   * Reads the next part of the scan. Null: all keys were read.
+   * Reads the next part of the scan. Returns null once all keys have been read.
    * @throws SLOTS_VALUE_TOO_LARGE; STORE_RECORD_DAMAGED; as `requireLeader`.
    */
   next(): MovedKey[] | null {
@@ -93,7 +97,7 @@ export class SlotCopies implements ChangeObserver {
       if (key !== undefined) this.read(db, key);
       else if (this.cursor === null) this.isScanned = true;
       else {
-        // A corrupted record may belong to any key. It must not be left out of a move.
+        // A corrupted record may belong to any key, so a migration must not skip it.
         const page = keyspace.directory.scan(db.number, this.cursor, scanStep, !this.deletes);
         if (this.cursor === 0n) this.keys.all = keyspace.directory.count(db.number);
         this.keys.passed += page.keys.length;
@@ -104,7 +108,9 @@ export class SlotCopies implements ChangeObserver {
     });
   }
 
-  /** Reads some of the changes. @param msMax - Time that it may take. @throws as `next`. */
+  /**
+   * Reads some of the changes. @param msMax - The time limit. @throws the same errors as `next`.
+   */
   nextChanged(msMax = partMsMax): MovedKey[] {
     return this.part(({ db }) => {
       const [name] = this.changedKeys;

@@ -1,6 +1,6 @@
 /**
- * Holds copies of keys and edits of large values until they are sent, and divides them into parts.
- * One part becomes one write at the target. The queue keeps the order.
+ * Buffers copies of keys and edits of large values until they are sent, and splits them into parts
+ * without reordering them. Each part becomes one write on the target.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -20,9 +20,9 @@ type Item = MovedKey | KeyEdit;
 
 /** A single item may be larger. */
 const partBytesMax = 512 << 10;
-/** Memory of an item besides its data. It also limits a part to 2,048 items. */
+/** The memory overhead of an item. It also limits a part to 2,048 items. */
 const itemBytes = 256;
-/** An item must fit into one log entry of the target. */
+/** An item must fit into one of the target's log entries. */
 const itemBytesMax = 63 << 20;
 
 function sizeOf(item: Item): number {
@@ -31,7 +31,7 @@ function sizeOf(item: Item): number {
 }
 
 export class CopyQueue {
-  /** Approximate memory of all items. */
+  /** The approximate memory used by all items. */
   bytes = 0;
   private readonly items = new Queue<Item>();
 

@@ -1,7 +1,7 @@
 /**
- * The state of a group that affects how its keys behave, but does not move with them: users,
- * functions and settings. Hazard: at a group without them, clients would lose their access, or get
- * more of it. So a move compares this state first.
+ * The group state that affects how keys behave but does not migrate with them: users, functions and
+ * settings. Hazard: in a group where these differ, clients would lose or gain access, so a
+ * migration compares this state first.
  * @module
  */
 import { call } from "../../replica/api/call.ts";

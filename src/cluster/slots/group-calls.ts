@@ -10,7 +10,11 @@ import { difference, formatSlots, parseSlots } from "../../base/slots.ts";
 import { definePeerCall, type PeerCall } from "../../replica/api/peer-call.ts";
 import type { Peers } from "../../replica/api/peers.ts";
 import type { MovedKey } from "../../state/commands/server/moved-keys.ts";
-import { type OutgoingMove, SlotState, type SlotTable } from "../../state/keyspace/slots/state.ts";
+import {
+  type OutgoingMigration,
+  SlotState,
+  type SlotTable,
+} from "../../state/keyspace/slots/state.ts";
 import type { RowChange } from "../../state/keyspace/stored-rows.ts";
 import type { ClusterGroups } from "../../storage/log/cluster-groups.ts";
 import type { GroupSide } from "./group-side.ts";
@@ -77,7 +81,7 @@ const writeCall = definePeerCall(
 
 export const slotCalls = [stateCall, timeCall, environmentCall, beginCall, changeCall, writeCall];
 
-/** The way to the leaders of all groups. */
+/** Reaches the leaders of all groups. */
 export interface GroupCalls {
   /** The number of this node's group. */
   readonly own: number;
@@ -88,7 +92,7 @@ export interface GroupCalls {
     request: Request,
   ): Promise<Result>;
   /** Resolves when this node knows that the target of the migration owns the slots. */
-  isKnown(move: OutgoingMove): Promise<void>;
+  isKnown(migration: OutgoingMigration): Promise<void>;
 }
 
 const ownerPollMs = 5;

@@ -1,5 +1,5 @@
 /**
- * One of the two groups of a move, as the leader of the source uses it. The same calls work
+ * One of the two groups in a slot migration, as seen by the source's leader. The same methods work
  * for its own group and, over the network, for the target.
  * @module
  */
@@ -14,14 +14,14 @@ import { CommandError } from "../../state/keyspace/errors.ts";
 import { SlotState } from "../../state/keyspace/slots/state.ts";
 import type { RowChange } from "../../state/keyspace/stored-rows.ts";
 
-/** Each call throws NODE_NOT_LEADER or PEER_UNREACHABLE if the group's leader does not answer. */
+/** Each call throws NODE_NOT_LEADER or PEER_UNREACHABLE if the group's leader does not respond. */
 export interface GroupSide {
   state(): Promise<SlotState>;
-  /** @returns false if a row had another text by then. Nothing has changed then. */
+  /** @returns false, without changing anything, if a row did not have the expected value. */
   change(changes: readonly RowChange[]): Promise<boolean>;
-  /** The time by which keys expire in this group, in ms since 1970. It never goes back. */
+  /** The time against which keys expire in this group, in ms since 1970. It never decreases. */
   nowMs(): Promise<number>;
-  /** As `change`, and writes keys in the same step. */
+  /** Like `change`, but also writes keys in the same step. */
   write(row: RowChange, keys: readonly MovedKey[]): Promise<boolean>;
 }
 
@@ -32,7 +32,7 @@ export class OwnSide implements GroupSide {
     this.replica = replica;
   }
 
-  /** @throws NODE_NOT_LEADER, NODE_STOPPING, or the reason of a halt. */
+  /** @throws NODE_NOT_LEADER, NODE_STOPPING, or the reason for a halt. */
   requireLeader(): void {
     this.replica.state.requireLeader();
   }
@@ -54,7 +54,7 @@ export class OwnSide implements GroupSide {
       if (!(error instanceof CommandError)) throw error;
       throw new StrongroomError("SLOTS_MOVE_FAILED", error.message);
     } finally {
-      // The other nodes learn at once where to send clients.
+      // This tells the other nodes immediately where to send clients.
       const incarnation = cluster?.self.incarnation ?? "";
       node.cluster?.groups?.publish(engine.slots.text, incarnation);
     }
@@ -65,7 +65,7 @@ export class OwnSide implements GroupSide {
     return readInternalLocally(this.replica.engine, (db) => db.nowMs);
   }
 
-  /** Like a client, it waits while the group has too much data that is not flushed. */
+  /** Like a client, it waits while the group has too much unflushed data. */
   async write(row: RowChange, keys: readonly MovedKey[]): Promise<boolean> {
     const { replica } = this;
     const check = (): void => {

@@ -1,6 +1,7 @@
 /**
- * The slot migrations from and to this node's group. While the node leads, it ends moves that an
- * earlier leader has begun, and deletes the keys of slots that the group has given away.
+ * Slot migrations from and to this node's group. While the node is the leader, it finishes
+ * migrations that an earlier leader started, and deletes the keys of slots that the group has given
+ * away.
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
@@ -10,23 +11,23 @@ import { type CopiesDeps, SlotCopies } from "./copies.ts";
 import { environmentOf } from "./environment.ts";
 import { type GroupCalls, type LocalGroup, RemoteSide } from "./group-calls.ts";
 import { OwnSide } from "./group-side.ts";
-import { beginMove, finishMove, type MoveDeps, runMove } from "./move.ts";
+import { beginMigration, finishMigration, type MigrationDeps, runMigration } from "./migration.ts";
 
-/** Pause between two parts of a deletion, in which clients are served. */
+/** The pause between parts of a deletion, during which clients are served. */
 const pauseMs = 1;
 
 export class SlotMigrations implements LocalGroup {
-  /** Resolves at the end of the present move. */
+  /** Resolves when the current migration ends. */
   running: Promise<void> = Promise.resolve();
   /** The copies of the migration in progress; null if there is none. */
   copies: SlotCopies | null = null;
   private readonly replica: Replica;
   readonly own: OwnSide;
-  private readonly deps: MoveDeps;
+  private readonly deps: MigrationDeps;
   private readonly source: CopiesDeps;
-  private isMoving = false;
+  private isMigrating = false;
   private isDeleting = false;
-  /** True during the handover of a move. Blocked clients are redirected at its end. */
+  /** True during a migration's handover. Blocked clients are redirected when it ends. */
   private isHolding = false;
 
   constructor(replica: Replica, groups: GroupCalls) {
@@ -54,17 +55,17 @@ export class SlotMigrations implements LocalGroup {
       },
       hold: () => this.holdClients(),
       isErasing: () => replica.erasures.isDeleting,
-      isKnown: (move) => groups.isKnown(move),
+      isKnown: (migration) => groups.isKnown(migration),
       scheduler,
       monotonicMs,
     };
   }
 
-  /** True while slots move from or to this group. */
+  /** True while slots are migrating from or to this group. */
   get isBusy(): boolean {
     const state = new SlotState(this.replica.engine.slots.rows);
     const receives = (source: number): boolean => state.incoming(source)?.state === "receiving";
-    return this.isMoving || state.sources.some(receives);
+    return this.isMigrating || state.sources.some(receives);
   }
 
   environment(): Promise<string[]> {
@@ -72,23 +73,24 @@ export class SlotMigrations implements LocalGroup {
   }
 
   /**
-   * Begins to move slots.
-   * @returns the number of the move. The replicated state has its result.
-   * @throws as `beginMove`; SLOTS_MOVE_FAILED if another database than 0 has keys.
+   * Starts migrating slots.
+   * @returns the migration's number. Its result appears in the replicated state.
+   * @throws SLOTS_MOVE_FAILED if a database other than 0 has keys, and the errors of
+   *   `beginMigration`.
    */
   async begin(target: number, slots: SlotTable): Promise<number> {
-    if (this.isMoving) throw new StrongroomError("SLOTS_MOVE_RUNNING");
+    if (this.isMigrating) throw new StrongroomError("SLOTS_MOVE_RUNNING");
     const { directory } = this.replica.databases;
     for (let number = 1; number < this.replica.databases.databaseCount; number++)
       if (directory.count(number) > 0)
         throw new StrongroomError("SLOTS_MOVE_FAILED", `database ${number} has keys`);
-    this.isMoving = true;
+    this.isMigrating = true;
     try {
-      const move = await beginMove(this.deps, target, slots);
-      this.run(() => runMove(this.deps, move));
-      return move.number;
+      const migration = await beginMigration(this.deps, target, slots);
+      this.run(() => runMigration(this.deps, migration));
+      return migration.number;
     } catch (error) {
-      this.isMoving = false;
+      this.isMigrating = false;
       throw error;
     }
   }
@@ -103,20 +105,20 @@ export class SlotMigrations implements LocalGroup {
   }
 
   private run(work: () => Promise<void>): void {
-    this.isMoving = true;
+    this.isMigrating = true;
     this.running = work()
       .catch(later)
       .finally(() => {
-        this.isMoving = false;
+        this.isMigrating = false;
       });
   }
 
-  /** Call it a few times per second while this node leads. */
+  /** Call a few times per second while this node is the leader. */
   tick(): void {
     const { rows } = this.replica.engine.slots;
     const state = rows.get("out")?.split(" ")[1] ?? "ended";
-    if (state !== "ended" && !this.isMoving) this.run(() => finishMove(this.deps));
-    // The deletion of a stream would answer a blocked XREADGROUP with NOGROUP instead of MOVED.
+    if (state !== "ended" && !this.isMigrating) this.run(() => finishMigration(this.deps));
+    // Deleting a stream now would answer a blocked XREADGROUP with NOGROUP instead of MOVED.
     if (!rows.has(leftoverRow) || this.isDeleting || this.isHolding) return;
     this.isDeleting = true;
     this.deleteLeftover()
@@ -140,7 +142,7 @@ export class SlotMigrations implements LocalGroup {
   }
 }
 
-/** The next tick, or the next leader, tries again. */
+/** The next tick or the next leader retries. */
 function later(error: unknown): void {
   if (!isStrongroomError(error)) throw error;
 }

@@ -1,9 +1,9 @@
 /**
- * Reads values into the queue of a move. A small value becomes a DUMP payload. A large one becomes
- * edits, so that it blocks neither group and needs little memory.
+ * Reads values into a migration's queue. A small value becomes a DUMP payload. A large one becomes
+ * a series of edits, so that it blocks neither group and needs little memory.
  *
- * Hazard: if a large collection expired at the target, later edits would create an incomplete one.
- * So it gets its expiry only after its last edit.
+ * Hazard: if a large collection expired on the target, later edits would recreate it incompletely,
+ * so its expiry is set only after its last edit.
  * @module
  */
 import { payloadOf } from "../../state/commands/rdb/dumping.ts";
@@ -17,10 +17,10 @@ import {
 import { encodeEdits } from "../../state/keyspace/slots/edits.ts";
 import type { CopyQueue } from "./copy-queue.ts";
 
-/** Limits of a collection that is copied as a whole. */
+/** The size limits for a collection that is copied in one piece. */
 const wholeElementsMax = 1000;
 const wholeBytesMax = 256 << 10;
-/** If more waits in the queue, the copy of a changing collection stops. It begins again later. */
+/** If the queue holds more than this, copying a changing collection stops and restarts later. */
 const queuedBytesMax = 128 << 20;
 
 const nothing = Buffer.alloc(0);
@@ -55,7 +55,7 @@ export class ValueCopies {
     return count;
   }
 
-  /** Deletes the key at the target. */
+  /** Deletes the key on the target. */
   delete(key: Buffer): void {
     this.queue.push({ key, expireAt: 0, payload: nothing });
   }
@@ -107,7 +107,7 @@ export class ValueCopies {
     return true;
   }
 
-  /** Ends the copies of large collections, and adds their expiries to the queue. */
+  /** Finishes copying large collections, and adds their expiries to the queue. */
   end(): void {
     for (const large of this.large.values()) {
       this.setExpiry(large.key, large.copy.type, large.expireAt);

@@ -1,8 +1,8 @@
 /**
  * Encrypts and decrypts the stream of a snapshot. The chunks are numbered, and the last one is
- * marked, so that nobody can remove, repeat, reorder or cut off chunks unnoticed. Every chunk also
+ * marked, so that removed, repeated, reordered or truncated chunks are detected. Every chunk also
  * authenticates the header of its stream. The construction is STREAM (Hoang, Reyhanitabar, Rogaway
- * and Vizár, 2015). Each stream has its own key, derived with a random salt.
+ * and Vizár, 2015). Each stream has its own key, derived with a random salt. See
  * docs/formats/snapshot.md.
  * @module
  */
@@ -16,7 +16,7 @@ const magic = Buffer.from("STRMSNAP", "latin1");
 const version = 1;
 const domain = Buffer.from("strongroom/1/snapshot\0", "latin1");
 export const snapshotSaltBytes = 32;
-/** Number and flag, before the nonce. */
+/** The size of the number and the flag that precede the nonce. */
 const aadBytes = 9;
 const nonceBytes = 12;
 const tagBytes = 16;
@@ -27,7 +27,7 @@ export const chunkTextBytes = 1 << 20;
 export interface SnapshotHeader {
   readonly cluster: Buffer;
   readonly group: number;
-  /** The state is that after this entry, and the log up to it has this digest. */
+  /** The snapshot is the state after this entry, and the log up to that entry has this digest. */
   readonly index: number;
   readonly logDigest: Buffer;
   readonly salt: Buffer;
@@ -56,8 +56,8 @@ export function decodeHeader(bytes: Buffer): SnapshotHeader {
 }
 
 /**
- * The secret of all streams of a group. It comes from the index key, which never changes, so a
- * transfer does not depend on a rotation. The peer key decides who gets a stream.
+ * The secret for all of a group's streams. It is derived from the index key, which never changes,
+ * so rotations do not affect a transfer. The peer key controls who can request a stream.
  */
 export function snapshotSecretOf({ keeper: { document }, keystore }: NodeContext): Buffer {
   return keystore.macKey(document.clear?.keyId ?? activeKey(document, "index"), "snapshot");
@@ -92,7 +92,7 @@ export class SnapshotChunks {
 
   /**
    * Decrypts the next chunk in place.
-   * @throws CRYPTO_TAG_MISMATCH if it is not the next one, or was changed.
+   * @throws CRYPTO_TAG_MISMATCH if the chunk is out of order or was modified.
    */
   open(chunk: Buffer): { readonly text: Buffer; readonly last: boolean } {
     const length = chunk.length - textAt - tagBytes;
@@ -111,8 +111,8 @@ export class SnapshotChunks {
 }
 
 /**
- * Continues the digest of a file with the text of its next chunk.
- * @param digest - Hex digits; empty at the beginning of the file.
+ * Extends a file's digest with the plaintext of its next chunk.
+ * @param digest - In hexadecimal; empty at the start of the file.
  */
 export function extendDigest(primitives: Primitives, digest: string, text: Uint8Array): string {
   const both = Buffer.concat([Buffer.from(digest, "hex"), primitives.sha256(text)]);

@@ -1,6 +1,5 @@
 /**
- * Gets a snapshot from another node of the cluster, for a node whose next entry is no longer in the
- * log.
+ * Fetches a snapshot from another node when this node's next entry is no longer in the log.
  * @module
  */
 
@@ -12,12 +11,12 @@ import type { ClusterLog, Member } from "../../storage/log/cluster-log.ts";
 import { discardIncoming, type Receiver, receiveSnapshot } from "./receive.ts";
 
 const pauseMs = 200;
-/** Pause after all senders have failed. */
+/** The delay after all senders have failed. */
 const failedPauseMs = 1000;
-/** Attempts without a new complete file after which another node is asked. */
+/** The number of attempts without a new complete file before another node is tried. */
 const attemptsMax = 5;
 
-/** The best sender first. The leader has the most other work. */
+/** Orders the senders by preference. The leader comes last, because it is the busiest. */
 function ranked(log: ClusterLog, senders: readonly Member[]): Member[] {
   const leader = log.leader?.incarnation;
   const rank = ({ incarnation }: Member): number => (incarnation === leader ? 1 : 0);
@@ -25,9 +24,9 @@ function ranked(log: ClusterLog, senders: readonly Member[]): Member[] {
 }
 
 /**
- * Replaces the store, which must be closed. Asks one node after the other until one has sent its
- * whole state.
- * @returns false if none has. The store is then unchanged, or empty.
+ * Replaces the store, which must be closed. Tries each node in turn until one has sent its whole
+ * state.
+ * @returns false if none did, in which case the store is unchanged or empty.
  * @throws NODE_STOPPING, and errors of this node's disk.
  */
 export async function fetchSnapshot(
@@ -53,7 +52,7 @@ export async function fetchSnapshot(
   return false;
 }
 
-/** After a lost connection, it keeps the complete files and asks for the rest. */
+/** After a lost connection, it keeps the complete files and requests the rest. */
 async function fetchFrom(
   { peers: { network }, scheduler, stopping }: NodeSystem,
   log: ClusterLog,
@@ -82,7 +81,7 @@ function requireRunning(stopping: () => boolean): void {
   if (stopping()) throw new StrongroomError("NODE_STOPPING");
 }
 
-/** Ends the transfer when the node is asked to stop. */
+/** Aborts the transfer when the node is asked to stop. */
 async function* whileRunning(
   stream: AsyncIterable<Buffer>,
   stopping: () => boolean,

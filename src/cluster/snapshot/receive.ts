@@ -1,7 +1,7 @@
 /**
- * Replaces the store of this node by a snapshot of another one. While the file `incoming` exists,
- * the store is incomplete. After a crash the next start deletes it, and the node begins again with
- * no data.
+ * Replaces this node's store with a snapshot from another node. The store is incomplete while the
+ * file `incoming` exists. After a crash, the next start deletes the store, and the node starts over
+ * with no data.
  * @module
  */
 import { equalBytes } from "../../base/bytes.ts";
@@ -19,16 +19,18 @@ export interface Receiver {
   readonly cluster: Buffer;
   readonly group: number;
   readonly secret: Uint8Array;
-  /** The position of the present store. The sender must contain it. */
+  /** The position of the current store. The sender must contain it. */
   readonly position: Position;
-  /** Called when the present store is given up, before the first file of the new one. */
+  /**
+   * Called when the current store is discarded, before the first file of the new one is written.
+   */
   readonly replacing: () => Promise<unknown>;
 }
 
 const nameBytesMax = 64;
 
 /**
- * Deletes an incomplete store. Call it before anything reads the data directory.
+ * Deletes an incomplete store. Must be called before anything reads the data directory.
  * @returns true if there was one.
  */
 export function discardIncoming(disk: Disk, dataDir: string): boolean {
@@ -49,7 +51,7 @@ function clearStore(disk: Disk, dataDir: string, kept = new Set<string>()): void
 
 /**
  * Writes the snapshot. The store must be closed.
- * @param held - Digests of the complete files of earlier attempts. This call adds its own.
+ * @param held - Digests of the complete files from earlier attempts. This call adds its own.
  * @returns the index of the last entry that the new store contains.
  * @throws CRYPTO_TAG_MISMATCH, FORMAT_*, SIDECAR_FOREIGN, and the errors of the other node. The
  *   store is then empty or incomplete: try again, or call `discardIncoming`.
@@ -68,7 +70,7 @@ export async function receiveSnapshot(
     if (first.done === true) throw new StrongroomError("FORMAT_TRUNCATED", "a snapshot");
     const header = decodeHeader(first.value);
     if (!equalBytes(header.cluster, receiver.cluster) || header.group !== receiver.group)
-      throw new StrongroomError("SIDECAR_FOREIGN", "a snapshot of another cluster");
+      throw new StrongroomError("SIDECAR_FOREIGN", "the snapshot is from another cluster");
     if (header.index < receiver.position.index)
       throw new StrongroomError("PEER_BEHIND", `its store is at entry ${header.index}`);
     opener = new SnapshotChunks(primitives, secret, first.value);
@@ -83,7 +85,7 @@ export async function receiveSnapshot(
       isLast = last;
     }
     files.finish();
-    // The sender may have compacted files of an earlier attempt.
+    // The sender may have compacted away files from an earlier attempt.
     clearStore(disk, dataDir, files.names);
     disk.syncDirectory(dataDir);
     disk.unlink(`${dataDir}/${folders.incoming}`);
@@ -96,9 +98,9 @@ export async function receiveSnapshot(
   }
 }
 
-/** Splits the text of a snapshot into its files. A file's label is never divided among chunks. */
+/** Splits a snapshot's plaintext into files. A file's label never spans chunks. */
 class IncomingFiles {
-  /** The files that the stream has named so far. */
+  /** The files that have appeared in the stream so far. */
   readonly names = new Set<string>();
   private readonly disk: Disk;
   private readonly primitives: Primitives;
@@ -124,7 +126,7 @@ class IncomingFiles {
       return;
     }
     if (this.at + text.length > this.size)
-      throw new StrongroomError("FORMAT_RANGE", "a file of a snapshot is too long");
+      throw new StrongroomError("FORMAT_RANGE", "a file in the snapshot is too long");
     this.file?.write(text, this.at);
     this.digest = extendDigest(this.primitives, this.digest, text);
     this.at += text.length;
@@ -149,7 +151,7 @@ class IncomingFiles {
     if (this.size === 0) await this.end();
   }
 
-  /** The node relays its clients meanwhile, so it must not wait for the disk. */
+  /** The node relays its clients in the meantime, so it must not block on the disk. */
   private async end(): Promise<void> {
     const { file } = this;
     if (file !== null)

@@ -1,7 +1,7 @@
 /**
- * Sends the state of this node to another one: the files of the store, as they are after a flush.
- * They contain exactly the state after one log entry, encrypted under keys that every member holds.
- * Hard links keep the files while the node continues to write and to compact.
+ * Sends this node's state to another node, in the form of the store's files after a flush. They
+ * contain exactly the state after one log entry, encrypted under keys that every member holds. Hard
+ * links preserve the files while the node continues to write and compact.
  * @module
  */
 import { ByteWriter } from "../../base/bytes.ts";
@@ -55,7 +55,7 @@ export async function* sendSnapshot(
   }
 }
 
-/** The files one after the other: `name length u8 | name | size u64 | is held u8 | bytes`. */
+/** The concatenated files, each as `name length u8 | name | size u64 | is held u8 | bytes`. */
 async function* texts(
   { node }: Replica,
   directory: string,

@@ -3,7 +3,7 @@
  *
  * Hazard: a key could escape with its slot, from a group that has not deleted it to one that has
  * finished. So a group searches only once all groups have recorded the erasure, and gives no slots
- * away until it has finished (`cluster/slots/move.ts`).
+ * away until it has finished (`cluster/slots/migration.ts`).
  * @module
  */
 

@@ -18,7 +18,7 @@ import { Rewrapping } from "../../key-management/rewrap.ts";
 import { Rotation } from "../../key-management/rotation.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { SlotState } from "../../state/keyspace/slots/state.ts";
-import { dropMove } from "../../state/keyspace/slots/steps.ts";
+import { dropMigration } from "../../state/keyspace/slots/steps.ts";
 
 async function lead(replica: Replica): Promise<void> {
   await replica.log.start();
@@ -32,7 +32,7 @@ async function dropUndoneMoves({ engine: { slots } }: Replica, { undone }: Cut):
     const state = new SlotState(slots.rows);
     const move = state.incoming(source);
     if (move?.state !== "receiving" && move?.state !== "complete") continue;
-    await slots.change(dropMove(state, source, move));
+    await slots.change(dropMigration(state, source, move));
   }
 }
 

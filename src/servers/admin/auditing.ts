@@ -1,7 +1,7 @@
 /**
  * Records requests on the admin port in the audit log: changes, failures, and requests without
- * valid credentials. Only numbers, switches and the purpose of a key are recorded. Text fields may
- * contain addresses and credentials of KEKs.
+ * valid credentials. Only numbers, booleans and key purposes are recorded, because text fields may
+ * contain KEK addresses and credentials.
  * @module
  */
 import type { TLSSocket } from "node:tls";
@@ -31,7 +31,7 @@ export function callerOf({ socket }: AdminRequest, { credential, user }: Princip
 
 /**
  * Records a request that was refused before its body was read.
- * @param what - Method of the service or path of the page; null if there is neither.
+ * @param what - The service method or page path, or null if there is neither.
  */
 export function noteRefusal(
   audit: Audit,

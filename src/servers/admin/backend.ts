@@ -19,8 +19,8 @@ export interface AdminBackend {
   /** Flushes all applied changes to the store. */
   checkpoint(): Promise<unknown>;
   /**
-   * Decrypts all data while the node serves. The last progress has the phase `done`.
-   * @param bytesPerSecond - 0: the node's default.
+   * Decrypts all data while the node is serving. The last progress report has the phase `done`.
+   * @param bytesPerSecond - 0 selects the node's default.
    */
   verify(bytesPerSecond: number): AsyncIterable<VerifyProgress>;
   openBackup: StrongroomNode["openBackup"];

@@ -30,7 +30,7 @@ export async function listBackup(backend: AdminBackend) {
   await using all = new Timelines(source);
   const { timelines } = await listTimelines(all, systemClock.nowMs()).catch((cause) => {
     if (!source.signal.aborted) throw cause;
-    throw new StrongroomError("DESTINATION_UNREACHABLE", "no answer in time", { cause });
+    throw new StrongroomError("DESTINATION_UNREACHABLE", "no response in time", { cause });
   });
   return {
     destination: source.objects.url,
@@ -56,7 +56,7 @@ async function verifyAll(all: Timelines, full: boolean, begins: (nth: number, of
   }
   const problems = results.flatMap((one) => one.problems);
   if (problems.length === 0 && !results.some(({ overview }) => overview?.base))
-    throw new StrongroomError("BACKUP_NOT_FOUND", "no timeline has a base");
+    throw new StrongroomError("BACKUP_NOT_FOUND", "no timeline has a base backup");
   return {
     isDone: true,
     part: 1,
@@ -84,7 +84,7 @@ export async function* verifyBackup(
     before = nth;
     count = of;
   });
-  // The keys stay until the work has ended, also after the client has gone.
+  // The keys are kept until the work finishes, even if the client has disconnected.
   await using _ended = {
     [Symbol.asyncDispose]: () =>
       work.then(

@@ -1,5 +1,5 @@
 /**
- * Joins the statements of all groups into the certificate of an erasure.
+ * Combines the statements of all groups into an erasure certificate.
  * @module
  */
 import { create } from "@bufbuild/protobuf";
@@ -34,7 +34,7 @@ export async function gatherCertificate(
     answer.then(
       (text): SignedStatement[] => [JSON.parse(text)],
       (error) => {
-        // A group that came after an erasure has no part in it.
+        // A group that was added after an erasure is not part of it.
         if (isErasure && isStrongroomError(error, "ERASE_UNKNOWN")) return [];
         throw error;
       },
@@ -44,6 +44,9 @@ export async function gatherCertificate(
   if (statements.length === 0) throw new StrongroomError("ERASE_UNKNOWN");
   const certificate = certificateOf(statements);
   if (isErasure && !certificate.erasures.includes(id))
-    throw new StrongroomError("ERASE_UNKNOWN", "a group of the erasure has no certificate of it");
+    throw new StrongroomError(
+      "ERASE_UNKNOWN",
+      "a group that took part in the erasure has no certificate for it",
+    );
   return certificateText(certificate);
 }

@@ -1,7 +1,7 @@
 /**
- * A client of the admin service, which connects to a node by its data directory or by its address.
- * It converts responses to plain objects and errors to the StrongroomError that the node threw.
- * Every change has a request id, so that a lost response can be requested again.
+ * A client for the admin service, which connects to a node by its data directory or its address. It
+ * converts responses to plain objects, and errors to the StrongroomError that the node threw. Every
+ * change has a request id, so that it can be retried after a lost response.
  * @module
  */
 
@@ -29,7 +29,7 @@ import { transportTo } from "./transport.ts";
 
 export { type AdminTarget, findNode } from "./find.ts";
 
-/** A completed change, and the id to request its result again. */
+/** A completed change, with the id that retrieves its result again. */
 export type Done = Applied & { readonly requestId: string };
 export type RewriteDone = Response<proto.StartRewriteResponse>;
 export type ClusterMember = Plain<proto.ClusterMember>;
@@ -43,7 +43,7 @@ export interface AdminStatus {
   readonly keyring: KeyringInfo;
 }
 
-/** Fields of responses that are always present, and have a narrower type than the schema states. */
+/** Response fields that are always present and have a narrower type than the schema declares. */
 interface KnownFields {
   readonly events: readonly KeyEvent[];
   readonly keyring: KeyringInfo;
@@ -89,7 +89,7 @@ function maybeSent(error: unknown): boolean {
   return code !== undefined && !["ECONNREFUSED", "ENOTFOUND", "ENOENT"].includes(code);
 }
 
-/** The generated function of a method. */
+/** The generated function for a method. */
 type RawCall<Result> = (request: Message, options?: CallOptions) => Result;
 
 function unary(input: DescMessage, call: RawCall<Promise<{ readonly applied?: Done }>>) {
@@ -163,7 +163,7 @@ function statusOf(message: Response<proto.GetStatusResponse>): AdminStatus {
   return { node: status, keyring };
 }
 
-/** A token with which a browser logs in to the console, once. */
+/** A one-time token that logs a browser in to the console. */
 export async function createLoginToken(target: AdminTarget) {
   try {
     return await createClient(SessionService, transportTo(target)).createLoginToken({});
@@ -172,7 +172,7 @@ export async function createLoginToken(target: AdminTarget) {
   }
 }
 
-/** A client of one node. It connects for each call and keeps no connection open. */
+/** A client for one node. It connects for each call and keeps no connection open. */
 export function connectAdmin(target: AdminTarget): AdminClient {
   const raw = createClient(AdminService, transportTo(target));
   const calls = AdminService.methods.map(({ localName, methodKind, input }) => {

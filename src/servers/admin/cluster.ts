@@ -1,5 +1,5 @@
 /**
- * Describes the nodes of the cluster, with the answers of the other nodes.
+ * Describes the cluster's nodes, based on the status that each one reports.
  * @module
  */
 
@@ -30,7 +30,7 @@ import { joinToken } from "./join-token.ts";
 
 type MemberInit = MessageInitShape<typeof ClusterMemberSchema>;
 
-/** Where the log of the cluster is. */
+/** The location of the cluster's log. */
 export interface EtcdPlace {
   readonly etcdEndpoints: string[];
   readonly etcdRoot: string;
@@ -47,32 +47,32 @@ export function clusterOf({ cluster }: AdminBackend): ClusterMembership {
 /** A node of any group. */
 interface FoundMember {
   readonly member: Member;
-  /** Undefined: the group of the node that answers. */
+  /** Undefined if the node is in this node's group. */
   readonly otherGroup?: number;
   readonly shown: Pick<MemberInit, "group" | "slots" | "leads">;
 }
 
-/** Number and slots of the group to which this node belongs. */
+/** The number and the slots of this node's group. */
 function ownGroup({ groups }: ClusterMembership): { group: number; slots: string } {
   const found = groups?.all.find(({ group }) => group === groups.own);
   const slots = found === undefined ? allSlots : formatSlots(found.slots);
   return { group: groups?.own ?? 0, slots };
 }
 
-/** All groups of the cluster, also those whose records in etcd are missing or refused. */
+/** All groups in the cluster, including those whose records in etcd are missing or rejected. */
 export function groupNumbers({ cluster }: AdminBackend): number[] {
   const groups = cluster?.groups ?? null;
   if (groups === null) return [];
   return [...new Set([groups.own, ...groups.all.map(({ group }) => group)])].sort((a, b) => a - b);
 }
 
-/** Leaves out the silent liveness records of a node that has a newer one. */
+/** Omits a node's expired liveness records if it has a newer one. */
 function latest(members: readonly Member[]): Member[] {
   const running = new Set(members.filter(({ alive }) => alive).map(({ nodeId }) => nodeId));
   return members.filter(({ alive, nodeId }) => alive || !running.has(nodeId));
 }
 
-/** The members of all groups that run, or that died moments ago. */
+/** The members of all groups that are running or that died moments ago. */
 function membersOf(cluster: ClusterMembership): FoundMember[] {
   const own = ownGroup(cluster);
   const listed = (group: number, slots: string, seen: Pick<GroupSummary, "members" | "leader">) =>
@@ -87,7 +87,7 @@ function membersOf(cluster: ClusterMembership): FoundMember[] {
   ];
 }
 
-/** Null if the node does not answer in time. */
+/** Null if the node does not respond in time. */
 async function statusOf(
   backend: AdminBackend,
   cluster: ClusterMembership,
@@ -103,7 +103,7 @@ function problemOf({ haltReason, writesRefused, encryption, cluster }: NodeStatu
   return haltReason ?? writesRefused ?? waits ?? cluster?.cutOff ?? "";
 }
 
-/** The nodes that run. @throws CLUSTER_NONE. */
+/** The running nodes. @throws CLUSTER_NONE. */
 export async function clusterMembers(
   backend: AdminBackend,
   scope: "own group" | "all groups",
@@ -141,7 +141,7 @@ export async function clusterMembers(
   return Promise.all(running);
 }
 
-/** The nodes of this group that do not run. */
+/** The nodes of this group that are not running. */
 export async function stoppedMembers(cluster: ClusterMembership): Promise<MemberInit[]> {
   const { group, slots } = ownGroup(cluster);
   return (await cluster.stopped()).map(({ nodeId, clientAddress }) => ({
@@ -176,7 +176,7 @@ export async function describeCluster(
 export async function examineGroup(backend: AdminBackend): Promise<ExamineGroupResponse> {
   const { storage, nodes } = await clusterOf(backend).examine();
   const examined = nodes.map(({ keyring, ...node }) => {
-    const late = ["the check of its KEKs has not ended in time: see `strongroom keys status`"];
+    const late = ["its KEK check did not finish in time; see `strongroom keys status`"];
     return { ...node, kekProblems: keyring === null ? late : kekWarnings(keyring) };
   });
   return toMessage(ExamineGroupResponseSchema, { etcd: storage, nodes: examined });
@@ -189,24 +189,27 @@ export async function compareReplicas(backend: AdminBackend): Promise<CompareRep
 
 /**
  * Removes a node from the cluster, and stops it. Returns once it has begun to stop.
- * @param nodeId - Empty: this node.
+ * @param nodeId - If empty, this node.
  * @throws CLUSTER_NONE, CLUSTER_NODE_UNKNOWN, PEER_UNREACHABLE.
  */
 export async function removeNode(backend: AdminBackend, nodeId: string): Promise<void> {
   const cluster = clusterOf(backend);
   const own = nodeId === "" || nodeId === cluster.self.nodeId;
   await cluster.remove(own ? cluster.self.nodeId : nodeId);
-  // The promise of `shutdown` resolves only when the process ends.
+  // `shutdown` resolves only when the process exits.
   if (own) void backend.engine.shutdown();
 }
 
-/** Takes one step of a recovery. @throws CLUSTER_NONE, ADMIN_REQUEST_INVALID, RECOVERY_*. */
+/** Performs one step of a recovery. @throws CLUSTER_NONE, ADMIN_REQUEST_INVALID, RECOVERY_*. */
 export async function recoverLog(
   backend: AdminBackend,
   { requestId: id, nodes, from, ignoreBackup: ignoresBackup }: RecoverLogRequest,
 ): Promise<RecoverLogResponse> {
   if (!/^[0-9a-f]{32}$/.test(id) || (nodes === 0 && from === ""))
-    throw new StrongroomError("ADMIN_REQUEST_INVALID", "it needs request_id, and nodes or from");
+    throw new StrongroomError(
+      "ADMIN_REQUEST_INVALID",
+      "request_id is required, together with either nodes or from",
+    );
   const request = { id, nodes, from, ignoresBackup };
   const { isNew, ...progress } = await clusterOf(backend).recover(request);
   // The audit log records the responses that have this field.

@@ -1,7 +1,7 @@
 /**
  * Converts between plain objects and protobuf messages. Both have the same field names; 64-bit
  * integers are numbers in objects and BigInts in messages. The types ensure that a field without a
- * counterpart does not compile.
+ * counterpart is a compile error.
  * @module
  */
 import {
@@ -14,7 +14,8 @@ import {
 import { assert } from "../../base/assert.ts";
 
 /**
- * The plain object type of a message: 64-bit integers are numbers, protobuf's own fields are gone.
+ * The plain object type of a message, with 64-bit integers as numbers and without protobuf's own
+ * fields.
  */
 export type Plain<T> = T extends bigint
   ? number
@@ -30,7 +31,7 @@ function toField(field: DescField, value: unknown): unknown {
   const one = (item: unknown): unknown => {
     if (field.message !== undefined) return toMessage(field.message, item as never);
     if (field.scalar === undefined || !wide.has(field.scalar)) return item;
-    // Measured speeds and times may have a fraction; the schema only has integers.
+    // Measured speeds and times may be fractional, but the schema has only integers.
     assert(Number.isFinite(item));
     return BigInt(Math.trunc(item as number));
   };

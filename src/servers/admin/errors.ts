@@ -48,14 +48,14 @@ export function wireError(error: unknown, requestId = ""): ConnectError {
   return new ConnectError(coded.explain(), word, undefined, [{ desc: RefusalSchema, value }]);
 }
 
-/** The error if no node, or another program, listens at the address. */
+/** The error for an address at which nothing, or a different program, is listening. */
 function absent(error: ConnectError): StrongroomError {
   const cause = (error.cause ?? {}) as NodeJS.ErrnoException;
-  const detail = cause.code ?? `another program uses its address: ${Code[error.code]}`;
+  const detail = cause.code ?? `another program is using its address: ${Code[error.code]}`;
   return new StrongroomError("ADMIN_NOT_RUNNING", detail, { cause: error });
 }
 
-/** Converts an error of a call: to the node's own error, if it sent one. */
+/** Converts a call's error to the node's own error, if the node sent one. */
 export function errorFromWire(thrown: unknown): StrongroomError {
   if (thrown instanceof StrongroomError) return thrown;
   const error = ConnectError.from(thrown);

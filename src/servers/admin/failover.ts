@@ -1,5 +1,5 @@
 /**
- * Lets another node of a group lead. The leader first answers the writes in progress.
+ * Hands a group's leadership to another node. The leader first answers the writes in flight.
  * @module
  */
 
@@ -18,7 +18,7 @@ import type { OtherGroups } from "./groups.ts";
 
 const pollMs = 50;
 const pollsMax = 300;
-/** A node may have an old view of the leader, and a slow successor may miss its turn. */
+/** A node may have a stale view of the leader, and a slow successor may miss its chance. */
 const attemptsMax = 3;
 const retryMs = 500;
 
@@ -46,7 +46,7 @@ async function nextLeader(cluster: ClusterMembership): Promise<string> {
 }
 
 /**
- * @returns the id of the node that leads afterwards.
+ * @returns the id of the new leader.
  * @throws CLUSTER_NO_SUCCESSOR, CLUSTER_NO_LEADER, NODE_NOT_LEADER, PEER_UNREACHABLE.
  */
 export async function failOver(

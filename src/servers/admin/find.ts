@@ -1,6 +1,6 @@
 /**
  * Finds the node that uses a data directory, through the files that the node wrote to the state
- * directory. A manipulated file could send the admin token to another host. So nothing in the data
+ * directory. A manipulated file could send the admin token to another host, so nothing in the data
  * directory is used, and without TLS only loopback addresses are accepted. The client is a separate
  * module, because loading it takes half a second of CPU time.
  * @module
@@ -24,7 +24,7 @@ export interface AdminTarget {
   readonly key?: string;
   /** The node's own certificate. Any other certificate is rejected, whatever its name. */
   readonly pinned?: string;
-  /** The node passes all calls on to this group of its cluster. */
+  /** The node forwards all calls to this group of its cluster. */
   readonly group?: number;
 }
 
@@ -40,7 +40,7 @@ function runningIn(
   const own = stateFolderOf(stateDir, dataDir);
   const found = readRunFile(disk, own);
   if (found !== null) return { folder: own, run: found };
-  // The node may use another path of the directory, through a link or a bind mount.
+  // The node may know the directory by a different path, through a link or a bind mount.
   const directory = identityOf(dataDir);
   const folders = whereStateUsable(stateDir, () => stateFolders(disk, stateDir));
   for (const folder of directory === null ? [] : folders) {
@@ -73,7 +73,7 @@ export function findNode(disk: Disk, stateDir: string, dataDir: string): AdminTa
   } catch (cause) {
     throw new StrongroomError("ADMIN_UNAUTHENTICATED", "the token file cannot be read", { cause });
   }
-  // A node that started meanwhile has the token, and maybe another address.
+  // A node that has started in the meantime owns the token, and may have a different address.
   if (readRunFile(disk, running.folder)?.url !== url)
     throw new StrongroomError("ADMIN_NOT_RUNNING", `${dataDir}: the node is starting`);
   return { url, token, ...(pinned === undefined ? {} : { pinned }) };

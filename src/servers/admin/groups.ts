@@ -1,5 +1,5 @@
 /**
- * Passes calls on to other groups of the cluster, so an operator needs only one node. This node
+ * Forwards calls to other groups of the cluster, so that an operator needs only one node. This node
  * checks the credentials and writes the audit log. The other node trusts it, because the connection
  * between them proves that it has a KEK of that group.
  * @module
@@ -23,7 +23,9 @@ type Service = ServiceImpl<typeof AdminService>;
 /** A call from another node has no context. */
 type Unary = (request: Message, context?: HandlerContext) => Promise<Message>;
 
-/** The calls for queues are not passed on: they need their caller, and any node answers them. */
+/**
+ * Queue calls are not forwarded here, because they need their caller and any node can answer them.
+ */
 const unaryMethods = AdminService.methods.filter(
   ({ methodKind, input }) => methodKind === "unary" && input.file !== QueueSchema.file,
 );
@@ -79,7 +81,9 @@ export class OtherGroups {
     this.cluster = cluster;
   }
 
-  /** The group that a call names; null: that of this node. @throws ADMIN_REQUEST_INVALID. */
+  /**
+   * The group that a call addresses, or null for this node's group. @throws ADMIN_REQUEST_INVALID.
+   */
   named({ requestHeader }: HandlerContext): number | null {
     const text = requestHeader.get(groupHeader);
     if (text === null) return null;
@@ -88,7 +92,7 @@ export class OtherGroups {
     return Number(text) === (this.cluster?.groups?.own ?? 0) ? null : Number(text);
   }
 
-  /** Answers the other groups with `own`. @returns a service that also reaches them. */
+  /** Serves `own` to the other groups. @returns a service that can also call them. */
   route(own: Service): Service {
     this.cluster?.peers.serve(own, [...adminCalls.values()]);
     const routed = unaryMethods.map((method) => [
@@ -106,7 +110,7 @@ export class OtherGroups {
     return { ...own, ...Object.fromEntries(routed) };
   }
 
-  /** The state of a rewrite in another group. */
+  /** The state of a re-encryption in another group. */
   async rewrite(group: number, keyId: number): Promise<RewriteInfo | null> {
     const method = AdminService.method.getStatus;
     const status = (await this.call(group, method, create(method.input))) as GetStatusResponse;
@@ -114,7 +118,7 @@ export class OtherGroups {
     return found === undefined ? null : (toPlain(found) as RewriteInfo);
   }
 
-  /** Calls a method at the leader of a group. */
+  /** Calls a method on a group's leader. */
   async call(group: number, method: DescMethod, request: Message): Promise<Message> {
     if (this.cluster === null) throw new StrongroomError("CLUSTER_NONE");
     const call = adminCalls.get(method.name);
@@ -125,7 +129,7 @@ export class OtherGroups {
       return fromBinary(method.output, reply);
     } catch (cause) {
       if (!("requestId" in request) || !isStrongroomError(cause, "PEER_UNREACHABLE")) throw cause;
-      throw new StrongroomError("ADMIN_OUTCOME_UNKNOWN", `no reply of group ${group}`, { cause });
+      throw new StrongroomError("ADMIN_OUTCOME_UNKNOWN", `no reply from group ${group}`, { cause });
     }
   }
 }

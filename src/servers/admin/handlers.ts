@@ -1,6 +1,7 @@
 /**
- * Implements the methods of the admin service. It checks the request, runs changes once and after
- * their preconditions, and converts the result to a message. Authentication happens before.
+ * Implements the methods of the admin service. Each one validates the request, checks the
+ * preconditions of a change, runs it once, and converts the result to a message. Authentication
+ * happens earlier.
  * @module
  */
 import type { MessageInitShape } from "@bufbuild/protobuf";
@@ -54,7 +55,7 @@ import { type MutationLimits, Mutations } from "./mutations.ts";
 import { checkPreconditions, type GateKind, type KeyringFileProbe } from "./preconditions.ts";
 import { isOperator, principalOf } from "./rights.ts";
 import { sampleSlots } from "./slot-sample.ts";
-import { beginMove, removeGroup, slotGroups } from "./slots.ts";
+import { beginMigration, removeGroup, slotGroups } from "./slots.ts";
 import { Streams, watchRewrite } from "./streams.ts";
 
 export interface HandlerDeps {
@@ -66,7 +67,7 @@ export interface HandlerDeps {
   readonly etcd?: EtcdPlace;
   readonly backupEndpoint?: string | undefined;
   readonly data?: DataDeps;
-  /** Null until the node serves clients. */
+  /** Null until the node is serving clients. */
   readonly queues?: () => QueueOperations | null;
 }
 
@@ -83,7 +84,7 @@ function invalid(text: string): StrongroomError {
 function bounded(name: string, text: string, bytesMax = textBytesMax): string {
   const bytes = Buffer.byteLength(text);
   if (bytes >= 1 && bytes <= bytesMax) return text;
-  throw invalid(`${name} must have 1 to ${bytesMax} bytes`);
+  throw invalid(`${name} must be 1 to ${bytesMax} bytes long`);
 }
 
 function count(name: string, value: bigint): number {
@@ -121,7 +122,10 @@ interface Mutating {
   readonly requestId: string;
 }
 
-/** Method and content of a request as text, without its id. An id is valid for one such text. */
+/**
+ * A request's method and content as a string, without its id. An id is valid for only one such
+ * string.
+ */
 function askedBy(request: Mutating): string {
   const { requestId: _, ...rest } = request;
   return JSON.stringify(rest, (_key, value) =>
@@ -302,7 +306,7 @@ type Rewriting = Pick<
   "startRewrite" | "pauseRewrite" | "resumeRewrite" | "throttleRewrite" | "cancelRewrite"
 >;
 
-/** Default speed of a rewrite, which leaves most of the disk's bandwidth to clients. */
+/** The default re-encryption rate, which leaves most of the disk's bandwidth to clients. */
 const rewriteBytesPerSecondDefault = 16 * 2 ** 20;
 
 function rewriting({ backend: { keys } }: HandlerDeps, changes: Changes): Rewriting {
@@ -348,16 +352,18 @@ type Queueing = Pick<
 
 function queueing(deps: HandlerDeps, changes: Changes): Queueing {
   const { queues: find, random } = deps;
-  // Any user may ask for these, so they must not use up the room for the changes of operators.
+  // Any user may request these, so they must not use up the capacity reserved for operators'
+  // changes.
   const ofUsers = new Changes(deps);
   const queues = (): QueueOperations => {
     const found = find?.() ?? null;
-    if (found === null) throw new StrongroomError("NODE_STARTING", "it serves no clients yet");
+    if (found === null) throw new StrongroomError("NODE_STARTING", "it is not serving clients yet");
     return found;
   };
   const change = <T>(request: Mutating, context: HandlerContext, work: () => Promise<T>) =>
     (isOperator(principalOf(context)) ? changes : ofUsers).local(request, "free", work);
-  // An operator stays one when he logs in as a user. Only the messages need that user.
+  // An operator remains an operator after logging in as a user. Only reading messages requires that
+  // user.
   const askerOf = (context: HandlerContext): Asker => {
     const { isOperator, user } = actorOf(context);
     if (!isOperator && user === null) throw new StrongroomError("QUEUE_FORBIDDEN");
@@ -408,7 +414,7 @@ function queueing(deps: HandlerDeps, changes: Changes): Queueing {
   };
 }
 
-/** Callers share the work that is in progress, so that many of them cannot multiply it. */
+/** Callers share the work in progress, so that concurrent callers cannot multiply it. */
 function shared<T>(work: () => Promise<T>): () => Promise<T> {
   let running: Promise<T> | null = null;
   return () =>
@@ -455,7 +461,8 @@ function streaming({ backend }: HandlerDeps, groups: OtherGroups): Streaming {
     async *verify(request, context: HandlerContext) {
       const speed = count("bytes_per_second", request.bytesPerSecond);
       yield* streams.run("verify", context.signal, async function* () {
-        if (groups.named(context) !== null) throw invalid("ask the node itself to verify its data");
+        if (groups.named(context) !== null)
+          throw invalid("connect directly to the node whose data you want to verify");
         for await (const progress of backend.verify(speed))
           yield toMessage(VerifyResponseSchema, progress);
       });
@@ -521,7 +528,7 @@ export function adminHandlers(deps: HandlerDeps): Implementation {
     },
     moveSlots: async (request) => {
       const { applied, value } = await changes.local(request, "free", () =>
-        beginMove(backend, request),
+        beginMigration(backend, request),
       );
       return { applied, number: BigInt(value) };
     },

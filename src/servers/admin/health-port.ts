@@ -1,7 +1,7 @@
 /**
- * The health port: answers probes from other machines without credentials. Hazard: anybody can
- * connect. So the answers contain no reasons, which may name paths and KEKs, and no call of the
- * admin service is reachable here.
+ * The health port answers probes from other machines without credentials. Hazard: anyone can
+ * connect, so the responses omit the reasons, which may mention paths and KEKs, and the admin
+ * service is not reachable here.
  * @module
  */
 import { type HttpLimits, type HttpServer, openHttpServer } from "./http-server.ts";
@@ -13,7 +13,7 @@ export interface HealthPortOptions {
   /** Whether `/metrics` is served, too. */
   readonly metrics: boolean;
   readonly limits: HttpLimits;
-  /** The present pages of the admin port. */
+  /** The admin port's current pages. */
   readonly pages: () => Pages;
 }
 
@@ -28,7 +28,7 @@ const plain = (status: number, text: string): Page => ({
 async function answer(options: HealthPortOptions, path: string, method: string): Promise<Page> {
   const isMetrics = options.metrics && path === "/metrics";
   const render = isMetrics || checks.includes(path) ? pageOf(options.pages(), path) : null;
-  if (render === null) return plain(404, `this port has only ${checks.join(", ")}`);
+  if (render === null) return plain(404, `this port serves only ${checks.join(", ")}`);
   const page = await render(method);
   if (page.status === 200) return isMetrics ? page : plain(200, "ok");
   return page.status === 503 ? plain(503, "not ok; `strongroom status` gives the reason") : page;

@@ -1,7 +1,7 @@
 /**
- * Health checks for process managers and monitoring. `/healthz` responds while the process works at
- * all. `/readyz` returns 200 while reads and writes are served, else 503 with the reasons.
- * `/leaderz` returns 200 only at the node that executes the writes.
+ * Health checks for process managers and monitoring. `/healthz` responds as long as the process is
+ * alive. `/readyz` returns 200 while reads and writes are served, and otherwise 503 with the
+ * reasons. `/leaderz` returns 200 only on the node that executes the writes.
  * @module
  */
 import { parseError } from "../../base/errors.ts";
@@ -24,7 +24,7 @@ function isShort({ writesRefused = "" }: NodeStatus): boolean {
   return shortageCodes.some((code) => code === parseError(writesRefused)?.code);
 }
 
-/** Reasons why the node serves no client; empty if there are none. */
+/** The reasons why the node is not serving clients; empty if it is. */
 function unserved({ state, haltReason, writesRefused, cluster }: NodeStatus, listens: boolean) {
   if (state === "halted") return [`halted: ${haltReason ?? "unknown"}`];
   if (state === "waiting") return [`waiting: ${writesRefused}`];
@@ -46,14 +46,14 @@ function readiness(source: HealthSource, status: NodeStatus, listens: boolean): 
 function leadership(status: NodeStatus, listens: boolean): Page {
   const reasons = unserved(status, listens);
   if (reasons.length === 0 && status.cluster?.role === "follower")
-    reasons.push("this node does not lead, or etcd has not confirmed it");
+    reasons.push("this node is not the leader, or etcd has not confirmed that it is");
   const leads = reasons.length === 0;
   return json(leads ? 200 : 503, { status: leads ? "leader" : "not leader", reasons });
 }
 
 /**
- * Warnings about KEKs that fail or do not wrap all keys. While the node runs, it has the keys in
- * memory and the data can still be saved; after a restart it cannot.
+ * Warnings about KEKs that are failing or do not wrap all keys. While the node is running, it has
+ * the keys in memory and the data can still be saved, but after a restart it cannot.
  */
 export function kekWarnings({ keks, keys }: KeyringInfo): string[] {
   const lines = keks
@@ -63,9 +63,7 @@ export function kekWarnings({ keks, keys }: KeyringInfo): string[] {
   const wrapping = new Set(sealing.flatMap(({ kekIds }) => kekIds));
   for (const id of wrapping)
     if (!keks.some((kek) => kek.id === id))
-      lines.push(
-        `KEK ${id} wraps keys but is not configured: key rotations fail without it`,
-      );
+      lines.push(`KEK ${id} wraps keys but is not configured: key rotations fail without it`);
   const working = keks.filter(({ healthy }) => healthy);
   for (const { id } of working) {
     const closed = sealing.filter(({ kekIds }) => !kekIds.includes(id)).map((key) => key.id);
@@ -93,7 +91,7 @@ function warnings({ keys }: HealthSource): string[] {
 
 const alive = async (): Promise<Page> => json(200, { status: "ok" });
 
-/** The pages until the node is open. @param progress - The present step of the start. */
+/** The pages served until the node is open. @param progress - The current startup step. */
 export function startingPages(progress: () => string): Pages {
   const starting = async (): Promise<Page> =>
     json(503, { status: "unready", reasons: [`starting: ${progress()}`], warnings: [] });

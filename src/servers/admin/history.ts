@@ -1,5 +1,6 @@
 /**
- * Keeps the load of the last hour in memory, so that a chart has a past when somebody opens it.
+ * Keeps the last hour of load samples in memory, so that a chart shows history as soon as it is
+ * opened.
  * @module
  */
 import type { LoadSample } from "../../proto/strongroom/admin/v1/admin_pb.ts";
@@ -11,7 +12,7 @@ export const sampleEveryMs = 2000;
 const samplesMax = 1800;
 const eventMsMax = 600_000;
 
-/** A duration in ms that this share of the counted ones does not exceed; undefined without any. */
+/** The quantile of the counted durations in ms, or undefined if there are none. */
 function quantileMs(counts: Float64Array, share: number): number | undefined {
   let left = share * counts.reduce((sum, count) => sum + count, 0);
   if (left <= 0) return undefined;
@@ -40,7 +41,7 @@ export class History {
   /** Oldest first. */
   readonly samples: Plain<LoadSample>[] = [];
   #last: ReturnType<typeof countersOf> | null = null;
-  /** By the name of an alarm event: the node's uptime when it was last seen. */
+  /** For each alarm event, the node's uptime when it was last seen. */
   readonly #events = new Map<string, number>();
 
   /** The events of the last ten minutes. */
@@ -55,13 +56,13 @@ export class History {
     for (const [name, count] of now.events)
       if (count > (last?.events.get(name) ?? 0)) this.#events.set(name, now.atMs);
     if (last === null || now.atMs <= last.atMs) return;
-    // CONFIG RESETSTAT and a new copy of the data set counters back.
+    // CONFIG RESETSTAT and installing a snapshot reset the counters.
     const rate = (name: "commands" | "writes" | "hits" | "misses"): number =>
       (Math.max(0, now[name] - last[name]) * 1000) / (now.atMs - last.atMs);
     const since = (name: "writeCounts" | "readCounts") =>
       now[name].map((count, at) => Math.max(0, count - last[name][at]));
     const { store, log, resident } = node.status;
-    // The samples stay in order after the clock was set back.
+    // This keeps the samples in order if the clock is set back.
     while ((this.samples.at(-1)?.timeMs ?? 0) >= timeMs) this.samples.pop();
     this.samples.push({
       timeMs,

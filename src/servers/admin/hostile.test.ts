@@ -10,11 +10,16 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { pause } from "../../platform/testing/wait.ts";
 import { AdminService } from "../../proto/strongroom/admin/v1/admin_pb.ts";
 import { connectAdmin } from "./client.ts";
-import { doorLimits } from "./http-server.ts";
+import { listenerLimits } from "./http-server.ts";
 import { openTestPort, type TestPort } from "./testing/port.ts";
 
 /** No time limit ends a connection during a test, so the server has another reason if it does. */
-const limits = { ...doorLimits, requestMsMax: 3_600_000, idleMsMax: 3_600_000, connectionsMax: 8 };
+const limits = {
+  ...listenerLimits,
+  requestMsMax: 3_600_000,
+  idleMsMax: 3_600_000,
+  connectionsMax: 8,
+};
 const shortMs = 1000;
 const path = "/strongroom.admin.v1.AdminService/";
 const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
@@ -24,7 +29,7 @@ let port: TestPort;
 let sockets: Socket[] = [];
 
 beforeEach(async () => {
-  port = await openTestPort({ doorLimits: limits });
+  port = await openTestPort({ listenerLimits: limits });
 });
 
 afterEach(async () => {
@@ -37,7 +42,7 @@ afterEach(async () => {
 async function shortenLimits(): Promise<void> {
   await port.close();
   port = await openTestPort({
-    doorLimits: { ...limits, requestMsMax: shortMs, idleMsMax: shortMs },
+    listenerLimits: { ...limits, requestMsMax: shortMs, idleMsMax: shortMs },
   });
 }
 

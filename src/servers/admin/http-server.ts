@@ -1,8 +1,8 @@
 /**
  * Serves HTTP/1.1 and HTTP/2 on one port, with and without TLS. Without TLS there is no protocol
  * negotiation, so the first bytes of a connection decide: an HTTP/2 client begins with a fixed
- * preface (RFC 9113, section 3.4). Every local user can connect to the port. So a client that is
- * not authenticated can only use a connection for seconds, and little memory.
+ * preface (RFC 9113, section 3.4). Any local user can connect to the port, so an unauthenticated
+ * client may hold a connection for only a few seconds and use little memory.
  * @module
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
@@ -23,16 +23,16 @@ const preface = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "latin1");
 
 export interface HttpLimits {
   readonly connectionsMax: number;
-  /** Time limit for the first request to be complete, and for the body of each request. */
+  /** The time limit for receiving the first request, and for receiving the body of each request. */
   readonly requestMsMax: number;
   readonly headerBytesMax: number;
-  /** An authenticated connection without a request is closed after this time. */
+  /** An idle authenticated connection is closed after this time. */
   readonly idleMsMax: number;
   /** Maximum number of concurrent requests on one HTTP/2 connection. */
   readonly streamsMax: number;
 }
 
-export const doorLimits: HttpLimits = {
+export const listenerLimits: HttpLimits = {
   connectionsMax: 64,
   requestMsMax: 10_000,
   // A browser also sends the cookies of all other programs on this host.
@@ -51,26 +51,25 @@ export interface HttpTls {
 }
 
 export type AdminRequest = IncomingMessage | Http2ServerRequest;
-export type DoorResponse = ServerResponse | Http2ServerResponse;
+export type AdminResponse = ServerResponse | Http2ServerResponse;
 /**
- * `unauthenticated`: no valid credential. `visitor`: the same, in a request that needs none.
- * `reader`: the read token, or an ACL user. `operator`: all calls.
+ * `unauthenticated`: no valid credential. `anonymous`: no valid credential, but the request needs
+ * none. `reader`: the read token or an ACL user. `operator`: may make any call.
  */
-export type Access = "unauthenticated" | "visitor" | "reader" | "operator";
+export type Access = "unauthenticated" | "anonymous" | "reader" | "operator";
 const isKnown = (access: Access): boolean => access === "reader" || access === "operator";
 /**
- * @returns the access of the client. The connection of an unauthenticated client ends with the
- * answer.
+ * @returns the client's access level. An unauthenticated client is disconnected after the response.
  */
-export type HttpListener = (request: AdminRequest, response: DoorResponse) => Access;
+export type HttpListener = (request: AdminRequest, response: AdminResponse) => Access;
 
 export interface HttpAddress {
-  /** `*`: all addresses. */
+  /** `*` means all addresses. */
   readonly host: string;
-  /** 0: any free port. */
+  /** 0 selects any free port. */
   readonly port: number;
   readonly tls?: HttpTls | undefined;
-  /** Name of the port in errors. */
+  /** The port's name in error messages. */
   readonly name?: string;
 }
 
@@ -84,7 +83,7 @@ export interface HttpServer {
 /** An HTTP/2 server for sockets that were accepted elsewhere. All its queues are bounded. */
 function secondVersion(listener: HttpListener, limits: HttpLimits): Http2Server {
   const server = createHttp2({
-    // In MB. It includes the responses that wait to be sent.
+    // In MB, including the responses that are waiting to be sent.
     maxSessionMemory: 16,
     maxHeaderListPairs: 256,
     maxOutstandingPings: 2,
@@ -120,8 +119,8 @@ function secondVersion(listener: HttpListener, limits: HttpLimits): Http2Server 
     const access = bounded(request, limits, () => listener(request, response));
     if (session === undefined) return;
     if (access === "unauthenticated") session.close();
-    // A browser loses requests if its new connection ends at once.
-    else if (access === "visitor") unauthenticated.get(session)?.leaveSoon();
+    // A browser loses requests if its new connection is closed immediately.
+    else if (access === "anonymous") unauthenticated.get(session)?.leaveSoon();
     else {
       unauthenticated.get(session)?.stay();
       unauthenticated.delete(session);
@@ -130,7 +129,7 @@ function secondVersion(listener: HttpListener, limits: HttpLimits): Http2Server 
   return server;
 }
 
-/** Ends a request whose body does not arrive in time. */
+/** Aborts a request whose body does not arrive in time. */
 function bounded(request: AdminRequest, limits: HttpLimits, work: () => Access): Access {
   const late = setTimeout(() => request.destroy(), limits.requestMsMax);
   const arrived = (): void => clearTimeout(late);
@@ -217,14 +216,14 @@ function sniff(socket: Socket, limits: HttpLimits, take: (second: boolean) => vo
 
 /**
  * Limits the number of connections. If there are too many, the oldest one without credentials is
- * closed, or else the oldest one with the read token. So idle connections cannot block a health
- * check or an operator.
+ * closed, or else the oldest one with the read token, so that idle connections cannot block a
+ * health check or an operator.
  */
-class Guests {
+class ConnectionLimiter {
   readonly #max: number;
   /**
    * Connections that are not authenticated, by client address, oldest first. (With TLS, a request
-   * has another socket object.)
+   * has a different socket object.)
    */
   readonly #unauthenticated = new Map<string, Socket>();
   readonly #readers = new Map<string, Socket>();
@@ -241,16 +240,16 @@ class Guests {
     if (!socket.destroyed) this.#unauthenticated.set(peer, socket);
     socket.once("close", () => {
       this.#count--;
-      for (const guests of [this.#unauthenticated, this.#readers])
-        if (guests.get(peer) === socket) guests.delete(peer);
+      for (const sockets of [this.#unauthenticated, this.#readers])
+        if (sockets.get(peer) === socket) sockets.delete(peer);
     });
   };
 
-  /** @param newcomer - Closed if all others are operators. */
+  /** @param newcomer - Closed if all other connections belong to operators. */
   #closeOldest(newcomer: Socket): void {
-    for (const guests of [this.#unauthenticated, this.#readers])
-      for (const [peer, oldest] of guests) {
-        guests.delete(peer);
+    for (const sockets of [this.#unauthenticated, this.#readers])
+      for (const [peer, oldest] of sockets) {
+        sockets.delete(peer);
         oldest.destroy();
         return;
       }
@@ -289,23 +288,23 @@ function whereTlsValid<T>(work: () => T): T {
 export async function openHttpServer(
   listener: HttpListener,
   address: HttpAddress,
-  limits: HttpLimits = doorLimits,
+  limits: HttpLimits = listenerLimits,
 ): Promise<HttpServer> {
-  const guests = new Guests(limits.connectionsMax);
+  const limiter = new ConnectionLimiter(limits.connectionsMax);
   const limited: HttpListener = (request, response) => {
     const access = listener(request, response);
-    guests.admit(request.socket, access);
+    limiter.admit(request.socket, access);
     return access;
   };
   const first = whereTlsValid(() => firstVersion(limited, limits, address.tls));
   const second = secondVersion(limited, limits);
   const sockets = new Set<Socket>();
   const event = address.tls === undefined ? "connection" : "secureConnection";
-  // The handler of HTTP/1.1 connections. The server also listens itself, because otherwise its time
-  // limits do not work.
+  // The handler for HTTP/1.1 connections. This server is also the listener, because its timeouts do
+  // not work otherwise.
   const [takeFirst] = first.listeners(event) as ((socket: Socket) => void)[];
   first.removeAllListeners(event);
-  first.on("connection", guests.take);
+  first.on("connection", limiter.take);
   first.on(event, (socket: Socket) => {
     sockets.add(socket);
     socket.once("close", () => sockets.delete(socket));

@@ -1,15 +1,15 @@
 /**
  * The token with which a new node finds its group. Hazard: a node with a mistyped `--etcd-root`
- * would create a new, empty cluster. So the token also has the id of the group, and that of its
- * peer key, so that etcd cannot show the node an older key. It contains no secret: the new node
- * proves with a KEK that it may join.
+ * would create a new, empty cluster, so the token also contains the group's id. It contains the id
+ * of the peer key too, so that etcd cannot show the node an older key. The token is not
+ * confidential, because the new node proves with a KEK that it may join.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
 
 const prefix = "join1.";
 
-/** As the flags of `serve`. */
+/** Named like the flags of `serve`. */
 interface JoinSettings {
   readonly clusterId: string;
   readonly group: string;

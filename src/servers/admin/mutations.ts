@@ -1,9 +1,9 @@
 /**
- * Runs each change once. Without this, a client that lost the response could repeat the request and
- * rotate a key twice. While a change runs, and for a while after it, a request with the same id
- * gets the same result; after a restart, the log itself recognizes old ids. A client waits for a
- * limited time. Then it is told how to get the result later, and the change continues. Failures are
- * forgotten, so that the same id can be tried again.
+ * Runs each change once. Otherwise a client that lost the response could retry the request and
+ * rotate a key twice. While a change is running, and for a while afterwards, a request with the
+ * same id gets the same result; after a restart, the log itself recognizes old ids. A client waits
+ * for a limited time and is then told how to get the result later, while the change continues.
+ * Failures are forgotten, so that the same id can be retried.
  * @module
  */
 
@@ -31,7 +31,7 @@ export const mutationLimits: MutationLimits = {
 };
 
 interface Known {
-  /** Method and content of the request: an id stands for only one change. */
+  /** The request's method and content, because an id identifies only one change. */
   readonly asked: string;
   readonly outcome: Promise<unknown>;
 }
@@ -58,7 +58,7 @@ export class Mutations {
   }
 
   /**
-   * @param asked - Method and content of the request, as text.
+   * @param asked - The request's method and content, as a string.
    * @throws errors of `work`; ADMIN_OUTCOME_UNKNOWN, ADMIN_REQUEST_ID_REUSED, ADMIN_BUSY.
    */
   run<T>(id: string, asked: string, work: () => Promise<T>): Promise<T> {

@@ -4,7 +4,7 @@
  * @module
  */
 import type { ServerResponse } from "node:http";
-import type { DoorResponse } from "./http-server.ts";
+import type { AdminResponse } from "./http-server.ts";
 
 export interface Page {
   readonly status: number;
@@ -13,10 +13,10 @@ export interface Page {
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-/** Path → renderer of the page. */
+/** The renderer of each page, by path. */
 export type Pages = Readonly<Record<string, () => Promise<Page>>>;
 
-/** The renderer of a path; null if there is no such page. */
+/** The renderer for a path, or null if there is no such page. */
 export function pageOf(pages: Pages, path: string): ((method: string) => Promise<Page>) | null {
   const write = Object.hasOwn(pages, path) ? pages[path] : undefined;
   if (write === undefined) return null;
@@ -26,7 +26,7 @@ export function pageOf(pages: Pages, path: string): ((method: string) => Promise
   };
 }
 
-export function sendPage(response: DoorResponse, page: Page): void {
+export function sendPage(response: AdminResponse, page: Page): void {
   const { status, type, text } = page;
   const length = Buffer.byteLength(text);
   const headers = { "content-type": type, "content-length": length, "cache-control": "no-store" };

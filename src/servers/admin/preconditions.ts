@@ -1,6 +1,6 @@
 /**
- * Checks the preconditions of key changes. A change that could not be saved, or not be opened again
- * after a restart, is refused before it is proposed, with the first condition that is not met.
+ * Checks the preconditions of key changes. A change that could not be saved, or could not be opened
+ * after a restart, is rejected before it is proposed. The error reports the first unmet condition.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -13,7 +13,7 @@ import type { KeyOperations } from "../../replica/api/key-api.ts";
  */
 export type GateKind = "keys" | "first";
 
-/** Rejects if the directory of the keyring file cannot be written. */
+/** Rejects if the keyring file's directory is not writable. */
 export type KeyringFileProbe = () => Promise<void>;
 
 const probeBytes = 4096;

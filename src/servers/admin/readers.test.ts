@@ -2,7 +2,7 @@
 import { connect, type Socket } from "node:net";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { connectAdmin } from "./client.ts";
-import { doorLimits } from "./http-server.ts";
+import { listenerLimits } from "./http-server.ts";
 import { openTestPort, type TestPort } from "./testing/port.ts";
 
 const connectionsMax = 8;
@@ -10,7 +10,7 @@ let port: TestPort;
 const sockets: Socket[] = [];
 
 beforeEach(async () => {
-  port = await openTestPort({ doorLimits: { ...doorLimits, connectionsMax } });
+  port = await openTestPort({ listenerLimits: { ...listenerLimits, connectionsMax } });
 });
 
 afterEach(async () => {

@@ -1,7 +1,7 @@
 /**
  * The callers of the admin port, and the methods that each may call. An operator manages the node
- * and sees no data. An ACL user sees the data that the rules permit. Applications know the password
- * of an ACL user, so no rule lets a user change keys or backups. docs/operations/console.md.
+ * but sees no data. An ACL user sees the data that its rules permit. Applications know ACL
+ * passwords, so no rule lets a user change keys or backups. See docs/operations/console.md.
  * @module
  */
 import type { DescMethod, DescService } from "@bufbuild/protobuf";
@@ -10,13 +10,13 @@ import { StrongroomError } from "../../base/errors.ts";
 import { findListed, idsIn } from "../../state/acl/catalog.ts";
 import type { User } from "../../state/acl/user.ts";
 
-/** `console`: a session that began with a token of `strongroom console`. */
+/** `console` is a session that was started with a token from `strongroom console`. */
 export type Credential = "certificate" | "token" | "console" | "read token";
 
 export interface Principal {
-  /** Null for an unauthenticated client, and for an ACL user alone. */
+  /** Null for an unauthenticated client, and for a caller who is only an ACL user. */
   readonly credential: Credential | null;
-  /** The ACL user of the session, with the rules of this moment. */
+  /** The session's ACL user, with its current rules. */
   readonly user: User | null;
 }
 
@@ -26,7 +26,7 @@ export const principalKey = createContextKey<Principal>(anonymous);
 export const isOperator = ({ credential }: Principal): boolean =>
   credential !== null && credential !== "read token";
 
-/** True if the rules permit a command, by its id, with some keys. */
+/** True if the rules permit the command with this id for at least some keys. */
 export function permits(user: User, id: number | undefined): boolean {
   return [user.root, ...user.selectors].some(({ commands }) => commands[id ?? -1] === 1);
 }
@@ -40,7 +40,7 @@ function hasAdmin(who: Principal): boolean {
   return hasStatus(who) && (idsIn("admin") ?? [-1]).every((id) => permits(user, id));
 }
 
-/** By right: the callers that have it, and those in words. */
+/** For each right, a test for the callers that have it, and a description of them. */
 const holders = {
   anyone: [() => true, ""],
   user: [(who) => who.user !== null, "an ACL user"],
@@ -62,7 +62,7 @@ export type Right = keyof typeof holders;
 
 export const hasRight = (who: Principal, right: Right): boolean => holders[right][0](who);
 
-/** The reason to refuse a call; null if it is permitted. */
+/** The reason for rejecting a call, or null if it is permitted. */
 export function refusalOf(who: Principal, right: Right): StrongroomError | null {
   if (hasRight(who, right)) return null;
   if (who.credential === "read token") return new StrongroomError("ADMIN_READ_ONLY");
@@ -71,7 +71,7 @@ export function refusalOf(who: Principal, right: Right): StrongroomError | null 
   return new StrongroomError("ADMIN_NOT_PERMITTED", `it needs ${holders[right][1]}`);
 }
 
-/** The right that each method of a service needs. A method without one is for operators. */
+/** The right that each method of a service requires. Unlisted methods are for operators only. */
 export function rightsOf<Service extends DescService>(
   service: Service,
   rights: { readonly [Name in keyof Service["method"]]?: Right },

@@ -1,6 +1,6 @@
 /**
- * Files that let other commands find the running node. They are in the folder of the data directory
- * in the state directory. `node.json` has the process id and address; `admin.token` and
+ * Files that let other commands find the running node. They are kept in the data directory's folder
+ * within the state directory. `node.json` contains the process id and address; `admin.token` and
  * `read.token` give access. A killed node leaves its files behind, and another program may then use
  * its address, so each start creates a new admin token. No file in the data directory is used for
  * this.
@@ -13,21 +13,21 @@ import type { Disk } from "../../base/ports.ts";
 export interface RunFile {
   readonly pid: number;
   readonly url: string;
-  /** Certificate of the admin port, PEM, if it uses TLS. Commands accept no other. */
+  /** The admin port's PEM certificate, if it uses TLS. Commands accept no other certificate. */
   readonly certificate?: string;
 }
 
 const runFileVersion = 1;
 
 /**
- * File of the token that permits all methods.
- * @param folder - Folder of the data directory in the state directory.
+ * The path of the token that permits all methods.
+ * @param folder - The data directory's folder in the state directory.
  */
 export function tokenFile(folder: string): string {
   return join(folder, "admin.token");
 }
 
-/** File of the token for read-only methods. */
+/** The path of the token for read-only methods. */
 export function readTokenFile(folder: string): string {
   return join(folder, "read.token");
 }
@@ -36,7 +36,7 @@ function nodeFile(folder: string): string {
   return join(folder, "node.json");
 }
 
-/** Identifies a directory independent of its path, also on a bind mount. */
+/** Identifies a directory regardless of its path, even on a bind mount. */
 export function identityOf(directory: string): string | null {
   const found = statSync(directory, { bigint: true, throwIfNoEntry: false });
   return found === undefined ? null : `${found.dev}:${found.ino}`;

@@ -1,6 +1,6 @@
 /**
  * Serves the admin port. The host name and the credentials are checked from the headers alone,
- * before the body is read. `services.ts` lists the right that each method needs.
+ * before the body is read. `services.ts` lists the right that each method requires.
  * @module
  */
 import type { TLSSocket } from "node:tls";
@@ -34,11 +34,11 @@ import { hostCheck } from "./host.ts";
 import {
   type Access,
   type AdminRequest,
-  type DoorResponse,
-  doorLimits,
+  type AdminResponse,
   type HttpLimits,
   type HttpServer,
   type HttpTls,
+  listenerLimits,
   openHttpServer,
 } from "./http-server.ts";
 import { type Pages, pageOf, sendPage } from "./pages.ts";
@@ -68,25 +68,25 @@ export interface AdminOptions {
   /** Permits metrics, health and read-only methods. */
   readonly readToken: string;
   readonly host: string;
-  /** 0: any free one. */
+  /** 0 selects any free port. */
   readonly port: number;
   readonly tls?: HttpTls | undefined;
-  /** The present step of the start. It is the answer to all calls until `attach`. */
+  /** The current startup step, which is the answer to all calls until `attach`. */
   readonly progress?: () => string;
-  readonly doorLimits?: HttpLimits;
+  readonly listenerLimits?: HttpLimits;
   readonly audit?: Audit;
 }
 
 export interface AdminServer {
   /** `http://127.0.0.1:PORT` or https. For a wildcard address, the loopback address. */
   readonly url: string;
-  /** The pages that the port serves now. */
+  /** The pages that the port currently serves. */
   pages(): Pages;
-  /** Begins to answer calls. */
+  /** Starts answering calls. */
   attach(services: AdminServices): void;
   /**
-   * Checks other certificates for a server with TLS. New connections use them once the returned
-   * function was called.
+   * Validates new certificates for a TLS server. New connections use them once the returned
+   * function has been called.
    * @throws ADMIN_TLS_INVALID.
    */
   prepareTls(tls: HttpTls): () => void;
@@ -95,8 +95,8 @@ export interface AdminServer {
 }
 
 /**
- * True if the client has a certificate from the CA. Node also calls a resumed TLS 1.3 session
- * without a certificate authorized, so this checks that there is a certificate.
+ * True if the client has a certificate from the CA. Node also reports a resumed TLS 1.3 session
+ * without a certificate as authorized, so this checks that there is a certificate.
  */
 function hasCertificate({ socket }: AdminRequest): boolean {
   const { authorized, getPeerX509Certificate } = socket as Partial<TLSSocket>;
@@ -132,7 +132,7 @@ function routesOf(deps: HandlerDeps | null, sessions: Sessions, audit: Audit): M
 async function callRoute(
   route: Route,
   request: AdminRequest,
-  response: DoorResponse,
+  response: AdminResponse,
   values: ContextValues,
   bodies: Bodies,
 ): Promise<void> {
@@ -148,7 +148,7 @@ async function callRoute(
   await universalResponseToNodeResponse(await route(universal), res);
 }
 
-function sendError(response: DoorResponse, status: number, error: StrongroomError): void {
+function sendError(response: AdminResponse, status: number, error: StrongroomError): void {
   const { code, rawMessage } = wireError(error);
   const word = Code[code].replace(/(?<=[a-z])(?=[A-Z])/g, "_").toLowerCase();
   const body = { code: word, message: rawMessage };
@@ -190,7 +190,7 @@ class AdminRouter {
     this.#progress = null;
   }
 
-  /** @param own - Names of this server from now on. */
+  /** @param own - This server's names from now on. */
   rename(own: ReturnType<typeof hostCheck>): void {
     this.#isOwnName = own;
   }
@@ -203,8 +203,8 @@ class AdminRouter {
     return this.#isReader(authorization) ? "read token" : null;
   }
 
-  /** Answers one request. Never throws. @returns the access of the client. */
-  readonly answer = (request: AdminRequest, response: DoorResponse): Access => {
+  /** Answers one request. Never throws. @returns the client's access level. */
+  readonly answer = (request: AdminRequest, response: AdminResponse): Access => {
     response.on("error", () => {});
     const { host, ":authority": authority } = request.headers;
     const visit = visitOf(request, this.#sessions);
@@ -230,10 +230,10 @@ class AdminRouter {
     const isOpen = route
       ? methodRights.get(route.method) === "anyone"
       : Object.hasOwn(consoleFiles, visit.path);
-    return isOpen && accessOf(who) === "unauthenticated" ? "visitor" : accessOf(who);
+    return isOpen && accessOf(who) === "unauthenticated" ? "anonymous" : accessOf(who);
   };
 
-  #call(request: AdminRequest, response: DoorResponse, visit: Visit, who: Principal): void {
+  #call(request: AdminRequest, response: AdminResponse, visit: Visit, who: Principal): void {
     const route = this.#routes.get(visit.path);
     const caller = callerOf(request, who);
     const refusal = refusalOf(who, (route && methodRights.get(route.method)) ?? "operator");
@@ -270,12 +270,16 @@ export async function serveAdmin(options: AdminOptions): Promise<AdminServer> {
   if (tls === undefined && !isLoopback(host))
     throw new StrongroomError("ADMIN_TLS_REQUIRED", `--admin-bind ${host}`);
   const adminRouter = new AdminRouter(options);
-  const limits = options.doorLimits ?? doorLimits;
-  const door: HttpServer = await openHttpServer(adminRouter.answer, { host, port, tls }, limits);
+  const limits = options.listenerLimits ?? listenerLimits;
+  const listener: HttpServer = await openHttpServer(
+    adminRouter.answer,
+    { host, port, tls },
+    limits,
+  );
   const scheme = tls === undefined ? "http" : "https";
   let attached: AdminServices | null = null;
   return {
-    url: `${scheme}://${reachable(host)}:${door.port}`,
+    url: `${scheme}://${reachable(host)}:${listener.port}`,
     pages: () => adminRouter.pages,
     attach: (services) => {
       attached = services;
@@ -283,7 +287,7 @@ export async function serveAdmin(options: AdminOptions): Promise<AdminServer> {
     },
     prepareTls: (next) => {
       const own = hostCheck({ host, certificate: next.cert });
-      const renew = door.prepareTls(next);
+      const renew = listener.prepareTls(next);
       return () => {
         adminRouter.rename(own);
         renew();
@@ -291,7 +295,7 @@ export async function serveAdmin(options: AdminOptions): Promise<AdminServer> {
     },
     close: () => {
       attached?.overview.close();
-      return door.close();
+      return listener.close();
     },
   };
 }

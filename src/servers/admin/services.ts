@@ -1,5 +1,5 @@
 /**
- * The services of the admin port, with the right that each of their methods needs.
+ * The admin port's services, and the right that each of their methods requires.
  * @module
  */
 import type { DescMethod } from "@bufbuild/protobuf";
@@ -17,7 +17,7 @@ import { type Right, rightsOf } from "./rights.ts";
 
 export const methodRights: ReadonlyMap<DescMethod, Right> = new Map([
   ...rightsOf(AdminService, {
-    // The read token permits these. They change nothing.
+    // The read token permits these methods, which change nothing.
     getStatus: "monitor",
     getHealth: "monitor",
     getLoad: "monitor",
@@ -28,7 +28,7 @@ export const methodRights: ReadonlyMap<DescMethod, Right> = new Map([
     getCertificate: "monitor",
     getProof: "inspect",
     verify: "inspect",
-    // It permits none of these.
+    // The read token permits none of these methods.
     listBackup: "status",
     sampleSlots: "status",
     getCluster: "status",
@@ -38,14 +38,14 @@ export const methodRights: ReadonlyMap<DescMethod, Right> = new Map([
     failover: "admin",
     checkpoint: "admin",
     moveSlots: "admin",
-    // The rules of the user decide about each queue.
+    // The user's rules decide on access to each queue.
     listQueues: "login",
     peekMessages: "login",
     sendMessage: "login",
     purgeQueue: "login",
     redriveQueue: "login",
   }),
-  // The handlers also check the rules of the user.
+  // The handlers also check the user's rules.
   ...rightsOf(DataService, {
     runCommands: "user",
     getDataInfo: "login",
@@ -58,7 +58,7 @@ export const methodRights: ReadonlyMap<DescMethod, Right> = new Map([
   ...rightsOf(SessionService, { logIn: "anyone", logOut: "anyone", getSession: "anyone" }),
 ]);
 
-/** @param deps - Null while the node starts: then no handler is called. */
+/** @param deps - Null while the node is starting, when no handler is called. */
 export function addServices(
   router: ConnectRouter,
   deps: HandlerDeps | null,

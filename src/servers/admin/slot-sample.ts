@@ -1,6 +1,6 @@
 /**
- * Estimates the number of keys in each range of slots. No index has the slots of the keys, but a
- * scan returns them in the order of a keyed hash, so its beginning is a fair sample.
+ * Estimates the number of keys in each slot range. No index records the keys' slots, but a scan
+ * returns keys in the order of a keyed hash, so its first results are a fair sample.
  * @module
  */
 import { setTimeout as delay } from "node:timers/promises";
@@ -12,15 +12,15 @@ import { discardReply } from "../../state/machine/discard.ts";
 import type { AdminBackend } from "./backend.ts";
 
 const rangeSlots = 64;
-/** Index slots of one step. Each may need a read from the disk, while clients wait. */
+/** Index slots per step. Each may require a disk read, during which clients wait. */
 const stepSlots = 64;
-/** The sample is large enough with fewer keys if it takes longer. */
+/** The longer the sampling takes, the fewer keys are required. */
 const enough = [
   { keys: 16_384, afterMs: 0 },
   { keys: 4096, afterMs: 100 },
   { keys: 0, afterMs: 1000 },
 ];
-/** Clients are served between the turns. */
+/** Clients are served between the batches. */
 const turnMsMax = 2;
 
 export async function sampleSlots(backend: AdminBackend) {

@@ -1,5 +1,5 @@
 /**
- * Describes the groups of a cluster, and moves slots between them.
+ * Describes the groups of a cluster, and migrates slots between them.
  * @module
  */
 import type { MessageInitShape } from "@bufbuild/protobuf";
@@ -9,7 +9,7 @@ import type {
   MoveSlotsRequest,
   SlotGroupSchema,
 } from "../../proto/strongroom/admin/v1/admin_pb.ts";
-import type { OutgoingMove } from "../../state/keyspace/slots/state.ts";
+import type { OutgoingMigration } from "../../state/keyspace/slots/state.ts";
 import type { AdminBackend } from "./backend.ts";
 
 /** @throws CLUSTER_NONE. */
@@ -19,7 +19,7 @@ export async function slotGroups({
   const groups = cluster?.groups ?? null;
   if (cluster === null || groups === null) throw new StrongroomError("CLUSTER_NONE");
   await groups.refresh();
-  // A node that has not joined knows no group. This throws the reason.
+  // A node that has not joined knows no groups, and this call throws the reason.
   if (groups.all.length === 0) cluster.slotsOf(groups.own);
   return Promise.all(
     groups.all.map(async ({ group, slots, leader }) => {
@@ -38,15 +38,15 @@ export async function slotGroups({
   );
 }
 
-function messageOf({ number, state, target, slots, problem }: OutgoingMove) {
+function messageOf({ number, state, target, slots, problem }: OutgoingMigration) {
   return { number: BigInt(number), state, target, slots: formatSlots(slots), problem };
 }
 
 /**
- * @returns the number of the move.
+ * @returns the migration's number.
  * @throws CLUSTER_NONE, ADMIN_REQUEST_INVALID, SLOTS_GROUPS_DIFFER, and as `GroupSlots.begin`.
  */
-export async function beginMove(
+export async function beginMigration(
   { cluster }: AdminBackend,
   { source, target, slots, force }: Omit<MoveSlotsRequest, "$typeName" | "requestId">,
 ): Promise<number> {
@@ -63,7 +63,7 @@ export async function beginMove(
   return cluster.slotsOf(source).begin(target, table);
 }
 
-/** @throws CLUSTER_NONE, and as `ClusterMembership.removeGroup`. */
+/** @throws CLUSTER_NONE, and the errors of `ClusterMembership.removeGroup`. */
 export async function removeGroup(
   { cluster }: AdminBackend,
   { group, force, heir }: { group: number; force: boolean; heir?: number | undefined },

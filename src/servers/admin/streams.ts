@@ -9,7 +9,7 @@ import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
 import type { RewriteInfo } from "../../replica/api/key-api.ts";
 import { wireError } from "./errors.ts";
 
-/** Maximum number of concurrent streams. Two verifications at once would only be slower. */
+/** Maximum number of concurrent streams. Two concurrent verifications would only be slower. */
 const streamsMax = { verify: 1, watch: 16 } as const;
 type StreamKind = keyof typeof streamsMax;
 
@@ -39,7 +39,7 @@ export class Streams {
   }
 }
 
-/** The current state of a rewrite, and each new state until it ends. */
+/** Yields the current state of a re-encryption, and then each new state until it finishes. */
 export async function* watchRewrite(
   read: () => RewriteInfo | null | Promise<RewriteInfo | null>,
   signal: AbortSignal,
@@ -49,7 +49,7 @@ export async function* watchRewrite(
     const rewrite = await read();
     if (rewrite === null) {
       if (lastText === "")
-        throw new StrongroomError("ADMIN_REQUEST_INVALID", "no rewrite of this key");
+        throw new StrongroomError("ADMIN_REQUEST_INVALID", "this key is not being re-encrypted");
       return;
     }
     const text = JSON.stringify(rewrite);

@@ -10,7 +10,7 @@ import { afterEach, expect, test } from "vitest";
 import type { StrongroomError } from "../../base/errors.ts";
 import { AdminService } from "../../proto/strongroom/admin/v1/admin_pb.ts";
 import { type AdminTarget, connectAdmin, findNode } from "./client.ts";
-import { doorLimits } from "./http-server.ts";
+import { listenerLimits } from "./http-server.ts";
 import { readRunFile, writeRunFile } from "./run-file.ts";
 import { disk, openTestPort, type TestPort } from "./testing/port.ts";
 
@@ -138,8 +138,8 @@ test("tls: health of a node on another address needs the token or a certificate"
 
 test("tls: connections without a handshake or a request do not block others", async () => {
   // The time limit cannot make room during the test.
-  const limits = { ...doorLimits, connectionsMax: 8, requestMsMax: 3_600_000 };
-  port = await openTestPort({ tls, doorLimits: limits });
+  const limits = { ...listenerLimits, connectionsMax: 8, requestMsMax: 3_600_000 };
+  port = await openTestPort({ tls, listenerLimits: limits });
   const { hostname: host, port: number } = new URL(port.url);
   const at = { host, port: Number(number) };
   const held = [

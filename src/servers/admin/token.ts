@@ -1,9 +1,8 @@
 /**
- * Creates and checks the tokens of the admin port: 32 random bytes in hex, in files of the state
+ * Creates and checks the tokens of the admin port: 32 random bytes in hex, stored in the state
  * directory. Each start creates a new admin token, which permits everything. The read token permits
- * only read-only methods, and is kept, so that monitoring works after a restart. The file of the
- * kept token is checked through its open descriptor: if other users can read or replace it, it is
- * refused.
+ * only read-only methods, and is kept, so that monitoring works after a restart. Its file is
+ * checked through the open descriptor, and is rejected if other users can read or replace it.
  * @module
  */
 import { createHash, timingSafeEqual } from "node:crypto";
@@ -16,7 +15,7 @@ const tokenPattern = /^[0-9a-f]{64}$/;
 const fileBytesMax = 256;
 
 /**
- * Reads a token file, which only this user may be able to access.
+ * Reads a token file, which must be accessible only to this user.
  * @returns null if the file contains no token.
  * @throws ADMIN_TOKEN_UNSAFE.
  */
@@ -25,9 +24,13 @@ function readToken(path: string): string | null {
   try {
     const bytes = readSecretFile(path, fileBytesMax, ({ regular, mode, ownerTrusted }) => {
       if (!regular) throw new StrongroomError("ADMIN_TOKEN_UNSAFE", "not a regular file");
-      if (!ownerTrusted) throw new StrongroomError("ADMIN_TOKEN_UNSAFE", "another user owns it");
+      if (!ownerTrusted)
+        throw new StrongroomError("ADMIN_TOKEN_UNSAFE", "it is owned by another user");
       if ((mode & 0o077) !== 0)
-        throw new StrongroomError("ADMIN_TOKEN_UNSAFE", `mode ${mode.toString(8)}, not 600`);
+        throw new StrongroomError(
+          "ADMIN_TOKEN_UNSAFE",
+          `its mode is ${mode.toString(8)} instead of 600`,
+        );
     });
     text = bytes.toString("latin1").trim();
     bytes.fill(0);
@@ -42,7 +45,7 @@ function readToken(path: string): string | null {
 }
 
 /**
- * Returns the token of a file and creates it if necessary. Only the holder of the folder's lock may
+ * Returns the token in a file, creating it if necessary. Only the holder of the folder's lock may
  * call it.
  * @throws ADMIN_TOKEN_UNSAFE.
  */

@@ -1,7 +1,7 @@
 /**
- * Connects to a node, and ensures that the token is only sent to the right one. Without TLS, only
- * to a loopback address. With TLS, only to a server whose certificate a CA has signed or, for a
- * node found by its data directory, whose certificate is exactly the one that the node saved.
+ * Connects to a node, and ensures that the token is sent only to the right one. Without TLS, it is
+ * sent only to a loopback address. With TLS, the server's certificate must be signed by a CA or,
+ * for a node found by its data directory, be exactly the one that the node saved.
  * @module
  */
 import { X509Certificate } from "node:crypto";
@@ -38,12 +38,12 @@ export function transportTo(target: AdminTarget): Transport {
   try {
     at = new URL(url);
   } catch {
-    throw new StrongroomError("CONFIG_INVALID", "the admin url must be http(s)://HOST:PORT");
+    throw new StrongroomError("CONFIG_INVALID", "the admin URL must be http(s)://HOST:PORT");
   }
   if (at.protocol === "http:" && !isLoopback(at.hostname))
     throw new StrongroomError(
       "CONFIG_INVALID",
-      "the admin url must be https, except for loopback addresses",
+      "the admin URL must use https, except for loopback addresses",
     );
   const show: Interceptor = (next) => (request) => {
     if (token !== undefined) request.header.set("authorization", `Bearer ${token}`);

@@ -38,7 +38,7 @@ function rewrap(accepted: Socket, read: (bytes: number, buffer: Buffer) => void)
     return true;
   };
   const options = { handle, allowHalfOpen: true, onread: { buffer: input, callback } };
-  // The public types of the constructor lack `handle`.
+  // The constructor's public types do not include `handle`.
   const socket = new Socket({ ...options, manualStart: true } as ConstructorParameters<
     typeof Socket
   >[0]);
@@ -80,7 +80,7 @@ export class Acceptor {
   private readonly shared: Shared | null;
   private readonly own = new WeakSet<Transport>();
 
-  /** @param sockets - Null: all connections use Node's sockets. */
+  /** @param sockets - If null, all connections use Node's sockets. */
   constructor(server: RedisServer, sockets: NativeSockets | null) {
     this.server = server;
     const { buffers: pool, stats: traffic } = server;
@@ -90,7 +90,7 @@ export class Acceptor {
 
   /**
    * Lets the addon accept the connections of this listener, whose own handle can then be closed.
-   * Null if that is not possible.
+   * Returns null if that is not possible.
    */
   takeOver(listener: Server, options: AcceptOptions): NativeSocket | null {
     const { shared } = this;

@@ -1,7 +1,7 @@
 /**
- * The ACL file of `--aclfile`, which ACL SAVE writes, and a start and ACL LOAD read. Hazard: it
- * contains names, patterns and password digests in plaintext. It must therefore be outside the data
- * directory, and only the node's user may read it.
+ * The ACL file given by `--aclfile`. ACL SAVE writes it, and startup and ACL LOAD read it. Hazard:
+ * it contains names, patterns and password digests in plaintext, so it must be outside the data
+ * directory and readable only by the node's user.
  * @module
  */
 import { readFile, stat } from "node:fs/promises";
@@ -34,7 +34,7 @@ export function openAclFile(disk: Disk, given: string, dataDir: string): AclFile
     async read(): Promise<string> {
       try {
         const { size } = await stat(path);
-        if (size > fileBytesMax) throw unusable(`${path} has more than ${fileBytesMax} bytes`);
+        if (size > fileBytesMax) throw unusable(`${path} is larger than ${fileBytesMax} bytes`);
         return await readFile(path, "latin1");
       } catch (error) {
         throw error instanceof StrongroomError ? error : unusable(path, error);

@@ -1,5 +1,5 @@
 /**
- * The environment of the Redis layer (`Host`) on Node.
+ * Implements the Redis layer's environment (`Host`) on Node.
  * @module
  */
 import { createHash, hash } from "node:crypto";
@@ -31,7 +31,7 @@ function processStats(): ProcessStats {
 }
 
 /**
- * @param report - Receives unexpected errors of commands, which are bugs.
+ * @param report - Receives unexpected errors from commands, which are bugs.
  * @param disconnected - Called when the server closes a connection because of a limit.
  */
 export function nodeHost(

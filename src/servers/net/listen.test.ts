@@ -70,7 +70,7 @@ test("listen: a Unix socket is taken over from a dead process, never from a live
   expect(statSync(path).isSocket()).toBe(true);
   const base = { engine: new QuickEngine(), commands, report: () => {}, unixSocket: path };
   const first = await serveRedis(base);
-  await expect(serveRedis(base)).rejects.toThrow(/another process listens on .*live$/);
+  await expect(serveRedis(base)).rejects.toThrow(/another process is listening on .*live$/);
   const socket = connect(path);
   rig.sockets.push(socket);
   await exchange(socket, "PING\r\n", "+PONG\r\n");
@@ -184,7 +184,7 @@ test("listen: CONFIG SET cannot end the check of client certificates", async () 
   const connection = connectTls({ port: rig.listening.port, ...own });
   rig.sockets.push(connection);
   connection.write('CONFIG SET tls-ca-cert-file ""\r\n');
-  expect(String(await read(connection, 1))).toMatch(/^-ERR .*would need no certificate/);
+  expect(String(await read(connection, 1))).toMatch(/^-ERR .*no longer need a certificate/);
   expect(rig.listening.redis.settings.get("tls-ca-cert-file")).toBe(cert);
 });
 

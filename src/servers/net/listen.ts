@@ -26,7 +26,7 @@ import { nodeHost } from "./host.ts";
 import { handshakeMsDefault, type TlsFiles, TlsListener, tlsOptions } from "./tls-listener.ts";
 import { UnixPath } from "./unix-path.ts";
 
-/** Port 0: the system chooses one. No port: do not listen. */
+/** With port 0, the system chooses a port. Without a port, the server does not listen. */
 export interface Sockets extends TlsFiles {
   readonly port?: number;
   /** Addresses to listen on, as in redis.conf. */
@@ -37,7 +37,7 @@ export interface Sockets extends TlsFiles {
   readonly nodeSockets?: boolean;
 }
 
-/** Options from flags of `serve`. */
+/** Options from the flags of `serve`. */
 export interface ListenOptions extends Sockets {
   readonly settings?: Omit<ServerOptions, "port" | "bind" | "unixsocket">;
   /** Called before the first client can connect. */
@@ -45,7 +45,7 @@ export interface ListenOptions extends Sockets {
   readonly engine: Engine;
   readonly cluster?: ClusterAccess | null;
   readonly commands: readonly CommandSpec[];
-  /** Receives unexpected errors of commands, which are bugs. */
+  /** Receives unexpected errors from commands, which are bugs. */
   readonly report: (error: unknown) => void;
   /** Called when the server closes a connection because of a limit. */
   readonly disconnected?: (address: string, reason: string) => void;
@@ -61,8 +61,8 @@ export interface Listening {
   /** Port of the first TCP listener; 0 if there is none. */
   readonly port: number;
   /**
-   * Reads the TLS files again, or other ones. New connections use them, and CONFIG GET shows them,
-   * once the returned function was called.
+   * Rereads the TLS files, or reads different ones. Once the returned function has been called, new
+   * connections use them and CONFIG GET shows them.
    * @throws StrongroomError SERVER_TLS_INVALID.
    */
   prepareTls(paths: TlsPaths): () => void;
@@ -81,7 +81,7 @@ async function listen(server: Server, where: SocketAddress): Promise<void> {
   }).catch((error: Error) => {
     throw new StrongroomError("SERVER_LISTEN_FAILED", error.message, { cause: error });
   });
-  // A failed accept, for example without free descriptors, affects only that connection.
+  // A failed accept, for example when descriptors run out, affects only that connection.
   server.on("error", () => {});
 }
 
@@ -94,14 +94,14 @@ async function addressOf({ host, family }: BindAddress): Promise<string> {
   return found.address;
 }
 
-/** True if Redis also continues without the address. */
+/** True if Redis would also continue without the address. */
 function isSkipped({ optional }: BindAddress, error: unknown): boolean {
   const { code } = (error as Error).cause as NodeJS.ErrnoException;
   return code === "EAFNOSUPPORT" || (optional && code === "EADDRNOTAVAIL");
 }
 
 /**
- * @returns null if the machine does not have the address, and need not have it.
+ * @returns null if the address is optional and the machine does not have it.
  * @throws SERVER_LISTEN_FAILED.
  */
 export async function listenAt(
@@ -154,7 +154,7 @@ class Listeners {
     if (await this.listens(secure.server, where, port)) this.secure.push(secure);
   }
 
-  /** @returns false if the machine does not have the address, and need not have it. */
+  /** @returns false if the address is optional and the machine does not have it. */
   private async listens(server: Server, where: BindAddress, port: number): Promise<boolean> {
     const bound = await listenAt(server, where, port);
     if (bound !== null) this.add(server, bound.host, bound.port);
@@ -227,7 +227,7 @@ class Listeners {
   }
 }
 
-/** Reads certificates for the listeners while they run. `files` are those of the start. */
+/** Reloads the certificates of running listeners. `files` are the ones given at startup. */
 function tlsRenewal(redis: RedisServer, listeners: Listeners, files: TlsFiles) {
   let checksClients = files.tlsCa !== undefined;
   return (paths: TlsPaths): (() => void) => {
@@ -236,7 +236,7 @@ function tlsRenewal(redis: RedisServer, listeners: Listeners, files: TlsFiles) {
     if (checksClients && !demanded)
       throw new StrongroomError(
         "SERVER_TLS_INVALID",
-        "without tls-ca-cert-file, clients would need no certificate any more. To admit them, " +
+        "without tls-ca-cert-file, clients would no longer need a certificate. To allow that, " +
           "restart the node with tls-auth-clients no",
       );
     const { handshakeMsMax = handshakeMsDefault } = files;
@@ -295,7 +295,7 @@ export async function serveRedis(options: ListenOptions): Promise<Listening> {
 }
 
 /**
- * Opens more sockets for a server that runs. `close` ends only their connections.
+ * Opens more sockets for a running server. `close` closes only their connections.
  * @throws StrongroomError SERVER_LISTEN_FAILED, SERVER_TLS_INVALID.
  */
 export async function listenOn(

@@ -1,5 +1,5 @@
 /**
- * The socket of one connection, on the addon's sockets. Replies go to the outbox, which sends them
+ * One connection's socket, implemented with the addon. Replies go to the outbox, which sends them
  * at the end of the tick. Bytes that the kernel does not accept wait here until the socket is
  * writable. Hazard: replies must stay in order, so nothing goes to the outbox while bytes wait
  * here.
@@ -13,14 +13,12 @@ import type { Transport } from "../redis/connection-api.ts";
 import type { Outbox, Sender } from "./outbox.ts";
 import type { SocketNames, Traffic } from "./socket.ts";
 
-/** Larger output is sent at once, so that output limits see what the client does not read. */
+/** Larger output is sent immediately, so that output limits see what the client is not reading. */
 const bytesDeferredMax = 64 * 1024;
 
 /** Minimum size of the blocks that collect small waiting replies. */
 const blockBytes = 16 * 1024;
-/**
- * Maximum number of waiting bytes that one tick sends, so that other connections are served, too.
- */
+/** The maximum number of pending bytes sent per tick, so that other connections are served too. */
 const turnBytesMax = 1024 * 1024;
 
 /** Unsent output: `buffer[at, end)`, in a chunk of its own or in a block of copies. */
@@ -57,7 +55,7 @@ export class NativeTransport implements Transport, SocketEvents, Sender {
     this.unix = names.unix;
   }
 
-  /** Connects the events of the socket to the connection. */
+  /** Routes the socket's events to the connection. */
   attach(connection: Connection, socket: NativeSocket): void {
     this.connection = connection;
     this.socket = socket;
@@ -132,7 +130,7 @@ export class NativeTransport implements Transport, SocketEvents, Sender {
     this.shared.pool.give(chunk);
   }
 
-  /** Copies waiting output out of the shared chunks, which a slow reader must not occupy. */
+  /** Copies pending output out of the shared chunks, so that a slow reader does not tie them up. */
   private copy(from: Buffer, at: number, end: number): void {
     const last = this.waiting.at(-1);
     if (last !== undefined && last.chunk === null && last.buffer.length - last.end >= end - at) {

@@ -14,7 +14,10 @@ export interface Sender {
   readonly socket: NativeSocket;
   /** Bytes that the socket has not accepted. They must be sent before anything else. */
   readonly unsentBytes: number;
-  /** A region was not sent completely: `sent` bytes were, or the socket is broken (below 0). */
+  /**
+   * Reports that only `sent` bytes of a region were sent, or, if negative, that the socket is
+   * broken.
+   */
   unsent(chunk: Chunk, from: number, to: number, sent: number): void;
 }
 
@@ -70,7 +73,7 @@ export class Outbox {
     this.send();
   };
 
-  /** Sends a region outside the shared memory. It is long, so a separate call pays. */
+  /** Sends a region outside the shared memory. It is long, so a separate call is worthwhile. */
   private sendAlone(sender: Sender, chunk: Chunk, from: number, to: number): void {
     const sent = sender.socket.send(chunk.buffer, from, to - from);
     if (sent === to - from) this.pool.give(chunk);

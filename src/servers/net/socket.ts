@@ -1,7 +1,7 @@
 /**
- * The socket of one connection, on Node's sockets. Passes received bytes to the connection, and
- * sends all replies of a tick with one write. A region returns to the pool only after that write
- * has finished.
+ * One connection's socket, implemented with Node's sockets. It passes received bytes to the
+ * connection, and sends all replies of a tick with one write. A region returns to the pool only
+ * after that write has finished.
  * @module
  */
 
@@ -18,7 +18,7 @@ export interface SocketNames {
   readonly unix: boolean;
 }
 
-/** Such as "127.0.0.1:6379" or "[::1]:6379". */
+/** For example, "127.0.0.1:6379" or "[::1]:6379". */
 function endpoint(host: string | undefined, port: number | undefined): string {
   return host?.includes(":") ? `[${host}]:${port}` : `${host ?? "?"}:${port ?? 0}`;
 }
@@ -51,7 +51,7 @@ interface Queue {
 
 const native = loadNative();
 
-/** Bytes and calls of all connections. */
+/** Byte and call counts for all connections. */
 export interface Traffic {
   inputBytes: number;
   outputBytes: number;
@@ -71,7 +71,7 @@ export class SocketTransport implements Transport {
   private readonly lent: Chunk[] = [];
   private lentAt = 0;
   private ending = false;
-  /** Descriptor for direct sends; -1: only the socket may write. */
+  /** The descriptor for direct sends, or -1 if only the socket may write. */
   private direct = -1;
 
   constructor(socket: Socket, names: SocketNames, pool: BufferPool, traffic: Traffic) {
@@ -84,8 +84,8 @@ export class SocketTransport implements Transport {
   }
 
   /**
-   * Connects the events of the socket to the connection.
-   * @param plain - Not TLS, so replies can be sent directly to the descriptor.
+   * Routes the socket's events to the connection.
+   * @param plain - True without TLS, so that replies can be sent directly to the descriptor.
    */
   attach(connection: Connection, plain: boolean): void {
     this.connection = connection;
@@ -108,7 +108,10 @@ export class SocketTransport implements Transport {
     return this.socket.writableLength;
   }
 
-  /** `unsentBytes` changes only at the end of a long write, the queue of the handle during it. */
+  /**
+   * `unsentBytes` changes only when a long write ends, whereas the handle's queue shrinks during
+   * it.
+   */
   get sentMark(): number {
     const { _handle: handle } = this.socket as { _handle?: Queue | null };
     const below = handle?._parent?.writeQueueSize ?? 0;
@@ -144,13 +147,11 @@ export class SocketTransport implements Transport {
     this.socket.write(chunk.buffer.subarray(from + sent, to), this.written);
   };
 
-  /**
-   * Sends directly to the kernel while the queue of the socket is empty. Returns the bytes sent.
-   */
+  /** Sends directly to the kernel while the socket's queue is empty. Returns the bytes sent. */
   private sendNow(buffer: Buffer, at: number, length: number): number {
     if (this.direct < 0 || this.socket.writableLength > 0) return 0;
     const sent = native?.send(this.direct, buffer, at, length) ?? 0;
-    // The socket's own write meets the same error and handles it.
+    // The socket's own write will hit the same error and handle it.
     return Math.max(sent, 0);
   }
 

@@ -1,7 +1,7 @@
 /**
- * The listening sockets of the SQS port, with and without TLS. Hazard: clients could fill the
- * memory with requests, or keep connections without using them. So connections, bodies and the time
- * for a request are bounded, and a connection has one request at a time.
+ * The listening sockets of the SQS port, with and without TLS. Hazard: clients could exhaust memory
+ * with requests, or hold connections without using them. Connections, bodies and request times are
+ * therefore limited, and a connection handles one request at a time.
  * @module
  */
 
@@ -20,27 +20,30 @@ import type { SqsService } from "../sqs/service/service.ts";
 import { listenAt } from "./listen.ts";
 import { type TlsFiles, tlsOptions } from "./tls-listener.ts";
 
-/** A message has up to 1 MiB. JSON may write a byte as six characters. */
+/** A message can be up to 1 MiB, and JSON may encode a byte as six characters. */
 const bodyBytesMax = 7 << 20;
-/** The bodies of the large requests from one address with one access key. */
+/** The memory limit for large request bodies from one address with one access key. */
 const requestBytesMax = 16 << 20;
-/** A refused body is read up to this length, because most clients read no reply before its end. */
+/**
+ * A rejected body is read up to this length, because most clients read no reply until they have
+ * sent it all.
+ */
 const skippedBytesMax = 64 << 20;
-/** For a socket on which nothing moves. A receive waits up to 20 seconds. */
+/** The timeout for an idle socket. A receive can wait for up to 20 seconds. */
 const idleMsMax = 75_000;
 /**
- * A request costs as much as dozens of Redis commands, so only so many begin in one turn of the
- * event loop. Otherwise each Redis command would wait for the requests of all SQS clients.
+ * A request costs as much as dozens of Redis commands, so only this many start in one event loop
+ * iteration. Otherwise every Redis command would wait for the requests of all SQS clients.
  */
 const turnRequestsMax = 4;
-/** At a stop, requests in progress get this time for their replies. */
+/** At shutdown, requests in flight have this long to complete. */
 const drainMsMax = 1000;
 
 const limits = {
   headersTimeout: 10_000,
   requestTimeout: 60_000,
   connectionsCheckingInterval: 2000,
-  // Longer than the idle time of the SDKs, so that it is the client that closes a connection.
+  // Longer than the SDKs' idle timeout, so that the client is the one to close a connection.
   keepAliveTimeout: idleMsMax,
   requireHostHeader: false,
 } as const;
@@ -48,14 +51,14 @@ const limits = {
 export interface SqsSockets extends TlsFiles {
   /** Addresses to listen on, as in redis.conf. */
   readonly bind: readonly string[];
-  /** Port 0: the system chooses one. No port: do not listen. */
+  /** With port 0, the system chooses a port. Without a port, the server does not listen. */
   readonly port?: number;
   readonly tlsPort?: number;
-  /** `SCHEME://HOST` of queue URLs. Default: that of the request. */
+  /** `SCHEME://HOST` for queue URLs. By default, it is taken from the request. */
   readonly origin?: string | undefined;
   readonly region: string;
   readonly connectionsMax: number;
-  /** True while only clients on this machine may come without an access key. */
+  /** True while only clients on this machine may connect without an access key. */
   isProtected(): boolean;
 }
 
@@ -71,11 +74,11 @@ export class SqsListener {
   private readonly options: SqsSockets;
   private readonly servers: Server[] = [];
   private readonly secure: TlsServer[] = [];
-  /** All open sockets, the oldest first. */
+  /** All open sockets, oldest first. */
   private readonly sockets = new Set<Socket>();
   /** The last request of each socket. */
   private readonly last = new WeakMap<Socket, { exchange: Exchange; isAnswered: boolean }>();
-  /** Complete requests that wait for their turn. */
+  /** Complete requests that are waiting to start. */
   private readonly ready: (() => Promise<void>)[] = [];
   private readonly limiter = new MemoryLimiter(requestBytesMax);
 
@@ -157,7 +160,8 @@ export class SqsListener {
   private begin(scheme: string, request: IncomingMessage, response: ServerResponse): void {
     const { socket } = request;
     const last = this.last.get(socket);
-    // No SDK sends a request before the last reply. Node would accept any number of them.
+    // No SDK sends a request before the previous reply has arrived, but Node would accept any
+    // number.
     if (last?.isAnswered === false) return void socket.destroy();
     if (last === undefined) socket.once("close", () => this.last.get(socket)?.exchange.close());
     last?.exchange.close();
@@ -188,8 +192,8 @@ export class SqsListener {
   };
 
   /**
-   * Reads a request to its end. A long one first needs an access key, and then room.
-   * @param done - Gets the body, or the reply that refuses it.
+   * Reads a request to its end. A long request first needs an access key, and then free memory.
+   * @param done - Receives the body, or the reply that rejects it.
    */
   private readBody(
     request: IncomingMessage,
@@ -201,7 +205,7 @@ export class SqsListener {
     const chunks: Buffer[] = [];
     let bytes = 0;
     let refusal: SqsReply | null = null;
-    /** Resolves when a long request may continue. Its end may arrive before that. */
+    /** Resolves when a long request may continue. The rest of it may arrive before then. */
     let admitted: Promise<void> | null = null;
     const admit = async (): Promise<void> => {
       request.pause();

@@ -1,6 +1,6 @@
 /**
  * Accepts TLS clients. Hazard: a client holds a descriptor from the start, but becomes a connection
- * only after the handshake. Handshakes therefore count as clients and must end within a few
+ * only after the handshake. Handshakes therefore count as clients and must finish within a few
  * seconds. If there are too many clients, the socket is closed without a message, as in Redis,
  * because a message would have to be encrypted.
  * @module
@@ -22,7 +22,7 @@ export interface TlsFiles {
   /** Paths of PEM files. */
   readonly tlsCert?: string;
   readonly tlsKey?: string;
-  /** If set, clients need a certificate of this authority. */
+  /** If set, clients need a certificate from this authority. */
   readonly tlsCa?: string;
   /** Maximum duration of a handshake in ms. Default 10 s. */
   readonly handshakeMsMax?: number;
@@ -72,7 +72,7 @@ export class TlsListener {
     this.server = createServer({ allowHalfOpen: true }, (socket) => this.begin(socket));
   }
 
-  /** Uses other certificates for new connections. */
+  /** Switches to different certificates for new connections. */
   renew(tls: TlsOptions): void {
     this.shaking = this.makeShaking(tls);
   }

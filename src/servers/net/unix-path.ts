@@ -9,7 +9,7 @@ import { chmodSync, lstatSync, renameSync, rmSync, type Stats } from "node:fs";
 import { connect } from "node:net";
 import { StrongroomError } from "../../base/errors.ts";
 
-/** Null also if the path is not accessible. Listening then reports the reason. */
+/** Also null if the path is not accessible, in which case listening reports the reason. */
 function statOf(path: string): Stats | null {
   try {
     return lstatSync(path);
@@ -19,8 +19,8 @@ function statOf(path: string): Stats | null {
 }
 
 /**
- * True if a process listens on the socket, or may do so: with a full backlog or without permission,
- * a connection fails too. A dead process leaves a file that refuses connections.
+ * True if a process is or may be listening on the socket. A connection also fails with a full
+ * backlog or without permission, whereas a dead process leaves a file that refuses connections.
  */
 function isServed(path: string): Promise<boolean> {
   return new Promise((resolve) => {
@@ -67,7 +67,10 @@ export class UnixPath {
       if (!found.isSocket())
         throw new StrongroomError("SERVER_LISTEN_FAILED", `${path} exists and is not a socket`);
       if (await isServed(path))
-        throw new StrongroomError("SERVER_LISTEN_FAILED", `another process listens on ${path}`);
+        throw new StrongroomError(
+          "SERVER_LISTEN_FAILED",
+          `another process is listening on ${path}`,
+        );
     }
     tryToRemove(this.made);
   }

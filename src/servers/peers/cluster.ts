@@ -1,5 +1,5 @@
 /**
- * Connects the servers for clients with the other nodes of the cluster.
+ * Connects the client-facing servers to the other nodes of the cluster.
  * @module
  */
 
@@ -61,7 +61,7 @@ export class ClusterConnections implements ClusterAccess, RelayNetwork {
     );
   }
 
-  /** Offers the services of this server to the other nodes. */
+  /** Offers this server's services to the other nodes. */
   serve(server: RedisServer): void {
     this.network.serve(serviceNumbers.relay, relayService(server));
     this.network.serve(serviceNumbers.publish, publishService(server.pubsub));

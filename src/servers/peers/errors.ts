@@ -18,8 +18,8 @@ export function encodeError(error: unknown): Buffer {
 export function decodeError(payload: Buffer): StrongroomError {
   const { code, detail } = JSON.parse(payload.toString()) ?? {};
   if (typeof code !== "string" || typeof detail !== "string")
-    return new StrongroomError("PEER_REFUSED", "an error in an unknown format");
-  // A node of a later version may send a code that this one does not know.
+    return new StrongroomError("PEER_REFUSED", "it sent an error in an unknown format");
+  // A newer node may send a code that this version does not know.
   if (isErrorCode(code)) return new StrongroomError(code, detail);
   return new StrongroomError("PEER_REFUSED", `${code}: ${detail}`);
 }

@@ -7,8 +7,8 @@
 //        5     4  stream  chosen by the node that connected, from 1 up; 0 for the connection itself
 //        9     n  payload
 /**
- * Divides a connection between two nodes into streams of messages. Hazard: a declared length must
- * not allocate memory, so memory grows only with received bytes.
+ * Splits a connection between two nodes into streams of messages. Hazard: a declared length must
+ * not cause an allocation, so memory grows only as bytes arrive.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -23,14 +23,14 @@ export const frameTypes = {
   close: 4,
   /** Allows the other side to send more on a stream. Payload: bytes u32. */
   credit: 5,
-  /** Asks for a `pong`, to see whether the other side still answers. */
+  /** Requests a `pong`, to check that the other side is still responding. */
   ping: 6,
   pong: 7,
 } as const;
 export type FrameType = (typeof frameTypes)[keyof typeof frameTypes];
 
 export const frameHeaderBytes = 9;
-/** The largest messages are those of PUBLISH. */
+/** The largest messages come from PUBLISH. */
 const payloadBytesMax = 1 << 30;
 
 const nothing = Buffer.alloc(0);
@@ -98,7 +98,7 @@ export class FrameWriter {
     this.write = write;
   }
 
-  /** @param parts - Copied, except for long ones. The caller must not change those any more. */
+  /** @param parts - Short parts are copied. The caller must not modify long parts afterwards. */
   add(type: FrameType, stream: number, ...parts: readonly Uint8Array[]): void {
     let length = 0;
     for (const part of parts) length += part.length;

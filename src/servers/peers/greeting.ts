@@ -1,7 +1,7 @@
 /**
  * The first message of a connection: its version, and the nodes at both ends. Hazard: all members
- * use the same key. An attacker who controls the network could connect a node to itself, or to
- * another member than it meant. The receiver therefore checks both names.
+ * use the same key. An attacker who controls the network could connect a node to itself, or to a
+ * different member from the one it intended. The receiver therefore checks both names.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -23,7 +23,7 @@ export function encodeGreeting(from: string, to: string): Buffer {
 export function checkGreeting(payload: Buffer, self: string): void {
   const greeting = (JSON.parse(payload.toString()) ?? {}) as Greeting;
   if (greeting.version !== version) {
-    const detail = `it uses version ${greeting.version} of the protocol, this node ${version}`;
+    const detail = `it uses protocol version ${greeting.version}, but this node uses ${version}`;
     throw new StrongroomError("PEER_REFUSED", detail);
   }
   if (greeting.to !== self || greeting.from === self)

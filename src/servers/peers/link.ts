@@ -12,10 +12,10 @@ import { FrameReader, type FrameType, FrameWriter, frameTypes } from "./frames.t
 import { PeerStream, type StreamEvents, type StreamLink } from "./stream.ts";
 
 const checkMs = 1000;
-/** Checks without a received byte after which the connection is lost. */
+/** The connection counts as lost after this many checks without a received byte. */
 const silentChecksMax = 4;
 
-/** Codes of Buffer's errors for a message that is shorter than expected. */
+/** The error codes that Buffer throws for a message that is shorter than expected. */
 const shortErrors = new Set(["ERR_OUT_OF_RANGE", "ERR_BUFFER_OUT_OF_BOUNDS"]);
 
 /** Answers the requests of other nodes. */
@@ -39,7 +39,7 @@ export class PeerLink implements StreamLink {
   private greeted = false;
   /** True once no more streams can be opened. */
   lost = false;
-  /** While it returns true, the other node is known to compute, and its silence does not count. */
+  /** While it returns true, the other node is known to be busy, so its silence is ignored. */
   isExcused = (): boolean => false;
   private readonly flush = (): void => {
     this.scheduled = false;
@@ -47,7 +47,7 @@ export class PeerLink implements StreamLink {
   };
 
   /**
-   * @param socket - After its handshake.
+   * @param socket - Must have completed its handshake.
    * @param onLost - Called once when the connection is closed. All streams have ended by then.
    */
   constructor(socket: TLSSocket, server: LinkServer | null, onLost: () => void) {
@@ -96,13 +96,15 @@ export class PeerLink implements StreamLink {
 
   /**
    * Tells the other node why, then closes the connection.
-   * @throws `error` if it is not about the format of the received bytes, but a bug in this node.
+   * @throws `error` if it is a bug in this node rather than a problem with the received bytes.
    */
   private refuse(error: unknown): void {
     const { code } = error as NodeJS.ErrnoException;
     const unreadable = error instanceof SyntaxError || shortErrors.has(code ?? "");
     if (!unreadable && !(error instanceof StrongroomError)) throw error;
-    const reason = unreadable ? new StrongroomError("PEER_REFUSED", "an unknown format") : error;
+    const reason = unreadable
+      ? new StrongroomError("PEER_REFUSED", "the message has an unknown format")
+      : error;
     this.send(frameTypes.close, 0, encodeError(reason));
     this.end(reason as StrongroomError);
   }
@@ -149,7 +151,7 @@ export class PeerLink implements StreamLink {
   private check(): void {
     if (this.silentChecks > 1 && this.isExcused()) this.silentChecks = 1;
     if (this.silentChecks++ >= silentChecksMax)
-      this.end(new StrongroomError("PEER_UNREACHABLE", "no answer for 4 s"));
+      this.end(new StrongroomError("PEER_UNREACHABLE", "no response for 4 s"));
     else if (this.silentChecks > 1) this.send(frameTypes.ping, 0);
   }
 }

@@ -218,7 +218,7 @@ test("a server with a trusted certificate, but without the key, is refused", asy
     socket.on("error", ({ message }) => resolve(message));
   });
   socket.destroy();
-  expect(outcome).toBe("it does not know the key of the cluster");
+  expect(outcome).toBe("it does not know the cluster's key");
 });
 
 /** Passes a connection on, and records the bytes that the client sends. */

@@ -1,7 +1,7 @@
 /**
- * The connections of this node to all other nodes of its cluster, in both directions. They open
- * once the node has its keys. Parts of the process add the services that they offer. Hazard: an old
- * peer key may have leaked. So each connection ends when the node drops the key of its handshake.
+ * This node's connections to and from all other nodes of its cluster. They open once the node has
+ * its keys, and other components add the services that they offer. Hazard: an old peer key may have
+ * leaked, so each connection is closed when the node drops the key used in its handshake.
  * @module
  */
 import { createServer, type Server, type TLSSocket } from "node:tls";
@@ -25,18 +25,19 @@ import type { PeerStream, StreamEvents } from "./stream.ts";
 import { PeerTls, serverOptions } from "./tls.ts";
 
 /**
- * Connections from other nodes, including those of unauthenticated clients before their handshake
- * fails.
+ * The maximum number of incoming connections, including unauthenticated ones that are still in
+ * their handshake.
  */
 const connectionsMax = 1024;
 
 export interface PeerOptions {
-  /** Address on which other nodes connect; null: all addresses. */
+  /** The address on which other nodes connect, or null for all addresses. */
   readonly host: string | null;
   readonly port: number;
 }
 
-const noKeys = (): StrongroomError => new StrongroomError("PEER_UNREACHABLE", "no keys yet");
+const noKeys = (): StrongroomError =>
+  new StrongroomError("PEER_UNREACHABLE", "this node has no keys yet");
 const keyReplaced = (): StrongroomError =>
   new StrongroomError("PEER_UNREACHABLE", "the peer key was replaced");
 
@@ -45,13 +46,13 @@ export class PeerConnections implements PeerNetwork {
   private readonly services = new Map<number, Service>();
   /** By group, node id and address. */
   private readonly remotes = new Map<string, { group: number | undefined; node: RemoteNode }>();
-  /** With the name of the key of each handshake. */
+  /** Maps each accepted link to the name of the key used in its handshake. */
   private readonly accepted = new Map<PeerLink, string>();
   private readonly handshakes = new WeakMap<TLSSocket, string>();
   private local: LocalPeer | null = null;
   private readonly derived = new WeakMap<Buffer, PeerTls>();
   private listener: Server | null = null;
-  /** Returns the id of the node that computes and cannot answer, if there is one. */
+  /** Returns the id of the node that is too busy to respond, if there is one. */
   busyNode = (): string | null => null;
 
   constructor(options: PeerOptions) {
@@ -85,7 +86,7 @@ export class PeerConnections implements PeerNetwork {
     }).catch((error: Error) => {
       throw new StrongroomError("SERVER_LISTEN_FAILED", error.message, { cause: error });
     });
-    // A failed accept, for example without free descriptors, affects only that connection.
+    // A failed accept, for example when descriptors run out, affects only that connection.
     listener.on("error", () => {});
     this.listener = listener;
   }
@@ -96,7 +97,7 @@ export class PeerConnections implements PeerNetwork {
     return tls;
   }
 
-  /** The key of this node's group with this name; null if other nodes may not use such a key. */
+  /** This group's key with the given name, or null if other nodes may not use it. */
   private ownKey(identity: string): PeerTls | null {
     const secrets = [...(this.local?.keys.keysOf()?.secrets.values() ?? [])];
     return secrets.map((one) => this.tlsOf(one)).find((tls) => tls.identity === identity) ?? null;
@@ -129,7 +130,7 @@ export class PeerConnections implements PeerNetwork {
     const identity = this.handshakes.get(socket) ?? "";
     this.accepted.set(link, identity);
     if (this.ownKey(identity) === null) link.end(keyReplaced());
-    // A handshake can end after `close`, which waits for all connections.
+    // A handshake can finish after `close`, which waits for all connections.
     if (this.listener === null) link.end(new StrongroomError("NODE_STOPPING"));
   }
 

@@ -1,5 +1,5 @@
 /**
- * Follows which entries the other nodes have applied, for WAIT, INFO and metrics.
+ * Tracks which entries the other nodes have applied, for WAIT, INFO and metrics.
  * @module
  */
 import { exponentialBackoff } from "../../base/retry.ts";
@@ -8,7 +8,9 @@ import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
 
 const pollMs = 1000;
-/** WAIT counts the replies so far after this time, because a node may be silent. */
+/**
+ * After this time, WAIT counts the replies that have arrived, because a node may be unresponsive.
+ */
 const replyMsMax = 100;
 /** The delay before WAIT asks again. */
 const pollBackoff = exponentialBackoff(1, 50);
@@ -18,7 +20,7 @@ export class Progress {
   private readonly ask: (member: Member) => Promise<number>;
   /** By incarnation. */
   private readonly applied = new Map<string, number>();
-  /** Requests without a reply, which several calls of WAIT share. */
+  /** Pending requests, which concurrent WAIT calls share. */
   private readonly asked = new Map<string, Promise<number>>();
   private readonly timer: NodeJS.Timeout;
 
@@ -42,7 +44,7 @@ export class Progress {
     return this.applied.get(incarnation) ?? 0;
   }
 
-  /** Asks the nodes that are not known to have applied `index`; 0: all nodes. */
+  /** Queries the nodes that are not known to have applied `index`, or all nodes if it is 0. */
   private async refresh(index: number): Promise<void> {
     const others = this.others();
     const names = new Set(others.map(({ incarnation }) => incarnation));

@@ -2,7 +2,7 @@
 // message.
 /**
  * Carries the messages of PUBLISH and SPUBLISH to the other nodes. As in Redis, messages are lost
- * if a node cannot be reached, and their order is that of each sender.
+ * if a node cannot be reached, and are ordered only per sender.
  * @module
  */
 import type { MessageKind } from "../redis/cluster-api.ts";
@@ -11,7 +11,7 @@ import type { PeerLink } from "./link.ts";
 import { type Service, serviceNumbers } from "./services.ts";
 import type { PeerStream, StreamEvents } from "./stream.ts";
 
-/** If more bytes wait for a slow node, it misses the next messages. */
+/** If more bytes than this are queued for a slow node, it misses the next messages. */
 const waitingBytesMax = 32 << 20;
 const headBytes = 5;
 const nothing = Buffer.alloc(0);
@@ -80,7 +80,7 @@ export class Publisher implements StreamEvents {
   }
 }
 
-/** Delivers the messages of other nodes to the subscribers of this one. */
+/** Delivers messages from other nodes to this node's subscribers. */
 export function publishService(pubsub: PubSub): Service {
   return (_, stream) => ({
     message: (bytes) => {

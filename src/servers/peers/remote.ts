@@ -1,5 +1,6 @@
 /**
- * The connection to one other node. It is opened at the first request, and again after a loss.
+ * The connection to one other node. It is opened on the first request, and reopened after it is
+ * lost.
  * @module
  */
 
@@ -58,7 +59,7 @@ export class RemoteNode {
     return link;
   }
 
-  /** @param reason - The error of all present and later requests. */
+  /** @param reason - The error for all current and future requests. */
   close(reason: StrongroomError): void {
     this.closedBy = reason;
     this.link?.end(reason);

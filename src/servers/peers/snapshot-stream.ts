@@ -25,7 +25,7 @@ export async function* receiveChunks(
 ): AsyncGenerator<Buffer> {
   const received: Buffer[] = [];
   let waitingBytes = 0;
-  /** Bytes that the other node counts as in flight, because too many wait here. */
+  /** Bytes that the other node still counts as in flight, because too many are queued here. */
   let owedBytes = 0;
   const allow = (): void => {
     if (waitingBytes > aheadBytesMax) return;
@@ -69,7 +69,7 @@ export async function* receiveChunks(
   }
 }
 
-/** Sends the chunks of a snapshot as fast as the other node takes them. */
+/** Sends a snapshot's chunks as fast as the other node accepts them. */
 export function snapshotService(source: SnapshotSource): Service {
   return (request, stream) => {
     let open = true;

@@ -35,12 +35,12 @@ const nothing = Buffer.alloc(0);
 export class PeerStream {
   private readonly link: StreamLink;
   private readonly id: number;
-  /** Replaced before the first event, unless the service refuses the request by an exception. */
+  /** Replaced before the first event, unless the service rejects the request by throwing. */
   events: StreamEvents = { message: () => {}, closed: () => {} };
   private open = true;
   /** Bytes that may still be sent; below 0 after a long message. */
   private credit = windowBytes;
-  /** Processed bytes that the other side does not know of. */
+  /** Processed bytes that have not been reported to the other side. */
   private unreported = 0;
 
   constructor(link: StreamLink, id: number) {
@@ -53,14 +53,14 @@ export class PeerStream {
     return this.credit <= 0;
   }
 
-  /** Sends the parts as one message. Long parts must not change any more. */
+  /** Sends the parts as one message. Long parts must not be modified afterwards. */
   send(...parts: readonly Uint8Array[]): void {
     if (!this.open) return;
     for (const part of parts) this.credit -= part.length;
     this.link.send(frameTypes.message, this.id, ...parts);
   }
 
-  /** Allows the other side to send as many bytes again. */
+  /** Allows the other side to send this many more bytes. */
   consumed(bytes: number): void {
     this.unreported += bytes;
     if (this.unreported < windowBytes / 2 || !this.open) return;

@@ -1,7 +1,7 @@
-// A change: kind u8 (0 channel, 1 pattern, 2 shard channel) | subscribers more, i32 | name.
+// A change: kind u8 (0 channel, 1 pattern, 2 shard channel) | change in subscribers i32 | name.
 /**
- * Tells the leader how many subscribers this node has, because scripts run with the leader's
- * numbers. A stream begins with all counts. The leader forgets them when the stream ends.
+ * Tells the leader how many subscribers this node has, because scripts use the leader's counts. A
+ * stream starts with all counts, and the leader discards them when the stream ends.
  * @module
  */
 import { channelBytesMax } from "../../state/commands/scripting/subscribers.ts";
@@ -19,7 +19,7 @@ const retryMs = 500;
 export class SubscriptionReport {
   private readonly pubsub: PubSubChannels;
   private readonly connect: (leader: Member) => Promise<PeerLink>;
-  /** Null while this node leads, or none does. */
+  /** Null while this node is the leader, or there is no leader. */
   private leader: Member | null = null;
   private stream: PeerStream | null = null;
   private isConnecting = false;
@@ -69,10 +69,10 @@ export class SubscriptionReport {
   }
 }
 
-/** Adds the subscribers of another node to the counts of this one. */
+/** Adds another node's subscribers to this node's counts. */
 export function subscriptionsService({ counts }: PubSubChannels): Service {
   return (_, stream) => {
-    /** By the number of the kind, followed by the name. */
+    /** Keyed by the kind's number followed by the name. */
     const reported = new Map<string, number>();
     const add = (row: string, change: number): void => {
       const sum = (reported.get(row) ?? 0) + change;

@@ -1,12 +1,13 @@
 /**
  * Mutual authentication and encryption between nodes: TLS 1.3 with an external pre-shared key and
  * an ephemeral key exchange (RFC 8446, `psk_dhe_ke`). Only members of the cluster know the key, so
- * there are no certificates. Somebody who learns it later cannot decrypt recorded traffic. Without
+ * there are no certificates. Someone who learns it later cannot decrypt recorded traffic. Without
  * it, a handshake fails before any data is sent.
  *
- * The name of the key is derived from it, and does not reveal it. An unauthenticated client who has
- * not seen one cannot tell whether a node of Strongroom answers. RFC 9257 warns that a connection
- * with such a key can be reflected to its sender; the greeting prevents it (see `greeting.ts`).
+ * The key's name is derived from the key but does not reveal it. An unauthenticated client that has
+ * never seen such a name cannot tell that it has reached a Strongroom node. RFC 9257 warns that a
+ * connection with such a key can be reflected to its sender; the greeting prevents it (see
+ * `greeting.ts`).
  * @module
  */
 import { constants, createHmac } from "node:crypto";
@@ -36,13 +37,13 @@ export class PeerTls {
   get client(): ConnectionOptions {
     const { psk, identity } = this;
     // Node calls it only if the other side has not used the key. It may have a valid certificate.
-    const checkServerIdentity = (): Error => new Error("it does not know the key of the cluster");
+    const checkServerIdentity = (): Error => new Error("it does not know the cluster's key");
     return { ...version, pskCallback: () => ({ psk, identity }), checkServerIdentity };
   }
 }
 
 /**
- * The options of a listener. It issues no usable session tickets, because a resumed session would
+ * The options for a listener. It issues no usable session tickets, because a resumed session would
  * outlast its key.
  * @param find - Returns the current key with this name; null if there is none.
  */

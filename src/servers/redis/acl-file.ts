@@ -1,6 +1,6 @@
 /**
- * The text of an ACL file: a line `user NAME RULES` for each user. It contains names, patterns and
- * password digests in plaintext.
+ * The ACL file format, which has one `user NAME RULES` line for each user. It contains names,
+ * patterns and password digests in plaintext.
  * @module
  */
 import { isBlank } from "../../state/acl/selector-rules.ts";
@@ -12,7 +12,7 @@ import {
   withDigest,
 } from "../../state/acl/user.ts";
 
-/** The file of `--aclfile`. */
+/** The file given by `--aclfile`. */
 export interface AclFile {
   readonly path: string;
   /** @throws StrongroomError ACL_FILE_UNUSABLE. */
@@ -23,11 +23,11 @@ export interface AclFile {
 
 export interface ParsedFile {
   readonly users: ReadonlyMap<string, User>;
-  /** One sentence for each problem, with the texts of Redis. */
+  /** One sentence per problem, worded as in Redis. */
   readonly errors: readonly string[];
 }
 
-/** The line of a user, without its end. */
+/** A user's line, without the line terminator. */
 export const lineOf = (user: User): string => `user ${user.name} ${user}`;
 
 export function fileText(users: readonly User[]): string {

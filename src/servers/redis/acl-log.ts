@@ -1,6 +1,6 @@
 /**
- * ACL LOG: the commands and logins that were refused, newest first. It contains names of keys,
- * which are user data, and is kept in memory only.
+ * ACL LOG: the commands and logins that were refused, newest first. It contains key names, which
+ * are user data, so it is kept only in memory.
  * @module
  */
 import type { Denial } from "../../state/acl/selector.ts";
@@ -17,7 +17,7 @@ export interface Refusal {
 
 export interface AclLogEntry extends Refusal {
   readonly count: number;
-  /** The client's line of CLIENT LIST. */
+  /** The client's line in CLIENT LIST. */
   readonly client: string;
   /** Counts from 0. */
   readonly id: number;
@@ -25,9 +25,9 @@ export interface AclLogEntry extends Refusal {
   readonly atMs: number;
 }
 
-/** Equal refusals within this time are one entry. */
+/** Identical denials within this time are merged into one entry. */
 const groupingMs = 60_000;
-/** Maximum number of bytes that an entry keeps of a name. */
+/** The maximum number of bytes of a name that an entry keeps. */
 const objectBytesMax = 1024;
 
 export const noRefusals = (): Record<Refusal["reason"], number> => ({
@@ -42,7 +42,7 @@ export class AclLog {
   /** `acllog-max-len` */
   lengthMax = 128;
   private nextId = 0;
-  /** Numbers of all refusals, for INFO. */
+  /** Counts of all denials, for INFO. */
   counts = noRefusals();
 
   note(refusal: Refusal, client: string, nowMs: number): void {

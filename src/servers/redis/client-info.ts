@@ -37,7 +37,7 @@ export function memoryOf({ stats, session }: ClientConnection): number {
   return input + stats.outputBytes + (session.transaction?.bytes ?? 0);
 }
 
-/** Sizes of the command that the connection runs: its arguments, and its request. */
+/** The sizes of the running command's arguments and of its request. */
 function sizesOf({ args }: Pick<Call, "args">): { argumentBytes: number; requestBytes: number } {
   let argumentBytes = 0;
   let requestBytes = `*${args.first + args.count}\r\n`.length;

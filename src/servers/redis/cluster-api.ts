@@ -1,7 +1,6 @@
 /**
- * The cluster, as the servers for clients use it. A node that does not lead sends the commands of
- * its clients to the leader, so a client can connect to any node. `peers` implements the
- * connections.
+ * The cluster as seen by the client-facing servers. A follower sends its clients' commands to the
+ * leader, so a client can connect to any node. `peers` implements the connections.
  * @module
  */
 import type { StrongroomError } from "../../base/errors.ts";
@@ -14,9 +13,9 @@ export interface TrackedReads {
   readonly mode: "all" | "optin" | "optout" | "broadcast";
   /** Sorted. */
   readonly prefixes: readonly string[];
-  /** The client is not told of its own changes. */
+  /** The client is not notified of its own changes. */
   readonly ignoresOwn: boolean;
-  /** CLIENT CACHING YES or NO for the next command; null: not given. */
+  /** CLIENT CACHING YES or NO for the next command, or null if it was not given. */
   readonly caching: boolean | null;
 }
 
@@ -29,47 +28,50 @@ export interface RelayedSession {
   readonly name: string;
   readonly db: number;
   readonly protocol: 2 | 3;
-  /** The leader notes the reads of a client that caches values. */
+  /** The leader tracks the reads of a client that caches values. */
   readonly tracking: TrackedReads | null;
 }
 
 /** Receives the events of one relayed client. */
 export interface RelayEvents {
-  /** The leader takes commands from now on. */
+  /** The leader now accepts commands. */
   opened(): void;
   /**
    * @param bytes - Replies in protocol format, or parts of them. Valid during the call.
-   * @param isWhole - They end with the end of a reply.
+   * @param isWhole - True if they end at a reply boundary.
    */
   replies(bytes: Buffer, isWhole: boolean): void;
   /**
    * Every command sent so far has its complete reply.
-   * @param db - The database of the session now. A transaction may have changed it.
+   * @param db - The session's current database, which a transaction may have changed.
    */
   answered(db: number): void;
-  /** Keys that the client has read have changed; null: all keys. One character per byte. */
+  /**
+   * Reports changes to keys that the client has read; null means all keys. One character per byte.
+   */
   changed(keys: readonly string[] | null): void;
-  /** The leader takes more commands, after `congested`. */
+  /** The leader accepts commands again after `congested`. */
   writable(): void;
   /**
    * Not called after `close`.
-   * @param error - Null: the leader closed the connection of this client, as after QUIT or a limit.
-   *   CLUSTER_NO_LEADER: no leader was found in time. Otherwise: the leader is lost or replaced.
+   * @param error - Null if the leader closed this client's connection, as after QUIT or a limit.
+   *   CLUSTER_NO_LEADER if no leader was found in time. Any other error means that the leader was
+   *   lost or replaced.
    */
   closed(error: StrongroomError | null): void;
 }
 
 /** The connection of one client to the leader. */
 export interface Relay {
-  /** True while the leader takes no more commands. */
+  /** True while the leader is not accepting more commands. */
   readonly congested: boolean;
-  /** Sends complete commands in protocol format. The buffer must not change any more. */
+  /** Sends complete commands in protocol format. The buffer must not be modified afterwards. */
   send(commands: Buffer): void;
   /** Changes the session for the commands sent after it. */
   update(session: RelayedSession): void;
-  /** The client sends nothing more. The leader ends the wait of its blocking command. */
+  /** Reports that the client will send nothing more, so the leader cancels its blocking command. */
   abandon(): void;
-  /** Allows the leader to send as many more bytes of replies. */
+  /** Allows the leader to send this many more bytes of replies. */
   consumed(bytes: number): void;
   close(): void;
 }
@@ -87,16 +89,16 @@ export interface ClusterAccess {
   publish(kind: MessageKind, channel: string, message: Buffer): void;
   /** Sends a message to the subscribers on the nodes of all other groups. */
   publishBeyond(channel: string, message: Buffer): void;
-  /** Index of the last entry that another node is known to have applied; 0: not known. */
+  /** The index of the last entry that another node is known to have applied, or 0 if unknown. */
   appliedBy(member: Member): number;
   /**
-   * Waits until `count` other nodes have applied the entry `index`, but not longer than `ms`.
-   * @param ms - 0: no limit.
-   * @param gone - True once nobody waits for the result any more.
+   * Waits until `count` other nodes have applied the entry `index`, for at most `ms`.
+   * @param ms - 0 means no limit.
+   * @param gone - Returns true once the result is no longer needed.
    * @returns the number of nodes that have applied it.
    */
   applied(index: number, count: number, ms: number, gone: () => boolean): Promise<number>;
-  /** Lets another node lead. @throws PEER_UNREACHABLE, CLUSTER_NO_LEADER. */
+  /** Hands over leadership. @throws PEER_UNREACHABLE, CLUSTER_NO_LEADER. */
   handOver(): Promise<void>;
 }
 

@@ -1,5 +1,5 @@
 /**
- * Interfaces of a connection: to its socket and to the server.
+ * The interfaces between a connection, its socket and the server.
  * @module
  */
 
@@ -26,13 +26,19 @@ export interface Transport {
   readonly fd: number;
   /** The client is connected to another node, which sends its commands here. */
   readonly relayed?: true;
-  /** The client cannot reach other nodes, so a follower relays its commands instead of MOVED. */
+  /**
+   * The client cannot reach other nodes, so a follower relays its commands instead of replying
+   * MOVED.
+   */
   readonly followsNoRedirection?: true;
   /** Bytes passed to the socket that the client has not received yet. */
   readonly unsentBytes: number;
-  /** Changes whenever the client received bytes or new bytes were passed to the socket. */
+  /** Changes whenever the client receives bytes or new bytes are passed to the socket. */
   readonly sentMark: number;
-  /** Sends the contents of `connection.writer`. Calls `connection.drained()` when all is sent. */
+  /**
+   * Sends the contents of `connection.writer`. Calls `connection.drained()` once everything has
+   * been sent.
+   */
   flush(): void;
   /** For a relayed client: tells it which keys have changed, after the replies so far. */
   changed?(keys: readonly string[] | null): void;
@@ -55,14 +61,14 @@ export const pauseReasons = {
   ended: 7,
   /** A blocking command has no reply yet. */
   blocked: 8,
-  /** The leader of the cluster is not known, or takes no more commands. */
+  /** The cluster's leader is unknown, or is not accepting more commands. */
   leader: 9,
-  /** Other threads read the records of the waiting command. */
+  /** Other threads are reading the waiting command's records. */
   disk: 10,
 } as const;
 export type PauseReason = (typeof pauseReasons)[keyof typeof pauseReasons];
 
-/** A connection, as far as the server resumes it. */
+/** The part of a connection that the server needs to resume it. */
 export interface ParkedConnection {
   readonly id: number;
   /** Called at the end of the tick. Resumes if the awaited event has occurred. */
@@ -75,9 +81,9 @@ export interface ParkedConnection {
   abandon(): void;
 }
 
-/** The server, as far as connections use it. */
+/** The part of the server that connections use. */
 export interface ConnectionServer extends ServerContext {
-  /** Number of calls for which the duration of this one stands; 0: do not measure it. */
+  /** The number of calls that this call's duration represents, or 0 if it is not measured. */
   callsToTime(entry: TableEntry): number;
   /** Every command needs further checks: MONITOR, CLIENT PAUSE or `min-replicas-to-write`. */
   readonly guardsAll: boolean;
@@ -115,7 +121,7 @@ export interface ConnectionServer extends ServerContext {
   /** Text of the error reply for a thrown error. Reports an unexpected error as a bug. */
   errorText(error: unknown): string;
   countError(entry: TableEntry | null, text: string): void;
-  /** The rows of the data commands. */
+  /** The command table's rows for data commands. */
   readonly entryOf: ReadonlyMap<CommandSpec, TableEntry>;
   /** Adds a duration to the statistics and, if it is long, to the slow log. */
   recordDuration(

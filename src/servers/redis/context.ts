@@ -39,7 +39,7 @@ export interface Transaction {
   replicates: boolean;
   /** A queued command changes the session at EXEC. */
   local: boolean;
-  /** Time that the server commands have taken since EXEC. */
+  /** The time that the server commands have taken since EXEC. */
   localMs?: number;
 }
 
@@ -58,12 +58,12 @@ export interface Session {
   localReads: boolean;
   noEvict: boolean;
   noTouch: boolean;
-  /** Letters for the announcements of CLIENT CAPA. */
+  /** One letter for each capability announced with CLIENT CAPA. */
   capabilities: string;
   /** CLIENT CAPA cross-slot: the commands of a transaction may use different slots of the group. */
   spansSlots: boolean;
   monitor: boolean;
-  /** Null: CLIENT TRACKING is off. */
+  /** Null if CLIENT TRACKING is off. */
   tracking: Tracking | null;
   /** Mode of CLIENT REPLY. */
   replies: "on" | "off" | "skip";
@@ -71,28 +71,30 @@ export interface Session {
   readonly channels: Set<string>;
   readonly patterns: Set<string>;
   readonly shardChannels: Set<string>;
-  /** Memory of all these subscriptions. */
+  /** The memory used by all these subscriptions. */
   subscribedBytes: number;
 }
 
 /** What a connection holds in memory, in bytes. */
 export interface ClientMemory {
-  /** Received, and part of no command yet. */
+  /** Received, but not yet part of a command. */
   readonly queryBytes: number;
   /** Buffer for incomplete commands, without the bytes in it. */
   readonly queryRoomBytes: number;
-  /** Arguments of a command that waits. */
+  /** The arguments of a waiting command. */
   readonly argumentBytes: number;
-  /** Replies that the client has not received: all, and those not yet passed to the socket. */
+  /**
+   * Replies that the client has not received: the total, and the part not yet passed to the socket.
+   */
   readonly outputBytes: number;
   readonly replyBytes: number;
   /** Number of writes without a reply. */
   readonly inFlight: number;
-  /** The connection reads from its socket. */
+  /** The connection is reading from its socket. */
   readonly reading: boolean;
 }
 
-/** A connection, as far as commands use it. */
+/** The part of a connection that commands use. */
 export interface ClientConnection {
   readonly id: number;
   readonly session: Session;
@@ -113,7 +115,7 @@ export interface ClientConnection {
   /** Name of the last command, "client|list". */
   lastCommand: string;
   readonly stats: ClientMemory;
-  /** Since the connection began. `reads` counts the pieces of its input. */
+  /** Totals since the connection was opened. `reads` counts the chunks of input. */
   readonly totals: Readonly<Record<"commands" | "reads" | "inputBytes" | "outputBytes", number>>;
   /** True while the client waits in a blocking command. */
   readonly blocked: boolean;
@@ -123,14 +125,17 @@ export interface ClientConnection {
   readonly reply: Reply;
   /** Call this after writing to `reply` outside a command of this connection. */
   wake(): void;
-  /** For a relayed client: tells its node which keys have changed; null: all keys. */
+  /** For a relayed client: tells its node which keys have changed; null means all keys. */
   changed(keys: readonly string[] | null): void;
   /**
    * Resolves when the leader, which runs the reads of this client, knows its session.
-   * @throws CommandError if no node leads.
+   * @throws CommandError if there is no leader.
    */
   synchronize(): Promise<void>;
-  /** Passes the transaction to the engine, which writes the reply. False: EXEC will run again. */
+  /**
+   * Passes the transaction to the engine, which writes the reply. Returns false if EXEC will run
+   * again.
+   */
   submitExec(transaction: Transaction, watches: WatchToken[]): boolean;
   /** Discards replies while `muted`. */
   mute(muted: boolean): void;
@@ -140,14 +145,14 @@ export interface ClientConnection {
   closeAfterReplies(): void;
   /** True if the connection closes after its replies. A later message may not reach the client. */
   readonly ending: boolean;
-  /** Closes the connection at once. */
+  /** Closes the connection immediately. */
   kill(): void;
 }
 
 /** Statistics of one command for INFO commandstats. */
 export interface CommandStats {
   calls: number;
-  /** Number of reads that ran. Chooses those that are timed. */
+  /** The number of reads that have run, which determines the ones that are timed. */
   runs: number;
   usec: number;
   rejected: number;
@@ -168,7 +173,7 @@ export interface Call {
 export interface ServerCommand extends CommandDocs {
   /** Lower case. For a subcommand, only its own part. */
   readonly name: string;
-  /** As in Redis. For a subcommand, the container counts, too. */
+  /** As in Redis. For a subcommand, it includes the container's name. */
   readonly arity: number;
   /** Flags that COMMAND INFO reports. */
   readonly flags: readonly string[];
@@ -194,7 +199,10 @@ export interface ServerCommand extends CommandDocs {
   readonly refusal?: string;
   /** Error that EXEC returns instead of running the command. */
   readonly refusedInExec?: string;
-  /** Writes one reply, at the latest when the promise resolves. @throws CommandError instead. */
+  /**
+   * Writes one reply, at the latest when the promise resolves. @throws CommandError instead of
+   * replying.
+   */
   run?(call: Call): void | Promise<void>;
 }
 
@@ -248,9 +256,9 @@ export interface ServerStats {
   errors: number;
   reads: number;
   writes: number;
-  /** Time that active expiry took. */
+  /** The time spent on active expiry. */
   expiryMs: number;
-  /** Commands that entered the slow log, their time, and the longest one. */
+  /** The number of commands added to the slow log, their total time, and the longest time. */
   slowCommands: number;
   slowMs: number;
   slowMsMax: number;
@@ -283,7 +291,7 @@ export interface ConfigParameters {
    */
   apply(names: readonly string[]): string | null;
   reset?(): void;
-  /** True for a setting of `serve`, also if it is no parameter. */
+  /** True for a setting of `serve`, even if it is not a parameter. */
   isOfStart(name: string): boolean;
   /** Absolute path of the configuration file; "" without one. */
   readonly filePath: string;
@@ -314,15 +322,18 @@ export interface PubSub {
   forScript(args: Args): SubscribersByChannel;
 }
 
-/** The names of the master for clients of Sentinel. */
+/** The master's names for Sentinel clients. */
 export interface MasterNames {
   configured: readonly string[];
-  /** Those, and the names that clients have asked for lately. */
+  /** Those names, plus the names that clients have asked for recently. */
   readonly all: readonly string[];
   note(name: string): void;
-  /** The last node that was known to lead. */
+  /** The last known leader. */
   leader: Member | null;
-  /** Since when clients ask in vain for a leader, in ms since 1970; null while there is one. */
+  /**
+   * Since when clients have been asking for a leader without success, in ms since 1970. Null while
+   * there is a leader.
+   */
   missedMs: number | null;
 }
 
@@ -330,27 +341,27 @@ export type SubscriptionKind = "channels" | "patterns" | "shardChannels";
 
 /** The mode of CLIENT TRACKING ON. */
 export interface Tracking extends TrackedReads {
-  /** Id of the connection that gets the messages; 0: the client itself. */
+  /** The id of the connection that receives the messages, or 0 for the client itself. */
   readonly redirect: number;
-  /** The connection `redirect` is gone. */
+  /** The `redirect` connection has closed. */
   isBroken: boolean;
   caching: boolean | null;
 }
 
-/** The keys that clients with a cache have read, and the prefixes that interest them. */
+/** The keys that caching clients have read, and the prefixes that they have subscribed to. */
 export interface TrackingTable {
-  /** `tracking-table-max-keys`; 0: no limit. */
+  /** `tracking-table-max-keys`; 0 means no limit. */
   readonly keysMax: number;
   limit(keysMax: number): void;
   readonly counts: Readonly<Record<"clients" | "keys" | "items" | "prefixes", number>>;
   /** Replaces the client's mode. */
   enable(client: ClientConnection, tracking: Tracking): void;
   disable(client: ClientConnection): void;
-  /** Tells a client of changes that the leader has reported. */
+  /** Notifies a client of changes that the leader has reported. */
   report(client: ClientConnection, keys: readonly string[] | null): void;
-  /** Notes the keys of a command that runs now. */
+  /** Records the keys of the command that is running. */
   note(client: ClientConnection, entry: TableEntry, args: Args): void;
-  /** The same for a read outside a transaction, if the mode of the client asks for it. */
+  /** The same for a read outside a transaction, if the client's mode requires it. */
   noteRead(client: ClientConnection, entry: TableEntry, args: Args): void;
   /** Keeps a submitted command until `noteAnswered`, which notes its keys. */
   noteLater(client: ClientConnection, entry: TableEntry, args: Args): void;
@@ -359,22 +370,25 @@ export interface TrackingTable {
 
 /** CLIENT PAUSE. */
 export interface PauseState {
-  /** Number of connections whose next command waits. */
+  /** The number of connections whose next command is paused. */
   readonly waitingCount: number;
   begin(ms: number, writesOnly: boolean): void;
   end(): void;
-  /** Delays commands of all clients until the returned function is called, once. */
+  /**
+   * Pauses all clients' commands until the returned function is called, which must happen only
+   * once.
+   */
   hold(commands: "writes" | "all"): () => void;
-  /** True if the next command of the connection waits. */
+  /** True if the connection's next command is paused. */
   has(connection: object): boolean;
 }
 
 /** Everything that belongs to the server rather than to one connection. */
 export interface ServerContext {
   readonly engine: Engine;
-  /** Null on a node without other nodes. */
+  /** Null on a single node. */
   readonly cluster: ClusterAccess | null;
-  /** Another node leads the cluster and runs the commands that access data. */
+  /** Another node is the leader and runs the commands that access data. */
   readonly relays: boolean;
   readonly host: Host;
   readonly table: CommandTable;
@@ -405,12 +419,12 @@ export interface ServerContext {
   readonly nowMs: number;
   /** `min-replicas-to-write`, and `min-replicas-max-lag` in seconds. */
   readonly replicas: { countMin: number; lagMax: number };
-  /** Writes are refused, because fewer replicas are connected than `replicas` asks for. */
+  /** Writes are refused, because fewer replicas are connected than `replicas` requires. */
   readonly lacksReplicas: boolean;
   readonly tracking: TrackingTable;
   readonly users: UserDirectory;
   readonly aclLog: AclLog;
-  /** The file of ACL SAVE and LOAD; null if there is none. */
+  /** The file for ACL SAVE and ACL LOAD, or null if there is none. */
   readonly aclFile: AclFile | null;
   readonly entryOf: ReadonlyMap<CommandSpec, TableEntry>;
   /** CONFIG RESETSTAT. */
@@ -419,6 +433,6 @@ export interface ServerContext {
   publishKeyEvents(value: string): void;
   /** DEBUG SET-ACTIVE-EXPIRE. Keys do not expire during CLIENT PAUSE either. */
   setActiveExpiry(on: boolean): void;
-  /** Changes of `stats` in the last second. */
+  /** The changes in `stats` during the last second. */
   readonly rates: Readonly<Record<"commands" | "inputBytes" | "outputBytes", number>>;
 }

@@ -1,7 +1,7 @@
 /**
  * Counts the durations of a command with a relative error of 1 %, from 1 ns to 1 s. The buckets are
- * those of Redis: an HdrHistogram with two significant digits (https://hdrhistogram.org). Each power
- * of two from 128 ns on has 128 buckets of equal width.
+ * the same as in Redis: an HdrHistogram with two significant digits (https://hdrhistogram.org).
+ * Each power of two from 128 ns on has 128 buckets of equal width.
  * @module
  */
 
@@ -33,7 +33,7 @@ export class DurationHistogram {
   private readonly counts = new Float64Array(bucketCount);
   total = 0;
 
-  /** @param times - Number of calls that this duration stands for. */
+  /** @param times - Number of calls that this duration represents. */
   add(ns: number, times: number): void {
     const bucket = bucketOf(Math.min(Math.max(Math.round(ns), 1), nsMax));
     this.counts[bucket] += times;
@@ -51,7 +51,7 @@ export class DurationHistogram {
     return 0;
   }
 
-  /** Cumulative counts by upper bound in µs, without repetitions. */
+  /** Cumulative counts by upper bound in µs, without duplicates. */
   steps(): [usec: number, calls: number][] {
     const found: [number, number][] = [];
     let bucket = 0;

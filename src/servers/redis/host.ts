@@ -10,9 +10,9 @@ export interface ProcessStats {
   readonly rssBytes: number;
   readonly rssBytesPeak: number;
   readonly heapBytes: number;
-  /** `heapBytes` and the free part of the heap. */
+  /** `heapBytes` plus the free part of the heap. */
   readonly heapReservedBytes: number;
-  /** CPU time in seconds since the start: of all threads, and of the one that runs commands. */
+  /** CPU seconds since startup, for all threads and for the thread that runs commands. */
   readonly cpuUser: number;
   readonly cpuSystem: number;
   readonly cpuUserMain: number;
@@ -26,7 +26,7 @@ export interface ProcessStats {
 /** A connection to another server. Both methods reject with an error that has a `code`. */
 export interface Peer {
   write(bytes: Uint8Array): Promise<void>;
-  /** The next received bytes; null after the other side has ended. */
+  /** The next received bytes, or null once the other side has closed. */
   read(): Promise<Buffer | null>;
   close(): void;
 }
@@ -35,7 +35,7 @@ export interface Host {
   readonly clock: Clock;
   readonly random: Random;
   sha256(data: Uint8Array): Buffer;
-  /** Only for data digests that are compared with those of Redis, never for secrets. */
+  /** Only for data digests that are compared with Redis's digests, never for secrets. */
   sha1(data: Uint8Array): Buffer;
   /** Runs `job` once after the current callback of the event loop, before other I/O. */
   tick(job: () => void): void;

@@ -37,7 +37,7 @@ test("latency: keeps the longest sample per second, and at most 160 per event", 
 test("latency: every LATENCY subcommand reports a slow command", () => {
   const client = new FakeServer().connect();
   expect(client.call("latency latest", "latency history command")).toBe("*0\r\n*0\r\n");
-  expect(client.call("latency doctor")).toContain("records no spikes");
+  expect(client.call("latency doctor")).toContain("is not recording spikes");
   expect(client.call("debug sleep 0.3", "latency latest")).toBe("+OK\r\n*0\r\n");
   client.call("config set latency-monitor-threshold 100");
   expect(client.call("latency doctor")).toContain("No event has reached");

@@ -21,9 +21,9 @@ export interface Series {
 }
 
 export class Latency {
-  /** `slowlog-log-slower-than`; negative: log nothing. */
+  /** `slowlog-log-slower-than`; a negative value disables the log. */
   slowUsec = 10_000;
-  /** `latency-monitor-threshold`; 0: keep no samples. */
+  /** `latency-monitor-threshold`; 0 disables sampling. */
   thresholdMs = 0;
   /** `latency-tracking`: keep a histogram for every command. */
   tracking = true;

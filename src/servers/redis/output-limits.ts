@@ -2,7 +2,7 @@
  * Implements `client-output-buffer-limit`: the amount of unread output at which a client is
  * disconnected, by class, as in redis.conf of Redis 7.0. Replicas do not connect here; their limits
  * are stored because tools set them. A MONITOR client receives output that it did not request, so
- * the limits of pub/sub apply to it.
+ * the Pub/Sub limits apply to it.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -13,7 +13,7 @@ import { parseMemory } from "./memory-size.ts";
 export const outputBytesHigh = 1024 * 1024;
 
 export interface OutputLimit {
-  /** 0: no limit. */
+  /** 0 means no limit. */
   readonly hardBytes: number;
   readonly softBytes: number;
   /** Time in seconds for which the soft limit may be exceeded. */
@@ -89,7 +89,7 @@ export class OutputLimits {
   }
 }
 
-/** A connection, as far as `TotalOutput` needs it. */
+/** The part of a connection that `TotalOutput` needs. */
 export interface OutputHolder {
   /** Bytes that the client has not read; 0 after `dropOutput`. */
   readonly unreadBytes: number;
@@ -97,19 +97,21 @@ export interface OutputHolder {
   dropOutput(): void;
 }
 
-/** The output of all clients may take this part of the memory, but at least `totalBytesMin`. */
+/** The output of all clients may use this fraction of the memory, but at least `totalBytesMin`. */
 const totalShare = 1 / 16;
 const totalBytesMin = 2 ** 30;
-/** On a small node, it may take the longest reply and a quarter more for the other clients. */
+/**
+ * On a small node, it may use the size of the longest reply plus a quarter for the other clients.
+ */
 const replyFactor = 5 / 4;
-/** The output is summed again when it may have grown by this part of its limit. */
+/** The output is summed again when it may have grown by this fraction of its limit. */
 const growthShare = 1 / 32;
-/** A new chunk of a reply counts as at least so many bytes. */
+/** A new chunk of a reply counts as at least this many bytes. */
 const chunkBytesMin = 16 << 10;
 
 /**
- * Limits the unread output of all clients together. Hazard: a short command can ask for the same
- * value a million times, and one write can answer thousands of clients.
+ * Limits the total unread output of all clients. Hazard: a short command can ask for the same value
+ * a million times, and one write can answer thousands of clients.
  */
 export class TotalOutput {
   /** Tests may change it. */
@@ -131,9 +133,9 @@ export class TotalOutput {
   }
 
   /**
-   * Called before `bytes` are added to a reply. Drops the output of the clients with the most of
-   * it, until the rest fits.
-   * @param mayRefuse - The reply is that of a read, which can still become an error.
+   * Called before `bytes` are added to a reply. Drops the output of the clients that have the most,
+   * until the rest fits.
+   * @param mayRefuse - True for the reply to a read, which can still become an error.
    * @throws REPLY_TOO_LARGE instead of dropping the output of that client.
    */
   grows(growing: OutputHolder, bytes: number, mayRefuse: boolean): void {
@@ -171,7 +173,7 @@ export class UnreadOutput {
     this.clock = clock;
   }
 
-  /** True if the client must be disconnected with so many unread bytes. */
+  /** True if the client must be disconnected with this many unread bytes. */
   exceeds(bytes: number, client: { readonly listens: boolean }): boolean {
     if (this.isOver) return true;
     if (bytes >= this.limits.leastBytes) return this.exceedsLimit(bytes, client.listens);

@@ -1,6 +1,6 @@
 /**
  * Finds GETs in received data before they run, and announces them to the engine together. Their
- * look-ups then wait for memory and read files in parallel. Hazard: a hint must never act as a
+ * lookups can then overlap memory stalls and file reads. Hazard: a hint must never act as a
  * command. This class only reads bytes. A GET that it overlooks or misreads runs as usual.
  * @module
  */
@@ -36,7 +36,7 @@ export class PipelinePrefetch {
   /**
    * Takes the GETs at the start of `buffer[from, to)`, as many as fit. The buffer must not change
    * before `announce`.
-   * @returns the position behind them.
+   * @returns the position after them.
    */
   look(buffer: Buffer, from: number, to: number, database: number): number {
     if (this.buffer !== buffer) this.announce();
@@ -50,7 +50,7 @@ export class PipelinePrefetch {
     return at;
   }
 
-  /** The position behind the GET at `at`; -1 if there is no complete GET. */
+  /** The position after the GET at `at`, or -1 if there is no complete GET. */
   private take(buffer: Buffer, at: number, to: number, database: number): number {
     if (at + get.length + 3 > to) return -1;
     for (let n = 0; n < get.length; n++) {

@@ -1,12 +1,15 @@
 /**
- * Finds the prefixes of a key among many. Hazard: each write asks, so the time must not grow with
- * the number of prefixes.
+ * Finds which of many prefixes match a key. Hazard: this runs for every write, so its time must not
+ * grow with the number of prefixes.
  * @module
  */
 
 export class PrefixIndex {
   private readonly sorted: string[];
-  /** For each prefix, the position of the longest other one with which it begins; -1: none. */
+  /**
+   * For each prefix, the position of the longest other prefix that it starts with, or -1 if there
+   * is none.
+   */
   private readonly parents: number[] = [];
 
   constructor(prefixes: Iterable<string>) {
@@ -14,7 +17,7 @@ export class PrefixIndex {
     for (const [n, prefix] of this.sorted.entries()) this.parents.push(this.longest(n - 1, prefix));
   }
 
-  /** The prefixes with which the key begins, the longest first. */
+  /** The prefixes that the key starts with, longest first. */
   *of(key: string): Iterable<string> {
     const { sorted, parents } = this;
     let low = 0;

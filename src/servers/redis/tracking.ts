@@ -1,8 +1,9 @@
 /**
- * Client-side caching: remembers the keys that clients have read, or the prefixes that interest
- * them, and tells them which keys have changed (https://redis.io/docs/latest/develop/reference/client-side-caching/).
- * Hazard: a client that is not told of a change keeps a stale value. So each read is noted when it
- * runs, before any later change of its keys.
+ * Client-side caching: remembers the keys that clients have read, or the prefixes that they have
+ * subscribed to, and tells them which keys have changed
+ * (https://redis.io/docs/latest/develop/reference/client-side-caching/). Hazard: a client that is
+ * not notified of a change keeps a stale value, so each read is recorded when it runs, before any
+ * later change to its keys.
  * @module
  */
 
@@ -33,14 +34,16 @@ type Server = Pick<ServerContext, "clients" | "host" | "engine" | "cluster" | "e
 
 const channel = "__redis__:invalidate";
 
-/** The table of read keys may take this part of the memory for one request, up to a maximum. */
+/**
+ * The table of read keys may use this fraction of the per-request memory limit, up to a maximum.
+ */
 const tableShare = 1 / 4;
 const tableBytesMax = 2 ** 29;
-/** Memory of a key in that table besides its name, and of each of its readers. */
+/** The overhead of a key in that table, excluding its name, and of each of its readers. */
 const keyOverheadBytes = 64;
 const readerBytes = 32;
 
-/** True if the reads of the next command are noted. */
+/** True if the next command's reads are tracked. */
 export function notesReads({ tracking }: Session): boolean {
   if (tracking === null || tracking.mode === "broadcast") return false;
   if (tracking.mode === "optin") return tracking.caching === true;
@@ -52,7 +55,7 @@ export function mayRead({ flags, spec }: TableEntry): boolean {
   return flags.has("readonly") || spec?.runsScripts === true;
 }
 
-/** True if the keys that this command reads are noted. */
+/** True if the keys that this command reads are tracked. */
 export function notes(session: Session, entry: TableEntry): boolean {
   return mayRead(entry) && notesReads(session);
 }
@@ -64,22 +67,22 @@ export function endCaching({ tracking, transaction }: Session, command: string):
 }
 
 export class ClientTracking implements TrackingTable {
-  /** `tracking-table-max-keys`; 0: no limit. */
+  /** `tracking-table-max-keys`; 0 means no limit. */
   keysMax = 1_000_000;
   private readonly server: Server;
   private readonly clients = new Set<ClientConnection>();
   /** Ids of the clients that have read a key. Most keys have one. */
   private readonly readers = new Map<string, number | Set<number>>();
-  /** Sum of the numbers of readers. */
+  /** The total number of readers over all keys. */
   private items = 0;
   /** Sum of the lengths of the keys in `readers`. */
   private nameBytes = 0;
   private readonly prefixes = new Map<string, Prefix>();
-  /** Null after a change of `prefixes`. */
+  /** Null after `prefixes` has changed. */
   private index: PrefixIndex | null = null;
   /** Submitted commands that read keys, such as PFCOUNT. A client has at most one. */
   private readonly submitted = new Map<ClientConnection, [TableEntry, Args]>();
-  /** Clients for whom the reads of scripts are noted, besides those in `submitted`. */
+  /** Clients whose scripts' reads are tracked, in addition to those in `submitted`. */
   private readonly scripting = new Set<ClientConnection>();
   private isScheduled = false;
   private detach = (): void => {};
@@ -138,18 +141,21 @@ export class ClientTracking implements TrackingTable {
     this.detach();
   }
 
-  /** Notes the keys of a command that runs now. Those of a script are noted when it reads them. */
+  /**
+   * Records the keys of the command that is running. A script's keys are recorded when it reads
+   * them.
+   */
   note(client: ClientConnection, entry: TableEntry, args: Args): void {
     if (isScript(entry)) {
       this.scripting.add(client);
       return;
     }
-    // The change of a key with a longer name is announced to all clients.
+    // A change to a key with a longer name is announced to all clients.
     const keys = entry.access
       .findKeys(args)
       .filter(({ at }) => args.length(at) <= shortNameBytesMax)
       .map(({ at }) => args.text(at));
-    // A read sees the earlier changes of its transaction or script, so they do not outdate it.
+    // A read sees the earlier changes of its transaction or script, so they do not invalidate it.
     this.server.engine.afterChanges(() => {
       if (!this.clients.has(client)) return;
       for (const key of keys) this.addReader(key, client.id);
@@ -158,7 +164,7 @@ export class ClientTracking implements TrackingTable {
   }
 
   noteLater(client: ClientConnection, entry: TableEntry, args: Args): void {
-    // As in Redis, a client also hears of the change that ends its wait.
+    // As in Redis, a client is also notified of the change that unblocks it.
     if (entry.spec?.blocking !== undefined) this.note(client, entry, args);
     this.submitted.set(client, [entry, args]);
   }
@@ -183,7 +189,7 @@ export class ClientTracking implements TrackingTable {
     by: object | null,
   ): void {
     const client = by as ClientConnection;
-    // After other errors the arguments may not be those of the command.
+    // After other errors, the arguments may not belong to the command.
     if (error !== null && !error.startsWith("WRONGTYPE")) return;
     if (!this.scripting.has(client) && !this.submitted.has(client)) return;
     const entry = this.server.entryOf.get(spec);
@@ -233,8 +239,8 @@ export class ClientTracking implements TrackingTable {
   }
 
   /**
-   * Announces the keys that were noted first as changed, so that the table can forget them. It runs
-   * between commands: a message before the reply of a read would leave its value in the cache.
+   * Invalidates the oldest tracked keys, so that the table can drop them. It runs between commands,
+   * because a message sent before a read's reply would leave the value in the client's cache.
    */
   private forgetOldest(): void {
     for (const key of this.readers.keys()) {
@@ -282,7 +288,7 @@ export class ClientTracking implements TrackingTable {
       prefix.changed = new Map();
       for (const client of prefix.clients) {
         const { tracking, user, localReads } = client.session;
-        // The leader tells the others, because it runs their reads.
+        // The leader notifies the other clients, because it runs their reads.
         if (this.server.cluster?.view.leads === false && !localReads) continue;
         const keys = [...changed]
           .filter(([, by]) => tracking?.ignoresOwn !== true || !isSame(client, by))
@@ -297,7 +303,7 @@ export class ClientTracking implements TrackingTable {
     if (client.session.tracking !== null) this.invalidate(client, keys);
   }
 
-  /** @param keys - Null: all keys. */
+  /** @param keys - Null means all keys. */
   private invalidate(client: ClientConnection, keys: readonly string[] | null): void {
     if (client.relayed) {
       client.changed(keys);

@@ -1,5 +1,6 @@
 /**
- * One call of an action: the caller with their permissions, and the parts that all actions use.
+ * One call to an action: the caller with their permissions, and the components that all actions
+ * use.
  * @module
  */
 
@@ -44,7 +45,7 @@ export interface Parts {
   readonly polling: Polling;
   readonly host: SqsHost;
   readonly ids: Ids;
-  /** For the messages in replies. */
+  /** Limits the memory for the messages in replies. */
   readonly limiter: MemoryLimiter;
   readonly counts: Record<Exclude<keyof QueueCounters, "actions" | "waiting">, number>;
 }
@@ -52,7 +53,10 @@ export interface Parts {
 export interface Caller {
   /** The id of the access key, if there is one. */
   readonly keyId?: string;
-  /** The user as it is now; null for an operator. @throws SqsError once the access has ended. */
+  /**
+   * The user's current state, or null for an operator. @throws SqsError once access has been
+   * revoked.
+   */
   user(): User | null;
 }
 
@@ -77,7 +81,9 @@ const accesses = new Map(
   }),
 );
 
-/** Attempts to change settings that others change at the same time. */
+/**
+ * The maximum number of attempts to change settings that other clients are changing concurrently.
+ */
 const attemptsMax = 100;
 
 type Place = Pick<SqsRequest, "origin" | "region">;
@@ -104,7 +110,7 @@ export class Call {
   }
 
   /**
-   * Runs a write in the name of the caller, and resolves when it is durable and applied.
+   * Runs a write on behalf of the caller, and resolves when it is durable and applied.
    * @throws CommandError for an error reply; QUEUE_OUTCOME_UNKNOWN; NODE_STOPPING.
    */
   write(spec: CommandSpec, args: Args): Promise<Value> {
@@ -114,7 +120,7 @@ export class Call {
     return call(engine(), spec, 0, args, options).then(unlessError);
   }
 
-  /** @param queue - Null: the action alone counts. */
+  /** @param queue - If null, only the action is checked. */
   may(queue: string | null, permission = this.permission): boolean {
     const user = this.caller.user();
     if (user === null || user.unrestricted) return true;
@@ -179,7 +185,7 @@ export class Call {
     throw new SqsError("ServiceUnavailable", "Other clients keep changing this queue. Try again.");
   }
 
-  /** As `put`, for a queue that exists. @throws QueueDoesNotExist. */
+  /** Like `put`, for an existing queue. @throws QueueDoesNotExist. */
   async edit(name: string, edit: (old: Settings, db: Database) => Settings): Promise<undefined> {
     await this.put(name, (old, db) => {
       if (old === null) throw noSuchQueue();

@@ -23,7 +23,7 @@ type GivenAttributes = ReadonlyMap<string, Input<typeof valueMembers>>;
 export type Attribute = readonly [name: string, type: string, value: string];
 
 export interface Envelope {
-  /** Of the body. */
+  /** The body's digest. */
   readonly md5: string;
   /** The access key that sent the message. */
   readonly sender?: string | undefined;
@@ -31,7 +31,7 @@ export interface Envelope {
   readonly token?: string | undefined;
   /** AWSTraceHeader. */
   readonly trace?: string | undefined;
-  /** In the order of their names. */
+  /** Sorted by name. */
   readonly attributes?: readonly Attribute[] | undefined;
 }
 
@@ -60,7 +60,7 @@ const isBinary = (type: string): boolean => type.startsWith("Binary");
 const valueBytes = ([, type, value]: Attribute): Buffer =>
   Buffer.from(value, isBinary(type) ? "base64" : "utf8");
 
-/** The bytes that attributes add to the size of a message. It needs no valid ones. */
+/** The bytes that attributes add to a message's size. The attributes need not be valid. */
 export function attributeBytes(given: GivenAttributes | undefined): number {
   let bytes = 0;
   for (const [name, { DataType = "", StringValue = "", BinaryValue }] of given ?? [])
@@ -68,7 +68,10 @@ export function attributeBytes(given: GivenAttributes | undefined): number {
   return bytes;
 }
 
-/** MD5 (RFC 1321) of each name, type and value after its length; undefined without attributes. */
+/**
+ * The MD5 digest (RFC 1321) of each length-prefixed name, type and value; undefined without
+ * attributes.
+ */
 export function attributesDigest(attributes: readonly Attribute[]): string | undefined {
   if (attributes.length === 0) return undefined;
   const counted = (bytes: Buffer): Buffer[] => {
@@ -85,7 +88,7 @@ export function attributesDigest(attributes: readonly Attribute[]): string | und
   return hash("md5", Buffer.concat(parts));
 }
 
-/** The attributes as a reply has them; undefined without any. */
+/** The attributes in the form used in replies, or undefined if there are none. */
 export function attributesResult(attributes: readonly Attribute[]): object | undefined {
   const pairs = attributes.map(([name, DataType, value]) => [
     name,
@@ -151,7 +154,7 @@ function checkValue(name: string, given: Input<typeof valueMembers>): Attribute 
   return [name, type, kind === "Binary" ? (bytes as Buffer).toString("base64") : value];
 }
 
-/** @returns the attributes in the order of their names. @throws SqsError. */
+/** @returns the attributes sorted by name. @throws SqsError. */
 export function checkMessageAttributes(given: GivenAttributes | undefined): Attribute[] {
   if (given === undefined) return [];
   if (given.size > attributesMax)

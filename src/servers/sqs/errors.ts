@@ -1,13 +1,13 @@
 /**
- * The errors of the SQS port. Codes and statuses are those of the Amazon SQS API Reference, and the
- * texts are AWS's replies where programs may know them. A text may quote the request, so it goes
- * only to the client.
+ * The errors of the SQS port. Codes and statuses follow the Amazon SQS API Reference, and the
+ * messages match AWS's wherever programs may depend on them. A message may quote the request, so it
+ * is sent only to the client.
  * @module
  */
 
 const old = "AWS.SimpleQueueService.";
 
-/** By code: the HTTP status, and the code in the Query protocol if it is another one. */
+/** For each code, the HTTP status and, if it differs, the code in the Query protocol. */
 const table = {
   AccessDeniedException: [403, "AccessDenied"],
   BatchEntryIdsNotDistinct: [400, `${old}BatchEntryIdsNotDistinct`],
@@ -42,7 +42,7 @@ const table = {
 
 export type SqsCode = keyof typeof table;
 
-/** A text quotes at most so many characters of a value. */
+/** A message quotes at most this many characters of a value. */
 const quotedMax = 1024;
 
 export class SqsError extends Error {
@@ -74,7 +74,7 @@ export function invalidValue(name: string, value: string | number, reason: strin
 export const missingText = (name: string): string =>
   `The request must contain the parameter ${name}.`;
 
-/** @throws MissingParameter for an absent value, an empty text or an empty list. */
+/** @throws MissingParameter for an absent value, an empty string or an empty list. */
 export function required<Value>(value: Value | undefined, name: string): Value {
   const isEmpty = value === "" || (Array.isArray(value) && value.length === 0);
   if (value === undefined || isEmpty) throw new SqsError("MissingParameter", missingText(name));

@@ -1,7 +1,7 @@
 // A receipt handle is base64url of:   version 1 | key 12 | id 16 | receives u32 | CRC-32 u32
 /**
- * Receipt handles. A handle is no secret and needs no key, so it stays valid after a failover and a
- * rotation. Its checksum also covers the name of the queue.
+ * Receipt handles. A handle is not confidential and needs no key, so it stays valid after a
+ * failover or a rotation. Its checksum also covers the queue's name.
  * @module
  */
 import { crc32 } from "node:zlib";
@@ -14,7 +14,7 @@ const idAt = 13;
 const receivesAt = 29;
 const checksumAt = 33;
 const handleBytes = 37;
-/** No time and no sequence number is as large. */
+/** Larger than any time or sequence number. */
 const keyPartMax = 2 ** 46;
 
 const checksumOf = (bytes: Buffer, queue: string): number =>

@@ -15,7 +15,7 @@ export interface SqsHost {
 
 const idBytes = 16;
 
-/** Draws the ids of messages, tasks and requests, many at a time. */
+/** Generates ids for messages, tasks and requests in batches. */
 export class Ids {
   private readonly random: Random;
   private pool: Buffer = Buffer.alloc(0);
@@ -36,7 +36,7 @@ export class Ids {
   }
 }
 
-/** Shows 32 random hex digits as a UUID of version 4 (RFC 9562, section 5.4). */
+/** Formats 32 random hex digits as a version 4 UUID (RFC 9562, section 5.4). */
 export function uuidOf(id: string): string {
   const variant = "89ab"[Number.parseInt(id[16], 16) & 3];
   const middle = `${id.slice(8, 12)}-4${id.slice(13, 16)}-${variant}${id.slice(17, 20)}`;

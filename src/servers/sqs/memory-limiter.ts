@@ -1,11 +1,12 @@
 /**
- * Bounds the memory of large requests or replies. Those of one owner wait in order until there is
- * room. Hazard: a client that stops sending or reading keeps its room. So one owner never gets all.
+ * Limits the memory used by large requests or replies. Each owner's requests wait in order until
+ * memory is available. Hazard: a client that stops sending or reading holds on to its memory, so
+ * one owner never gets all of it.
  * @module
  */
 import type { Exchange } from "./protocol/http.ts";
 
-/** Smaller ones never wait. The number of connections bounds them. */
+/** Smaller requests never wait, because the connection limit already bounds them. */
 export const freeBytesMax = 32 << 10;
 
 interface Share {
@@ -18,13 +19,16 @@ export class MemoryLimiter {
   private readonly shareBytes: number;
   private readonly shares = new Map<string, Share>();
 
-  /** @param shareBytes - For one owner. The others have half as much again. */
+  /** @param shareBytes - The limit for one owner. Half as much again is left for the others. */
   constructor(shareBytes: number) {
     this.shareBytes = shareBytes;
     this.left = 1.5 * shareBytes;
   }
 
-  /** Calls `run` once there is room, unless the exchange ends first. Its end frees the room. */
+  /**
+   * Calls `run` once memory is available, unless the exchange ends first. The memory is released
+   * when it ends.
+   */
   take(owner: string, bytes: number, exchange: Exchange, run: () => void): void {
     if (bytes <= freeBytesMax) {
       run();
@@ -36,7 +40,7 @@ export class MemoryLimiter {
     share.waiting.add(waiter);
     exchange.onClose(() => {
       if (!share.waiting.delete(waiter)) this.hold(share, -bytes);
-      // The others come first now.
+      // The other owners now take priority.
       this.shares.delete(owner);
       if (share.held > 0 || share.waiting.size > 0) this.shares.set(owner, share);
       for (const one of this.shares.values()) this.admit(one);

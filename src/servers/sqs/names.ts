@@ -10,7 +10,7 @@ export const isQueueName = (name: string): boolean =>
   name.length <= 80 && /^[\w-]+(\.fifo)?$/.test(name);
 
 /**
- * Only the last part of a URL counts.
+ * Only the last segment of a URL matters.
  * @throws MissingParameter, InvalidAddress, QueueDoesNotExist.
  */
 export function nameInUrl(given: string | undefined): string {
@@ -26,8 +26,8 @@ export const arnOf = (region: string, name: string): string =>
   `arn:aws:sqs:${region}:${account}:${name}`;
 
 /**
- * Any region counts as this one.
- * @returns null for a text that is no ARN of a queue; "" for a queue of another account.
+ * Any region is accepted.
+ * @returns null if the string is not a queue ARN; "" for a queue in another account.
  */
 export function nameInArn(arn: unknown): string | null {
   const parts = typeof arn === "string" ? /^arn:[\w-]+:sqs:[\w-]*:(\d+):(.+)$/.exec(arn) : null;

@@ -12,7 +12,9 @@ const bracketsMax = 1000;
 const receivesDefault = 10;
 const receivesMax = 1000;
 const sourcesMax = 10;
-/** AWS's grammar of policies needs six levels. JSON.stringify overflows the stack at thousands. */
+/**
+ * AWS's policy grammar needs six levels. JSON.stringify overflows the stack at several thousand.
+ */
 const depthMax = 32;
 
 function isShallow(value: unknown, levels: number): boolean {
@@ -74,26 +76,28 @@ export function checkAllowPolicy(text: string): string {
   if (!["allowAll", "denyAll", "byQueue"].includes(redrivePermission as string))
     throw refusal("redrivePermission must be allowAll, denyAll or byQueue.");
   if ((redrivePermission === "byQueue") !== (arns !== undefined))
-    throw refusal("sourceQueueArns belongs to the redrivePermission byQueue, which requires it.");
+    throw refusal(
+      "sourceQueueArns is required with the redrivePermission byQueue, and not allowed otherwise.",
+    );
   const isList = Array.isArray(arns) && arns.length > 0 && arns.length <= sourcesMax;
   if (arns !== undefined && !(isList && arns.every((arn) => nameInArn(arn) !== null)))
-    throw refusal(`sourceQueueArns must list 1 to ${sourcesMax} ARNs of queues.`);
+    throw refusal(`sourceQueueArns must list 1 to ${sourcesMax} queue ARNs.`);
   return JSON.stringify(policy);
 }
 
-/** True if a queue with this RedriveAllowPolicy takes the dead letters of `source`. */
+/** True if a queue with this RedriveAllowPolicy accepts dead letters from `source`. */
 export function allowsSource(policy: string | undefined, source: string): boolean {
   const { redrivePermission = "allowAll", sourceQueueArns = [] } = JSON.parse(policy ?? "{}");
   return redrivePermission === "allowAll" || sourceQueueArns.map(nameInArn).includes(source);
 }
 
-/** The statements of a Policy. One of them may stand there without a list. */
+/** The statements of a Policy. A single statement may appear without a list. */
 export const statementsOf = (policy: Record<string, unknown>): unknown[] =>
   [policy.Statement ?? []].flat();
 
 /**
- * A Policy is stored, but has no effect. Hazard: its author would rely on a statement that denies
- * something. So such a policy is refused.
+ * A Policy is stored, but has no effect. Hazard: its author might rely on a Deny statement, so a
+ * policy that contains one is rejected.
  * @returns null if it is invalid. @throws InvalidAttributeValue.
  */
 export function checkPolicy(text: string): string | null {

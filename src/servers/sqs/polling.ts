@@ -1,7 +1,7 @@
 /**
  * Long polling. Receives wait in the leader's memory, in order, and write nothing to the log until
- * a message is due. Hazard: one message could wake a thousand receives, each with a log entry. So
- * only as many continue as the due messages can serve, less the receives in progress.
+ * a message is due. Hazard: one message could wake a thousand receives, each with a log entry, so
+ * only as many are woken as the due messages can serve, minus the receives in progress.
  * @module
  */
 import { readInternal } from "../../replica/api/call.ts";
@@ -10,7 +10,7 @@ import { Queue } from "../../state/commands/queues/queue.ts";
 import type { SqsHost } from "./host.ts";
 import type { Exchange } from "./protocol/http.ts";
 
-/** AWS's limit for the messages of a queue that are in flight. */
+/** AWS's limit on a queue's in-flight messages. */
 const inFlightMax = 120_000;
 
 /** A message has at least three records, so most queues need no count. */
@@ -19,16 +19,18 @@ export const isOverLimit = (queue: Queue): boolean =>
 
 interface Waiter {
   readonly countMax: number;
-  /** True: the receive has its turn, and counts as in progress. False: it ends without messages. */
+  /**
+   * True if the receive may proceed and now counts as in progress; false if it returns no messages.
+   */
   end(hasTurn: boolean): void;
 }
 
-/** The receives of one queue. */
+/** The receives waiting on one queue. */
 interface Line {
   readonly waiters: Set<Waiter>;
-  /** The most messages that the receives in progress can take. */
+  /** The maximum number of messages that the receives in progress can take. */
   pending: number;
-  /** "again": the queue has changed during a look. */
+  /** "again" means that the queue changed while it was being checked. */
   looking: "no" | "yes" | "again";
   cancelTimer: () => void;
 }
@@ -58,7 +60,10 @@ export class Polling {
     if (line.pending === 0 && this.lines.get(name) === line) this.lines.delete(name);
   }
 
-  /** True if a new receive would get one of the available messages, and passes no waiting one. */
+  /**
+   * True if a new receive would get one of the available messages, without overtaking a waiting
+   * receive.
+   */
   isFree(name: string, available: number): boolean {
     const line = this.lines.get(name);
     return line === undefined ? available > 0 : line.waiters.size === 0 && available > line.pending;
@@ -77,8 +82,8 @@ export class Polling {
   }
 
   /**
-   * Waits for a turn. It then does the same as `begin`.
-   * @returns false at the end of the time, of the exchange, or of this node's leadership.
+   * Waits until the receive may proceed, and then acts like `begin`.
+   * @returns false if the time runs out, the exchange ends, or this node loses leadership.
    */
   wait(name: string, countMax: number, ms: number, exchange: Exchange): Promise<boolean> {
     return new Promise((resolve) => {
@@ -100,7 +105,7 @@ export class Polling {
     });
   }
 
-  /** Call it after each write that may make a message due earlier. */
+  /** Call after each write that may make a message due earlier. */
   changed(name: string): void {
     const line = this.lines.get(name);
     if (line === undefined || line.waiters.size === 0) return;
@@ -116,7 +121,7 @@ export class Polling {
         const available = isOverLimit(queue) ? 0 : queue.available;
         return { available, dueInMs: queue.nextDueMs - db.nowMs };
       })
-        // Each receive then meets the error itself.
+        // Each receive then hits the error itself.
         .catch(() => ({ available: Number.POSITIVE_INFINITY, dueInMs: 0 }));
       for (const waiter of line.waiters) {
         if (available <= line.pending) break;

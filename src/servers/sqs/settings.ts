@@ -11,7 +11,7 @@ import { notXml } from "./protocol/xml.ts";
 export type Attributes = Readonly<Record<string, string>>;
 
 export interface Settings {
-  /** Also those with a default, and the two timestamps. */
+  /** Includes the attributes that have a default, and the two timestamps. */
   readonly attributes: Attributes;
   readonly tags: Attributes;
 }
@@ -118,7 +118,7 @@ export function withAttributes(settings: Settings, changes: Attributes, nowMs: n
   if (all.FifoThroughputLimit === "perMessageGroupId" && all.DeduplicationScope === "queue")
     throw badAttribute(
       "FifoThroughputLimit",
-      "perMessageGroupId needs the DeduplicationScope messageGroup.",
+      "perMessageGroupId requires the DeduplicationScope messageGroup.",
     );
   const attributes = Object.fromEntries(Object.entries(all).filter(([, value]) => value !== ""));
   return { ...settings, attributes };
@@ -136,7 +136,7 @@ export function withTags(settings: Settings, queue: string, added: ReadonlyMap<s
   for (const [key, value] of added) {
     if (key === "" || !fits(key, 128)) throw invalid("A tag key must have 1 to 128 characters.");
     if (!fits(value, 256)) throw invalid("A tag value must have at most 256 characters.");
-    if (/^aws:/i.test(key)) throw invalid("The prefix aws: of tag keys is reserved.");
+    if (/^aws:/i.test(key)) throw invalid("The tag key prefix aws: is reserved.");
   }
   const tags = { ...settings.tags, ...Object.fromEntries(added) };
   if (Object.keys(tags).length > tagsMax) throw tooMany();

@@ -7,7 +7,11 @@ import { dump } from "../commands/keys/dump.ts";
 import { rowsChanged } from "../commands/server/change-rows.ts";
 import { type MovedKey, movedKeys, movedKeysArgs } from "../commands/server/moved-keys.ts";
 import { slotRows } from "../commands/server/slot-rows.ts";
-import { type IncomingMove, type OutgoingMove, SlotState } from "../keyspace/slots/state.ts";
+import {
+  type IncomingMigration,
+  type OutgoingMigration,
+  SlotState,
+} from "../keyspace/slots/state.ts";
 import * as steps from "../keyspace/slots/steps.ts";
 import type { RowChange } from "../keyspace/stored-rows.ts";
 import { command, Rig } from "./testing/rig.ts";
@@ -47,9 +51,9 @@ test("slots: a move hands slots and keys over, and each step has an effect only 
   const target = groupWith("none");
   const twice = (rig: Rig, step: RowChange[]) => [change(rig, step), change(rig, step)];
   source.batch(1000, command(0, "rpush", "list", "a", "b"));
-  const begin = steps.beginMove(slotsOf(source), 1, parseSlots("10-19"));
+  const begin = steps.beginMigration(slotsOf(source), 1, parseSlots("10-19"));
   expect(twice(source, begin)).toEqual(["OK", refused]);
-  const move = slotsOf(source).outgoing as OutgoingMove;
+  const move = slotsOf(source).outgoing as OutgoingMigration;
   const receive = steps.receiveSlots(slotsOf(target), 0, move);
   expect(twice(target, receive)).toEqual(["OK", refused]);
 
@@ -58,8 +62,11 @@ test("slots: a move hands slots and keys over, and each step has an effect only 
   const copy = { key, expireAt: 0, payload };
   expect(write(target, "1 receiving 10-19 0", copy)).toBe("OK");
   expect(payloadOf(target, "list")).toEqual(payload);
-  const incoming = slotsOf(target).incoming(0) as IncomingMove;
-  expect(twice(target, steps.completeMove(slotsOf(target), 0, incoming))).toEqual(["OK", refused]);
+  const incoming = slotsOf(target).incoming(0) as IncomingMigration;
+  expect(twice(target, steps.completeMigration(slotsOf(target), 0, incoming))).toEqual([
+    "OK",
+    refused,
+  ]);
   expect(write(target, "1 receiving 10-19 0", { ...copy, payload: Buffer.alloc(0) })).toBe(refused);
 
   expect(twice(source, steps.giveSlots(slotsOf(source), move))).toEqual(["OK", refused]);
@@ -75,10 +82,10 @@ test("slots: a move hands slots and keys over, and each step has an effect only 
 
 test("slots: after a move was dropped, its late requests have no effect", () => {
   const target = groupWith("none");
-  const begun = steps.beginMove(new SlotState(new Map()), 1, parseSlots("5"));
-  const move = new SlotState(new Map([["out", begun[0]?.to ?? ""]])).outgoing as OutgoingMove;
+  const begun = steps.beginMigration(new SlotState(new Map()), 1, parseSlots("5"));
+  const move = new SlotState(new Map([["out", begun[0]?.to ?? ""]])).outgoing as OutgoingMigration;
   const receive = steps.receiveSlots(slotsOf(target), 0, move);
-  expect(change(target, steps.dropMove(slotsOf(target), 0, move))).toBe("OK");
+  expect(change(target, steps.dropMigration(slotsOf(target), 0, move))).toBe("OK");
   expect(change(target, receive)).toBe(refused);
 });
 

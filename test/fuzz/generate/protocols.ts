@@ -103,7 +103,17 @@ export class Protocols {
       ["change-users", [row]],
       [
         "sqs.request",
-        { method: "POST", url: "/", headers, from: "a", port: 1, isOpen: true, body: bytes },
+        {
+          method: "POST",
+          url: "/",
+          origin: "http://a",
+          region: "r",
+          headers,
+          from: "a",
+          port: 1,
+          isOpen: true,
+          body: bytes,
+        },
       ],
       ["slots.write", { row, keys: [{ key: bytes, expireAt: 0, payload: bytes }] }],
     ]);

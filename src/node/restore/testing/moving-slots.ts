@@ -15,8 +15,8 @@ import { sized } from "../../../platform/testing/sized.ts";
 import { stringPayload } from "../../../state/commands/rdb/payload.ts";
 import { slotOf } from "../../../state/commands/slot.ts";
 import {
-  type IncomingMove,
-  type OutgoingMove,
+  type IncomingMigration,
+  type OutgoingMigration,
   SlotState,
 } from "../../../state/keyspace/slots/state.ts";
 import * as steps from "../../../state/keyspace/slots/steps.ts";
@@ -62,9 +62,9 @@ class Groups {
   async move(from: number, key: Buffer, isUndone: boolean): Promise<void> {
     const to = 1 - from;
     const slots = parseSlots(`${slotOf(key)}`);
-    const out = (state: SlotState) => state.outgoing as OutgoingMove;
-    const into = (state: SlotState) => state.incoming(from) as IncomingMove;
-    const move = out(await this.step(from, (state) => steps.beginMove(state, to, slots)));
+    const out = (state: SlotState) => state.outgoing as OutgoingMigration;
+    const into = (state: SlotState) => state.incoming(from) as IncomingMigration;
+    const move = out(await this.step(from, (state) => steps.beginMigration(state, to, slots)));
     await this.nodes[to].run("del", key);
     await this.step(to, (state) => [state.setLeftover(difference(state.leftover, slots))]);
     const state = await this.step(to, (state) => steps.receiveSlots(state, from, move));
@@ -73,15 +73,15 @@ class Groups {
     const row = state.setIncoming(from, { ...into(state), parts: 1 });
     await new OwnSide(replicaOf(this.nodes[to])).write(row, [copy]);
     if (isUndone) {
-      await this.step(from, (state) => steps.undoMove(state, move, "no answer"));
-      await this.step(to, (state) => steps.dropMove(state, from, move));
+      await this.step(from, (state) => steps.undoMigration(state, move, "no answer"));
+      await this.step(to, (state) => steps.dropMigration(state, from, move));
     } else {
-      await this.step(to, (state) => steps.completeMove(state, from, into(state)));
+      await this.step(to, (state) => steps.completeMigration(state, from, into(state)));
       await this.step(from, (state) => steps.giveSlots(state, move));
       await this.step(to, (state) => steps.takeSlots(state, from, into(state)));
       await this.nodes[from].run("del", key);
     }
-    await this.step(from, (state) => steps.endMove(state, out(state)));
+    await this.step(from, (state) => steps.endMigration(state, out(state)));
   }
 
   async takeBases(): Promise<void> {

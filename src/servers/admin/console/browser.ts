@@ -1,7 +1,7 @@
 /**
- * Reads the session from the request of a browser, and refuses requests that another web page has
- * caused. A browser adds cookies and client certificates by itself, but it also names the page's
- * origin, which that page cannot change (RFC 6454, section 7).
+ * Reads the session from a browser's request, and rejects cross-site requests. A browser adds
+ * cookies and client certificates automatically, but it also sends the page's origin, which the
+ * page cannot change (RFC 6454, section 7).
  * @module
  */
 import type { TLSSocket } from "node:tls";
@@ -12,11 +12,11 @@ import type { Session, Sessions } from "./sessions.ts";
 const cookieName = "strongroom-session";
 
 export interface Visit {
-  /** The path of the request, without that of a session. */
+  /** The request's path without the session prefix. */
   readonly path: string;
   readonly session: Session | null;
   readonly isTls: boolean;
-  /** True if the request names another origin than this port. */
+  /** True if the request's origin is not this port. */
   readonly isForeign: boolean;
 }
 

@@ -1,7 +1,8 @@
 /**
- * Serves the files of the console, which the build puts into the folder `web` beside this code.
- * They contain no data, so they need no credentials. Their policy lets the page run only its own
- * script, reach only this port, and never parse a string as HTML (Content Security Policy Level 3).
+ * Serves the console's files, which the build puts into the `web` folder next to this code. They
+ * contain no data, so they require no credentials. Their policy lets the page run only its own
+ * script, connect only to this port, and never parse a string as HTML (Content Security Policy
+ * Level 3).
  * @module
  */
 import { readFile } from "node:fs/promises";
@@ -35,7 +36,7 @@ async function read(name: string, type: string): Promise<Page> {
 }
 
 /**
- * All responses share one copy, so an unauthenticated client cannot fill the memory with requests.
+ * All responses share one copy, so an unauthenticated client cannot exhaust memory with requests.
  */
 function file(name: string, type: string): () => Promise<Page> {
   let kept: Promise<Page> | null = null;

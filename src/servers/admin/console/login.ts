@@ -16,7 +16,7 @@ import { cookieHeader, type Visit, visitKey } from "./browser.ts";
 import { type Sessions, sessionLimits } from "./sessions.ts";
 
 const visitIn = ({ values }: HandlerContext): Visit => values.get(visitKey) as Visit;
-/** The ACL keeps a name with one character per byte. */
+/** The ACL stores names with one character per byte. */
 const aclName = (text: string): string => Buffer.from(text).toString("latin1");
 
 /** @returns the path of the session. */
@@ -47,9 +47,9 @@ export function loginHandlers(
 ): ServiceImpl<typeof SessionService> {
   return {
     createLoginToken: (_request, context) => {
-      // Otherwise a session could prolong itself without end.
+      // Otherwise a session could extend itself indefinitely.
       if (principalOf(context).credential === "console")
-        throw wireError(new StrongroomError("ADMIN_NOT_PERMITTED", "it needs the admin token"));
+        throw wireError(new StrongroomError("ADMIN_NOT_PERMITTED", "the admin token is required"));
       audit.note({ event: "admin", what: "CreateLoginToken", ...context.values.get(callerKey) });
       return { token: sessions.createToken(), validMs: sessionLimits.tokenMsMax };
     },

@@ -1,7 +1,7 @@
 /**
- * The sessions of the console, in memory. A browser sends a cookie to every port of a host, so
- * another local user's server could collect it (RFC 6265, section 8.5). The cookie of a session is
- * therefore valid for one random path, which only the session's own pages know.
+ * The console's sessions, kept in memory. A browser sends a cookie to every port of a host, so
+ * another local user's server could collect it (RFC 6265, section 8.5). A session's cookie is
+ * therefore valid only for one random path, which only the session's own pages know.
  * @module
  */
 import { createHash } from "node:crypto";
@@ -14,10 +14,14 @@ export const sessionLimits = {
   tokenMsMax: 5 * 60_000,
   idleMsMax: 3_600_000,
   ageMsMax: 12 * 3_600_000,
-  /** Of unused tokens, of operators' sessions, and of the sessions of each user. */
+  /**
+   * The limit applies separately to unused tokens, to operator sessions and to each user's
+   * sessions.
+   */
   countMax: 32,
   /**
-   * Wrong passwords in one window: from one source, and from all unauthenticated clients together.
+   * The maximum number of wrong passwords per window, from one source and from all unauthenticated
+   * clients together.
    */
   failuresMax: 10,
   allFailuresMax: 100,
@@ -31,23 +35,23 @@ export interface Session {
   readonly cookieDigest: string;
   readonly beganMs: number;
   usedMs: number;
-  /** The ACL user, with its passwords at the login. */
+  /** The ACL user, with the passwords it had at login. */
   login: { readonly name: string; readonly passwords: string } | null;
 }
 
-/** Secrets are found by their digests, so the time of a search tells nothing about them. */
+/** Secrets are looked up by digest, so the lookup time reveals nothing about them. */
 const digest = (text: string): string => createHash("sha256").update(text).digest("hex");
 const passwordsOf = ({ nopass, passwords }: User): string => `${nopass} ${passwords}`;
 
 export class Sessions {
   readonly #random: Random;
   readonly #clock: Pick<Clock, "sinceBootMs">;
-  /** By digest: the time of creation. */
+  /** Creation times, by digest. */
   readonly #tokens = new Map<string, number>();
   /** By the digest of the path, oldest first. */
   readonly #sessions = new Map<string, Session>();
   #failures: { readonly source: string; readonly atMs: number }[] = [];
-  /** Null while the node starts. */
+  /** Null while the node is starting. */
   users: UserDirectory | null = null;
 
   constructor(random: Random, clock: Pick<Clock, "sinceBootMs">) {
@@ -72,7 +76,7 @@ export class Sessions {
   }
 
   /**
-   * Checks a password. Only an operator may become a user who has none.
+   * Checks a password. Only an operator may log in as a user without a password.
    * @param name - One character per byte.
    * @param source - The address of an unauthenticated client; null for an operator, whom
    *   unauthenticated clients cannot block.
@@ -91,7 +95,7 @@ export class Sessions {
     throw new StrongroomError("CONSOLE_LOGIN_REFUSED");
   }
 
-  /** Begins a session. It replaces the oldest one of the same owner, if there are too many. */
+  /** Starts a session. If the owner has too many, it replaces the oldest. */
   begin(isOperator: boolean, user: User | null): { session: Session; cookie: string } {
     const cookie = this.#random.bytes(32).toString("hex");
     const path = `/session/${this.#random.bytes(16).toString("hex")}/`;
@@ -115,7 +119,7 @@ export class Sessions {
     this.#sessions.delete(digest(session.path));
   }
 
-  /** Ends the logins of users who were deleted or disabled, or whose passwords have changed. */
+  /** Logs out users who were deleted or disabled, or whose passwords have changed. */
   review(): void {
     for (const session of this.#sessions.values()) this.#isValid(session);
   }
@@ -134,7 +138,7 @@ export class Sessions {
     return user?.enabled === true && passwordsOf(user) === login?.passwords ? user : null;
   }
 
-  /** Also ends the session, or its login, if that is not valid any more. */
+  /** Also ends the session or its login if it is no longer valid. */
   #isValid(session: Session): boolean {
     if (this.userOf(session) === null) session.login = null;
     const nowMs = this.#clock.sinceBootMs();

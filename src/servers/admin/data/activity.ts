@@ -1,6 +1,6 @@
 /**
- * Describes the clients, the slow commands and the users of this node. Hazard: an operator must
- * not learn names of keys from arguments, from names of clients or from the patterns of users.
+ * Describes this node's clients, slow commands and users. Hazard: an operator must not learn key
+ * names from arguments, client names or users' key patterns.
  * @module
  */
 import type { MessageInitShape } from "@bufbuild/protobuf";
@@ -63,7 +63,7 @@ export function slowLog(
 ): MessageInitShape<typeof proto.GetSlowLogResponseSchema> {
   const hasArguments = readsAllKeys(admit(server.users, actor, "slowlog|get"));
   const describe = ({ id, unixSeconds, usec, args, address }: SlowEntry) => {
-    // Only a name from the table is shown to everybody.
+    // Only a name from the command table is shown to everyone.
     const container = server.table.byName(args[0].toLowerCase());
     const name = (container?.subcommands?.get(args[1]?.toLowerCase()) ?? container)?.name ?? "";
     return {

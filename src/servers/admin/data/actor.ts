@@ -1,5 +1,5 @@
 /**
- * The caller of a method that concerns data, and his permissions.
+ * The caller of a data method, and the caller's permissions.
  * @module
  */
 import type { HandlerContext } from "@connectrpc/connect";
@@ -11,16 +11,16 @@ import type { User } from "../../../state/acl/user.ts";
 import { callerKey } from "../auditing.ts";
 import { isOperator, permits, principalOf } from "../rights.ts";
 
-/** It fits into JSON, for other nodes. */
+/** Serializable as JSON, so that it can be sent to other nodes. */
 export interface Actor {
   readonly isOperator: boolean;
-  /** Null without an ACL user. */
+  /** Null if there is no ACL user. */
   readonly user: Login | null;
   /** `HOST:PORT`. */
   readonly address: string;
 }
 
-/** A session ends when the passwords of its user change, so it began with one of them. */
+/** A session ends when its user's passwords change, so it must have started with one of these. */
 export function actorOf(context: HandlerContext): Actor {
   const who = principalOf(context);
   const { from = "", port = 0 } = context.values.get(callerKey);
@@ -36,7 +36,7 @@ export function userOf(users: UserDirectory, actor: Actor): User | null {
   return actor.user && users.resume(actor.user);
 }
 
-/** True if a selector has the command. @param name - "get", "client|list". */
+/** True if a selector allows the command. @param name - For example, "get" or "client|list". */
 export function mayRun(user: User | null, name: string): boolean {
   return user !== null && (user.unrestricted || permits(user, findListed(name)?.id));
 }
@@ -46,8 +46,8 @@ export function readsAllKeys(user: User | null): boolean {
 }
 
 /**
- * Admits an operator, and a user who may run this command.
- * @returns the user if he may run it, else null. @throws DATA_FORBIDDEN.
+ * Admits an operator, or a user who may run this command.
+ * @returns the user if the command is permitted, otherwise null. @throws DATA_FORBIDDEN.
  */
 export function admit(users: UserDirectory, actor: Actor, name: string): User | null {
   const user = userOf(users, actor);
@@ -56,7 +56,7 @@ export function admit(users: UserDirectory, actor: Actor, name: string): User | 
   throw new StrongroomError("DATA_FORBIDDEN", `the user may not run ${titleOf(name)}`);
 }
 
-/** "CLIENT LIST" for "client|list". */
+/** Turns "client|list" into "CLIENT LIST". */
 export function titleOf(name: string): string {
   return name.replace("|", " ").toUpperCase();
 }

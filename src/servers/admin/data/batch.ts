@@ -1,5 +1,5 @@
 /**
- * Runs the commands of a call that belong to the group of this node.
+ * Runs those commands of a call that belong to this node's group.
  * @module
  */
 import { StrongroomError } from "../../../base/errors.ts";
@@ -11,22 +11,22 @@ import { CallConnection } from "./connection.ts";
 import { errorOf, errorReply, type Reply, type ReplyLimits } from "./replies.ts";
 import { type Parsed, parseCommand, refusalOf, withoutForeignKeys } from "./rules.ts";
 
-/** The limits of a whole call. */
+/** The limits for a whole call. */
 export const replyLimits: ReplyLimits = {
   stringBytesMax: 2 ** 20,
   totalBytesMax: 2 * 2 ** 20,
   itemsMax: 20_000,
 };
 
-/** The part of a call that one group gets. */
+/** One group's share of a call's limits. */
 export interface Share {
-  /** Number of groups that share the limits of the replies. */
+  /** The number of groups that share the reply limits. */
   readonly groups: number;
   readonly msMax: number;
 }
 
 function limitsOf({ stringBytesMax, expect }: RunCommandsRequest, { groups }: Share): ReplyLimits {
-  // The expected reply must arrive whole.
+  // The expected reply must not be truncated.
   const asked = expect === undefined && stringBytesMax > 0 ? stringBytesMax : Infinity;
   return {
     stringBytesMax: Math.min(asked, replyLimits.stringBytesMax),
@@ -48,17 +48,22 @@ async function check(connection: CallConnection, read: Parsed, wanted: Uint8Arra
   return null;
 }
 
-/** @returns the replies, or the error for which no command ran. @throws DATA_CHANGED. */
+/**
+ * @returns the replies, or the error that prevented all commands from running. @throws
+ *   DATA_CHANGED.
+ */
 async function transact(connection: CallConnection, commands: readonly Parsed[]) {
   const replies = await connection.send([["MULTI"], ...commands.map((c) => c.words), ["EXEC"]]);
   const result = replies.at(-1) as Reply;
   if (result.kind === "nil") throw new StrongroomError("DATA_CHANGED");
   if (result.kind !== "array") return replies.find((one) => one.kind === "error") as Reply;
-  const cut = errorReply("ERR the command ran, but the replies before its own are too long");
+  const cut = errorReply(
+    "ERR the command ran, but its reply was dropped because the earlier replies are too long",
+  );
   return commands.map((_, n) => result.items[n] ?? cut);
 }
 
-/** As `transact`, for a user who has no transactions. It stops at the first error. */
+/** Like `transact`, for a user who may not use transactions. It stops at the first error. */
 async function oneByOne(connection: CallConnection, commands: readonly Parsed[]) {
   const replies: Reply[] = [];
   for (const { words } of commands) {

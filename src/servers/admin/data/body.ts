@@ -1,6 +1,7 @@
 /**
- * Bounds the requests of the data service before they are decoded. Hazard: they have room for large
- * values, and a million empty fields in that room take a second and hundreds of MiB to decode.
+ * Limits the size of data service requests before they are decoded. Hazard: requests must allow for
+ * large values, and a million empty fields of the same total size take a second and hundreds of MiB
+ * to decode.
  * @module
  */
 import { type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf";
@@ -9,9 +10,9 @@ import { StrongroomError } from "../../../base/errors.ts";
 import { wireError } from "../errors.ts";
 
 export const bodyLimits = {
-  /** Room for a value of 1 MiB, and for the one that it replaces. */
+  /** Enough for a 1 MiB value and the value that it replaces. */
   bytesMax: 3 * 2 ** 20,
-  /** Commands, words and other fields of one request. */
+  /** The maximum number of commands, words and other fields in one request. */
   fieldsMax: 32_768,
   /** Requests up to this size are always read. Longer ones share `sharedBytesMax`. */
   smallBytesMax: 64 * 1024,
@@ -21,19 +22,22 @@ export const bodyLimits = {
 /** gRPC puts a flag and a length before the message. */
 const grpcPrefixBytes = 5;
 
-/** The requests have no numbers of a fixed width, and no lists of numbers. */
+/** The requests contain no fixed-width numbers and no lists of numbers. */
 function wireTypeOf({ message, scalar }: DescField): WireType {
   const hasLength = message || scalar === ScalarType.BYTES || scalar === ScalarType.STRING;
   return hasLength ? WireType.LengthDelimited : WireType.Varint;
 }
 
-/** @returns `left`, less the fields of the message; negative for more, and for an unknown one. */
+/**
+ * @returns `left` minus the message's field count; negative if there are too many fields or an
+ *   unknown one.
+ */
 function countFields(schema: DescMessage, bytes: Uint8Array, left: number): number {
   let rest = left;
   for (const reader = new BinaryReader(bytes); reader.pos < reader.len && --rest >= 0; ) {
     const [number, wireType] = reader.tag();
     const field = schema.fields.find((one) => one.number === number);
-    // The decoder follows the schema, whatever the wire type is.
+    // The decoder follows the schema regardless of the wire type.
     if (field === undefined || wireType !== wireTypeOf(field)) return -1;
     if (field.message === undefined) reader.skip(wireType);
     else rest = countFields(field.message, reader.bytes(), rest);
@@ -41,7 +45,7 @@ function countFields(schema: DescMessage, bytes: Uint8Array, left: number): numb
   return rest;
 }
 
-/** Each value of JSON follows one of these signs, and bytes in base64 contain none. */
+/** Every JSON value follows one of these characters, and base64 contains none of them. */
 function countValues(bytes: Buffer, left: number): number {
   let rest = left;
   for (const sign of [",", "[", "{"].map((text) => text.charCodeAt(0)))
@@ -64,7 +68,7 @@ function isDecodable(schema: DescMessage, contentType: string, bytes: Buffer): b
 export class Bodies {
   private sharedBytes = 0;
 
-  /** Yields the whole body at once. @throws ADMIN_BUSY, ADMIN_REQUEST_INVALID. */
+  /** Yields the whole body as one chunk. @throws ADMIN_BUSY, ADMIN_REQUEST_INVALID. */
   async *read(schema: DescMessage, contentType: string, body: AsyncIterable<Uint8Array>) {
     const { bytesMax, fieldsMax, smallBytesMax, sharedBytesMax } = bodyLimits;
     const invalid = (text: string) => wireError(new StrongroomError("ADMIN_REQUEST_INVALID", text));

@@ -1,7 +1,7 @@
 /**
- * Implements RunCommands: checks the call, sends each command to the group of its keys, and writes
- * the audit log. Hazard: a write must not run twice. A command is sent again only if it changes
- * nothing, or if its reply says that it did not run.
+ * Implements RunCommands: checks the call, sends each command to the group that owns its keys, and
+ * writes the audit log. Hazard: a write must not run twice, so a command is resent only if it
+ * changes nothing, or if its reply says that it did not run.
  * @module
  */
 import { setTimeout as delay } from "node:timers/promises";
@@ -16,7 +16,7 @@ import { changes, isDestructive, type Parsed, parseCommand, slotOfCommand } from
 
 const commandsMax = 2000;
 const callMsMax = 15_000;
-/** No attempt begins later, so that the last one has the time to find a leader. */
+/** No attempt starts after this time, so that the last one has time to find a leader. */
 const retriesMsMax = 8000;
 const retryMs = 200;
 
@@ -24,7 +24,7 @@ export interface CommandRoutes {
   readonly server: RedisServer;
   /** Runs `runBatch` in a group. */
   run(group: number, request: RunCommandsRequest, share: Share): Promise<Reply[]>;
-  /** Writes a line of the audit log. */
+  /** Writes a line to the audit log. */
   note(detail: AuditDetail, failure: { readonly code?: string }): void;
 }
 
@@ -37,7 +37,7 @@ function parseAll({ table }: RedisServer, request: RunCommandsRequest): Parsed[]
     throw invalid("a command is empty");
   const reading = read === null ? null : parseCommand(table, read);
   if (reading !== null && (!atomic || changes(reading.entry) || slotOfCommand(reading) < 0))
-    throw invalid("expect needs atomic, and a command that reads a key");
+    throw invalid("expect requires atomic and a command that reads a key");
   const parsed = commands.map(({ words }) => parseCommand(table, words));
   const destructive = parsed.find(({ entry }) => entry !== null && isDestructive(entry))?.entry;
   if (destructive && !confirmed)
@@ -52,7 +52,7 @@ function ownerOf({ engine, cluster }: RedisServer, slot: number): number {
   return all.find(({ group, slots }) => group !== own && slots[slot] === 1)?.group ?? own;
 }
 
-/** True for the reply of a command that did not run, and may run at another attempt. */
+/** True if the reply says that the command did not run and can be retried. */
 function isRedirected({ entry }: Parsed, reply: Reply): boolean {
   // A script can write, and then return any error.
   return entry?.spec?.group !== "scripting" && /^(MOVED|CLUSTERDOWN) /.test(errorOf(reply) ?? "");
@@ -85,7 +85,7 @@ class Call {
     }
   }
 
-  /** @param part - Positions of commands. @returns those that need another attempt. */
+  /** @param part - Command positions. @returns the positions that need another attempt. */
   private async attempt(group: number, part: number[], groups: number): Promise<number[]> {
     const { request, routes } = this;
     const elapsedMs = () => performance.now() - this.beginMs;
@@ -111,7 +111,7 @@ class Call {
     return again;
   }
 
-  /** Writes one line for the changes with the same name and result. */
+  /** Writes one line for all changes with the same name and result. */
   private audit(group: number, part: number[], failureOf: (n: number) => { code?: string }): void {
     const changing = part.filter((n) => changes(this.commands[n].entry));
     const nameOf = (n: number) => this.commands[n].entry?.name ?? "";

@@ -1,6 +1,6 @@
 /**
- * A connection to the Redis server of this process, for one call of the admin port. It has no
- * socket. Otherwise it is like any other: ACL rules, the slow log and MONITOR apply to it, and a
+ * A connection to this process's Redis server for one admin call. It has no socket, but otherwise
+ * behaves like any other connection: ACL rules, the slow log and MONITOR apply to it, and a
  * follower relays its commands.
  * @module
  */
@@ -39,7 +39,7 @@ export class CallConnection implements Transport {
   }
 
   /**
-   * Sends commands, each of which must have exactly one reply. One call at a time.
+   * Sends commands, each of which must have exactly one reply. Calls must not overlap.
    * @throws DATA_OUTCOME_UNKNOWN if the connection is closed first.
    */
   async send(commands: readonly (readonly Word[])[]): Promise<Reply[]> {

@@ -1,6 +1,6 @@
 /**
- * Reads the RESP2 replies of this server's own connections. Hazard: a short command can return
- * millions of elements or a value of 512 MiB. The reader keeps a bounded part and skips the rest
+ * Reads RESP2 replies from this server's own connections. Hazard: a short command can return
+ * millions of elements or a 512 MiB value, so the reader keeps a bounded prefix and skips the rest
  * as it arrives.
  * @module
  */
@@ -20,10 +20,12 @@ export interface ReplyLimits {
   readonly itemsMax: number;
 }
 
-/** Each string keeps so many bytes, because cursors and scores are useless if they are cut. */
+/**
+ * Every string keeps at least this many bytes, because truncated cursors and scores are useless.
+ */
 const stringBytesMin = 64;
 const lineBytesMax = 1024;
-/** Decoders of protobuf limit the depth of messages. */
+/** Protobuf decoders limit the nesting depth of messages. */
 const depthMax = 16;
 const nothing = Buffer.alloc(0);
 const kinds: Readonly<Record<string, string>> = {
@@ -59,10 +61,10 @@ export class BoundedReplies {
   private top: Reply | null = null;
   /** The incomplete arrays; `array` is null for a skipped one. */
   private readonly open: { readonly array: Reply | null; missing: number }[] = [];
-  /** The kept part of the incomplete string. */
+  /** The retained part of the incomplete string. */
   private kept: Uint8Array = nothing;
   private keptBytes = 0;
-  /** Missing bytes of that string, with its CRLF. */
+  /** The bytes still missing from that string, including its CRLF. */
   private missingBytes = 0;
 
   constructor(limits: ReplyLimits) {
@@ -132,7 +134,7 @@ export class BoundedReplies {
     return text;
   }
 
-  /** An item is complete, and with it each array of which it is the last one. */
+  /** Completes an item, and every array in which it is the last item. */
   private ended(): void {
     const { open } = this;
     while (open.length > 0 && --open[open.length - 1].missing === 0) open.pop();

@@ -1,6 +1,6 @@
 /**
- * Decides what a call of the admin port may do with a command. Hazard: ACL rules let SCAN list the
- * names of all keys. Here a user learns only those of the keys that he may access.
+ * Decides what an admin call may do with a command. Hazard: ACL rules let SCAN list the names of
+ * all keys. Here, users see only the names of the keys that they may access.
  * @module
  */
 import { slotOfKeys } from "../../../state/acl/slots.ts";
@@ -30,9 +30,9 @@ const stateful = named(`
   reset select unwatch wait waitaof watch`);
 const listingKeys = ["keys", "randomkey", "scan"];
 const scripts = named("eval eval_ro evalsha evalsha_ro fcall fcall_ro");
-/** Their replies quote the keys of other users. */
+/** Their replies can contain other users' keys. */
 const quotingKeys = named("acl|log debug slowlog|get");
-/** Besides the data commands that only delete. */
+/** In addition to the data commands that only delete. */
 const destroying = named("acl|deluser acl|load client|kill debug migrate shutdown swapdb");
 /** Administrative commands that change nothing. */
 const inspecting = named(`
@@ -66,8 +66,8 @@ export function isDestructive({ name, spec }: TableEntry): boolean {
 }
 
 /**
- * The error for a command that does not run here; null if it may go to the server.
- * @param isAlone - It shares the limits of the replies with no other command.
+ * The error for a command that cannot run here, or null if it may be sent to the server.
+ * @param isAlone - True if no other command shares the reply limits.
  */
 export function refusalOf({ entry, args }: Parsed, user: User, isAlone: boolean): string | null {
   if (entry === null) return "ERR unknown command";
@@ -77,24 +77,25 @@ export function refusalOf({ entry, args }: Parsed, user: User, isAlone: boolean)
     return `ERR ${title} needs a connection that stays open; use a client such as redis-cli`;
   if (stateful.has(name))
     return (
-      `ERR ${title} concerns a connection, and each call here has a new one; ` +
-      (name === "select" ? "choose the database instead" : "use a client such as redis-cli")
+      `ERR ${title} affects the connection, but each call here uses a new connection; ` +
+      (name === "select" ? "select the database instead" : "use a client such as redis-cli")
     );
   if (entry.spec !== null && specFor(entry, args).waits !== undefined)
-    return `ERR ${title} may block; use its form that does not wait, or a client such as redis-cli`;
-  // The place at which replies are cut would tell how many foreign names fit a pattern.
+    return `ERR ${title} may block; use its non-blocking form, or a client such as redis-cli`;
+  // The point at which replies are truncated would reveal how many inaccessible names match a
+  // pattern.
   if (!isAlone && listingKeys.includes(name) && !readsAllKeys(user))
-    return `ERR ${title} must be the only command of its call, unless the user may read all keys`;
+    return `ERR ${title} must be the only command in its call, unless the user may read all keys`;
   const lists = scripts.has(name) && listingKeys.some((one) => mayRun(user, one));
   if ((lists || quotingKeys.has(name)) && mayRun(user, name) && !readsAllKeys(user))
-    return `NOPERM ${title} can show the names of any keys, so the user must be able to read all`;
+    return `NOPERM ${title} can show the name of any key, so it requires access to all keys`;
   return null;
 }
 
 /** Removes the names of keys that the user may not access. */
 export function withoutForeignKeys({ entry }: Parsed, user: User, reply: Reply): Reply {
   if (!listingKeys.includes(entry?.name ?? "") || readsAllKeys(user)) return reply;
-  // A pattern may fit the beginning of a name, but not the whole name.
+  // A pattern may match a truncated name without matching the whole name.
   const isOwn = ({ text, length }: Reply): boolean =>
     text.length === length && user.allowsName(Buffer.from(text));
   if (reply.kind === "string" && !isOwn(reply))

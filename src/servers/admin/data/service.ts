@@ -1,6 +1,6 @@
 /**
- * The data service of data.proto. The node that gets a call checks the credentials and writes the
- * audit log. The node that answers it applies the ACL rules of its own group.
+ * The data service of data.proto. The node that receives a call checks the credentials and writes
+ * the audit log. The node that answers it applies the ACL rules of its own group.
  * @module
  */
 
@@ -23,7 +23,7 @@ import { runCommands } from "./commands.ts";
 import { dataInfo, nodesOf } from "./info.ts";
 
 export interface DataDeps {
-  /** Null before the node listens. */
+  /** Null until the node is listening. */
   readonly redis: () => RedisServer | null;
   /** Null without an audit log. */
   readonly auditPage: ((page: string) => AuditPage) | null;
@@ -42,7 +42,7 @@ interface Envelope<N extends Name = Name> extends Share {
 /** Each batch has a connection, and holds its replies in memory. */
 const batchesMax = 32;
 const alone: Share = { groups: 1, msMax: 10_000 };
-/** The other node's own time limit ends first. */
+/** Ensures that the other node's own time limit expires first. */
 const slackMs = 1000;
 
 /** Runs a method of the data service. `request` and the result are protobuf messages. */
@@ -71,22 +71,24 @@ class Nodes {
 
   get server(): RedisServer {
     const server = this.deps.redis();
-    if (server === null) throw new StrongroomError("NODE_STARTING", "it serves no clients yet");
+    if (server === null)
+      throw new StrongroomError("NODE_STARTING", "it is not serving clients yet");
     return server;
   }
 
-  /** Calls this node if the group is its own, or else the leader of the group. */
+  /** Calls this node for its own group, and the group's leader otherwise. */
   inGroup<N extends Name>(group: number, envelope: Envelope<N>, request: Request<N>) {
     const isOwn = group === (this.cluster?.groups?.own ?? 0);
     return isOwn ? this.answer(envelope, request) : this.send(envelope, request, group);
   }
 
-  /** @param nodeId - "": this node. */
+  /** @param nodeId - If empty, this node. */
   async atNode<N extends Name>(nodeId: string, envelope: Envelope<N>, request: Request<N>) {
     const nodes = nodesOf(this.cluster);
     if (nodeId === "" || nodeId === nodes[0].nodeId) return this.answer(envelope, request);
     const node = nodes.find((one) => one.nodeId === nodeId);
-    if (node === undefined) throw new StrongroomError("DATA_UNAVAILABLE", "the node does not run");
+    if (node === undefined)
+      throw new StrongroomError("DATA_UNAVAILABLE", "the node is not running");
     return this.send(envelope, request, node.group, nodeId);
   }
 
@@ -173,7 +175,7 @@ export function dataHandlers(
     endClient: handler(async (request, actor, note) => {
       const envelope = { ...alone, name: "endClient", actor } as const;
       const response = await nodes.atNode(request.nodeId, envelope, request);
-      // Only the id of a known node gets here.
+      // The id belongs to a known node, so it is safe to log.
       if (response.ended) note({ client: Number(request.id), node: request.nodeId });
       return response;
     }),

@@ -1,6 +1,6 @@
 /**
- * Finds the problems of one node that need an operator, each with its remedy. The limits are those
- * of the rules in ops/alerts.
+ * Finds a node's problems that need an operator, each with its remedy. The thresholds match the
+ * rules in ops/alerts.
  * @module
  */
 import { errorTable, isErrorCode } from "../../../base/errors.ts";
@@ -24,7 +24,10 @@ export const alarmOf = (area: Area, [isCritical, what, todo]: Row): Alarm => ({
   todo,
 });
 
-/** The facts and the remedy in a text that contains a coded error; null for any other text. */
+/**
+ * Extracts the facts and the remedy from a message with a coded error. Returns null for other
+ * messages.
+ */
 function explained(text: string): [what: string, todo: string] | null {
   const [, before, code = "", rest] = /^(.*?)\[([A-Z_]+)\] (.*)$/s.exec(text) ?? [];
   if (!isErrorCode(code)) return null;
@@ -33,44 +36,45 @@ function explained(text: string): [what: string, todo: string] | null {
   return [before + (told.startsWith(what) ? told : `${what} (${told})`), todo];
 }
 
-/** Divides a line of the form "problem: remedy", as `cluster doctor` and `/readyz` have them. */
+/** Splits a line of the form "problem: remedy", as printed by `cluster doctor` and `/readyz`. */
 export function alarmIn(area: Area, isCritical: boolean, line: string): Alarm {
   const at = line.search(/: (?![^(]*\))/);
   const plain = at < 0 ? ([line, ""] as const) : ([line.slice(0, at), line.slice(at + 2)] as const);
   return alarmOf(area, [isCritical, ...(explained(line) ?? plain)]);
 }
 
-const verifyBackup = "verify the backup, and look for a clone, or a rule that expires objects";
+const verifyBackup =
+  "verify the backup, and check for a cloned node or a lifecycle rule that expires objects";
 
-/** Events of the node's log that leave no other sign. They count for ten minutes. */
+/** Logged events that leave no other trace. They are reported for ten minutes. */
 const eventAlarms: Readonly<Record<string, readonly [Area, ...Row]>> = {
   "backup-damaged": ["backup", true, "the backup has lost an object", verifyBackup],
-  "backup-new-timeline": ["backup", false, "the backup has begun a new timeline", verifyBackup],
+  "backup-new-timeline": ["backup", false, "the backup has started a new timeline", verifyBackup],
   "entry-dropped": [
     "service",
     false,
-    "a request has crashed the node, and its log entry was dropped",
+    "a request crashed the node, and its log entry was dropped",
     "find its user and command in the node's log, and see docs/operations/failed-entries.md",
   ],
-  "flush-failed": ["service", false, "a flush to the store has failed", "check the disk"],
+  "flush-failed": ["service", false, "a flush to the store failed", "check the disk"],
   "lock-soon": [
-    ...(["encryption", true, "no KEK opens the data keys, so the node will stop"] as const),
-    "repair a KEK before --lock-without-kek has passed",
+    ...(["encryption", true, "no KEK can unwrap the data keys, so the node will stop"] as const),
+    "repair a KEK before --lock-without-kek expires",
   ],
   "record-damaged": [
     ...(["service", true, "a stored record is corrupted"] as const),
     "run `strongroom verify`, compare the data with a backup, and delete nothing",
   ],
-  "rotation-failed": ["encryption", false, "a key rotation has failed", "read the node's log"],
+  "rotation-failed": ["encryption", false, "a key rotation failed", "read the node's log"],
 };
 
-/** The doctor of a cluster reports the state of its members. */
+/** In a cluster, the doctor reports the state of the members. */
 function stateAlarms({ status }: Snapshot["node"]): Alarm[] {
   const { cluster, state, haltReason, writesRefused } = status;
   if (cluster !== undefined) return [];
   if (state === "halted") return [alarmIn("service", true, `the node has halted: ${haltReason}`)];
   if (writesRefused === undefined) return [];
-  return [alarmIn("service", true, `the node refuses writes: ${writesRefused}`)];
+  return [alarmIn("service", true, `the node is refusing writes: ${writesRefused}`)];
 }
 
 function serviceRows({ node: { disk, store }, audit }: Facts): (Row | false)[] {
@@ -82,13 +86,13 @@ function serviceRows({ node: { disk, store }, audit }: Facts): (Row | false)[] {
     ],
     store.damage.length > 0 && [
       true,
-      "segments of the store are corrupted or unreadable",
+      "some store segments are corrupted or unreadable",
       "keep the directory, restore a backup to another one, and compare them",
     ],
     audit?.failing === true && [
       false,
       "the audit log cannot be written",
-      "free disk space, or correct the permissions of the file",
+      "free some disk space, or correct the file's permissions",
     ],
   ];
 }
@@ -98,20 +102,21 @@ function encryptionRows({ node: { status }, keyring, capability }: Facts): (Row 
   return [
     !encryption && [
       true,
-      "the node writes data that is not encrypted",
-      "follow docs/operations/plaintext-to-sealed.md, from `strongroom encryption bootstrap` on",
+      "the node is writing unencrypted data",
+      "follow docs/operations/plaintext-to-sealed.md, starting at `strongroom encryption " +
+        "bootstrap`",
     ],
     encryption &&
       keyring.keys.some(({ id, bytes }) => id === 0 && bytes > 0) && [
         false,
-        "the store still has data that is not encrypted",
+        "the store still contains unencrypted data",
         "run `strongroom keys rewrite 0`",
       ],
     keyring.bootstrapped &&
       !capability.sidecarUsable && [
         false,
         "the keyring file is not up to date",
-        "check space and permissions of the data directory, then run `strongroom keys resync`",
+        "check the data directory's free space and permissions, then run `strongroom keys resync`",
       ],
     erasure !== undefined &&
       (erasure.problem !== "" || erasure.late) && [
@@ -124,7 +129,7 @@ function encryptionRows({ node: { status }, keyring, capability }: Facts): (Row 
 
 export type Facts = Pick<Snapshot, "node" | "keyring" | "capability" | "audit">;
 
-/** @param events - Names of the events of the last ten minutes. */
+/** @param events - The names of the events in the last ten minutes. */
 export function nodeAlarms(facts: Facts, events: readonly string[]): Alarm[] {
   const inArea = (area: Area, rows: (Row | false)[]) =>
     rows.flatMap((row) => (row === false ? [] : [alarmOf(area, row)]));
@@ -139,15 +144,15 @@ export function nodeAlarms(facts: Facts, events: readonly string[]): Alarm[] {
   ];
 }
 
-/** @param backup - That of the leader. */
+/** @param backup - The leader's backup status. */
 export function backupAlarms(
   backup: Pick<BackupStatus, "problem" | "lagMs"> & { readonly state: string },
 ): Alarm[] {
   const { state, problem, lagMs } = backup;
   const isLate = lagMs > backupLagMsMax;
-  const wait = "wait for the next base; the node uploads it now";
+  const wait = "wait for the base backup that the node is uploading";
   if (problem !== "")
-    return [alarmIn("backup", isLate || state !== "current", `the backup fails: ${problem}`)];
+    return [alarmIn("backup", isLate || state !== "current", `the backup is failing: ${problem}`)];
   if (state === "gap")
     return [alarmOf("backup", [true, "the newest writes cannot be restored", wait])];
   return state === "starting" ? [alarmOf("backup", [isLate, "the backup is not ready", wait])] : [];

@@ -1,6 +1,6 @@
 /**
- * Finds problems in etcd, in the positions and KEKs of the nodes, and in the comparison of their
- * data. Each line names a problem and what to do.
+ * Finds problems in etcd, in the nodes' positions and KEKs, and in the comparison of their data.
+ * Each line describes a problem and its remedy.
  * @module
  */
 import type { Comparison } from "../../../replica/api/doctor-api.ts";
@@ -21,20 +21,20 @@ function memberProblems(etcd: EtcdReport): string[] {
   const failing = endpoints.filter(({ failure }) => failure !== "");
   if (!hasQuorum(etcd)) {
     const errors = failing.map(({ endpoint, failure }) => `${endpoint}: ${failure}`).join("; ");
-    const todo = "start most of its members, and check the network and the access";
-    return [`etcd has no quorum, or the asked node cannot reach it (${errors}): ${todo}`];
+    const todo = "start a majority of its members, and check the network and the credentials";
+    return [`etcd has no quorum, or the queried node cannot reach it (${errors}): ${todo}`];
   }
   const todo = etcd.alarms.length > 0 ? "a node may be defragmenting it" : "start or replace it";
   const found = failing.map(
     ({ endpoint, failure }) =>
-      `the member of etcd at ${endpoint} does not work (${failure}): ${todo}`,
+      `the etcd member at ${endpoint} is not working (${failure}): ${todo}`,
   );
   const names = endpoints.map(({ name }) => name);
   const unknown = members.filter((name) => !names.includes(name));
   if (unknown.length > 0 && !names.includes(""))
     found.push(
-      `etcd has members that the setting \`etcd\` lacks (${unknown.join(", ")}): add them, ` +
-        "or remove them from etcd",
+      `etcd has members that are missing from the \`etcd\` setting (${unknown.join(", ")}): add ` +
+        "them, or remove them from etcd",
     );
   return found;
 }
@@ -44,20 +44,22 @@ export function etcdProblems(etcd: EtcdReport): string[] {
   for (const { member, kind } of etcd.alarms)
     found.push(
       kind === "NOSPACE"
-        ? `etcd is full, and refuses all writes (alarm NOSPACE of member ${member}): ` +
-            "delete other keys or raise --quota-backend-bytes; the nodes then end the alarm"
-        : `member ${member} of etcd has corrupted data (alarm ${kind}): replace it`,
+        ? `etcd is full and refuses all writes (NOSPACE alarm on member ${member}): delete ` +
+            "other keys or raise --quota-backend-bytes; the nodes then clear the alarm"
+        : `etcd member ${member} has corrupted data (alarm ${kind}): replace it`,
     );
   const sized = etcd.endpoints.filter(({ quotaBytes }) => quotaBytes > 0);
   const used = Math.max(0, ...sized.map((one) => one.usedBytes / one.quotaBytes));
   const file = Math.max(0, ...sized.map((one) => one.fileBytes / one.quotaBytes));
   if (used > usedShareMax)
     found.push(
-      `etcd uses ${percent(used)} of its quota, and writes stop at 50 or 60 %: start the stopped ` +
-        "nodes of all groups, delete other keys, or raise --quota-backend-bytes",
+      `etcd is using ${percent(used)} of its quota, and writes stop at 50 or 60 %: start the ` +
+        "stopped nodes of all groups, delete other keys, or raise --quota-backend-bytes",
     );
   else if (file > fileShareMax)
-    found.push(`a file of etcd takes ${percent(file)} of its quota: run \`etcdctl defrag\``);
+    found.push(
+      `an etcd database file takes up ${percent(file)} of the quota: run \`etcdctl defrag\``,
+    );
   return found;
 }
 
@@ -74,8 +76,8 @@ export function nodeProblems(
       .filter((other) => lacks(one, other) && lacks(other, one))
       .map(
         (other) =>
-          `the histories of ${named(one)} and ${named(other)} fork: each has writes that the ` +
-          "other lacks. Keep both data directories, and see docs/operations/recovery.md",
+          `the histories of ${named(one)} and ${named(other)} have forked: each has writes that ` +
+          "the other lacks. Keep both data directories, and see docs/operations/recovery.md",
       ),
   );
   const newest = nodes.find((one) => one.lacks.length === 0);
@@ -101,9 +103,9 @@ export function comparisonProblems({ index, replicas }: Comparison): string[] {
   );
   if (sets.length > 1)
     found.push(
-      `the data of the nodes differs at log entry ${index}: ${sets.join(" against ")}. Keep ` +
-        "copies of their data directories, and report the bug. Start a node that differs from " +
-        "most others with an empty directory",
+      `the nodes' data differs at log entry ${index}: ${sets.join(" against ")}. Keep copies of ` +
+        "their data directories, and report the bug. Restart any node that differs from the " +
+        "majority with an empty directory",
     );
   return found;
 }

@@ -1,5 +1,5 @@
 /**
- * Finds problems in the descriptions of all nodes. Each line names a problem and what to do.
+ * Finds problems in the descriptions of all nodes. Each line describes a problem and its remedy.
  * @module
  */
 
@@ -12,7 +12,7 @@ const backupLagMsMax = 10_000;
 
 /** Number of log entries that the most advanced node has applied and this one has not. */
 export function lagOf(member: ClusterMember, members: readonly ClusterMember[]): number {
-  // A waiting node may have entries of another history.
+  // A waiting node may have entries from a different history.
   const alike = members.filter(
     ({ state }) => (state === "waiting") === (member.state === "waiting"),
   );
@@ -35,22 +35,23 @@ function problemOf(member: ClusterMember, members: readonly ClusterMember[]): st
   const answers = state !== "stopped" && state !== "unreachable";
   if (!alive && !answers)
     return (
-      `${name} does not run, or is cut off: start it. If it is gone for good, run ` +
+      `${name} is not running or is cut off: start it. If it is permanently gone, run ` +
       `\`strongroom cluster remove ${nodeId}\``
     );
   if (state === "unreachable")
-    return `${name} does not answer at ${peerAddress}: check --announce, --peer-port and firewalls`;
+    return `${name} is unreachable at ${peerAddress}: check --announce, --peer-port and firewalls`;
   if (state === "waiting") return `${name} waits: ${problem}`;
   if (state === "halted") return `${name} has halted: ${problem}`;
   if (problem !== "" && member.leads) return `${name} refuses writes: ${problem}`;
   if (problem !== "") return `${name} has a problem: ${problem}`;
-  if (!alive) return `${name} runs, but is silent in etcd: check its link to etcd`;
+  if (!alive)
+    return `${name} is running, but its liveness record has expired: check its link to etcd`;
   const lag = lagOf(member, members);
   if (lag > lagMax) return `${name} is ${lag} log entries behind: check its disk and CPU`;
   return null;
 }
 
-/** Any node may lead, so all of them need the same destination. */
+/** Any node can become the leader, so all of them need the same destination. */
 function backupProblems(members: readonly ClusterMember[]): string[] {
   const serving = members.filter(({ state }) => state === "serving");
   const [first] = serving.flatMap(({ backup }) => backup?.destination ?? []);
@@ -59,29 +60,32 @@ function backupProblems(members: readonly ClusterMember[]): string[] {
     const name = `node ${nodeId} of group ${group}`;
     if (backup?.destination !== first) {
       const own = backup === undefined ? "no backup" : `the backup ${backup.destination}`;
-      return `${name} has ${own}, and another node ${first}: give all nodes the same --backup`;
+      return `${name} has ${own}, but another node has ${first}: give all nodes the same --backup`;
     }
-    if (backup.problem !== "") return `the backup of ${name} fails: ${backup.problem}`;
+    if (backup.problem !== "") return `the backup of ${name} is failing: ${backup.problem}`;
     if (backup.lagMs <= backupLagMsMax) return [];
     const seconds = Math.round(backup.lagMs / 1000);
-    return `the backup of ${name} lacks the last ${seconds} s: it is still uploading a base`;
+    return `the backup of ${name} is ${seconds} s behind: it is still uploading a base backup`;
   });
 }
 
 export function problemsOfGroup(members: readonly ClusterMember[], copies: number): string[] {
   const found = members.flatMap((member) => problemOf(member, members) ?? []);
-  // A waiting node names the reason why nobody leads.
+  // A waiting node already reports why there is no leader.
   if (!members.some(({ leads, state }) => leads || state === "waiting"))
     found.unshift(
-      "no node leads, so there are no writes: check that most members of etcd run and answer",
+      "there is no leader, so writes are unavailable: check that a majority of etcd members are " +
+        "running and responding",
     );
   const running = members.filter(({ alive, state }) => alive || state === "serving");
   if (running.length === 1 && (copies > 1 || members.length > 1))
-    found.push("only one node runs: if it fails, there is no service. Start another one");
+    found.push("only one node is running: if it fails, the service is down. Start another one");
   return found;
 }
 
-/** @param copies - The setting. With 1, a group may have only one node on purpose. */
+/**
+ * @param copies - The `copies` setting. If it is 1, a group may intentionally have only one node.
+ */
 export function problemsOf(members: readonly ClusterMember[], copies = 2): string[] {
   const groups = groupsOf(members);
   const found = groups.flatMap(([group, nodes]) => {
@@ -93,8 +97,8 @@ export function problemsOf(members: readonly ClusterMember[], copies = 2): strin
     .reduce(union, new Uint8Array(slotCount));
   if (served.includes(0))
     found.push(
-      "some hash slots have no group: if this lasts longer than a minute, start all nodes of " +
-        "every group again",
+      "some hash slots have no group: if this persists for more than a minute, restart all " +
+        "nodes of every group",
     );
   return [...found, ...backupProblems(members)];
 }

@@ -1,6 +1,6 @@
 /**
- * Describes the health of the whole database in one answer. Each group describes itself, and a part
- * that does not answer in time becomes an alarm.
+ * Describes the health of the whole database in one response. Each group describes itself, and any
+ * part that does not respond in time is reported as an alarm.
  * @module
  */
 
@@ -30,10 +30,10 @@ import { type Alarm, alarmIn, alarmOf, backupAlarms, noBackup, nodeAlarms } from
 import { etcdProblems, hasQuorum } from "./findings.ts";
 import { problemsOfGroup } from "./members.ts";
 
-/** Nodes and members of etcd get 2 seconds to answer. */
+/** Nodes and etcd members have 2 seconds to respond. */
 const waitsMs = { stopped: 2000, etcd: 2500, group: 3000 } as const;
 const etcdAgeMsMax = 10_000;
-/** Of the node's time. */
+/** As a fraction of the node's time. */
 const countingShareMax = 0.002;
 
 type GroupInit = MessageInitShape<typeof GroupHealthSchema>;
@@ -77,11 +77,11 @@ export class Overview {
     try {
       this.history.add(Date.now(), this.#backend.metrics(), this.#commands());
     } catch {
-      // The node is replacing its store. The charts get a gap.
+      // The node is replacing its store, so the charts will show a gap.
     }
   }
 
-  /** @param others - Null: leave out etcd and the other groups. */
+  /** @param others - If null, etcd and the other groups are omitted. */
   async health(others: OtherGroups | null): Promise<GetHealthResponse> {
     const { cluster } = this.#backend;
     const own = cluster?.groups?.own ?? 0;
@@ -119,7 +119,7 @@ export class Overview {
     });
   }
 
-  /** A count takes long while many keys are not flushed. It is then repeated less often. */
+  /** Counting is slow while many keys are unflushed, so it is then repeated less often. */
   #countKeys(node: NodeMetrics): number {
     const beganMs = performance.now();
     if (beganMs < this.#keys.untilMs) return this.#keys.count;
@@ -128,7 +128,7 @@ export class Overview {
     return count;
   }
 
-  /** Asks etcd once in a while. A call waits for the answer only if the last one is old. */
+  /** Queries etcd occasionally. A call waits for the response only if the previous one is stale. */
   async #examineEtcd(cluster: ClusterMembership): Promise<EtcdReport | null> {
     const ageMs = performance.now() - this.#etcdAskedMs;
     if (ageMs < etcdAgeMsMax) return this.#etcd;
@@ -162,7 +162,7 @@ export class Overview {
     const leader = members.find(({ leads }) => leads);
     const written =
       leader?.backup ?? (status.backup && toMessage(BackupStatusSchema, status.backup));
-    // A drill is known only to the nodes of its machine.
+    // Only the nodes on the machine that ran a drill know about it.
     const drills = [written, ...members.map((one) => one.backup)].map((one) =>
       Number(one?.drillMs ?? 0),
     );
@@ -199,10 +199,10 @@ export class Overview {
       const slots = known === undefined ? "none" : formatSlots(known.slots);
       return { nodeId, clientAddress, alive, group, slots, state: "unreachable" };
     });
-    const todo = "start its nodes, and check the network; `strongroom cluster doctor` tells more";
+    const todo = "start its nodes and check the network; `strongroom cluster doctor` gives details";
     return {
       groups: [{ group, members }],
-      alarms: [alarmOf("service", [true, "its leader does not answer", todo])],
+      alarms: [alarmOf("service", [true, "its leader is not responding", todo])],
     };
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Metrics of a node's part in a cluster. A node without a cluster has none of them.
+ * Metrics for a node's role in a cluster. They are absent on a single node.
  * @module
  */
 import type { ClusterMetrics } from "../../../replica/metrics.ts";
@@ -15,18 +15,22 @@ export const clusterFamilies: readonly Family[] = [
   member("leads", "1 on the node that executes the writes", ({ leads }) => Number(leads)),
   member(
     "leader_known",
-    "0 if the node has not been the leader, or reached it, for 5 s",
+    "0 if the node is not the leader and has not reached it for 5 s",
     ({ hasLeader }) => Number(hasLeader),
   ),
-  member("etcd_reachable", "0 while etcd does not confirm the renewals of this node", (cluster) =>
+  member("etcd_reachable", "0 while etcd is not confirming this node's renewals", (cluster) =>
     Number(cluster.isRenewed),
   ),
   member("etcd_full", "1 while etcd refuses all writes", ({ isFull }) => Number(isFull)),
-  member("nodes", "Number of nodes that run, as this node sees it", ({ nodes }) => nodes),
+  member("nodes", "Number of running nodes, as seen by this node", ({ nodes }) => nodes),
   member(
     "behind_entries",
     "Log entries that this node has not applied yet",
     ({ behind }) => behind,
   ),
-  member("etcd_used_ratio", "Used part of etcd's quota, from 0 to 1", ({ usedShare }) => usedShare),
+  member(
+    "etcd_used_ratio",
+    "Fraction of etcd's quota in use, from 0 to 1",
+    ({ usedShare }) => usedShare,
+  ),
 ];

@@ -1,6 +1,6 @@
 /**
- * Metrics of encryption: number of encryptions and failures, data under each key, progress of
- * rewrites, and health of the KEKs. Labels are ids of keys and KEKs, states and error codes.
+ * Encryption metrics: the number of encryptions and failures, the data under each key,
+ * re-encryption progress and KEK health. The labels are key and KEK ids, states and error codes.
  * @module
  */
 import { errorTable, parseError } from "../../../base/errors.ts";
@@ -52,7 +52,7 @@ const envelopes: readonly Family[] = [
   ),
   gauge(
     "strongroom_encryption_envelope_enabled",
-    "1 if new data of the store or log is encrypted",
+    "1 if new data in the store or log is encrypted",
     ({ keyring }) => [
       sample({ surface: "store" }, yes(keyring.storageCutover > 0)),
       sample({ surface: "log" }, yes(keyring.logCutover > 0)),
@@ -100,7 +100,7 @@ const keys: readonly Family[] = [
   }),
   gauge(
     "strongroom_encryption_key_bytes",
-    "Bytes on disk under a key; key 0: not encrypted",
+    "Bytes on disk under a key; key 0 means unencrypted",
     keyed(({ bytes }) => bytes),
   ),
   gauge(
@@ -143,22 +143,22 @@ const keys: readonly Family[] = [
 const rewrites: readonly Family[] = [
   gauge(
     "strongroom_encryption_rewrite_running",
-    "1 while a rewrite runs",
+    "1 while re-encryption is running",
     rewritten(({ state }) => yes(state === "running")),
   ),
   gauge(
     "strongroom_encryption_rewrite_total_bytes",
-    "Bytes under the key when the rewrite started",
+    "Bytes under the key when re-encryption started",
     rewritten(({ bytesTotal }) => bytesTotal),
   ),
   gauge(
     "strongroom_encryption_rewrite_done_bytes",
-    "Bytes that are already rewritten",
+    "Bytes re-encrypted so far",
     rewritten(({ bytesDone }) => bytesDone),
   ),
   gauge(
     "strongroom_encryption_rewrite_bytes_per_second",
-    "Current speed of the rewrite",
+    "Current re-encryption rate",
     rewritten(({ currentBytesPerSecond }) => currentBytesPerSecond),
   ),
   gauge(
@@ -176,7 +176,7 @@ const keks: readonly Family[] = [
   ),
   gauge(
     "strongroom_encryption_kek_lost",
-    "1 if a KEK fails permanently: the node could not use it after a restart",
+    "1 if a KEK has failed permanently, so that the node could not use it after a restart",
     kekked((kek) => yes(isLost(kek))),
   ),
   gauge(
@@ -186,7 +186,7 @@ const keks: readonly Family[] = [
   ),
   gauge(
     "strongroom_encryption_kek_checked_timestamp_seconds",
-    "Time of the last health check; 0: never",
+    "Time of the last health check; 0 if there was none",
     kekked(({ checkedMs }) => checkedMs / 1000),
   ),
   counter("strongroom_encryption_kek_failures_total", "Failed health checks of a KEK", (all) =>

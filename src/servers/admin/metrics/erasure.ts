@@ -1,5 +1,6 @@
 /**
- * Metrics of erasure. Every node has those of the schedule; only the leader knows of a blockage.
+ * Erasure metrics. Every node reports the schedule, but only the leader knows whether an erasure is
+ * blocked.
  * @module
  */
 import type { ErasureSummary } from "../../../replica/api/erasure-api.ts";
@@ -14,18 +15,18 @@ function erasure(name: string, help: string, read: (summary: ErasureSummary) => 
 export const erasureFamilies: readonly Family[] = [
   erasure(
     "deadline_seconds",
-    "The value of --erase-within; 0: none",
+    "The value of --erase-within; 0 if it is not set",
     (one) => one.deadlineMs / 1000,
   ),
   erasure(
     "erased_before_timestamp_seconds",
-    "Whatever was deleted before this time is erased",
+    "Everything deleted before this time has been erased",
     (one) => one.erasedBeforeMs / 1000,
   ),
-  erasure("cycle", "Number of the last cycle that has begun", (one) => one.cycle),
-  erasure("cycle_running", "1 while a cycle runs", (one) => Number(one.step !== "done")),
+  erasure("cycle", "Number of the most recently started cycle", (one) => one.cycle),
+  erasure("cycle_running", "1 while a cycle is running", (one) => Number(one.step !== "done")),
   erasure("certificate", "Number of the last certificate", (one) => one.certificate),
   erasure("open", "Erasures without a certificate", (one) => one.open),
   erasure("blocked", "1 while an erasure cannot continue", (one) => Number(one.problem !== "")),
-  erasure("late", "1 while a cycle is behind its schedule", (one) => Number(one.late)),
+  erasure("late", "1 while a cycle is behind schedule", (one) => Number(one.late)),
 ];

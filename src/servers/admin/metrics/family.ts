@@ -14,7 +14,7 @@ export interface Snapshot {
   readonly node: NodeMetrics;
   readonly keyring: KeyringInfo;
   readonly capability: Capability;
-  /** Null before the Redis server listens. */
+  /** Null until the Redis server is listening. */
   readonly commands: CommandMetrics | null;
   /** Null without an audit log. */
   readonly audit: AuditMetrics | null;

@@ -1,5 +1,5 @@
 /**
- * Metrics of the node, log, store, memory and commands.
+ * Metrics for the node, log, store, memory and commands.
  * @module
  */
 import { codeIn } from "../../../audit/event.ts";
@@ -89,7 +89,7 @@ const store: readonly Family[] = [
   }),
   gauge(
     "strongroom_store_index_bytes",
-    "Memory of the record index",
+    "Memory used by the record index",
     ({ node }) => node.store.indexBytes,
   ),
   gauge(
@@ -127,7 +127,7 @@ const disk: readonly Family[] = [
   ),
   gauge(
     "strongroom_disk_reserve_bytes",
-    "Space that the node keeps for deletes, flushes and starts",
+    "Space that the node reserves for deletes, flushes and startup",
     ({ node }) => node.disk.reserveBytes,
   ),
 ];
@@ -135,17 +135,17 @@ const disk: readonly Family[] = [
 const memory: readonly Family[] = [
   gauge(
     "strongroom_resident_bytes",
-    "Memory of cached data",
+    "Memory used by cached data",
     statusOf((s) => s.resident.bytes),
   ),
   gauge(
     "strongroom_resident_limit_bytes",
-    "Maximum memory of cached data",
+    "Memory limit for cached data",
     statusOf((s) => s.resident.limit),
   ),
   gauge(
     "strongroom_resident_dirty_bytes",
-    "Memory of changes that are not flushed yet",
+    "Memory used by changes that have not been flushed yet",
     statusOf((s) => s.resident.dirtyBytes),
   ),
   gauge("strongroom_keys", "Number of keys by database", ({ node }) =>

@@ -1,6 +1,6 @@
 /**
  * Renders `/metrics` for Prometheus: the node's own metrics and prom-client's process metrics. A
- * scrape may start a health check of the KEKs in the background, so neither a scrape nor a client
+ * scrape may start a KEK health check in the background, so that neither a scrape nor a client
  * waits for a KMS.
  * @module
  */
@@ -21,7 +21,8 @@ import { queueFamilies } from "./queues.ts";
 const kekAgeMsMax = 300_000;
 
 /**
- * prom-client gauges with the suffix of counters. The same values exist by type without the suffix.
+ * prom-client gauges that have a counter's suffix. The same values are also reported by type,
+ * without the suffix.
  */
 const misnamed = [
   "nodejs_active_handles_total",
@@ -69,8 +70,8 @@ class Probes {
 }
 
 /**
- * @param commands - Metrics of the Redis server; null before it listens.
- * @param audit - Metrics of the audit log; null without one.
+ * @param commands - The Redis server's metrics, or null until it is listening.
+ * @param audit - The audit log's metrics, or null if there is no audit log.
  */
 export function metricsPage(
   source: MetricsSource,

@@ -1,6 +1,6 @@
 /**
- * Metrics of SQS queues. No label names a queue. The leader of group 0 has the values; other nodes
- * report 0, except for their connections.
+ * SQS queue metrics. No label contains a queue name. The leader of group 0 reports the values, and
+ * other nodes report 0 for everything except their connections.
  * @module
  */
 import type { CommandMetrics } from "../../../replica/metrics.ts";
@@ -30,18 +30,18 @@ export const queueFamilies: readonly Family[] = [
   ),
   gauge(
     "strongroom_sqs_connections",
-    "Open connections of the SQS ports",
+    "Open connections on the SQS ports",
     ofPort((one) => one.connections),
   ),
   gauge(
     "strongroom_sqs_waiting_receives",
-    "Receives that wait for a message",
+    "Receive requests waiting for a message",
     ofPort((one) => one.waiting),
   ),
   counter("strongroom_sqs_requests_total", "Requests, by action", byAction("calls")),
   counter(
     "strongroom_sqs_failed_requests_total",
-    "Requests that got an error, by action",
+    "Requests that returned an error, by action",
     byAction("failed"),
   ),
   counter(

@@ -1,6 +1,6 @@
 /**
- * A client of another node whose commands this node runs, because it leads. For the Redis layer it
- * is a connection like any other; this file replaces its socket.
+ * A client of another node, whose commands this node runs because it is the leader. To the Redis
+ * layer it is a connection like any other, with this module in place of its socket.
  * @module
  */
 
@@ -24,7 +24,9 @@ import {
 } from "./messages.ts";
 import { Pieces } from "./pieces.ts";
 
-/** If the names of more changed keys wait for a slow client, it has to forget all values. */
+/**
+ * If more changed key names than this are queued for a slow client, it must drop its whole cache.
+ */
 const changesBytesMax = 1 << 20;
 
 class IncomingRelay implements Transport, StreamEvents {
@@ -37,14 +39,14 @@ class IncomingRelay implements Transport, StreamEvents {
   private readonly stream: PeerStream;
   private readonly connection: Connection;
   private readonly unsent = new Pieces(repliesHead, partHead);
-  /** Changed keys that the other node does not know of. Null: all keys. */
+  /** Changed keys that have not been reported to the other node. Null means all keys. */
   private changes: string[] | null = [];
   private changesBytes = 0;
-  /** Number of received messages with commands, and of those that the other node knows answered. */
+  /** The number of command messages received, and the number that were reported as answered. */
   private received = 0;
   private answered = -1;
   private paused = false;
-  /** Received bytes that were not reported as processed. */
+  /** Received bytes that have not been reported as processed. */
   private owed = 0;
   private ending = false;
   /** The client has closed its side. A blocking command must not take an element for it. */
@@ -82,7 +84,7 @@ class IncomingRelay implements Transport, StreamEvents {
     this.acknowledge();
   }
 
-  /** Tells the other node when all its commands have their replies. Called after each progress. */
+  /** Tells the other node when all its commands have been answered. Called after any progress. */
   private acknowledge(): void {
     const { connection, received } = this;
     if (this.isAbandoned) connection.unblock("closed");
@@ -170,12 +172,12 @@ class IncomingRelay implements Transport, StreamEvents {
   }
 }
 
-/** The service that accepts clients of other nodes. A node that does not lead refuses them. */
+/** The service that accepts other nodes' clients. A node that is not the leader rejects them. */
 export function relayService(server: RedisServer): Service {
   return (request, stream) => {
     const session = decodeSession(request);
     if (!server.relays) return new IncomingRelay(server, session, stream);
-    stream.close(new StrongroomError("PEER_UNREACHABLE", "this node does not lead"));
+    stream.close(new StrongroomError("PEER_UNREACHABLE", "this node is not the leader"));
     return { message: () => {}, closed: () => {} };
   };
 }

@@ -10,8 +10,9 @@
 //
 // The first message of the leader is `answered` for 0 messages: it accepts the client.
 /**
- * The format in which a client's commands and replies travel between two nodes. Hazard: a wrong
- * value in a session would fail only later, perhaps inside the apply loop. So each is checked here.
+ * The format in which a client's commands and replies travel between two nodes. Hazard: an invalid
+ * value in a session would fail only later, perhaps inside the apply loop, so every value is
+ * checked here.
  * @module
  */
 import { StrongroomError } from "../../../base/errors.ts";
@@ -21,7 +22,7 @@ import type { RelayedSession, TrackedReads } from "../../redis/cluster-api.ts";
 export const toLeader = { commands: 0, session: 1, ended: 2 } as const;
 export const toFollower = { replies: 0, answered: 1, part: 2, changed: 3 } as const;
 
-/** Larger commands and replies are divided, so that other clients need not wait for them. */
+/** Larger commands and replies are split, so that other clients need not wait for them. */
 export const pieceBytesMax = 64 * 1024;
 
 export const commandsHead = Uint8Array.of(toLeader.commands);
@@ -40,7 +41,7 @@ export function encodeAnswered(count: number, db: number): Buffer {
 }
 
 const refused = (what: string): StrongroomError =>
-  new StrongroomError("PEER_REFUSED", `it sent invalid ${what} of a client`);
+  new StrongroomError("PEER_REFUSED", `it sent invalid ${what} for a client`);
 
 const isTexts = (value: unknown): value is string[] =>
   Array.isArray(value) && value.every((item) => typeof item === "string");
@@ -70,7 +71,7 @@ export function decodeSession(json: Buffer): RelayedSession {
   return session;
 }
 
-/** The keys of a message `changed`. @throws PEER_REFUSED; SyntaxError if it is not JSON. */
+/** The keys in a `changed` message. @throws PEER_REFUSED; SyntaxError if it is not JSON. */
 export function decodeChanged(message: Buffer): string[] | null {
   const keys: unknown = JSON.parse(message.toString("utf8", 1));
   if (keys !== null && !isTexts(keys)) throw refused("keys");

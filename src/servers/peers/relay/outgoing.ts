@@ -1,5 +1,5 @@
 /**
- * A client of this node whose commands the leader runs.
+ * A client of this node whose commands run on the leader.
  * @module
  */
 
@@ -25,11 +25,11 @@ import { Pieces } from "./pieces.ts";
 
 /** A new leader usually takes over within 3 s. */
 const searchMsMax = 5000;
-/** The pause between two attempts grows in these steps. A handover needs only a few. */
+/** The delay between attempts grows by this step. A handover needs only a few attempts. */
 const retryStepMs = 2;
 const retryMsMax = 50;
 const connectMsMax = 200;
-/** After a search in vain, others end at once for this long. */
+/** After a failed search for the leader, other searches fail immediately for this long. */
 const knownMs = 1000;
 const noLeader = new StrongroomError("CLUSTER_NO_LEADER");
 
@@ -49,7 +49,7 @@ export class OutgoingRelay implements Relay, StreamEvents {
   private readonly events: RelayEvents;
   private readonly commands = new Pieces(commandsHead);
   private stream: PeerStream | null = null;
-  /** Incarnation of the node to which the commands go. */
+  /** The incarnation of the node that receives the commands. */
   private target = "";
   private accepted = false;
   private ended = false;
@@ -63,8 +63,8 @@ export class OutgoingRelay implements Relay, StreamEvents {
     const now = performance.now();
     const isKnown = now - network.noLeaderMs < knownMs;
     this.endMs = now + (isKnown ? 0 : searchMsMax);
-    // The caller must have this object before it gets an event. At a leader the search ends at
-    // once, and a caller that repeats it must not stop the event loop.
+    // The caller must receive this object before any event. On the leader the search ends
+    // immediately, and a caller that retries it must not starve the event loop.
     (network.view.leads ? setImmediate : queueMicrotask)(() => void this.search());
   }
 
@@ -110,7 +110,7 @@ export class OutgoingRelay implements Relay, StreamEvents {
     const replaced = leader !== null && leader.incarnation !== this.target;
     if (this.stream === null || !replaced) return;
     this.stream.close();
-    this.closed(new StrongroomError("PEER_UNREACHABLE", "another node leads now"));
+    this.closed(new StrongroomError("PEER_UNREACHABLE", "another node is now the leader"));
   }
 
   get congested(): boolean {

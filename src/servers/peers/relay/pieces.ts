@@ -1,5 +1,5 @@
 /**
- * Bytes that wait because the other node takes no more. They are sent in pieces, in order.
+ * Buffers bytes while the other node is not accepting more, and sends them in order, in chunks.
  * @module
  */
 import type { PeerStream } from "../stream.ts";
@@ -15,21 +15,21 @@ export class Pieces {
   private waiting: Buffer[] = [];
 
   /**
-   * @param head - Begins each message.
-   * @param partHead - Begins a message after which more bytes wait already.
+   * @param head - The prefix of each message.
+   * @param partHead - The prefix of a message when more bytes are already queued behind it.
    */
   constructor(head: Uint8Array, partHead = head) {
     this.head = head;
     this.partHead = partHead;
   }
 
-  /** @param bytes - Must not change any more. */
+  /** @param bytes - Must not be modified afterwards. */
   add(bytes: Buffer): void {
     this.waiting.push(bytes);
     this.bytes += bytes.length;
   }
 
-  /** Sends as much as the other node takes. */
+  /** Sends as much as the other node accepts. */
   send(stream: PeerStream): void {
     for (let next = this.waiting[0]; next !== undefined; next = this.waiting[0]) {
       if (stream.congested) return;

@@ -1,5 +1,5 @@
 /**
- * Limits the server commands that compare patterns with many names.
+ * Limits the work of server commands that match patterns against many names.
  * @module
  */
 import { Budget, budgetMax } from "../../../state/keyspace/budget.ts";

@@ -1,5 +1,5 @@
 /**
- * Helpers for the definitions of the commands in this folder.
+ * Helpers for defining the commands in this folder.
  * @module
  */
 import { helpSummary, writeHelp } from "../../../state/commands/container.ts";
@@ -53,5 +53,5 @@ export function bulkLatin1(call: Pick<Call, "reply">, text: string): void {
   call.reply.bulk(Buffer.from(text, "latin1"));
 }
 
-/** Tips of a command that a client of a cluster sends to each node. */
+/** The tips for a command that a cluster client sends to every node. */
 export const forAllNodes = ["request_policy:all_nodes", "response_policy:all_succeeded"];

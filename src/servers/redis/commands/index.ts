@@ -1,5 +1,5 @@
 /**
- * All commands of a connection or the server, by family.
+ * All connection and server commands, by family.
  * @module
  */
 import type { ServerCommand } from "../context.ts";

@@ -14,8 +14,8 @@ import {
 
 const durable = "every write is logged before its reply; other values are not supported";
 const fsync =
-  "other values are not supported while the node runs. Only the flag --appendfsync everysec " +
-  "lets a single node reply before a write is on disk";
+  "other values are not supported while the node is running. Only the flag --appendfsync " +
+  "everysec lets a single node reply before a write is on disk";
 const tls =
   "TLS uses versions 1.2 and 1.3 with the ciphers and sessions of Node.js; other values are not " +
   "supported. Remove the setting, or let a proxy in front of the node enforce it";
@@ -35,7 +35,7 @@ export const only: Record<string, readonly [value: string, kind: Kind, why: stri
   "oom-score-adj-values": ["0 200 800", anything, oomScore],
   "tls-ca-cert-dir": ["", anything, "use tls-ca-cert-file"],
   "tls-auth-clients-user": ["off", anything, "clients log in with AUTH or HELLO"],
-  "locale-collate": ["", anything, "replicas must agree, so texts are compared byte by byte"],
+  "locale-collate": ["", anything, "replicas must agree, so strings are compared byte by byte"],
   "tls-protocols": ["", tlsProtocols, tls],
   "tls-ciphers": ["", anything, tls],
   "tls-ciphersuites": ["", anything, tls],
@@ -52,13 +52,17 @@ export const only: Record<string, readonly [value: string, kind: Kind, why: stri
   "tls-cluster": ["no", yesNo, noLinks],
   "tls-auto-reload-interval": ["0", smallCount, "send SIGHUP after the certificate has changed"],
   "import-mode": ["no", yesNo, "keys always expire. Copy data with `strongroom import`"],
-  "rdma-port": ["0", smallCount, "RDMA is not supported. Let the clients use TCP"],
-  unixsocketgroup: ["", anything, "put the socket into a directory of that group with mode 2750"],
+  "rdma-port": ["0", smallCount, "RDMA is not supported. Connect clients over TCP"],
+  unixsocketgroup: [
+    "",
+    anything,
+    "put the socket in a directory that belongs to that group and has mode 2750",
+  ],
 };
 
 /**
- * Parameters of `only` whose other values promise no more than the node gives. A file may have
- * them, and the start reports that they have no effect.
+ * The parameters in `only` whose other values promise no more than the node provides. A file may
+ * contain them, and startup reports that they have no effect.
  */
 export const harmless: ReadonlySet<string> = new Set([
   "aof-use-rdb-preamble",
@@ -101,7 +105,7 @@ export const immutable: Readonly<Record<string, string>> = {
   "syslog-facility": "local0",
   "syslog-ident": "redis",
   "tcp-backlog": "511",
-  // Only Valkey has the rest.
+  // The rest exist only in Valkey.
   "cluster-databases": "1",
   "hash-seed": "",
   mptcp: "no",

@@ -1,6 +1,6 @@
 /**
  * Parameters that protect data or change results. In a cluster, CONFIG SET changes them for the
- * whole group, and they survive restarts. Otherwise a client could evade them at another node.
+ * whole group, and they survive restarts. Otherwise a client could bypass them on another node.
  * @module
  */
 import { countFollowers } from "../cluster-api.ts";
@@ -23,11 +23,11 @@ const groupNames = new Set([
   "proto-max-bulk-len",
 ]);
 
-/** A follower that takes longer applies the change before it runs any later write. */
+/** A slower follower still applies the change before it runs any later write. */
 const followersMsMax = 1000;
 
 /**
- * A single node stores its password, too, or a restart would bring back the former one.
+ * A single node stores its password, too, or a restart would bring back the previous one.
  * @param name - In lower case.
  */
 export function isOfGroup({ cluster }: Pick<ServerContext, "cluster">, name: string): boolean {
@@ -50,7 +50,7 @@ export function applyGroupSettings({ users, settings, cluster }: ServerContext):
   if (cluster !== null) for (const [name, value] of users.configured) settings.set(name, value);
 }
 
-/** Waits briefly until the followers enforce a change of users or parameters, too. */
+/** Waits briefly until the followers also enforce a change to users or parameters. */
 export async function awaitFollowers({ cluster, engine }: ServerContext): Promise<void> {
   const count = countFollowers(cluster);
   if (count > 0)

@@ -1,5 +1,5 @@
 /**
- * Validates values of CONFIG parameters, with the error texts of Redis (config.c of Redis 7.0).
+ * Validates the values of CONFIG parameters, with Redis's error messages (config.c in Redis 7.0).
  * @module
  */
 
@@ -85,7 +85,7 @@ export function anything(value: string): Taken {
 
 export const policies = choice(...evictionPolicies);
 
-/** Limits a number to the range. */
+/** Clamps a number to the range. */
 export function clamped(kind: Kind, min: number, max: number): Kind {
   return (value) => {
     const taken = kind(value);
@@ -119,8 +119,8 @@ export function events(value: string): Taken {
 }
 
 /**
- * The event classes in a value that `events` accepted, with "f" for the channels of fields. None if
- * the value names no kind of channel.
+ * The event classes in a value that `events` accepted, with "f" for the channels of fields. Empty
+ * if the value selects no channel type.
  */
 export function classesIn(value: string): string {
   const given = value.replaceAll("A", allClasses);

@@ -1,7 +1,7 @@
 /**
- * Decides what a line of redis.conf means here, by the tables that CONFIG SET uses. Hazard: an
- * operator relies on a line that does nothing. So a line works, or is reported as having no effect,
- * or is refused because it promises something that the node cannot give.
+ * Decides what a redis.conf line means here, using the same tables as CONFIG SET. Hazard: an
+ * operator might rely on a line that does nothing. Every line therefore works, is reported as
+ * having no effect, or is rejected because it promises something that the node cannot provide.
  * @module
  */
 import { harmless, immutable, only } from "./fixed.ts";
@@ -10,7 +10,7 @@ import { canonical, effective, inert, inertOfReplicas, shared } from "./paramete
 
 /** `text` is the value in the form of CONFIG GET. */
 export type Meaning =
-  /** CONFIG SET takes the value. With `inert`, CONFIG GET only shows it. */
+  /** CONFIG SET accepts the value. With `inert`, its only effect is that CONFIG GET shows it. */
   | { readonly use: "effective" | "inert"; readonly text: string }
   /** The node always works like this, or ignores the line. */
   | { readonly use: "always" | "ignored" }
@@ -20,7 +20,7 @@ const noReplica =
   "a node cannot be a replica of Redis. Copy the data with `strongroom import`, and use " +
   "`strongroom cluster join` for replicas";
 
-/** Lines that are no parameters. */
+/** Lines that are not parameters. */
 const refused: Readonly<Record<string, string>> = {
   "rename-command":
     "the command would stay available under its own name. Forbid it with an ACL rule, such as " +
@@ -32,7 +32,8 @@ const refused: Readonly<Record<string, string>> = {
 /** Immutable parameters that must have their value, and the reason. */
 const promises: Readonly<Record<string, string>> = {
   replicaof: noReplica,
-  "socket-mark-id": "the node does not mark its sockets. Let the firewall match its user or cgroup",
+  "socket-mark-id":
+    "the node does not mark its sockets. Match its user or cgroup in the firewall instead",
 };
 
 /** Names that servers still accept in a file, but that CONFIG SET cannot use. */
@@ -44,7 +45,7 @@ const onlyInFiles = new Set([
   "lua-replicate-commands",
 ]);
 
-/** Parameters whose value may be several words of a line. */
+/** Parameters whose value may consist of several words. */
 const severalWords = new Set([
   "client-output-buffer-limit",
   "latency-tracking-info-percentiles",
@@ -56,7 +57,7 @@ const severalWords = new Set([
   "shutdown-on-sigterm",
 ]);
 
-/** Parameters to which each line adds. Of all others, the last line counts. */
+/** Parameters whose lines accumulate. For all others, the last line wins. */
 export const additive: ReadonlySet<string> = new Set(["client-output-buffer-limit", "save"]);
 
 function rowOf<Row>(table: Readonly<Record<string, Row>>, name: string): Row | undefined {

@@ -1,5 +1,5 @@
 /**
- * The settings that the server gets at its start, by Redis name.
+ * The server's startup settings, by their Redis names.
  * @module
  */
 
@@ -13,10 +13,13 @@ export type TlsPaths = Readonly<Record<(typeof tlsNames)[number], string>>;
 /** In a configuration file: SHA-256 of `requirepass` in hexadecimal; "" for no such password. */
 export const digestName = "requirepass-digest";
 
-/** In place of a digest: the data has the rules of the default user, and they require a login. */
+/**
+ * Used instead of a digest when the default user's rules are stored with the data and require a
+ * login.
+ */
 export const storedPasswords = "stored";
 
-/** The file of `--config`. */
+/** The file given by `--config`. */
 export interface ConfigFile {
   readonly path: string;
   /**
@@ -38,7 +41,7 @@ export interface ServerOptions extends Partial<TlsPaths> {
   readonly passwordDigest?: string;
   readonly aclFile?: AclFile;
   readonly configFile?: ConfigFile;
-  /** The settings of `serve`. CONFIG SET explains those that are no parameters. */
+  /** The settings of `serve`. CONFIG SET explains those that are not parameters. */
   readonly startNames?: readonly string[];
   /** Without a password, accept only loopback and Unix socket clients. Default yes. */
   readonly "protected-mode"?: "yes" | "no";

@@ -1,7 +1,7 @@
 /**
  * The parameters that CONFIG SET and the configuration file can change, under the names of Redis
- * and Valkey. Hazard: somebody relies on a setting that has no effect. So a parameter without
- * effect is listed here only if nothing can go wrong without it; fixed.ts has the others.
+ * and Valkey. Hazard: someone might rely on a setting that has no effect, so such a parameter is
+ * listed here only if ignoring it is harmless. fixed.ts lists the others.
  * @module
  */
 import { databasesMax } from "../../../state/keyspace/encoding-limits.ts";
@@ -121,7 +121,7 @@ export const inert: Record<string, readonly [value: string, kind: Kind]> = {
   "shutdown-on-sigint": ["default", shutdownFlags],
   "shutdown-on-sigterm": ["default", shutdownFlags],
   "propagation-error-behavior": ["ignore", choice("ignore", "panic", "panic-on-replicas")],
-  // Only Valkey has the rest.
+  // The rest exist only in Valkey.
   "active-defrag-cycle-us": ["500", integer(0, 100_000)],
   "availability-zone": ["", anything],
   "commandlog-large-reply-max-len": ["128", count],
@@ -136,7 +136,7 @@ export const inert: Record<string, readonly [value: string, kind: Kind]> = {
   "rdb-version-check": ["strict", choice("strict", "relaxed")],
 };
 
-/** The same for parameters of replicas and of Redis Cluster. This node has neither. */
+/** The same for replica and Redis Cluster parameters, neither of which applies to this node. */
 export const inertOfReplicas: Record<string, readonly [value: string, kind: Kind]> = {
   masterauth: ["", anything],
   masteruser: ["", anything],
@@ -183,7 +183,7 @@ export const inertOfReplicas: Record<string, readonly [value: string, kind: Kind
   "cluster-announce-port": ["0", port],
   "cluster-announce-tls-port": ["0", port],
   "cluster-announce-bus-port": ["0", port],
-  // Only Valkey has the rest.
+  // The rest exist only in Valkey.
   "cluster-announce-client-ipv4": ["", anything],
   "cluster-announce-client-ipv6": ["", anything],
   "cluster-announce-client-port": ["0", port],
@@ -214,7 +214,7 @@ export const shared: Record<string, Kind> = {
   "zset-max-listpack-value": bytes,
 };
 
-/** Old names of parameters, and those of Valkey. */
+/** Old parameter names, and Valkey's names. */
 export const aliases: Readonly<Record<string, string>> = {
   "hash-max-ziplist-entries": "hash-max-listpack-entries",
   "hash-max-ziplist-value": "hash-max-listpack-value",
@@ -241,7 +241,7 @@ export const aliases: Readonly<Record<string, string>> = {
   "commandlog-slow-execution-max-len": "slowlog-max-len",
 };
 
-/** The name under which the tables have a parameter. */
+/** The name under which the tables list a parameter. */
 export function canonical(name: string): string {
   return Object.hasOwn(aliases, name) ? aliases[name] : name;
 }

@@ -1,6 +1,7 @@
 /**
- * Finds the parameters that CONFIG REWRITE stores: those that have changed since the start. Hazard:
- * a password in a file. The server has only its digest, and the file gets only that.
+ * Finds the parameters that CONFIG REWRITE stores, which are those that have changed since startup.
+ * Hazard: a password could end up in the file. The server keeps only its digest, so only the digest
+ * is written.
  * @module
  */
 import { CommandError } from "../../../state/keyspace/errors.ts";
@@ -15,7 +16,7 @@ type Server = Pick<ServerContext, "settings" | "users" | "engine" | "cluster" | 
 export class ConfigRewriter {
   private readonly server: Server;
   private readonly file: ConfigFile | undefined;
-  /** The values that a start with the present file would have. */
+  /** The values that the node would have if it started with the current file. */
   private stored = new Map<string, string>();
   /** Names that CONFIG SET has set. A flag may hide that the file has another value. */
   private readonly touched = new Set<string>();
@@ -28,7 +29,7 @@ export class ConfigRewriter {
     this.hasStartPassword = hasStartPassword;
   }
 
-  /** Takes the present values as those of the start. */
+  /** Makes the current values the baseline. */
   begin(): void {
     this.stored = this.values();
   }
@@ -47,7 +48,7 @@ export class ConfigRewriter {
     // Paths are text, and all other values are bytes.
     for (const name of tlsNames)
       values.set(name, Buffer.from(values.get(name) ?? "").toString("latin1"));
-    // Only ACL SETUSER gives several passwords, and it stores them with the data.
+    // Only ACL SETUSER can set several passwords, and it stores them with the data.
     const { enabled, nopass, passwords } = users.default;
     const digest = nopass || passwords.length !== 1 ? storedPasswords : passwords[0];
     return values.set(digestName, enabled && nopass ? "" : digest);

@@ -26,9 +26,9 @@ import { ConfigRewriter } from "./rewrite.ts";
 interface Parameter {
   value: string;
   readonly kind: Kind;
-  /** Applies the value after `kind` accepted it. @returns the error text, or null. */
+  /** Applies the value once `kind` has accepted it. @returns the error text, or null. */
   readonly act?: Act;
-  /** Reason why the value cannot change. Setting the current value succeeds anyway. */
+  /** Why the value cannot change. Setting it to its current value still succeeds. */
   readonly fixed?: string;
 }
 
@@ -62,7 +62,7 @@ class Parameters implements ConfigParameters {
     return [...this.own.keys(), ...Object.keys(shared), ...Object.keys(aliases), ...ofNode];
   }
 
-  /** True for a parameter that the node checks and stores by itself. */
+  /** True for a parameter that the node itself validates and stores. */
   private isOfNode(name: string): boolean {
     return this.server.engine.settings.names.includes(name) && !this.own.has(name);
   }
@@ -145,7 +145,7 @@ function shownValue(name: string, value: string): string {
 
 type Started = [name: string, value: string | number, kind: Kind, fixed: string];
 
-/** Parameters that are fixed at start. */
+/** Parameters that are fixed at startup. */
 function started(options: ServerOptions, isClustered: boolean): Started[] {
   return [
     ["cluster-enabled", isClustered ? "yes" : "no", anything, refused],

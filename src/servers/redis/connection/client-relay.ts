@@ -1,10 +1,10 @@
 /**
- * Sends the commands of one client to the leader of the cluster, and its replies to the client.
+ * Relays one client's commands to the cluster's leader, and the leader's replies to the client.
  * Hazard: replies must stay in order. The connection therefore counts the commands that are in
  * flight as one pending write, so that this node's own replies follow theirs.
  *
- * A write that was in flight when the leader was lost may have been executed or not. Then the
- * connection of the client is closed without a reply, as in a failover of Redis. Otherwise the
+ * A write that was in flight when the leader was lost may or may not have been executed. In that
+ * case the client's connection is closed without a reply, as in a Redis failover. Otherwise the
  * client notices nothing, unless the old leader held a transaction, watched keys or tracked cached
  * values for it.
  * @module
@@ -37,14 +37,16 @@ const leaderCommands = new Set([
 ]);
 
 export const noLeader =
-  "CLUSTERDOWN no node leads the cluster at the moment; the command was not executed, try again";
+  "CLUSTERDOWN the cluster currently has no leader; the command was not executed, try again";
 
-/** The connection of the client to this node. */
+/** The client's connection to this node. */
 export interface RelayedConnection extends ClientConnection {
-  /** Begins and ends a pending write, which stands for all commands in flight. */
+  /** Begins and ends a pending write that represents all commands in flight. */
   submitted(): void;
   completed(count: number): void;
-  /** Writes replies. @returns false if the client is slow: `drained` follows. */
+  /**
+   * Writes replies. @returns false if the client is slow, in which case `drained` is called later.
+   */
   forward(replies: Buffer, isWhole: boolean): boolean;
   resume(from: PauseReason): void;
   /** Pauses the parser until `resume`. */
@@ -59,18 +61,18 @@ export class ClientRelay implements RelayEvents {
   private relay: Relay | null = null;
   private isOpen = false;
   private readonly requests = new RequestWriter();
-  /** A transaction is open at the leader. */
+  /** A transaction is open on the leader. */
   private transaction = false;
-  /** The leader watches keys for the client. */
+  /** The leader is watching keys for the client. */
   private watches = false;
   /** EXEC is in flight. It may change the database. */
   private executes = false;
-  /** The session at the leader. */
+  /** The session on the leader. */
   private known: RelayedSession | null = null;
-  /** Replies that the client has not taken yet. */
+  /** Replies that the client has not read yet. */
   private unread = 0;
   private refused = false;
-  /** Called at the next event of the relay. */
+  /** Called on the relay's next event. */
   private wake: () => void = () => {};
 
   constructor(client: RelayedConnection, server: ConnectionServer) {
@@ -95,8 +97,8 @@ export class ClientRelay implements RelayEvents {
   }
 
   /**
-   * Sends a command of an open transaction without any checks, because the leader must see wrong
-   * commands, too: they abort the transaction.
+   * Sends a command of an open transaction without any checks, because the leader must also see
+   * invalid commands, which abort the transaction.
    * @param entry - Null for an unknown command.
    * @returns false if this node has to run the command itself.
    */
@@ -107,10 +109,10 @@ export class ClientRelay implements RelayEvents {
   }
 
   /**
-   * Error for the command if no leader was found in time; else null. MULTI succeeds on this node
-   * all the same. Every command of that transaction is refused, also if there is a leader again:
-   * otherwise the rest of a pipeline would run without a transaction. At a stalled leader the
-   * transaction can still run, so its commands wait like others.
+   * The error for the command if no leader was found in time, otherwise null. MULTI still succeeds
+   * on this node, but every command of that transaction is refused, even once there is a leader
+   * again. Otherwise the rest of a pipeline would run outside a transaction. On a stalled leader
+   * the transaction can still run, so its commands wait like any others.
    */
   refusal(): string | null {
     const isLocal = this.client.session.transaction !== null;
@@ -119,7 +121,7 @@ export class ClientRelay implements RelayEvents {
     return refused ? noLeader : null;
   }
 
-  /** False: the command must wait until `resume(pauseReasons.leader)`. */
+  /** Returns false if the command must wait for `resume(pauseReasons.leader)`. */
   ready(): boolean {
     if (this.relay === null) this.open();
     return this.isOpen;
@@ -143,7 +145,7 @@ export class ClientRelay implements RelayEvents {
     return { user: user.name, address, localAddress, name, db, protocol, tracking: tracked };
   }
 
-  /** Tells the leader what commands of this node have changed, such as SELECT. */
+  /** Tells the leader about session changes made by local commands such as SELECT. */
   private update(): void {
     const { protocol, session } = this.client;
     const { db, name, tracking } = session;
@@ -164,7 +166,7 @@ export class ClientRelay implements RelayEvents {
       await this.event();
       const text = this.refusal();
       if (text !== null) throw new CommandError(text);
-      // Another attempt would fail at once, again and again.
+      // Every further attempt would fail immediately.
       if (!this.server.relays || !this.server.clients.has(this.client.id)) return;
     }
     this.update();
@@ -193,30 +195,30 @@ export class ClientRelay implements RelayEvents {
       this.update();
       this.endCaching();
     }
-    // The name lies before `args`.
+    // The name precedes `args`.
     requests.addParsed(args.buffer, args.starts, args.ends, args.first + args.count);
     this.begin();
     if (entry !== null) this.note(entry.name);
-    // As at the leader, the socket goes on reading, so that it notices when the client leaves.
+    // As on the leader, the socket keeps reading, so that it notices when the client disconnects.
     const mayWait = entry?.spec != null && specFor(entry, args).waits !== undefined;
     if (mayWait && !this.transaction) this.client.pause(pauseReasons.blocked);
     if (requests.length >= collectedBytesMax) this.flush();
   }
 
-  /** Called when the client closes its side while a command may wait at the leader. */
+  /** Called when the client closes its side while a command may be blocked on the leader. */
   abandon(): void {
     this.flush();
     if (this.inFlight) this.relay?.abandon();
   }
 
-  /** CLIENT CACHING is valid for one command, also at the leader. */
+  /** CLIENT CACHING applies to one command, on the leader too. */
   private endCaching(): void {
     const { tracking } = this.known as RelayedSession;
     if (tracking === null || tracking.caching === null) return;
     this.known = { ...(this.known as RelayedSession), tracking: { ...tracking, caching: null } };
   }
 
-  /** Follows the transaction of the client. */
+  /** Tracks the client's transaction state. */
   private note(name: string): void {
     if (name === "multi") this.transaction = true;
     else if (name === "watch") this.watches = true;
@@ -264,7 +266,7 @@ export class ClientRelay implements RelayEvents {
     this.wake();
   }
 
-  /** Called when the client has taken all replies. */
+  /** Called when the client has read all replies. */
   drained(): void {
     const { unread } = this;
     this.unread = 0;
@@ -286,7 +288,7 @@ export class ClientRelay implements RelayEvents {
     this.wake();
   }
 
-  /** Ends the session at the leader, as RESET and the end of the connection do. */
+  /** Ends the session on the leader, as RESET and closing the connection do. */
   close(): void {
     this.relay?.close();
     this.relay = null;

@@ -1,6 +1,6 @@
 /**
  * Decides whether a command is refused: the checks of processCommand in Redis 7.0 (server.c), in
- * the same order and with the same texts. Quoted parts of the request are truncated, and are
+ * the same order and with the same messages. Quoted parts of the request are truncated, and are
  * latin1.
  * @module
  */
@@ -18,7 +18,7 @@ import { isRedirection, slotError } from "./slots.ts";
 /** Maximum number of request bytes that an error quotes. */
 const quotedBytesMax = 128;
 
-/** Ends at the first NUL, like a C string. */
+/** Stops at the first NUL, like a C string. */
 function quoted(buffer: Buffer, start: number, end: number, bytesMax: number): string {
   const text = buffer.toString("latin1", start, Math.min(end, start + bytesMax));
   const zero = text.indexOf("\0");
@@ -104,7 +104,7 @@ const subscribedCommands = new Set([
   "reset",
 ]);
 
-/** These belong to the node to which the client is connected. It cannot run them at EXEC. */
+/** These affect the node to which the client is connected, which cannot run them at EXEC. */
 const sessionCommands = new Set([
   "auth",
   "client|reply",
@@ -123,7 +123,7 @@ const debugRefused =
   '"local", you can run it from a local connection, otherwise you need to set this option ' +
   "in the configuration file, and then restart the server.";
 
-/** As `rejectReason`, for a data command on a connection that needs no other checks. */
+/** Like `rejectReason`, for a data command on a connection that needs no other checks. */
 export function plainRefusal(
   server: ConnectionServer,
   client: ClientConnection,
@@ -156,7 +156,7 @@ export function rejectReason(
   const elsewhere = slotError(server, client, entry, args);
   if (elsewhere !== null) return elsewhere;
   if (server.lacksReplicas && writes(session, entry)) return noReplicas;
-  // The engine checks the other writes.
+  // The engine checks all other writes.
   if (moment === "queue" && lacksMemory(server, client, entry, args)) return outOfMemory;
   if (client.protocol === 2 && subscriptions(session) > 0 && !subscribedCommands.has(entry.name))
     return (
@@ -169,7 +169,7 @@ export function rejectReason(
   return null;
 }
 
-/** True if `maxmemory` forbids to queue a command. The flags of a script are found with a read. */
+/** True if `maxmemory` forbids queueing a command. A script's flags are looked up with a read. */
 function lacksMemory(
   { engine }: ConnectionServer,
   { reply }: ClientConnection,
@@ -197,12 +197,12 @@ export function execRefusal(reason: string): string {
   return `EXECABORT Transaction discarded because of: ${reason.replace(/^ERR /, "")}`;
 }
 
-/** True for a write, and for an EXEC with one. */
+/** True for a write, and for an EXEC that contains one. */
 function writes(session: Session, entry: TableEntry): boolean {
   return entry.name === "exec" ? session.transaction?.writes === true : entry.flags.has("write");
 }
 
-/** Writes, also MIGRATE, and the commands with Redis's flag CMD_MAY_REPLICATE. */
+/** Writes (including MIGRATE), and the commands with Redis's CMD_MAY_REPLICATE flag. */
 export function mayReplicate(entry: TableEntry): boolean {
   return entry.isWrite || ["publish", "spublish", "migrate"].includes(entry.name);
 }

@@ -1,9 +1,9 @@
 /**
- * One connection without its socket: receives bytes and writes replies. Hazard: a client that sends
- * faster than it is served, or never reads, would fill the memory. The connection then stops
- * parsing, and its socket stops reading. While the client does not read its replies, the socket
- * reads on, up to a limit. Arguments are views into a buffer that is reused, so every waiting
- * command needs a copy. Replies behind a pending write wait in `order`.
+ * One connection, independent of its socket. It receives bytes and writes replies. Hazard: a client
+ * that sends faster than it is served, or never reads, would exhaust memory. The connection then
+ * stops parsing, and its socket stops reading. While the client does not read its replies, the
+ * socket keeps reading, up to a limit. Arguments are views into a buffer that is reused, so every
+ * waiting command needs a copy. Replies behind a pending write wait in `order`.
  * @module
  */
 
@@ -79,11 +79,11 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   private guarded = false;
   /** The barrier or the promise that the waiting command needs has completed. */
   private passed = false;
-  /** True if this node has checked that it leads since the current commands arrived. */
+  /** True if this node has confirmed its leadership since the current commands arrived. */
   private confirmed = false;
-  /** Reads are noted for CLIENT TRACKING. */
+  /** Reads are recorded for CLIENT TRACKING. */
   private tracked = false;
-  /** The user may not run everything. */
+  /** The user has ACL restrictions. */
   private restricted = false;
   private pausedBy: PauseReason = running;
   private waiting: WaitingCommand | null = null;
@@ -92,7 +92,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   private readonly args = new Args();
   /** CLIENT REPLY SKIP: discard the reply of the current command. */
   private skipping = false;
-  /** The connection to the leader, once this node had to use it. */
+  /** The connection to the leader, once this node has needed one. */
   private relay: ClientRelay | null = null;
   readonly relayed: boolean;
   readonly transport: Transport;
@@ -104,7 +104,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   private readonly unread: UnreadOutput;
   private broken = false;
   private readonly input = new WaitingInput();
-  /** `sentMark` of the transport at the last check, at most a second ago. */
+  /** The transport's `sentMark` at the last check, at most a second ago. */
   private sentMark = 0;
 
   constructor(server: ConnectionServer, transport: Transport, id: number, pool: BufferPool) {
@@ -137,7 +137,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     this.writer.resp3 = protocol === 3;
   }
 
-  /** The user whose permissions apply to scripts; null: everything is allowed. */
+  /** The user whose permissions apply to scripts, or null if everything is allowed. */
   private get scriptUser(): string | null {
     return this.restricted ? this.session.user.name : null;
   }
@@ -215,8 +215,8 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   }
 
   /**
-   * Keeps bytes of a client that does not read its replies. Commands still run while the waiting
-   * replies take less memory than the waiting commands.
+   * Buffers input from a client that is not reading its replies. Commands still run while the
+   * waiting replies take less memory than the waiting commands.
    */
   private hold(chunk: Buffer, start: number, end: number): void {
     const { waitingBytesMax, queryBytesMax } = this.server.limits;
@@ -297,7 +297,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     this.waiting = null;
     if (waiting !== null) {
       this.guard(waiting.entry, waiting.args, waiting.shown);
-      // The end of a barrier is valid for one command only.
+      // A completed barrier is valid for only one command.
       this.passed = false;
     }
     this.endSkip();
@@ -305,7 +305,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     this.wake();
   }
 
-  /** True if reads or replies wait for pending writes. */
+  /** True if reads or replies are waiting for pending writes. */
   get hasDeferredReads(): boolean {
     return this.order.waiting > 0;
   }
@@ -471,7 +471,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     this.closeAfterReplies();
   }
 
-  /** True if all received commands have replied, and the socket has the replies. */
+  /** True if all received commands have been answered and the replies passed to the socket. */
   get quiet(): boolean {
     const { parser, writer } = this;
     return this.pausedBy === running && this.idle && parser.pendingBytes + writer.pending === 0;
@@ -526,7 +526,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   readRefused(): void {
     const { waiting, server } = this;
     if (this.pausedBy !== barrier || waiting === null) return;
-    // After a change of the leader, the command runs again and goes there.
+    // After a leader change, the command runs again and is sent to the new leader.
     if (!server.relays || server.cluster?.view.isStalled === true) {
       this.waiting = null;
       this.refuse(waiting.entry, noLeader);
@@ -658,7 +658,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     if (!this.ending) this.waitWith(disk, entry, args);
   }
 
-  /** If false, `readReady` follows. A leader reads two clocks, so a pipeline asks only once. */
+  /** If false, `readReady` is called later. It reads two clocks, so a pipeline checks once. */
   private mayRead(): boolean {
     if (this.passed || this.confirmed || this.session.localReads) return true;
     this.confirmed = this.server.engine.mayRead(this);
@@ -682,7 +682,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     }
     if (isNoted && this.order.isAnswered) this.server.tracking.noteAnswered(this);
     if (isNoted) this.awaitOrder();
-    // Later commands run after the reply, which may take any time.
+    // Later commands run after the reply, which may take arbitrarily long.
     if (spec.waits !== undefined && !this.idle) this.pausedBy = blocked;
     this.pauseIfBusy();
   }
@@ -776,7 +776,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     pending.then(done, done);
   }
 
-  /** CLIENT REPLY SKIP: discards the reply of this command only. False: the command has to wait. */
+  /** CLIENT REPLY SKIP: discards this command's reply. Returns false if the command must wait. */
   private beginSkip(entry: TableEntry, args: Args): boolean {
     if (!this.idle) {
       this.waitWith(order, entry, args);

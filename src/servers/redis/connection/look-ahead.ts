@@ -18,7 +18,7 @@ const upcomingBytesMax = 64 * 1024;
 
 interface Reader {
   readonly session: Session;
-  /** True if a read would run at once. */
+  /** True if a read would run immediately. */
   readonly readsAtOnce: boolean;
 }
 
@@ -49,7 +49,7 @@ export class LookAhead {
     return !prefetch.full;
   }
 
-  /** Call it before received bytes are parsed. */
+  /** Call before received bytes are parsed. */
   received(): void {
     this.server.prefetch.announce();
     if (!this.looked) this.announcedTo = 0;
@@ -74,7 +74,7 @@ export class LookAhead {
     return !this.diskWait.isWaiting;
   }
 
-  /** The data commands that were received and are not parsed yet. */
+  /** The data commands that have been received but not parsed yet. */
   private *upcoming(): Generator<NamedCommand> {
     const { ahead, aheadAt, aheadEnd } = this.parser;
     if (aheadAt === aheadEnd) return;

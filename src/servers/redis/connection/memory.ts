@@ -1,5 +1,5 @@
 /**
- * The memory of a connection, for CLIENT LIST, INFO and the eviction of clients. Sizes are bytes.
+ * A connection's memory use, for CLIENT LIST, INFO and client eviction. Sizes are in bytes.
  * @module
  */
 import { noteGarbage } from "../../../base/garbage.ts";
@@ -17,14 +17,14 @@ import type { ReplyQueue, WaitingCommand } from "./reply-queue.ts";
 import type { WaitingInput } from "./waiting-input.ts";
 import { watchedBy } from "./watched.ts";
 
-/** The objects of a copied command, and the offsets of one argument. */
+/** The overhead of a copied command, and of each argument's offsets. */
 const copyOverheadBytes = 600;
 const offsetBytes = 24;
-/** The objects for one key on which a client waits, and the garbage of making them. */
+/** The overhead of each key on which a client blocks, including the garbage from creating it. */
 const awaitedKeyBytes = 2000;
 /** A blocking command is copied into its log entry, its stored row and the index of its keys. */
 const blockingCopies = 5;
-/** V8 collects less than this soon enough by itself. */
+/** V8 collects smaller amounts soon enough on its own. */
 const garbageBytesMin = 1 << 20;
 
 type Server = Pick<ConnectionServer, "eviction" | "host">;
@@ -39,7 +39,7 @@ interface Owner {
 
 export class ConnectionMemory implements Evictable {
   countedBytes = 0;
-  /** Memory of the last blocking command. */
+  /** The memory used by the last blocking command. */
   private blockingBytes = 0;
   /** The part of `countedBytes` that only the garbage collector can free. */
   private objectBytes = 0;
@@ -73,14 +73,14 @@ export class ConnectionMemory implements Evictable {
     this.owner.kill();
   }
 
-  /** Call it before a blocking command is submitted. @throws OverBudget */
+  /** Call before a blocking command is submitted. @throws OverBudget */
   requireRoomToWait({ totalBytes, count }: Args): void {
     this.blockingBytes = blockingCopies * totalBytes + count * awaitedKeyBytes;
     this.server.eviction.requireRoom(this.blockingBytes);
   }
 
   /**
-   * Reports what the connection keeps until later commands. That may close it.
+   * Reports the memory that the connection holds between commands, which may get it closed.
    * @param waiting - The command that cannot run yet.
    */
   count(pausedBy: PauseReason, waiting: WaitingCommand | null): void {
@@ -89,12 +89,12 @@ export class ConnectionMemory implements Evictable {
     let bytes = parser.offsetCount * offsetBytes + keptBytesOf(owner.session);
     if (waiting !== null) bytes += copyBytesOf(waiting.args);
     if (pausedBy === pauseReasons.blocked) bytes += this.blockingBytes;
-    // A connection that runs on would not report the end of its deferred commands.
+    // A connection that keeps running would not report that its deferred commands have finished.
     if (pausedBy !== pauseReasons.running) bytes += this.order.bytes;
     this.update(bytes, parser.heldBytes + this.input.bytes);
   }
 
-  /** Call it when the connection has closed. */
+  /** Call when the connection has closed. */
   release(): void {
     this.update(0, 0);
   }
@@ -121,12 +121,12 @@ export class ConnectionMemory implements Evictable {
   }
 }
 
-/** The memory of a result of `copyArgs`. */
+/** The memory used by a result of `copyArgs`. */
 export function copyBytesOf({ buffer, count }: Args): number {
   return buffer.length + copyOverheadBytes + count * offsetBytes;
 }
 
-/** The memory of the transaction, the watches, the subscriptions and the prefixes. */
+/** The memory used by the transaction, watches, subscriptions and prefixes. */
 function keptBytesOf({ transaction, watches, subscribedBytes, tracking }: Session): number {
   let bytes = (transaction?.memoryBytes ?? 0) + subscribedBytes;
   if (watches.length > 0) bytes += watchedBy(watches).bytes;

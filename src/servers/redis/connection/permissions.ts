@@ -1,6 +1,6 @@
 /**
- * Refuses commands that the user of a connection may not run, with the texts of Redis, and
- * notes them in ACL LOG.
+ * Rejects commands that a connection's user may not run, with Redis's error messages, and records
+ * them in ACL LOG.
  * @module
  */
 import { denialText, deniedOptionText } from "../../../state/acl/refusal.ts";
@@ -22,7 +22,7 @@ const changedReasons: Record<Denial["reason"], string> = {
   channel: "no permission to access one of the channels used as arguments",
 };
 
-/** Ends the wait of a client whose user may no longer run the blocking command. */
+/** Unblocks a client whose user may no longer run the blocking command. */
 export function recheckWait(server: ConnectionServer, client: ClientConnection): void {
   const waiting = server.engine.blocked.commandOf(client as unknown as Client);
   const entry = waiting === null ? undefined : server.entryOf.get(waiting.spec);
@@ -64,7 +64,7 @@ export function permissionError(
     : denialText(denial, user, entry.name);
 }
 
-/** Notes a command that a script called, and that its user may not run. */
+/** Records a command that a script called but its user may not run. */
 export function noteScriptDenial(
   server: ConnectionServer,
   client: ClientConnection,

@@ -11,7 +11,7 @@ import type { RecordedReply } from "./recorded-reply.ts";
 
 /** Maximum number of reads and replies that wait for pending writes. */
 const deferredMax = 1024;
-/** No further command runs once their arguments take so many bytes. */
+/** No further command runs once their arguments reach this many bytes. */
 const deferredBytesMax = 64 * 1024;
 
 /** A command that waits until its connection may run it. */
@@ -35,9 +35,9 @@ export function waitingCommand(
   return { entry: table.byName(entry.name.split("|")[0]) ?? entry, args: whole, shown };
 }
 
-/** A recorded reply, or a read that runs when its turn comes. */
+/** A recorded reply, or a read that runs when it reaches the front of the queue. */
 export interface Deferred {
-  /** Number of completed submissions at which its turn comes. */
+  /** The number of submissions that must complete before this item runs. */
   readonly after: number;
   readonly recorded: RecordedReply | null;
   readonly entry: TableEntry | null;
@@ -48,15 +48,15 @@ export interface Deferred {
 export class ReplyQueue {
   /** Number of submissions to the engine. */
   submitted = 0;
-  /** Number of submissions that have replied. */
+  /** The number of submissions that have been answered. */
   completed = 0;
   /** Size of the arguments of the deferred commands, since the queue was last empty. */
   bytes = 0;
   private deferred: Deferred[] = [];
   private at = 0;
 
-  /** True if no submission is pending and no reply waits. */
-  /** True if each submitted command is completed. */
+  /** True if no submission is pending and no reply is queued. */
+  /** True if every submitted command has completed. */
   get isAnswered(): boolean {
     return this.submitted === this.completed;
   }
@@ -73,7 +73,10 @@ export class ReplyQueue {
     return this.waiting >= deferredMax || this.bytes > deferredBytesMax;
   }
 
-  /** @param argumentBytes - Of its command. A reply such as that of ECHO repeats them. */
+  /**
+   * @param argumentBytes - The size of its command's arguments, which a reply such as ECHO's
+   *   repeats.
+   */
   deferReply(recorded: RecordedReply, argumentBytes: number): void {
     this.bytes += argumentBytes;
     this.deferred.push({ after: this.submitted, recorded, entry: null, args: null, db: 0 });
@@ -84,7 +87,7 @@ export class ReplyQueue {
     this.deferred.push({ after: this.submitted, recorded: null, entry, args, db });
   }
 
-  /** Removes and returns the next item whose turn has come; null if there is none. */
+  /** Removes and returns the next item that is ready, or null if there is none. */
   nextReady(): Deferred | null {
     if (this.at === this.deferred.length) return null;
     const item = this.deferred[this.at];

@@ -56,7 +56,10 @@ export function dropTransaction(session: Session): void {
   session.watches = [];
 }
 
-/** After a refused command: aborts an open transaction, or discards it if that was EXEC. */
+/**
+ * Called after a rejected command. Aborts an open transaction, or discards it if the command was
+ * EXEC.
+ */
 export function failTransaction(session: Session, isExec: boolean): void {
   if (isExec) {
     session.transaction = null;

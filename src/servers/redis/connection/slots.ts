@@ -28,7 +28,7 @@ export function isRedirection(error: string): boolean {
 
 /**
  * The slot of the commands that EXEC would run.
- * @param spanned - All of these slots count as one; null: none.
+ * @param spanned - Slots that count as a single slot, or null if there are none.
  */
 function slotOfTransaction(
   server: ConnectionServer,
@@ -45,7 +45,7 @@ function slotOfTransaction(
 }
 
 /**
- * True if this node takes a command on the slots of its group. While nobody leads, the command
+ * True if this node accepts a command for its group's slots. While there is no leader, the command
  * waits here, as in a cluster with one group.
  */
 function isServed(
@@ -74,18 +74,18 @@ function redirection(server: ConnectionServer, client: ClientConnection, slot: n
   return down;
 }
 
-/** The error text for a command whose keys belong to other nodes; null: this node may run it. */
+/** The error for a command whose keys belong to other nodes, or null if this node may run it. */
 export function slotError(
   server: ConnectionServer,
   client: ClientConnection,
   entry: TableEntry,
   args: Args,
 ): string | null {
-  // Commands that wait for the end of a move are checked again afterwards.
+  // Commands that wait for a slot migration to finish are checked again afterwards.
   return server.pause.holds(false) ? null : presentSlotError(server, client, entry, args);
 }
 
-/** As `slotError`, also while clients are paused. */
+/** Like `slotError`, but it also applies while clients are paused. */
 export function presentSlotError(
   server: ConnectionServer,
   client: ClientConnection,
@@ -96,7 +96,7 @@ export function presentSlotError(
   if (table === null) return null;
   const { transaction, watches, spansSlots } = client.session;
   const isExec = entry.name === "exec" && transaction !== null;
-  // Another node knows whether the watched key has changed since.
+  // Only another node knows whether the watched key has changed since.
   const gone = isExec && watches.find(({ key }) => table[slotOf(key)] === 0);
   if (gone) return redirection(server, client, slotOf(gone.key));
   const slot = isExec

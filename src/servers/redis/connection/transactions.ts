@@ -12,11 +12,11 @@ import { permissionError } from "./permissions.ts";
 
 /** Maximum size of the arguments of one transaction. */
 const transactionBytesMax = 512 * 1024 * 1024;
-/** On a small node, a log entry holds about this part of the memory for one request. */
+/** On a small node, a log entry holds about this fraction of the per-request memory limit. */
 const entryShare = 0.6;
-/** Each queued command counts as so much more than its arguments. */
+/** The overhead that each queued command adds to the size of its arguments. */
 const overheadBytes = 200;
-/** After this time, the further server commands of a transaction are refused. */
+/** After this time, a transaction's remaining server commands are refused. */
 const localMsMax = 5000;
 
 type Runner = ServerContext & {
@@ -63,7 +63,7 @@ export function queueCommand(
     db: transaction.db,
     args,
     local: (reply) => {
-      // An earlier command may have closed the connection. It must not subscribe any more.
+      // An earlier command may have closed the connection, which must then not subscribe.
       if (!server.clients.has(client.id)) return;
       entry.stats.calls++;
       const denied = permissionError(server, client, entry, args, "exec");

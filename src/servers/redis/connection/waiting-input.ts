@@ -1,17 +1,17 @@
 /**
- * Received bytes that wait because the client does not read its replies. A client may send its
- * whole pipeline before it reads anything. If the server stopped reading, both would wait forever.
+ * Buffers received bytes while the client is not reading its replies. A client may send its whole
+ * pipeline before it reads anything, so if the server stopped reading, both would wait forever.
  * @module
  */
 import { detachBuffer } from "../../../base/bytes.ts";
 
 /**
- * Received bytes that a blocked connection keeps. Below this limit its socket continues to read,
- * because a socket that does not read cannot see that the client is gone.
+ * The maximum input that a blocked connection buffers. Below this limit its socket continues to
+ * read, because a socket that does not read cannot see that the client is gone.
  */
 export const blockedBytesMax = 64 * 1024;
 
-/** Blocks avoid one buffer for each small piece. */
+/** Blocks avoid allocating a buffer for each small read. */
 const blockBytes = 64 * 1024;
 
 export class WaitingInput {

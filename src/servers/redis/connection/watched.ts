@@ -1,5 +1,5 @@
 /**
- * The names and the memory of the keys that a connection watches.
+ * The names and memory use of the keys that a connection watches.
  * @module
  */
 import type { WatchToken } from "../engine-api.ts";
@@ -7,7 +7,7 @@ import type { WatchToken } from "../engine-api.ts";
 interface Watched {
   /** Database and name of each key. */
   readonly names: Set<string>;
-  /** Memory of the watches. */
+  /** The memory used by the watches. */
   bytes: number;
 }
 

@@ -12,7 +12,7 @@ const argumentBytesMax = 64 * 1024;
 /** A line shows no further arguments once it has this length. */
 const lineBytesMax = 1 << 20;
 
-/** Quotes a string like sdscatrepr of Redis, without control bytes. */
+/** Quotes a string like Redis's sdscatrepr, without control bytes. */
 function quote(text: string): string {
   let out = '"';
   for (const character of text) {

@@ -20,7 +20,7 @@ const secretParameters = [
   "tls-client-key-file-pass",
 ];
 
-/** HELLO has user and password after the word AUTH. */
+/** In HELLO, the user and password follow the word AUTH. */
 function follows(args: Args, i: number, word: string): boolean {
   return (i > 0 && args.is(i - 1, word)) || (i > 1 && args.is(i - 2, word));
 }

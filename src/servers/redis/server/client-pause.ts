@@ -1,8 +1,8 @@
 /**
- * CLIENT PAUSE: delays commands of all clients until a time, or until CLIENT UNPAUSE. The data must
- * not change meanwhile, because tools fail over or copy it then. So no key expires during a pause;
- * an expired key is absent for readers anyway, as in Redis. MIGRATE delays writes in the same way,
- * and a slot migration delays all commands.
+ * CLIENT PAUSE delays all clients' commands until a deadline or until CLIENT UNPAUSE. The data must
+ * not change in the meantime, because tools use the pause to fail over or to copy it. No key
+ * therefore expires during a pause, although an expired key is still hidden from readers, as in
+ * Redis. MIGRATE delays writes in the same way, and a slot migration delays all commands.
  * @module
  */
 import { type ParkedConnection, pauseReasons } from "../connection-api.ts";
@@ -11,7 +11,7 @@ import type { Host } from "../host.ts";
 
 export class ClientPause implements PauseState {
   private paused = false;
-  /** Numbers of calls of `hold` that have not ended, for writes only and for all commands. */
+  /** The numbers of active `hold` calls, for writes only and for all commands. */
   private readonly holders = { writes: 0, all: 0 };
   private readonly host: Host;
   private readonly changed: () => void;
@@ -37,7 +37,7 @@ export class ClientPause implements PauseState {
 
   begin(ms: number, writesOnly: boolean): void {
     const until = this.host.clock.monotonicMs() + ms;
-    // A second pause can only prolong and widen the first one.
+    // A second pause can only extend the first one in time and scope.
     this.writesOnly = writesOnly && (!this.paused || this.writesOnly);
     this.untilMs = this.paused ? Math.max(until, this.untilMs) : until;
     this.paused = true;

@@ -1,6 +1,6 @@
 /**
- * Collects the metrics of the server: connections, bytes, and calls per command. Command names come
- * from the command table, never from client input.
+ * Collects the server's metrics: connections, bytes, and calls per command. Command names come from
+ * the command table, never from client input.
  * @module
  */
 import type { CommandMetrics } from "../../../replica/metrics.ts";

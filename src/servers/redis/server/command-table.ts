@@ -77,7 +77,7 @@ class Table implements CommandTable {
     this.all = entries.flatMap((entry) => [entry, ...(entry.subcommands?.values() ?? [])]);
     for (let i = 0; i < bucketCount; i++) this.buckets.push([]);
     for (const entry of entries) {
-      assert(!this.names.has(entry.name), "two commands with one name");
+      assert(!this.names.has(entry.name), "two commands have the same name");
       this.names.set(entry.name, entry);
       const name = Buffer.from(entry.name);
       this.buckets[hash(name, 0, name.length)].push({ name, entry });

@@ -1,5 +1,5 @@
 /**
- * Adapts the connections of clients when this node begins or ceases to lead the cluster.
+ * Adjusts client connections when this node gains or loses leadership.
  * @module
  */
 
@@ -34,7 +34,7 @@ export function followLeadership(server: LedServer): void {
     const isDeposed = hadTerm && !hasTerm;
     led = leads;
     hadTerm = hasTerm;
-    // At a stalled leader, new commands wait for a leader as they do at a follower.
+    // On a stalled leader, new commands wait for a leader, as they do on a follower.
     server.relays = !leads || isStalled;
     if (isCutOff || isDeposed) close(awaitsChanges);
     if (isDeposed) close(holdsState);
@@ -43,7 +43,7 @@ export function followLeadership(server: LedServer): void {
   update();
 }
 
-/** True if fewer nodes follow the leader than `min-replicas-to-write` asks for. */
+/** True if the leader has fewer followers than `min-replicas-to-write` requires. */
 export function lacksReplicas({ cluster, replicas }: LedServer): boolean {
   const { countMin, lagMax } = replicas;
   return countMin > 0 && lagMax > 0 && countFollowers(cluster) < countMin;
@@ -59,7 +59,7 @@ function holdsState({ relayed, session }: Connection): boolean {
   return relayed || session.transaction !== null || session.watches.length > 0;
 }
 
-/** The parts of the server that keep the state of clients. */
+/** The parts of the server that hold client state. */
 interface SessionServer {
   readonly users: UserDirectory;
   readonly tracking: TrackingTable;
@@ -76,13 +76,13 @@ export function addRelayed(
   return connection;
 }
 
-/** Takes over the state that the client has at the other node, which has checked its password. */
+/** Adopts the client's state from the other node, which has checked its password. */
 export function applySession(
   { users, tracking: table }: SessionServer,
   connection: Connection,
   { name, db, protocol, user, tracking }: RelayedSession,
 ): void {
-  // This node may know already that the user was deleted. Then nothing is allowed.
+  // This node may already know that the user was deleted, in which case nothing is allowed.
   const known = users.get(user) ?? new User(user);
   Object.assign(connection.session, { name, db, user: known, authenticated: true });
   connection.protocol = protocol;

@@ -1,6 +1,6 @@
 /**
- * The reactions of the server to the events of the replica. A node of a cluster replaces its engine
- * when it has taken the data of another node. The clients stay connected.
+ * How the server reacts to the replica's events. A cluster node replaces its engine when it
+ * installs another node's snapshot, and its clients stay connected.
  * @module
  */
 
@@ -59,7 +59,7 @@ export function serverObserver(server: ObservingServer): EngineObserver {
   };
 }
 
-/** Ends the subscriptions to shard channels of other groups. Clients then subscribe there. */
+/** Cancels subscriptions to other groups' shard channels, so that clients resubscribe there. */
 function endMovedSubscriptions({ clients, pubsub }: ConnectionServer, owned: Uint8Array): void {
   for (const client of clients.values()) {
     const { shardChannels } = client.session;
@@ -78,7 +78,10 @@ function endMovedSubscriptions({ clients, pubsub }: ConnectionServer, owned: Uin
   }
 }
 
-/** The channel of each field repeats the key. An event with more such bytes is not sent there. */
+/**
+ * Each field's channel repeats the key. An event that would repeat more bytes than this is not sent
+ * to them.
+ */
 const itemBytesMax = 64 << 20;
 
 /** Publishes the keyspace events of a `notify-keyspace-events` value. */
@@ -108,7 +111,7 @@ export function keyEventObserver({ pubsub }: ConnectionServer, value: string): E
   };
 }
 
-/** The length that precedes a name in the events of fields. */
+/** The length that precedes a name in field events. */
 const counted = (before: string, { length }: Buffer): Buffer => Buffer.from(`${before}${length}:`);
 
 /** Each node runs every script, so it serves its own subscribers. The leader tells other groups. */
@@ -121,19 +124,22 @@ function publish(server: ConnectionServer, { channel, message, isShard }: Script
   }
 }
 
-/** Lets all clients wait while slots move. @returns the function that ends the wait, once. */
+/**
+ * Pauses all clients during a slot migration. @returns a function that ends the pause; call it
+ * once.
+ */
 function holdClients(server: ObservingServer): () => void {
   const release = server.pause.hold("all");
   return () => {
     release();
-    // Another node will tell of changes of the moved keys.
+    // Another node will report changes to the migrated keys.
     server.tracking.restart();
     for (const client of server.clients.values())
       if (client.blocked) redirectWaiting(server, client);
   };
 }
 
-/** Ends a blocking command whose keys belong to another node now. */
+/** Unblocks a command whose keys now belong to another node. */
 function redirectWaiting(server: ConnectionServer, client: ClientConnection): void {
   const waiting = server.engine.blocked.commandOf(client as unknown as Client);
   const entry = waiting === null ? undefined : server.entryOf.get(waiting.spec);

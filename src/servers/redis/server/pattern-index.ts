@@ -1,15 +1,15 @@
 /**
  * Finds the patterns that may match a channel, so that a message does not cost a match for each
- * pattern. A pattern is filed under the plain text at its beginning and at its end.
+ * pattern. Patterns are indexed by their literal prefix and suffix.
  * @module
  */
 
-/** Characters of each end that the index uses. */
+/** The number of characters from each end that the index uses. */
 const endLengthMax = 100;
 /** Bounds the look-ups for one channel. Further patterns are compared with every channel. */
 const shapesMax = 64;
 
-/** The patterns whose plain ends have these lengths, by the text of both ends. */
+/** The patterns whose literal prefix and suffix have these lengths, keyed by both. */
 interface Shape<Value> {
   readonly head: number;
   readonly tail: number;
@@ -31,7 +31,7 @@ function endsOf(text: string, { head, tail }: Shape<unknown>): string {
 function plainLengths(pattern: string): [head: number, tail: number] {
   const first = pattern.search(/[*?[\\]/);
   const last = Math.max(pattern.lastIndexOf("*"), pattern.lastIndexOf("?"));
-  // A bracket that is not closed reaches to the end.
+  // An unclosed bracket extends to the end.
   const tail = /[[\\]/.test(pattern) ? 0 : pattern.length - 1 - last;
   return [Math.min(first < 0 ? pattern.length : first, endLengthMax), Math.min(tail, endLengthMax)];
 }
@@ -41,7 +41,7 @@ export class PatternIndex<Value> {
   private readonly shapes = new Map<number, Shape<Value>>();
   private added = 0;
 
-  /** @param pattern - Not in the index yet. */
+  /** @param pattern - Must not be in the index yet. */
   add(pattern: string, value: Value): void {
     let [head, tail] = plainLengths(pattern);
     if (this.shapes.size >= shapesMax && !this.shapes.has(shapeName(head, tail))) head = tail = 0;
@@ -64,7 +64,7 @@ export class PatternIndex<Value> {
     if (shape.byEnds.size === 0) this.shapes.delete(shapeName(shape.head, shape.tail));
   }
 
-  /** All patterns that match the channel and some others, in the order of their addition. */
+  /** A superset of the patterns that match the channel, in insertion order. */
   candidates(channel: string): Value[] {
     const found: Filed<Value>[] = [];
     for (const shape of this.shapes.values())

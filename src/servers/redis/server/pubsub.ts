@@ -20,15 +20,18 @@ import { SubscriberCounts } from "./subscriber-counts.ts";
 
 type Listeners = Map<string, Set<ClientConnection>>;
 
-/** `steps`: its matches in this tick. */
+/** `steps` is the work spent on matching it in this tick. */
 interface Pattern extends StepMeter {
   readonly text: string;
   readonly bytes: Buffer;
 }
 
-/** Steps of all patterns in one tick after which subscribers are disconnected: a few seconds. */
+/**
+ * Subscribers are disconnected once all patterns have taken this many steps in one tick (a few
+ * seconds).
+ */
 const stepsMax = 400_000_000;
-/** The part of the count that remains after that. */
+/** The fraction of the count that remains afterwards. */
 const remainingShare = 3 / 4;
 const costlyReason = "its patterns take too long to match the published channels";
 
@@ -80,7 +83,7 @@ export class PubSubChannels implements PubSub {
   }
 
   publish(channel: string, message: Buffer, isMeant?: Audience): number {
-    // Clients of Sentinel send their password to the address in such a message.
+    // Sentinel clients send their password to the address in such a message.
     if (channel === switchChannel && isMeant === undefined) return 0;
     let count = this.deliver("channels", "message", channel, message, isMeant);
     if (this.patternCount === 0) return count;

@@ -1,6 +1,6 @@
 /**
- * The names under which this node presents its group to clients of Sentinel, and the message that
- * tells them of a new leader. https://redis.io/docs/latest/develop/reference/sentinel-clients/
+ * The names under which this node presents its group to Sentinel clients, and the message that
+ * notifies them of a new leader. https://redis.io/docs/latest/develop/reference/sentinel-clients/
  * @module
  */
 import { splitAddress } from "../../../base/address.ts";
@@ -11,7 +11,7 @@ import type { ClientConnection, MasterNames, ServerContext } from "../context.ts
 /** Only the node itself can publish here. */
 export const switchChannel = "+switch-master";
 
-/** Limits of the names that clients have asked for. */
+/** The limits on the names that clients have asked for. */
 const askedMax = 16;
 const nameBytesMax = 128;
 
@@ -19,7 +19,7 @@ export class SentinelNames implements MasterNames {
   configured: readonly string[] = ["mymaster"];
   leader: Member | null = null;
   missedMs: number | null = null;
-  /** The one that was asked for last comes last. */
+  /** Ordered by the time of the last request, oldest first. */
   private readonly asked = new Set<string>();
 
   get all(): readonly string[] {
@@ -35,7 +35,7 @@ export class SentinelNames implements MasterNames {
   }
 }
 
-/** Publishes `+switch-master` to the subscribers of this node whenever another node leads. */
+/** Publishes `+switch-master` to this node's subscribers whenever the leader changes. */
 export function announceLeaders(server: ServerContext): void {
   const view = server.cluster?.view;
   const names = server.masterNames;

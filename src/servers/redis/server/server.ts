@@ -55,12 +55,14 @@ import { keyEventObserver, serverObserver } from "./observers.ts";
 import { PubSubChannels } from "./pubsub.ts";
 import { announceLeaders, SentinelNames } from "./sentinel.ts";
 
-/** Interval for the rates of INFO and the checks of all clients. */
+/** The interval for updating INFO's rates and checking all clients. */
 const sampleMs = 1000;
-/** Time of a tick after which a pipeline of server commands lets other clients run. */
+/** How long a pipeline of server commands may run in one tick before it yields to other clients. */
 const turnMsMax = 100;
 
-/** Text of networking.c in Redis 7.0: without a password only local clients are accepted. */
+/**
+ * The message from networking.c in Redis 7.0. Without a password, only local clients are accepted.
+ */
 const protectedText =
   "-DENIED Redis is running in protected mode because protected mode is enabled and no password " +
   "is set for the default user. In this mode connections are only accepted from the loopback " +
@@ -272,7 +274,7 @@ export class RedisServer implements ConnectionServer {
     this.scheduleTick();
   }
 
-  /** Closes the connections whose output waits for the end of the tick. */
+  /** Closes the connections whose output is waiting for the end of the tick. */
   discardOutput(): void {
     for (const connection of this.toFlush.splice(0)) connection.abandon();
   }

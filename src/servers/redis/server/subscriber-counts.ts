@@ -1,6 +1,6 @@
 /**
  * Counts the subscribers of the whole group, for PUBLISH and PUBSUB NUMSUB in scripts. Followers
- * report their counts to the leader, which may be moments late.
+ * report their counts to the leader, so the totals may be slightly stale.
  * @module
  */
 import type { Args } from "../../../state/commands/args.ts";
@@ -14,7 +14,9 @@ import {
 } from "../../../state/commands/scripting/subscribers.ts";
 import type { SubscriptionKind } from "../context.ts";
 
-/** So few channels are listed for each script, because it may build their names itself. */
+/**
+ * Up to this many channels are all listed for each script, because it may build their names itself.
+ */
 const unnamedMax = 8;
 /** Arguments of a script that may be channels. */
 const argumentsMax = 1024;
@@ -23,7 +25,7 @@ const comparisonsMax = 1024;
 const patternBytesMax = 128;
 
 export class SubscriberCounts {
-  /** Subscribers at this node and at the nodes that report to it. */
+  /** Subscribers on this node and on the nodes that report to it. */
   private readonly sums: Record<SubscriptionKind, Map<string, number>> = {
     channels: new Map(),
     patterns: new Map(),
@@ -38,7 +40,7 @@ export class SubscriberCounts {
     else this.sums[kind].delete(name);
   }
 
-  /** @param args - Of EVAL, EVALSHA or FCALL. */
+  /** @param args - The arguments of EVAL, EVALSHA or FCALL. */
   forScript(args: Args): SubscribersByChannel {
     const { channels, shardChannels, patterns } = this.sums;
     const exact = channels.size + shardChannels.size;

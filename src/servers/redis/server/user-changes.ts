@@ -1,6 +1,6 @@
 /**
- * Applies changed ACL rules to the connections of a user. Connections of a deleted user are closed,
- * and those that are subscribed to a channel which is forbidden now.
+ * Applies changed ACL rules to a user's connections. It closes the connections of a deleted user,
+ * and those that are subscribed to a channel that is now forbidden.
  * @module
  */
 
@@ -17,7 +17,7 @@ export function applyUserChange(server: ConnectionServer, name: string): void {
   for (const client of server.clients.values()) {
     const { session } = client;
     if (session.user.name === name) {
-      // Until it is closed, a connection of a deleted user may do nothing.
+      // Until it is closed, a deleted user's connection may not do anything.
       session.user = user ?? new User(name);
       if (user === undefined || !allowsSubscriptions(user, session)) ended.push(client);
       else if (client.blocked) recheckWait(server, client);

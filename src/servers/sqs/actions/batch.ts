@@ -1,5 +1,5 @@
 /**
- * The rules that all batch actions share. A batch is one write. Its entries fail one by one.
+ * The rules that all batch actions share. A batch is one write, but its entries fail individually.
  * @module
  */
 import { missingText, SqsError } from "../errors.ts";
@@ -10,7 +10,10 @@ const entriesMax = 10;
 /** The result of one entry. */
 export type Outcome = Result | SqsError;
 
-/** @param name - Of an entry in the Query protocol. @throws the errors of a whole batch. */
+/**
+ * @param name - An entry's name in the Query protocol. @throws errors that apply to the whole
+ *   batch.
+ */
 export function checkBatch<Entry extends { readonly Id?: string }>(
   entries: readonly Entry[] = [],
   name: string,
@@ -40,7 +43,7 @@ export function checkBatch<Entry extends { readonly Id?: string }>(
 
 /**
  * Checks each entry, and writes the valid ones together.
- * @param write - Returns one outcome for each of its entries. It is also called without any.
+ * @param write - Returns one outcome for each of its entries. It is called even if there are none.
  */
 export async function runEntries<Entry, Checked>(
   entries: readonly Entry[],

@@ -1,5 +1,5 @@
 /**
- * The 23 actions of SQS, by their names.
+ * The 23 SQS actions, by name.
  * @module
  */
 import type { Action } from "../call.ts";

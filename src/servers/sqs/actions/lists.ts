@@ -13,10 +13,10 @@ const resultsMax = 1000;
 const tokenPrefix = "after:";
 const paging = { MaxResults: integer, NextToken: text };
 
-/** Reads the names behind `after`, in order. */
+/** Reads the names after `after`, in order. */
 type Names = (catalog: Catalog, after: string, countMax: number) => string[];
 
-/** @returns up to `countMax` permitted names. `isCut`: there are more. */
+/** @returns up to `countMax` permitted names. `isCut` is true if there are more. */
 export async function permittedNames(call: Call, names: Names, from: string, countMax: number) {
   const { engine, host } = call.parts;
   const found: string[] = [];
@@ -27,7 +27,7 @@ export async function permittedNames(call: Call, names: Names, from: string, cou
     found.push(...page.filter((name) => call.may(name)));
     if (page.length <= resultsMax) break;
     after = page[resultsMax];
-    // Other clients are served between two pages.
+    // Other clients are served between pages.
     await new Promise<void>((resolve) => host.later(0, resolve));
   }
   return { names: found.slice(0, countMax), isCut: found.length > countMax };
@@ -45,7 +45,7 @@ async function page(call: Call, { MaxResults, NextToken }: Input<typeof paging>,
   const token = Buffer.from(NextToken ?? "", "base64url").toString("latin1");
   const after = token.slice(tokenPrefix.length);
   if (NextToken && !(token.startsWith(tokenPrefix) && isQueueName(after)))
-    throw invalid("Invalid NextToken value. Pass the token of the last reply as it is.");
+    throw invalid("Invalid NextToken value. Pass the token from the previous response unchanged.");
   const { names, isCut } = await permittedNames(call, read, after, countMax);
   const next = Buffer.from(tokenPrefix + names.at(-1)).toString("base64url");
   const urls = names.map((name) => call.urlOf(name));

@@ -14,7 +14,7 @@ import { isQueueName, nameInArn } from "../names.ts";
 import { integer, text } from "../protocol/shapes.ts";
 
 const rateMax = 500;
-/** The permission to send is checked for so many queues that a dead letter may return to. */
+/** The maximum number of source queues for which the permission to send is checked. */
 const sourcesMax = 10_000;
 
 const notFound = (text: string): SqsError => new SqsError("ResourceNotFoundException", text);
@@ -30,7 +30,7 @@ function nameIn(arn: string | undefined, parameter: string): string {
   return name;
 }
 
-/** The tasks of a queue, the newest first. @throws SqsError. */
+/** A queue's tasks, newest first. @throws SqsError. */
 export function tasksOf(call: Call, name: string): Promise<MoveTask[]> {
   call.permit(name);
   return readInternal(call.parts.engine(), (db) => {
@@ -44,13 +44,13 @@ const handleOf = (name: string, id: string): string =>
   Buffer.from(`${id}:${name}`).toString("base64url");
 
 /**
- * @param destination - Null: the queues that the messages came from.
+ * @param destination - If null, messages return to the queues that they came from.
  * @returns the id of the task, and the number of its messages. @throws SqsError.
  */
 export async function start(call: Call, name: string, destination: string | null, rate?: number) {
   const { engine, ids } = call.parts;
   within(rate, "MaxNumberOfMessagesPerSecond", 1, rateMax);
-  // The caller could otherwise read messages that are not theirs, in a queue that is.
+  // Otherwise callers could move messages that they may not read into a queue that they may read.
   for (const one of ["StartMessageMoveTask", "ReceiveMessage", "DeleteMessage"] as const)
     call.permit(name, one);
   if (destination !== null) call.permit(destination, "SendMessage");
@@ -76,7 +76,9 @@ export async function start(call: Call, name: string, destination: string | null
   );
 }
 
-/** @param id - Null: the newest task. @returns the number of moved messages. @throws SqsError. */
+/**
+ * @param id - If null, the newest task. @returns the number of moved messages. @throws SqsError.
+ */
 export async function cancel(call: Call, name: string, id: string | null): Promise<number> {
   const task = (await tasksOf(call, name)).find((one) => one.id === (id ?? one.id));
   if (task === undefined) throw notFound("Task does not exist.");

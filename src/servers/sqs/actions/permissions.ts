@@ -1,5 +1,5 @@
 /**
- * AddPermission and RemovePermission. They edit the attribute Policy, which has no effect.
+ * AddPermission and RemovePermission. They edit the Policy attribute, which has no effect.
  * @module
  */
 import { batchedActions, queueActions } from "../../../state/acl/queue-actions.ts";
@@ -67,7 +67,7 @@ export const AddPermission = action(
     if (actions.length > actionsMax)
       throw overLimit(`${actions.length} Actions were found, maximum allowed is ${actionsMax}.`);
     if (accounts.length > principalsMax)
-      throw overLimit(`A policy can have ${principalsMax} principals.`);
+      throw overLimit(`A policy can have at most ${principalsMax} principals.`);
     for (const one of actions) {
       if (!knownActions.includes(one))
         throw invalidValue(
@@ -84,7 +84,7 @@ export const AddPermission = action(
     }
     for (const one of accounts)
       if (!/^\d{12}$/.test(one))
-        throw invalidValue("PrincipalId", one, "Must be an account of 12 digits.");
+        throw invalidValue("PrincipalId", one, "Must be a 12-digit account ID.");
     const statement = {
       Sid: label,
       Effect: "Allow",
@@ -96,7 +96,7 @@ export const AddPermission = action(
       if (old.some(({ Sid }) => Sid === label))
         throw invalidValue("Label", label, "Already exists.");
       if (old.length >= statementsMax)
-        throw overLimit(`A policy can have ${statementsMax} statements.`);
+        throw overLimit(`A policy can have at most ${statementsMax} statements.`);
       return [...old, statement];
     });
   },

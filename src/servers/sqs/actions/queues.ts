@@ -41,7 +41,9 @@ function checkTarget(call: Call, name: string, { RedrivePolicy }: Attributes, db
     throw refusal("The RedriveAllowPolicy of the dead-letter queue does not permit this queue.");
 }
 
-/** Takes FifoQueue out of the attributes. @throws SqsError unless it fits the name. */
+/**
+ * Removes FifoQueue from the attributes. @throws SqsError unless it is consistent with the name.
+ */
 function checkName(name: string, given: Map<string, string>): void {
   const kind = given.get("FifoQueue")?.toLowerCase() ?? "false";
   given.delete("FifoQueue");
@@ -127,7 +129,7 @@ export const GetQueueAttributes = action(
   },
 );
 
-/** @returns the number of messages just before; 0 if a corrupted page hides it. */
+/** @returns the number of messages beforehand, or 0 if a corrupted page prevents counting them. */
 export async function purge(call: Call, name: string): Promise<number> {
   const count = await call
     .read(name, (_, { counts }) => counts.visible + counts.inFlight + counts.delayed)

@@ -107,7 +107,7 @@ export const ChangeMessageVisibility = action(
   },
 );
 
-/** An entry without a timeout gets that of the queue. */
+/** An entry without a timeout uses the queue's timeout. */
 export const ChangeMessageVisibilityBatch = action(
   "ChangeMessageVisibility",
   { QueueUrl: text, Entries: list(structure({ Id: text, ...changeMembers }), changeEntry) },

@@ -1,5 +1,5 @@
 /**
- * ReceiveMessage. A receive is a write, so its messages are hidden for good before the client gets
+ * ReceiveMessage. A receive is a write, so its messages are durably hidden before the client gets
  * them. A receive that finds nothing is a read.
  * @module
  */
@@ -32,9 +32,12 @@ const members = {
 };
 type Given = Input<typeof members>;
 
-/** After its time, a receive passes so many batches of dead or old messages before it gives up. */
+/**
+ * Once its wait time is over, a receive skips at most this many batches of dead or expired
+ * messages.
+ */
 const extraRoundsMax = 100;
-/** Each message is compared with so many of the wanted names. */
+/** The maximum number of requested names that each message is compared with. */
 const namesMax = 1000;
 
 interface Asked {
@@ -45,7 +48,7 @@ interface Asked {
   readonly attempt: string;
 }
 
-/** One write. The receive must count as in progress. */
+/** Performs one write. The receive must already be counted as in progress. */
 async function takeNow(call: Call, asked: Asked, known: Attributes | null): Promise<Message[]> {
   const { polling, counts } = call.parts;
   const { name, countMax, attempt } = asked;
@@ -94,7 +97,7 @@ async function take(call: Call, asked: Asked): Promise<Message[]> {
     if (available < 0 && waitMs === 0 && !isFifoName(name))
       throw new SqsError(
         "OverLimit",
-        "The queue has too many messages in flight. Delete those that were processed.",
+        "The queue has too many messages in flight. Delete the ones that have been processed.",
       );
     const isNow = isRepeated || (leftMs <= 0 ? available > 0 : polling.isFree(name, available));
     if (leftMs <= 0) extra++;
@@ -151,7 +154,10 @@ function describer(call: Call, name: string, given: Given) {
   };
 }
 
-/** The contents of messages, once there is room for them. Null for one that is gone by then. */
+/**
+ * Loads message contents once there is memory for them. Null for a message that has since been
+ * deleted.
+ */
 export async function contentsOf(call: Call, name: string, messages: readonly Message[]) {
   const { exchange, parts, caller } = call;
   const bytes = messages.reduce((sum, message) => sum + message.bytes, 0);
@@ -167,7 +173,7 @@ export async function contentsOf(call: Call, name: string, messages: readonly Me
     });
   return read(messages).catch(async (error) => {
     if (isFifoName(name)) throw error;
-    // These messages would return together again and again, so a corrupted one is left out.
+    // These messages would keep being returned together, so a corrupted one is omitted.
     const singles = await Promise.all(messages.map((one) => read([one]).catch(() => [null])));
     if (singles.every(([content]) => content === null)) throw error;
     return singles.flat();

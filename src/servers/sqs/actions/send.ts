@@ -38,11 +38,11 @@ const noToken =
   "The queue should either have ContentBasedDeduplication enabled or MessageDeduplicationId " +
   "provided explicitly";
 
-/** As long as AWS's, so that texts and numbers have the same order. */
+/** The same length as AWS's, so that they sort the same way as strings and as numbers. */
 export const sequenceText = (sequence: number): string => `1${String(sequence).padStart(19, "0")}`;
 
 /**
- * Checks an optional id of a group, of a message or of a receive.
+ * Validates an optional group, deduplication or receive attempt id.
  * @throws InvalidParameterValue.
  */
 export function checkToken(name: string, value: string | undefined): string {

@@ -1,5 +1,5 @@
 /**
- * A request to the SQS port and its reply, without sockets. Another node may pass them on.
+ * A request to the SQS port and its reply, without sockets. Another node may forward them.
  * @module
  */
 
@@ -7,7 +7,7 @@ export interface SqsRequest {
   readonly method: string;
   /** Path and query, as the client sent them. */
   readonly url: string;
-  /** By their names in lower case. */
+  /** Keyed by lower-case name. */
   readonly headers: Readonly<Record<string, string | undefined>>;
   readonly body: Buffer;
   /** The address of the client, for the audit log. */
@@ -33,7 +33,7 @@ export class Exchange {
   isClosed = false;
   private readonly listeners: (() => void)[] = [];
 
-  /** Calls `run` at the end, or at once after it. */
+  /** Calls `run` when the exchange ends, or immediately if it has already ended. */
   onClose(run: () => void): void {
     if (this.isClosed) run();
     else this.listeners.push(run);

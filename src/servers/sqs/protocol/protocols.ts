@@ -1,6 +1,6 @@
 /**
- * The two protocols of SQS. A request with the header `X-Amz-Target` uses AWS JSON 1.0. Any other
- * one uses the Query protocol: parameters in the URL or in a form, and a reply in XML. (Smithy 2.0,
+ * The two SQS protocols. A request with the header `X-Amz-Target` uses AWS JSON 1.0. Any other one
+ * uses the Query protocol: parameters in the URL or in a form, and a reply in XML. (Smithy 2.0,
  * "AWS JSON 1.0 protocol" and "AWS query protocol".)
  * @module
  */
@@ -10,7 +10,7 @@ import { type SqsReply, type SqsRequest, splitUrl } from "./http.ts";
 import type { QueryNode, Shape } from "./shapes.ts";
 import { errorXml, resultXml } from "./xml.ts";
 
-/** A result as the JSON protocol has it. Members that are undefined are left out. */
+/** A result in the JSON protocol's form. Undefined members are omitted. */
 export type Result = Readonly<Record<string, unknown>> | undefined;
 
 export interface Decoded {
@@ -26,13 +26,13 @@ export interface Protocol {
 }
 
 const targetPrefix = "AmazonSQS.";
-/** A batch with all attributes has about 400. */
+/** A batch with all attributes has about 400 values. */
 const parametersMax = 2000;
 const partsMax = 8;
 
 function textOf(body: Buffer): string {
   if (isUtf8(body)) return body.toString();
-  throw new SqsError("SerializationException", "The body of the request is not UTF-8.");
+  throw new SqsError("SerializationException", "The request body is not valid UTF-8.");
 }
 
 const jsonType = "application/x-amz-json-1.0";
@@ -84,11 +84,11 @@ function parseJson(body: Buffer): unknown {
   try {
     return text === "" ? {} : JSON.parse(text);
   } catch {
-    throw new SqsError("SerializationException", "The body of the request is not JSON.");
+    throw new SqsError("SerializationException", "The request body is not valid JSON.");
   }
 }
 
-/** `replaceAll` needs a second for a request that is full of spaces. */
+/** `replaceAll` takes a second for a request that is full of spaces. */
 function withSpaces(text: string): string {
   if (!text.includes("+")) return text;
   const bytes = Buffer.from(text);

@@ -5,14 +5,14 @@
  */
 import { invalidValue, SqsError } from "../errors.ts";
 
-/** The parameters whose names begin with the same parts. */
+/** The parameters whose names share a prefix. */
 export interface QueryNode {
   value?: string;
   readonly children: Map<string, QueryNode>;
 }
 
 export interface Shape<Value> {
-  /** Names in the Query protocol, beside the name of the field. */
+  /** The names in the Query protocol, in addition to the field's name. */
   readonly queryNames?: readonly string[];
   /** @throws SerializationException. */
   fromJson(value: unknown, name: string): Value;
@@ -40,7 +40,7 @@ export const text: Shape<string> = {
 
 export const integer: Shape<number> = {
   fromJson(value, name) {
-    // AWS also takes a number in quotes.
+    // AWS also accepts a quoted number.
     const number = typeof value === "string" && /^-?\d+$/.test(value) ? Number(value) : value;
     return Number.isInteger(number) ? (number as number) : wrongType(name, "an integer");
   },
@@ -61,7 +61,7 @@ export const blob: Shape<Buffer> = {
   fromQuery: ({ value = "" }, name) => decodeBase64(value, name),
 };
 
-/** The items `NAME.1`, `NAME.2` … in their order. One item may also come without a number. */
+/** The items `NAME.1`, `NAME.2` … in order. A single item may also be given without a number. */
 function itemsOf(node: QueryNode): QueryNode[] {
   const numbered = [...node.children].filter(([part]) => /^\d+$/.test(part));
   if (numbered.length === 0) return node.children.size > 0 || node.value ? [node] : [];

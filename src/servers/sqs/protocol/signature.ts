@@ -1,7 +1,7 @@
 /**
  * Checks AWS Signature Version 4, in the header `Authorization` or in the query (IAM User Guide,
  * "Create a signed AWS API request"). Hazard: whatever the signature does not cover, an
- * eavesdropper can change. So the body is always hashed here, and the host and the action must be
+ * eavesdropper can change, so the body is always hashed here, and the host and the action must be
  * signed.
  * @module
  */
@@ -15,7 +15,7 @@ const skewMsMax = 15 * 60_000;
 const expiresSecondsMax = 7 * 86_400;
 const signingKeysMax = 1000;
 
-/** What a client says about its signature. Nothing of it is checked yet. */
+/** What a client claims about its signature. None of it has been verified yet. */
 export interface Claim {
   readonly keyId: string;
   /** `DATE/REGION/SERVICE/aws4_request`. */
@@ -123,7 +123,7 @@ const hmac = (key: Buffer | string, text: string): Buffer =>
   createHmac("sha256", key).update(text).digest();
 
 export class Signatures {
-  /** By key id and scope. Only a right signature adds one. */
+  /** By key id and scope. Only a valid signature adds an entry. */
   private readonly signingKeys = new Map<string, Buffer>();
 
   /** @throws IncompleteSignature, SignatureDoesNotMatch. */
@@ -139,7 +139,7 @@ export class Signatures {
     if (!/^[0-9a-f]{64}$/.test(signature) || !timingSafeEqual(own, Buffer.from(signature, "hex")))
       throw mismatch(
         "The request signature we calculated does not match the signature you provided. Check " +
-          "the secret of the access key.",
+          "the secret access key.",
       );
     if (known !== undefined) return;
     if (this.signingKeys.size >= signingKeysMax) this.forget();

@@ -23,7 +23,7 @@ const maps: Readonly<Record<string, readonly [pair: string, key: string]>> = {
   Tags: ["Tag", "Key"],
 };
 
-/** Characters that XML 1.0 (section 2.2) does not have, and that SQS refuses in a message. */
+/** Characters that XML 1.0 (section 2.2) does not allow, and that SQS rejects in a message. */
 export const notXml = /[^\t\n\r\x20-\uD7FF\uE000-\uFFFD\u{10000}-\u{10FFFF}]/u;
 
 /** By byte. A parser would turn a carriage return into a line feed. */

@@ -1,7 +1,7 @@
 /**
- * Finds the ACL user of a request. A known access key needs its signature. While the user "default"
- * needs no password, any other request runs as that user. Hazard: every web page can make a browser
- * post a form to a port of this machine. So browsers need an access key.
+ * Finds the ACL user for a request. A known access key requires a valid signature. While the
+ * "default" user needs no password, any other request runs as that user. Hazard: any web page can
+ * make a browser post a form to a port on this machine, so browsers always need an access key.
  * @module
  */
 import { isLoopback } from "../../../base/address.ts";
@@ -13,12 +13,12 @@ import type { SqsRequest } from "../protocol/http.ts";
 import { type Claim, claimOf, type Signatures } from "../protocol/signature.ts";
 
 const advice =
-  "Create one with `strongroom access-keys create USER`. A node without a password also " +
-  "needs one from browsers, and from other machines unless --protected-mode is off.";
+  "Create one with `strongroom access-keys create USER`. Even without a password, the node " +
+  "requires one from browsers, and from other machines unless --protected-mode is off.";
 
 function isFromBrowser({ method, headers }: SqsRequest): boolean {
   if (headers.origin !== undefined || headers["sec-fetch-site"] !== undefined) return true;
-  // A GET has neither header if the page has pointed a name of its own at this machine.
+  // A GET has neither header if the page has pointed its own host name at this machine.
   const isLocal = isLoopback((headers.host ?? "").replace(/:\d+$/, ""));
   return method !== "POST" && !isLocal;
 }
@@ -28,7 +28,10 @@ export function unauthenticatedError(claim: Claim | null): SqsError {
   const [code, text] =
     claim === null
       ? (["MissingAuthenticationToken", "The request is not signed with an access key."] as const)
-      : (["InvalidClientTokenId", "The access key does not exist, or its user is off."] as const);
+      : ([
+          "InvalidClientTokenId",
+          "The access key does not exist, or its user is disabled.",
+        ] as const);
   return new SqsError(code, `${text} ${advice}`);
 }
 

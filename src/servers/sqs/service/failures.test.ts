@@ -7,6 +7,6 @@ import { asSqsError } from "./failures.ts";
 test("failures: a node that has halted at a corrupted record advises no purge", () => {
   const corruption = new StrongroomError("STORE_RECORD_DAMAGED", "a segment");
   for (const error of [readError(corruption), commandErrorOf(corruption, "ERR ")])
-    expect(asSqsError(error)?.message).toContain("purge the queue");
+    expect(asSqsError(error)?.message).toContain("purging the queue");
   expect(asSqsError(halted(corruption))?.message).toMatch(/^\[NODE_HALTED\]/);
 });

@@ -1,5 +1,5 @@
 /**
- * Converts the errors of the node into those of SQS. The SDKs repeat a request after a 503.
+ * Converts the node's errors into SQS errors. The SDKs retry a request after a 503.
  * @module
  */
 import { StrongroomError } from "../../../base/errors.ts";
@@ -8,10 +8,14 @@ import { CommandError } from "../../../state/keyspace/errors.ts";
 import { noSuchQueue, SqsError } from "../errors.ts";
 
 const corrupted =
-  "A stored page of the queue is corrupted, and `strongroom verify` names its file. Restore that " +
-  "file, or give up the messages: purge the queue, or delete it if that fails, too.";
+  "A stored page of the queue is corrupted, and `strongroom verify` shows which file contains " +
+  "it. Restore that file, or discard the messages by purging the queue. If that also fails, " +
+  "delete the queue.";
 
-/** Only the first code counts: a halted node also names the corruption at which it has halted. */
+/**
+ * Only the first code matters, because a halted node also reports the corruption at which it
+ * halted.
+ */
 export const isCorruption = (error: unknown): boolean =>
   error instanceof CommandError &&
   /^[^[]*\[(STORE_RECORD_DAMAGED|NODE_RECORD_NEEDED)\]/.test(error.message);

@@ -18,11 +18,19 @@ interface LocalQueues {
   answerHere(request: SqsRequest, exchange: Exchange): Promise<SqsReply>;
 }
 
+function isWellFormed({ method, url, headers, origin, region, body }: SqsRequest): boolean {
+  // Node.js always makes this header an array.
+  const { "set-cookie": _, ...others } = headers;
+  const strings = [method, url, origin, region, ...Object.values(others)];
+  return strings.every((value) => typeof value === "string") && Buffer.isBuffer(body);
+}
+
 /** The exchange lasts until the client has read the reply or has disconnected. */
 const requestCall = definePeerCall(
   "sqs.request",
   { idempotent: false },
   async (queues: LocalQueues, request: SqsRequest, signal): Promise<SqsReply> => {
+    if (!isWellFormed(request)) throw new StrongroomError("PEER_REFUSED", "a malformed request");
     const exchange = new Exchange();
     signal.addEventListener("abort", exchange.close);
     const reply = await queues.answerHere(request, exchange);

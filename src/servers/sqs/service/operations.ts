@@ -1,6 +1,6 @@
 /**
- * The operations for operators, at the leader. They use the actions of the SQS port, so the same
- * checks and permissions apply.
+ * The queue operations for operators, which run on the leader. They use the actions of the SQS
+ * port, so the same checks and permissions apply.
  * @module
  */
 
@@ -36,7 +36,7 @@ import { asSqsError, isCorruption } from "./failures.ts";
 
 const listedMax = 100;
 const peekedMax = 100;
-/** The contents that one look loads. It always shows one message. */
+/** The maximum content that one peek loads. At least one message is always shown. */
 const peekedBytesMax = 8 << 20;
 const shownBodyBytes = 64 << 10;
 const shownValueLength = 4096;
@@ -109,7 +109,7 @@ function accessKeyOperations({ engine, host }: Parts) {
     if (!(error instanceof CommandError)) throw error;
     throw new StrongroomError("ACCESS_KEY_REFUSED", error.message.replace(/^ERR /, ""));
   };
-  /** Names of users have one character per byte. */
+  /** User names have one character per byte. */
   const shown = (user: string): string => Buffer.from(user, "latin1").toString();
   return {
     async createAccessKey(owner: string) {
@@ -133,7 +133,7 @@ function accessKeyOperations({ engine, host }: Parts) {
 }
 
 export function queueOperations(parts: Parts): QueueOperations {
-  /** @param queue - Null: the operation concerns no single queue. */
+  /** @param queue - Null if the operation does not concern a single queue. */
   async function as<Result>(
     asker: Asker,
     permission: QueueAction,

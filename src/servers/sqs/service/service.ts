@@ -1,7 +1,7 @@
 /**
- * The SQS front end. All queues belong to group 0. Its leader answers the requests, and every other
- * node passes them on unread. The service exists without a port, too: other nodes and the admin
- * port need it. docs/decisions/0118-queues.md.
+ * The SQS front end. All queues belong to group 0, whose leader answers the requests; every other
+ * node forwards them without parsing them. The service exists even without an SQS port, because
+ * other nodes and the admin port need it. See docs/decisions/0118-queues.md.
  * @module
  */
 
@@ -25,7 +25,7 @@ import { asSqsError } from "./failures.ts";
 import { forwardedOperations, forwardRequest, queueCalls, queueGroup } from "./forwarding.ts";
 import { queueOperations } from "./operations.ts";
 
-/** The contents of the messages in replies that one user has not read yet. */
+/** The limit on message contents in replies that one user has not read yet. */
 const replyBytesMax = 20 << 20;
 
 export interface SqsOptions {
@@ -39,7 +39,7 @@ export interface SqsOptions {
 export class SqsService {
   /** For the admin port. They reach the leader from any node. */
   readonly operations: QueueOperations;
-  /** The same at this node. */
+  /** The same operations, run on this node. */
   readonly own: QueueOperations;
   private readonly options: SqsOptions;
   private readonly parts: Parts;
@@ -81,16 +81,16 @@ export class SqsService {
     return { actions: this.calls, ...this.parts.counts, waiting: this.parts.polling.size };
   }
 
-  /** True if this node lets clients in without a password, as far as the users decide that. */
+  /** True if the ACL users allow clients to connect without a password. */
   get isOpen(): boolean {
     return this.options.engine.users.isOpen;
   }
 
   /**
-   * Looks at the head of a long request, so that unauthenticated clients cannot take the memory for
-   * bodies.
-   * @returns the access key that the request names, or "". Or the reply, if it has no known key
-   *   and needs one. Never throws.
+   * Checks the headers of a long request, so that unauthenticated clients cannot use up the memory
+   * for bodies.
+   * @returns the access key that the request names, or ""; or the error reply if it needs a known
+   *   key and has none. Never throws.
    */
   async screen(head: Omit<SqsRequest, "body">): Promise<SqsReply | string> {
     try {
@@ -111,7 +111,7 @@ export class SqsService {
     return this.refuse(headers, error);
   }
 
-  /** Answers a request at any node. Never throws. */
+  /** Answers a request on any node. Never throws. */
   answer(request: SqsRequest, exchange: Exchange): Promise<SqsReply> {
     const peers = this.options.cluster?.peers;
     if (peers === undefined || peers.leads(queueGroup)) return this.answerHere(request, exchange);
@@ -137,7 +137,7 @@ export class SqsService {
     );
   }
 
-  /** Answers a request at the leader. Never throws. */
+  /** Answers a request on the leader. Never throws. */
   async answerHere(request: SqsRequest, exchange: Exchange): Promise<SqsReply> {
     const { engine, host } = this.options;
     let caller: Caller;
@@ -189,7 +189,7 @@ export class SqsService {
     }
   }
 
-  /** Lets waiting receives return, because this node does not lead any more or stops. */
+  /** Lets waiting receives return, because this node has lost leadership or is stopping. */
   endWaits(): void {
     this.parts.polling.endAll();
   }

@@ -22,7 +22,7 @@ export type SlotTable = Uint8Array;
 const outgoingStates = ["copying", "given", "undone", "ended"] as const;
 const incomingStates = ["receiving", "complete", "taken", "dropped"] as const;
 
-export interface OutgoingMove {
+export interface OutgoingMigration {
   /** Counts the source's migrations. */
   readonly number: number;
   /**
@@ -36,7 +36,7 @@ export interface OutgoingMove {
   readonly problem: string;
 }
 
-export interface IncomingMove {
+export interface IncomingMigration {
   readonly number: number;
   /**
    * `receiving`: the target gets copies of keys. `complete`: it has all. `taken`: it owns the
@@ -77,7 +77,7 @@ export class SlotState {
     return parseSlots(this.rows.get(leftoverRow) ?? noSlots);
   }
 
-  get outgoing(): OutgoingMove | null {
+  get outgoing(): OutgoingMigration | null {
     const text = this.rows.get("out");
     if (text === undefined) return null;
     const [number, state, target, slots = "", ...words] = text.split(" ");
@@ -90,7 +90,7 @@ export class SlotState {
     };
   }
 
-  incoming(source: number): IncomingMove | null {
+  incoming(source: number): IncomingMigration | null {
     const text = this.rows.get(incomingRow(source));
     if (text === undefined) return null;
     const [number, state, slots = "", parts = 0] = text.split(" ");
@@ -123,12 +123,12 @@ export class SlotState {
     return this.change(leftoverRow, text === noSlots ? "" : text);
   }
 
-  setOutgoing({ number, state, target, slots, problem }: OutgoingMove): RowChange {
+  setOutgoing({ number, state, target, slots, problem }: OutgoingMigration): RowChange {
     const text = `${number} ${state} ${target} ${formatSlots(slots)} ${problem}`;
     return this.change("out", text.trimEnd());
   }
 
-  setIncoming(source: number, { number, state, slots, parts }: IncomingMove): RowChange {
+  setIncoming(source: number, { number, state, slots, parts }: IncomingMigration): RowChange {
     return this.change(incomingRow(source), `${number} ${state} ${formatSlots(slots)} ${parts}`);
   }
 }

@@ -14,44 +14,52 @@
 import { difference, union } from "../../../base/slots.ts";
 import type { RowChange } from "../stored-rows.ts";
 import {
-  type IncomingMove,
-  type OutgoingMove,
+  type IncomingMigration,
+  type OutgoingMigration,
   removedRow,
   type SlotState,
   type SlotTable,
 } from "./state.ts";
 
 /** Source: the first step. The previous migration must have finished. */
-export function beginMove(state: SlotState, target: number, slots: SlotTable): RowChange[] {
+export function beginMigration(state: SlotState, target: number, slots: SlotTable): RowChange[] {
   const number = (state.outgoing?.number ?? 0) + 1;
   return [state.setOutgoing({ number, state: "copying", target, slots, problem: "" })];
 }
 
 /** Source: changes nothing, but fails unless this is still the current migration. */
-export function confirmMove(state: SlotState, move: OutgoingMove): RowChange[] {
-  return [state.setOutgoing(move)];
+export function confirmMigration(state: SlotState, migration: OutgoingMigration): RowChange[] {
+  return [state.setOutgoing(migration)];
 }
 
 /** Source: gives the slots up. The target must be `complete`. */
-export function giveSlots(state: SlotState, move: OutgoingMove): RowChange[] {
+export function giveSlots(state: SlotState, migration: OutgoingMigration): RowChange[] {
   return [
-    state.setOutgoing({ ...move, state: "given" }),
-    state.setOwned(difference(state.owned, move.slots)),
-    state.setLeftover(union(state.leftover, move.slots)),
+    state.setOutgoing({ ...migration, state: "given" }),
+    state.setOwned(difference(state.owned, migration.slots)),
+    state.setLeftover(union(state.leftover, migration.slots)),
   ];
 }
 
-export function undoMove(state: SlotState, move: OutgoingMove, problem: string): RowChange[] {
-  return [state.setOutgoing({ ...move, state: "undone", problem })];
+export function undoMigration(
+  state: SlotState,
+  migration: OutgoingMigration,
+  problem: string,
+): RowChange[] {
+  return [state.setOutgoing({ ...migration, state: "undone", problem })];
 }
 
-export function endMove(state: SlotState, move: OutgoingMove): RowChange[] {
-  return [state.setOutgoing({ ...move, state: "ended" })];
+export function endMigration(state: SlotState, migration: OutgoingMigration): RowChange[] {
+  return [state.setOutgoing({ ...migration, state: "ended" })];
 }
 
 /** Target: expects keys. It must not have any of these slots now. */
-export function receiveSlots(state: SlotState, source: number, move: OutgoingMove): RowChange[] {
-  const { number, slots } = move;
+export function receiveSlots(
+  state: SlotState,
+  source: number,
+  migration: OutgoingMigration,
+): RowChange[] {
+  const { number, slots } = migration;
   return [
     state.setIncoming(source, { number, state: "receiving", slots, parts: 0 }),
     state.setLeftover(state.leftover),
@@ -59,25 +67,33 @@ export function receiveSlots(state: SlotState, source: number, move: OutgoingMov
   ];
 }
 
-export function completeMove(state: SlotState, source: number, move: IncomingMove): RowChange[] {
-  return [state.setIncoming(source, { ...move, state: "complete" })];
+export function completeMigration(
+  state: SlotState,
+  source: number,
+  migration: IncomingMigration,
+): RowChange[] {
+  return [state.setIncoming(source, { ...migration, state: "complete" })];
 }
 
 /** Target: owns the slots from now on. */
-export function takeSlots(state: SlotState, source: number, move: IncomingMove): RowChange[] {
+export function takeSlots(
+  state: SlotState,
+  source: number,
+  migration: IncomingMigration,
+): RowChange[] {
   return [
-    state.setIncoming(source, { ...move, state: "taken" }),
-    state.setOwned(union(state.owned, move.slots)),
+    state.setIncoming(source, { ...migration, state: "taken" }),
+    state.setOwned(union(state.owned, migration.slots)),
   ];
 }
 
 /** Target: will not take the slots, and deletes any keys that it holds in them. */
-export function dropMove(
+export function dropMigration(
   state: SlotState,
   source: number,
-  move: OutgoingMove | IncomingMove,
+  migration: OutgoingMigration | IncomingMigration,
 ): RowChange[] {
-  const { number, slots } = move;
+  const { number, slots } = migration;
   return [
     state.setIncoming(source, { number, state: "dropped", slots, parts: 0 }),
     state.setLeftover(union(state.leftover, slots)),
@@ -87,8 +103,8 @@ export function dropMove(
 /** Target: FLUSHALL has deleted copies that the source believes to be here. */
 export function dropCopies(state: SlotState): RowChange[] {
   return state.sources.flatMap((source) => {
-    const move = state.incoming(source);
-    if (move?.state !== "receiving") return [];
-    return [state.setIncoming(source, { ...move, state: "dropped" })];
+    const migration = state.incoming(source);
+    if (migration?.state !== "receiving") return [];
+    return [state.setIncoming(source, { ...migration, state: "dropped" })];
   });
 }

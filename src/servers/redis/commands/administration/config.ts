@@ -43,7 +43,7 @@ const get = command({
   arity: -3,
   flags: adminFlags,
   since,
-  summary: "Shows the parameters whose names fit glob patterns",
+  summary: "Shows the parameters whose names match glob patterns",
   complexity: "O(parameters) per pattern",
   arguments: "parameter*",
   run: (call) => {
@@ -84,7 +84,7 @@ function changesOf({ server, args }: Call): SettingChange[] {
 
 const isShared = (name: string): boolean => sharedKind(name) !== undefined;
 
-/** @throws CommandError for a wrong value of a parameter that all replicas share. */
+/** @throws CommandError for an invalid value for a parameter that all replicas share. */
 function checkShared(changes: readonly SettingChange[]): void {
   for (const { name, value } of changes) {
     const taken = sharedKind(name)?.(value);
@@ -103,7 +103,7 @@ function setAll(call: Call, all: readonly SettingChange[]): Promise<void> | null
   const ofGroup = all.filter(({ name }) => isOfGroup(call.server, name));
   const own = all.find((change) => !shared.includes(change) && !ofGroup.includes(change));
   if (own !== undefined && call.client.relayed)
-    throw failed(own.name, "it belongs to one node, so set it with a command of its own");
+    throw failed(own.name, "it applies to only one node, so set it in a separate command");
   // The password changes only when it is stored, because the old one could not be restored.
   const changes = all.filter(({ name }) => name !== "requirepass" && !isShared(name));
   const before = changes.map(({ name }) => settings.get(name) ?? "");
@@ -143,7 +143,7 @@ const set = command({
   arity: -4,
   flags: adminFlags,
   since,
-  summary: "Changes parameters: all of the named ones, or none",
+  summary: "Changes the given parameters atomically",
   complexity: "O(1) per parameter",
   arguments: "data*{parameter value}",
   audited: ({ server, args }) => {
@@ -173,7 +173,7 @@ const resetstat = command({
   arity: 2,
   flags: adminFlags,
   since,
-  summary: "Sets the counters of INFO to zero",
+  summary: "Resets the INFO counters",
   audited: () => null,
   run: ({ server, reply }) => {
     server.resetStats();

@@ -1,5 +1,5 @@
 /**
- * DEBUG subcommand [argument ...]: the subcommands that test suites of clients use.
+ * DEBUG subcommand [argument ...]: the subcommands that client test suites use.
  * `enable-debug-command` must allow it; the default is "local". As in Redis, DEBUG is a single
  * command of the table. Restrictions therefore apply to all of its subcommands.
  * @module
@@ -51,7 +51,7 @@ export const debug = command({
   arity: -2,
   flags: adminFlags,
   since: "1.0.0",
-  summary: "Offers the helpers that test suites of clients use",
+  summary: "Provides the helpers that client test suites use",
   complexity: "That of the subcommand",
   isSystem: true,
   audited: ({ args }) => {

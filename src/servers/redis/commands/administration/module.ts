@@ -13,7 +13,7 @@ const refusal =
 
 function refused(name: string, arity: number, since: string, syntax: string): ServerCommand {
   const flags = ["admin", "noscript", "no_async_loading"];
-  const summary = "Refused: there are no modules";
+  const summary = "Always fails, because modules are not supported";
   return command({ name, arity, flags, since, summary, arguments: syntax, refusal });
 }
 
@@ -22,7 +22,7 @@ export const module = container({
   arity: -2,
   since: "4.0.0",
   helpSince: "5.0.0",
-  summary: "Answers as a server without modules",
+  summary: "Responds like a server without modules",
   subcommands: [
     command({
       name: "list",

@@ -1,6 +1,7 @@
 /**
  * CLUSTER … and ASKING. A node without a cluster refuses both, like a standalone Redis server. A
- * cluster assigns its slots and finds its nodes by itself, so the commands for that are refused.
+ * cluster assigns its slots and finds its nodes automatically, so the commands for doing that
+ * manually are refused.
  * @module
  */
 import { CommandError } from "../../../../state/keyspace/errors.ts";
@@ -40,9 +41,9 @@ const followers = {
   run: replicas,
 };
 
-/** A subcommand. It is refused unless `more` has `run`. */
+/** Defines a subcommand, which is refused unless `more` contains `run`. */
 function sub(name: string, arity: number, flags: string[], more: Partial<ServerCommand> = {}) {
-  const summary = "Refused: the cluster manages its nodes and slots by itself";
+  const summary = "Always fails, because the cluster manages its nodes and slots automatically";
   const parts = { name, arity, flags, since: "3.0.0", summary, run: refuse };
   return command({ group: "cluster", ...parts, ...more });
 }
@@ -61,7 +62,7 @@ const subcommands = [
   sub("delslots", -3, change, ofSlots),
   sub("delslotsrange", -4, change, ofRanges),
   sub("failover", -2, change, {
-    summary: "Hands the lead of this node's group to another node",
+    summary: "Hands leadership of this node's group to another node",
     arguments: "options?{force=|takeover=}",
     run: clusterFailover,
   }),
@@ -79,13 +80,13 @@ const subcommands = [
   sub("links", 2, read, { ...varies, ...late }),
   sub("meet", -4, change, { arguments: "ip port:integer cluster-bus-port:integer^4.0.0?" }),
   sub("myid", 2, read, {
-    summary: "Shows how the cluster names this node",
+    summary: "Shows this node's id in the cluster",
     run: (call) => call.reply.bulkText(nodeIdOf(call.server, clusterOf(call).view.self)),
   }),
   sub("myshardid", 2, read, {
     ...varies,
     since: "7.2.0",
-    summary: "Shows a name that all nodes of this group share",
+    summary: "Shows the id that all nodes of this group share",
     run(call) {
       const nodeId = `group ${clusterOf(call).view.groups?.own ?? 0}`;
       call.reply.bulkText(nodeIdOf(call.server, { nodeId }));
@@ -109,7 +110,7 @@ const subcommands = [
   }),
   sub("slots", 2, read, {
     ...ofAll,
-    summary: "Lists the ranges of slots with their nodes",
+    summary: "Lists the slot ranges and their nodes",
     deprecated: { since: "7.0.0", use: "CLUSTER SHARDS" },
     run: slots,
   }),
@@ -145,7 +146,7 @@ export const asking = command({
   flags: ["fast"],
   group: "cluster",
   since: "3.0.0",
-  summary: "Lets the next command use a slot that is moving to this group",
+  summary: "Lets the next command use a slot that is migrating to this group",
   run: (call) => {
     clusterOf(call);
     call.reply.ok();

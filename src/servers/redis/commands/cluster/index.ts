@@ -1,5 +1,5 @@
 /**
- * The commands for clients of a cluster, and MIGRATE.
+ * The commands for cluster clients, and MIGRATE.
  * @module
  */
 import type { ServerCommand } from "../../context.ts";

@@ -1,9 +1,10 @@
 /**
- * MIGRATE host port key | "" destination-db timeout [COPY] [REPLACE] [AUTH password |
- * AUTH2 username password] [KEYS key ...]
+ * MIGRATE host port key | "" destination-db timeout [COPY] [REPLACE] [AUTH password | AUTH2
+ * username password] [KEYS key ...]
  *
  * O(size of the keys). +OK when the keys are on the target and, without COPY, deleted here. +NOKEY
- * if none of them exists. After an error, a key may exist on both sides, but never on none.
+ * if none of them exists. After an error, a key may exist on both sides, but is never missing from
+ * both.
  * @module
  */
 import { Args } from "../../../../state/commands/args.ts";

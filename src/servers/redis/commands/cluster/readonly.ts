@@ -1,5 +1,5 @@
 /**
- * READONLY. Makes the reads of this connection local: they do not wait for a barrier.
+ * READONLY. Makes this connection's reads local, so that they do not wait for a barrier.
  * @module
  */
 import { command } from "../define.ts";
@@ -10,7 +10,7 @@ export const readonly = command({
   flags: ["loading", "stale", "fast"],
   group: "cluster",
   since: "3.0.0",
-  summary: "Lets this connection read local data, which may be old",
+  summary: "Lets this connection read local data, which may be stale",
   run: ({ client, reply }) => {
     client.session.localReads = true;
     reply.ok();

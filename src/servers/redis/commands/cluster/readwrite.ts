@@ -10,14 +10,14 @@ export const readwrite = command({
   flags: ["loading", "stale", "fast"],
   group: "cluster",
   since: "3.0.0",
-  summary: "Makes the reads of this connection linearizable again",
+  summary: "Makes this connection's reads linearizable again",
   answersLater: (_, server) => server.relays,
   run: ({ server, client, reply }) => {
     const { session } = client;
     const wasAnnouncedHere = session.localReads && session.tracking?.mode === "broadcast";
     session.localReads = false;
     if (!server.relays || !wasAnnouncedHere) return reply.ok();
-    // The leader announces changes from now on. Nobody has announced those in between.
+    // The leader reports changes from now on, but changes made in between were never reported.
     return client
       .synchronize()
       .finally(() => server.tracking.report(client, null))

@@ -17,7 +17,7 @@ const noPassword =
   "Are you sure your configuration is correct?";
 const wrongPassword = "WRONGPASS invalid username-password pair or user is disabled.";
 
-/** @param name - Of the command. @throws CommandError WRONGPASS. */
+/** @param name - The command's name. @throws CommandError WRONGPASS. */
 export function authenticate(call: Call, name: string, username: string, password: Buffer): void {
   const { server, client, args } = call;
   const user = server.users.login(username, password);

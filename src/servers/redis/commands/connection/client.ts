@@ -24,7 +24,7 @@ const id = command({
   flags: sessionFlags,
   group: "connection",
   since: "5.0.0",
-  summary: "Shows the number that identifies this connection",
+  summary: "Shows this connection's id",
   run: ({ client, reply: out }) => out.integer(client.id),
 });
 
@@ -34,7 +34,7 @@ const unblock = command({
   flags: adminFlags,
   group: "connection",
   since: "5.0.0",
-  summary: "Ends the wait of another connection's blocking command",
+  summary: "Unblocks another connection's blocking command",
   arguments: "client-id:integer unblock-type?{timeout=|error=}",
   run: ({ server, client: own, args, reply: out }) => {
     if (args.count > 2)
@@ -46,7 +46,7 @@ const unblock = command({
     const waiting = server.clients.get(Number(args.int64(0)));
     const end = args.count === 2 && args.is(1, "error") ? "error" : "timeout";
     const answer = (ended: boolean): void => out.integer(ended ? 1 : 0);
-    // EXEC needs the reply at once. Its connection has a pending submission.
+    // EXEC needs the reply immediately, because its connection has a pending submission.
     if (own.stats.inFlight > 0 || waiting?.blocked !== true)
       return answer(waiting?.unblock(end) === true);
     return new Promise<void>((resolve) => {

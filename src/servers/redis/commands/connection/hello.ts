@@ -69,7 +69,7 @@ export const hello = command({
   flags: entryFlags,
   group: "connection",
   since: "6.0.0",
-  summary: "Selects RESP2 or RESP3, can log in, and describes the server",
+  summary: "Selects RESP2 or RESP3, optionally logs in, and describes the server",
   arguments: "arguments?{protover:integer auth=?{username password} clientname:string=SETNAME?}",
   run: (call: Call) => {
     const { server, client } = call;

@@ -11,7 +11,7 @@ export const quit = command({
   group: "connection",
   since: "1.0.0",
   deprecated: { since: "7.2.0", use: "the end of the connection" },
-  summary: "Replies OK and ends this connection",
+  summary: "Replies OK and closes this connection",
   run: ({ client, reply }) => {
     reply.ok();
     client.closeAfterReplies();

@@ -11,7 +11,7 @@ export const reset = command({
   flags: entryFlags,
   group: "connection",
   since: "6.2.0",
-  summary: "Puts this connection back into its initial state",
+  summary: "Resets this connection to its initial state",
   run: ({ server, client, reply }) => {
     server.pubsub.dropAll(client);
     server.monitors.delete(client);

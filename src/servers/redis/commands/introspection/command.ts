@@ -21,7 +21,7 @@ function sub(name: string, arity: number, docs: Omit<CommandDocs, "group">, run:
   return define({ name, arity, flags: always, ...docs, run });
 }
 
-/** More than there are commands. A name can take 10,000 bytes in the reply. */
+/** Larger than the number of commands. Each name can add 10,000 bytes to the reply. */
 const namesMax = 2000;
 
 function named({ server, args }: Call): (TableEntry | null)[] {
@@ -84,17 +84,22 @@ const subcommands = [
     reply.integer(server.table.entries.length),
   ),
   sub("docs", -2, { ...late, ...ofNames, summary: "Shows summaries and arguments" }, docs),
-  sub("getkeys", -3, { ...early, ...ofCall, summary: "Finds the keys in a call" }, getKeys),
+  sub("getkeys", -3, { ...early, ...ofCall, summary: "Extracts the keys from a command" }, getKeys),
   sub(
     "getkeysandflags",
     -3,
-    { ...late, ...ofCall, summary: "Finds the keys in a call, and how it uses each" },
+    { ...late, ...ofCall, summary: "Extracts the keys from a command, with their access flags" },
     getKeysAndFlags,
   ),
   sub("info", -2, { ...early, ...ofNames, summary: "Shows arity, flags and keys" }, (call) =>
     writeInfos(call, call.args.count === 0 ? call.server.table.entries : named(call)),
   ),
-  sub("list", -2, { ...late, ...ofAll, summary: "Names the commands", arguments: filters }, list),
+  sub(
+    "list",
+    -2,
+    { ...late, ...ofAll, summary: "Lists the command names", arguments: filters },
+    list,
+  ),
 ];
 
 export const command = container({

@@ -1,5 +1,5 @@
 /**
- * INFO [section ...]. Lines `field:value` under section titles. Without a section, and for
+ * INFO [section ...]. Returns `field:value` lines under section titles. Without a section, and for
  * "default", "all" and "everything", it shows the same sections as Redis 7.0.
  * @module
  */

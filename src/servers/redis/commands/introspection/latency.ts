@@ -129,7 +129,7 @@ export const latency = container({
     }),
     sub("history", 3, "Lists the spikes of one event", history, { arguments: "event" }),
     sub("latest", 2, "Shows the newest and the highest spike of each event", latest),
-    sub("reset", -2, "Forgets the spikes of some or all events", reset, {
+    sub("reset", -2, "Clears the spikes of some or all events", reset, {
       arguments: "event?*",
       tips: ["request_policy:all_nodes", "response_policy:agg_sum"],
     }),

@@ -10,7 +10,7 @@ export const lolwut = command({
   arity: -1,
   flags: ["readonly", "fast"],
   since: "5.0.0",
-  summary: "Names the version of Redis that this server follows",
+  summary: "Shows the Redis version that this server is compatible with",
   arguments: "version:integer=?",
   run: ({ reply }) => reply.verbatim("txt", `Redis ver. ${redisVersion}\n`),
 });

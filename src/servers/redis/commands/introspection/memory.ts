@@ -42,7 +42,7 @@ const stats = command({
   arity: 2,
   flags: [],
   since,
-  summary: "Shows the memory figures of this node",
+  summary: "Shows this node's memory statistics",
   run: (call) => {
     const stats = memoryStats(call.server);
     call.reply.map(stats.length);
@@ -56,13 +56,13 @@ const doctor = command({
   arity: 2,
   flags: [],
   since,
-  summary: "Says how full the cache is",
+  summary: "Reports how full the cache is",
   run: ({ server, reply }) => {
     const { resident } = server.engine.status();
     const percent = Math.round((100 * resident.bytes) / Math.max(resident.limit, 1));
     reply.verbatim(
       "txt",
-      `The resident set takes ${percent} % of its bound; no problem is known.\n`,
+      `The resident set is using ${percent} % of its limit, and there are no known problems.\n`,
     );
   },
 });
@@ -83,7 +83,7 @@ const mallocStats = command({
   flags: [],
   tips: reporting,
   since,
-  summary: "Replies that there are no statistics of the allocator",
+  summary: "Replies that allocator statistics are not available",
   run: ({ reply }) => reply.bulkText("Stats not supported for the current allocator"),
 });
 
@@ -91,6 +91,6 @@ export const memory = container({
   name: "memory",
   arity: -2,
   since,
-  summary: "Reports on the memory of this node",
+  summary: "Reports on this node's memory use",
   subcommands: [doctor, mallocStats, purge, stats, usage],
 });

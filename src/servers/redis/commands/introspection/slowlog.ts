@@ -58,7 +58,7 @@ const reset = command({
   arity: 2,
   flags,
   since: "2.2.12",
-  summary: "Forgets the recorded slow commands",
+  summary: "Clears the recorded slow commands",
   run: ({ server, reply }) => {
     server.slowLog.length = 0;
     reply.ok();

@@ -4,7 +4,7 @@
  */
 import { command } from "../define.ts";
 
-/** The last reply. Two system clocks are combined whose milliseconds start at different moments. */
+/** The last reply. It combines two system clocks whose milliseconds start at different moments. */
 let lastMicros = 0;
 
 export const time = command({
@@ -18,7 +18,7 @@ export const time = command({
     const nowMs = server.host.clock.nowMs();
     const fraction = Math.floor((server.host.clock.monotonicMs() % 1) * 1000);
     const micros = Math.floor(nowMs) * 1000 + fraction;
-    // Ignores steps back of up to 1 ms. A larger step means that the clock was set back.
+    // Ignores backward steps of up to 1 ms. A larger step means that the clock was set back.
     if (micros > lastMicros || micros + 1000 < lastMicros) lastMicros = micros;
     reply.array(2);
     reply.bulkText(String(Math.floor(lastMicros / 1_000_000)));

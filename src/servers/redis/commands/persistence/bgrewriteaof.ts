@@ -10,7 +10,7 @@ export const bgrewriteaof = command({
   arity: 1,
   flags: ["admin", "noscript", "no_async_loading"],
   since: "1.0.0",
-  summary: "Starts a checkpoint, after which the log can be shortened",
+  summary: "Starts a checkpoint, after which the log can be truncated",
   run: ({ server, reply }) => {
     if (!server.engine.checkpointing)
       server.engine.checkpoint().catch((error) => server.host.report(error));

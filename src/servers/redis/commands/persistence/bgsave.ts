@@ -11,7 +11,7 @@ export const bgsave = command({
   arity: -1,
   flags: ["admin", "noscript", "no_async_loading"],
   since: "1.0.0",
-  summary: "Starts a checkpoint and replies at once",
+  summary: "Starts a checkpoint and replies immediately",
   arguments: "schedule=^3.2.2?",
   run: ({ server, args, reply }) => {
     if (args.count > 1 || (args.count === 1 && !args.is(0, "schedule"))) throw syntaxError();

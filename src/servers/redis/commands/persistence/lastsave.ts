@@ -1,5 +1,5 @@
 /**
- * LASTSAVE. Seconds since 1970 of the last commit of the store.
+ * LASTSAVE. The time of the store's last commit, in seconds since 1970.
  * @module
  */
 import { command } from "../define.ts";

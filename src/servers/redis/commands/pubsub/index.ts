@@ -1,5 +1,5 @@
 /**
- * The commands of publish and subscribe.
+ * The Pub/Sub commands.
  * @module
  */
 import type { ServerCommand } from "../../context.ts";

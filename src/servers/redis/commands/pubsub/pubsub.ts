@@ -23,7 +23,7 @@ function names(name: string, kind: SubscriptionKind): ServerCommand {
     flags,
     group: "pubsub",
     since: sinceOf(kind),
-    summary: `Names the ${shard(kind)}channels that have subscribers`,
+    summary: `Lists the ${shard(kind)}channels that have subscribers`,
     complexity: "O(channels)",
     arguments: "pattern:pattern?",
     run: (call: Call) => {
@@ -47,7 +47,7 @@ function counts(name: string, kind: SubscriptionKind): ServerCommand {
     flags,
     group: "pubsub",
     since: sinceOf(kind),
-    summary: `Counts the subscribers of each named ${shard(kind)}channel`,
+    summary: `Counts the subscribers of each given ${shard(kind)}channel`,
     complexity: "O(1) per channel",
     arguments: `${shard(kind).trim()}channel?*`,
     run: (call: Call) => {
@@ -68,7 +68,7 @@ const numpat = command({
   flags,
   group: "pubsub",
   since: "2.8.0",
-  summary: "Counts the different patterns that have subscribers",
+  summary: "Counts the distinct patterns that have subscribers",
   run: ({ server, reply }) => reply.integer(server.pubsub.patternCount),
 });
 

@@ -10,7 +10,7 @@ import type { Call, ServerCommand, SubscriptionKind } from "../../context.ts";
 import { command } from "../define.ts";
 
 const flags = ["pubsub", "noscript", "loading", "stale"];
-/** Maximum number of subscriptions of one connection. */
+/** The maximum number of subscriptions per connection. */
 const subscriptionsMax = 100_000;
 
 function count({ client }: Call, kind: SubscriptionKind): number {
@@ -39,7 +39,7 @@ function about(
 
 const meant: Record<SubscriptionKind, string> = {
   channels: "channels",
-  patterns: "all channels that fit glob patterns",
+  patterns: "all channels that match glob patterns",
   shardChannels: "shard channels",
 };
 
@@ -77,7 +77,7 @@ function leave(word: string, kind: SubscriptionKind, syntax: string): ServerComm
     arity: -1,
     flags,
     ...about(kind),
-    summary: `Ends subscriptions to ${meant[kind]}`,
+    summary: `Unsubscribes from ${meant[kind]}`,
     complexity: "O(1) per name",
     arguments: syntax,
     run: (call) => {

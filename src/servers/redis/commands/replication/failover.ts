@@ -33,7 +33,7 @@ export const failover = command({
   arity: -1,
   flags: ["admin", "noscript", "stale"],
   since: "6.2.0",
-  summary: "Fails like a Redis without replicas, see CLUSTER FAILOVER",
+  summary: "Fails like a Redis server without replicas; see CLUSTER FAILOVER",
   arguments: "target=TO?{host port:integer force=?} abort=? milliseconds:integer=TIMEOUT?",
   run: (call) => {
     if (aborts(call)) throw new CommandError("ERR No failover in progress.");

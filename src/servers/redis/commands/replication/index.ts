@@ -1,5 +1,5 @@
 /**
- * The commands of Redis's replication.
+ * Redis's replication commands.
  * @module
  */
 

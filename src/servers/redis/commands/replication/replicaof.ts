@@ -23,7 +23,7 @@ function named(name: string, since: string): ServerCommand {
     arity: 3,
     flags: ["admin", "noscript", "stale", "no_async_loading"],
     since,
-    summary: "Accepts only NO ONE, because this server cannot follow a Redis",
+    summary: "Accepts only NO ONE, because this server cannot replicate from Redis",
     arguments: "args{host-port{host port:integer}|no-one{no= one=}}",
     run,
   });

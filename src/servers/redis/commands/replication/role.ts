@@ -1,7 +1,7 @@
 /**
- * ROLE. At the leader: "master", the applied index as offset, and the other nodes. At a
- * follower: "slave", the address of the leader, the state of the connection, the applied index. A
- * leader without a valid renewal answers as a follower without a leader.
+ * ROLE. On the leader, it returns "master", the applied index as the offset, and the other nodes.
+ * On a follower, it returns "slave", the leader's address, the connection state and the applied
+ * index. A leader without a valid lease replies like a follower without a leader.
  * @module
  */
 import type { Call } from "../../context.ts";
@@ -36,7 +36,7 @@ export const role = command({
   arity: 1,
   flags: ["noscript", "loading", "stale", "fast"],
   since: "2.8.12",
-  summary: "Shows whether this node leads or follows, and its log index",
+  summary: "Shows whether this node is the leader or a follower, and its log index",
   complexity: "O(nodes)",
   run: (call) => {
     const { server } = call;

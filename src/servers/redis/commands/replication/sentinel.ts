@@ -1,6 +1,7 @@
 /**
  * SENTINEL …. Each node is a sentinel of its own group, so a client that is configured for Sentinel
- * finds the leader. Every name of a master means this group. A single node names itself.
+ * finds the leader. Any master name refers to this group. A single node reports itself as the
+ * master.
  * @module
  */
 import { splitAddress } from "../../../../base/address.ts";
@@ -20,7 +21,7 @@ const electionMsMax = 10_000;
 
 interface Group {
   readonly nodes: readonly Node[];
-  /** Undefined while this node reaches no leader. */
+  /** Undefined while this node cannot reach a leader. */
   readonly master: Node | undefined;
 }
 
@@ -83,9 +84,9 @@ function writeAll(reply: Reply, all: readonly Fields[]): void {
 }
 
 /**
- * The leader; during an election the last one, as a sentinel names it. ioredis closes for good if
- * `+switch-master` comes while it searches in vain. Later there is none, so that clients of a node
- * that is cut off ask the other nodes.
+ * The leader or, during an election, the previous leader, as a sentinel would report it. ioredis
+ * closes permanently if `+switch-master` arrives while its search is failing. After a while no
+ * leader is reported, so that the clients of a partitioned node ask the other nodes.
  */
 function namedMaster(call: Call): Pick<Node, "host" | "port"> | undefined {
   const { masterNames: names, settings, nowMs } = call.server;
@@ -141,9 +142,9 @@ function sentinels(call: Call): void {
 
 function checkQuorum(call: Call): void {
   const { nodes, master } = groupOf(call);
-  if (master === undefined) throw new CommandError("NOQUORUM this node reaches no leader");
+  if (master === undefined) throw new CommandError("NOQUORUM this node cannot reach a leader");
   const count = nodes.filter(({ alive }) => alive).length;
-  call.reply.simple(`OK ${count} usable Sentinels. etcd decides about a failover`);
+  call.reply.simple(`OK ${count} usable Sentinels. Failovers are decided by etcd`);
 }
 
 function sub(name: string, arity: number, summary: string, run: ServerCommand["run"]) {
@@ -155,10 +156,10 @@ function sub(name: string, arity: number, summary: string, run: ServerCommand["r
 export const sentinel = container({
   name: "sentinel",
   arity: -2,
-  summary: "Answers clients that look for the leader through Sentinel",
+  summary: "Serves clients that discover the leader through Sentinel",
   subcommands: [
-    sub("ckquorum", 3, "Checks that this node reaches a leader", checkQuorum),
-    sub("failover", 3, "Hands the lead to another node", handOver),
+    sub("ckquorum", 3, "Checks that this node can reach a leader", checkQuorum),
+    sub("failover", 3, "Hands leadership to another node", handOver),
     sub("get-master-addr-by-name", 3, "Shows the address of the leader", masterAddress),
     sub("master", 3, "Describes the leader", (call) =>
       write(call.reply, masterFields(groupOf(call), nameIn(call))),

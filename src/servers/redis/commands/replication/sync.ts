@@ -1,7 +1,7 @@
 /**
- * SYNC, PSYNC and REPLCONF: a Redis replica, `redis-cli --rdb` and `redis-cli --replica` ask for
- * the data with them. They are refused, because the reply would be a plaintext copy of the database
- * in Redis's file format.
+ * SYNC, PSYNC and REPLCONF, which Redis replicas, `redis-cli --rdb` and `redis-cli --replica` use
+ * to request the data. They are refused, because the reply would be a plaintext copy of the
+ * database in Redis's file format.
  * @module
  */
 import { CommandError } from "../../../../state/keyspace/errors.ts";
@@ -18,7 +18,7 @@ function refused(
   since: string,
   flags: readonly string[],
 ): ServerCommand {
-  const summary = "Refused: this server has no Redis replicas";
+  const summary = "Always fails, because this server does not support Redis replicas";
   const run = (): never => {
     throw new CommandError(refusal);
   };

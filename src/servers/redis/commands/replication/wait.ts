@@ -1,8 +1,8 @@
 /**
  * WAIT numreplicas timeout, and WAITAOF numlocal numreplicas timeout. The number of other nodes
- * that have applied the writes of this connection. Always 0 without a cluster. A write is durable
- * before its reply anyway, in a cluster on most members of etcd. So WAITAOF reports 1 for
- * this node, except with `appendfsync everysec`: it then waits for the disk.
+ * that have applied the writes of this connection. Always 0 without a cluster. A write is already
+ * durable before its reply (in a cluster, on a majority of etcd members), so WAITAOF reports 1 for
+ * this node. With `appendfsync everysec`, it first waits for the disk.
  * @module
  */
 import {
@@ -24,7 +24,7 @@ function waitFor(
   return cluster.applied(engine.status().appliedIndex, count, timeoutMs, gone).then(answer);
 }
 
-/** Waits until the writes of all clients so far are durable, or answers 0 after the timeout. */
+/** Waits until all writes so far are durable, or replies with 0 after the timeout. */
 function waitForDisk({ server, args, isQueued }: Call, answer: (local: number) => void) {
   const { log } = server.engine;
   const { timeoutMs } = parseWaitAof(args);

@@ -1,5 +1,5 @@
 /**
- * The commands of transactions.
+ * The transaction commands.
  * @module
  */
 import type { ServerCommand } from "../../context.ts";

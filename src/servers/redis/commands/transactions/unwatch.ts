@@ -10,7 +10,7 @@ export const unwatch = command({
   flags: ["noscript", "loading", "stale", "fast", "allow_busy"],
   group: "transactions",
   since: "2.2.0",
-  summary: "Ends WATCH for all keys of this connection",
+  summary: "Stops watching all keys on this connection",
   complexity: "O(watched keys)",
   when: "at-once",
   run: ({ client, reply }) => {

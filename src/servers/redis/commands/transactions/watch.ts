@@ -1,5 +1,5 @@
 /**
- * WATCH key [key ...]. +OK. A change of one of these keys then stops EXEC.
+ * WATCH key [key ...]. +OK. If one of these keys changes, EXEC aborts.
  * @module
  */
 import { shortNameBytesMax } from "../../../../base/long-names.ts";
@@ -32,7 +32,7 @@ export const watch = command({
       throw new CommandError("ERR too many watched keys");
     for (let i = 0; i < args.count; i++) {
       const key = args.bytes(i);
-      // A second watch of a key is harmless, so long names are not compared.
+      // Watching a key twice is harmless, so long names are not compared.
       const name = key.length > shortNameBytesMax ? "" : `${session.db} ${key.toString("latin1")}`;
       if (name !== "" && known.names.has(name)) continue;
       session.watches.push(server.engine.watch(session.db, key));

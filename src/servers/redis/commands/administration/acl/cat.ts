@@ -14,7 +14,7 @@ export const cat = command({
   arity: -2,
   flags: sessionFlags,
   since: "6.0.0",
-  summary: "Names all categories, or the commands of one",
+  summary: "Lists all categories, or the commands in one of them",
   complexity: "O(commands)",
   arguments: "category?",
   run: ({ server, args, reply }) => {

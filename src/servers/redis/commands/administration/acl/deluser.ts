@@ -1,6 +1,6 @@
 /**
- * ACL DELUSER username [username ...]. Deletes users and closes their connections. The number of
- * users that existed.
+ * ACL DELUSER username [username ...]. Deletes users and closes their connections. Returns the
+ * number of users that existed.
  * @module
  */
 import { awaitFollowers } from "../../../config/group.ts";
@@ -20,7 +20,7 @@ export const deluser = command({
   run: async ({ server, client, args, reply }) => {
     const names = Array.from({ length: args.count }, (_, n) => args.text(n));
     const count = await server.users.delete(names);
-    // The connection of a deleted user ends at once.
+    // A deleted user's connection is closed immediately.
     const isOwn = names.includes(client.session.user.name);
     if (!isOwn) await awaitFollowers(server);
     reply.integer(count);

@@ -16,7 +16,7 @@ export const genpass = command({
   arity: -2,
   flags: sessionFlags,
   since: "6.0.0",
-  summary: "Makes a random password in hexadecimal digits",
+  summary: "Generates a random password in hexadecimal",
   complexity: "O(bits)",
   arguments: "bits:integer?",
   run: ({ server, args, reply }) => {

@@ -10,7 +10,7 @@ export const list = command({
   arity: 2,
   flags: adminFlags,
   since: "6.0.0",
-  summary: "Shows every user as a line of an ACL file",
+  summary: "Shows every user in the format of an ACL file",
   complexity: "O(users)",
   run: (call) => {
     const { all } = call.server.users;

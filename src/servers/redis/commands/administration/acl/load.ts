@@ -1,5 +1,6 @@
 /**
- * ACL LOAD. Replaces all users by those of the ACL file. An error in the file changes nothing.
+ * ACL LOAD. Replaces all users with those in the ACL file. If the file has an error, nothing
+ * changes.
  * @module
  */
 
@@ -17,7 +18,7 @@ export const load = command({
   arity: 2,
   flags: adminFlags,
   since: "6.0.0",
-  summary: "Replaces the users with those of the ACL file",
+  summary: "Replaces all users with those in the ACL file",
   complexity: "O(users)",
   audited: () => null,
   answersLater: () => true,

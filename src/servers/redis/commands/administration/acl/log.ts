@@ -36,7 +36,7 @@ export const log = command({
   arity: -2,
   flags: adminFlags,
   since: "6.0.0",
-  summary: "Shows or clears the recent refusals of commands and logins",
+  summary: "Shows or clears recently denied commands and logins",
   complexity: "O(entries of the reply)",
   arguments: "operation?{count:integer|reset=}",
   run: (call) => {

@@ -20,7 +20,7 @@ export function fileOf({ aclFile }: ServerContext): AclFile {
   return aclFile;
 }
 
-/** Makes the errors of file operations visible to the client. */
+/** Makes file errors visible to the client. */
 export async function withFile<Result>(run: () => Promise<Result>): Promise<Result> {
   try {
     return await run();

@@ -7,7 +7,7 @@ import { CommandError } from "../../../../../state/keyspace/errors.ts";
 import { awaitFollowers } from "../../../config/group.ts";
 import { adminFlags, command, forAllNodes } from "../../define.ts";
 
-/** The time to apply rules grows with the square of their number, also at each start. */
+/** The time to apply rules is quadratic in their number, and is spent again at every start. */
 const rulesMax = 10_000;
 
 export const setuser = command({
@@ -16,7 +16,7 @@ export const setuser = command({
   arity: -3,
   flags: adminFlags,
   since: "6.0.0",
-  summary: "Applies rules to a user, who is created if necessary",
+  summary: "Applies rules to a user, creating the user if necessary",
   complexity: "O(rules)",
   arguments: "username rule?*",
   audited: () => null,

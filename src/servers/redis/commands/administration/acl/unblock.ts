@@ -1,7 +1,7 @@
 /**
- * ACL UNBLOCK [username]. Lifts the blocks of commands that have made the node drop log entries,
- * and forgets those drops. Without a name, for all users and for the node's own jobs. The number of
- * commands whose record was removed. Redis does not have this command.
+ * ACL UNBLOCK [username]. Unblocks the commands that made the node drop log entries, and clears the
+ * record of those drops. Without a name, it applies to all users and to the node's own jobs.
+ * Returns the number of commands whose record was removed. Redis does not have this command.
  * @module
  */
 import { wrongArity } from "../../../../../state/commands/errors.ts";
@@ -12,7 +12,7 @@ export const unblock = command({
   tips: forAllNodes,
   arity: -2,
   flags: adminFlags,
-  summary: "Lifts the blocks of commands that have made the node restart",
+  summary: "Unblocks commands that caused the node to restart",
   complexity: "O(users)",
   arguments: "username?",
   audited: () => null,

@@ -9,7 +9,7 @@ export const users = command({
   arity: 2,
   flags: adminFlags,
   since: "6.0.0",
-  summary: "Names all users",
+  summary: "Lists all user names",
   complexity: "O(users)",
   run: (call) => {
     const { all } = call.server.users;

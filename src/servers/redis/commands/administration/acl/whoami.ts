@@ -9,6 +9,6 @@ export const whoami = command({
   arity: 2,
   flags: sessionFlags,
   since: "6.0.0",
-  summary: "Names the user of this connection",
+  summary: "Shows this connection's user name",
   run: (call) => bulkLatin1(call, call.client.session.user.name),
 });

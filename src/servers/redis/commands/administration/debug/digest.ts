@@ -1,13 +1,13 @@
 /**
  * DEBUG DIGEST. O(data). A status line of 40 hexadecimal digits. The digest covers all keys, values
- * and databases, and which keys expire. It equals that of Redis for the same data
+ * and databases, and which keys expire. It matches Redis's digest for the same data
  * (computeDatasetDigest in debug.c).
  *
  * DEBUG DIGEST-VALUE key [key ...]. O(values). An array with the digest of each value; zeros for an
  * absent key.
  *
- * Hazard: the data may exceed the memory. Keys are therefore read in pages, and the cache is
- * trimmed between two pages. No other command runs in between.
+ * Hazard: the data may not fit in memory. Keys are therefore read in pages, and the cache is
+ * trimmed between pages. No other command runs in between.
  * @module
  */
 import { Args } from "../../../../../state/commands/args.ts";
@@ -55,7 +55,7 @@ export const digest: DebugSubcommand = {
 export const digestValue: DebugSubcommand = {
   name: "digest-value",
   arguments: "key*",
-  summary: "Computes a digest of each named value",
+  summary: "Computes a digest of each given key's value",
   argumentsMin: 0,
   argumentsMax: Number.POSITIVE_INFINITY,
   run: ({ server, client, args, reply }) => {

@@ -10,9 +10,9 @@ import { payloadOf } from "../../../../../state/commands/rdb/dumping.ts";
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
 import type { DebugSubcommand } from "./subcommand.ts";
 
-/** Bytes of a DUMP payload beside the value: type, version, checksum. */
+/** The bytes in a DUMP payload besides the value: type, version and checksum. */
 const payloadOverheadBytes = 11;
-/** The access clock of Redis: seconds, modulo 2^24. */
+/** Redis's access clock, in seconds modulo 2^24. */
 const lruMask = 0xffffff;
 
 const about: CommandSpec = defineCommand<Buffer>({

@@ -25,7 +25,7 @@ function sub(
   return { name, arguments: syntax, summary, argumentsMin: count, argumentsMax: count, run };
 }
 
-/** Like strtod of C: text that is not a number counts as 0. */
+/** Like C's strtod: text that is not a number counts as 0. */
 function sleep({ server, args, reply }: Call): void {
   const seconds = Number.parseFloat(args.beginning(0, 64)) || 0;
   if (seconds > secondsMax) throw syntaxError();
@@ -43,7 +43,7 @@ async function reload({ server, args, reply }: Call): Promise<void> {
   reply.ok();
 }
 
-/** Like atoi of C: text that is not a number counts as 0. */
+/** Like C's atoi: text that is not a number counts as 0. */
 function activeExpire({ server, args, reply }: Call): void {
   server.setActiveExpiry((Number.parseInt(args.beginning(0, 32), 10) || 0) !== 0);
   reply.ok();
@@ -66,7 +66,9 @@ export const switches: readonly DebugSubcommand[] = [
   sub("aof-flush-sleep", "microseconds", nothing, ok),
   sub("change-repl-id", "", nothing, ok),
   { ...sub("dropcache", "", dropped, ok), ...reloading },
-  sub("error", "text", "Fails with this text", ({ args, reply }) => reply.error(args.text(0))),
+  sub("error", "text", "Replies with the given error", ({ args, reply }) =>
+    reply.error(args.text(0)),
+  ),
   { ...sub("loadaof", "", dropped, ok), ...reloading },
   sub("pause-cron", "flag", nothing, ok),
   sub("quicklist-packed-threshold", "size", nothing, packedThreshold),
@@ -74,5 +76,5 @@ export const switches: readonly DebugSubcommand[] = [
   { ...sub("replicate", "text", nothing, ok), argumentsMax: Number.POSITIVE_INFINITY },
   sub("set-active-expire", "flag", "Turns active expiry off (0) or on (1)", activeExpire),
   sub("set-disable-deny-scripts", "flag", nothing, ok),
-  sub("sleep", "seconds", "Blocks this node for some seconds", sleep),
+  sub("sleep", "seconds", "Blocks this node for the given number of seconds", sleep),
 ];

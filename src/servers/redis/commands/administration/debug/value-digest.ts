@@ -1,6 +1,6 @@
 /**
- * Digests of values of every type, equal to those of Redis for the same data (xorObjectDigest in
- * debug.c of Redis 7.0).
+ * Digests of values of every type, which match Redis's digests for the same data (xorObjectDigest
+ * in debug.c of Redis 7.0).
  * @module
  */
 
@@ -11,7 +11,7 @@ import { maxId, zeroId } from "../../../../../state/keyspace/streams/ids.ts";
 import { openStream } from "../../../../../state/keyspace/streams/stream.ts";
 
 const digestBytes = 20;
-/** Numbers of the types, which Redis adds in network byte order. */
+/** The type numbers, which Redis adds in network byte order. */
 const typeNumbers: Readonly<Record<ValueType, number>> = {
   string: 0,
   list: 1,
@@ -31,7 +31,7 @@ export class Digest {
     this.sha1 = sha1;
   }
 
-  /** Adds data independently of its order. */
+  /** Adds data so that its order does not matter. */
   join(data: Uint8Array): void {
     const other = this.sha1(data);
     for (let i = 0; i < digestBytes; i++) this.bytes[i] ^= other[i];
@@ -43,7 +43,7 @@ export class Digest {
     this.bytes = this.sha1(this.bytes);
   }
 
-  /** Adds the value of a key, and whether it has an expiry. Nothing if the key does not exist. */
+  /** Adds a key's value and whether it has an expiry. Does nothing if the key does not exist. */
   mixValue(db: Database, key: Buffer): void {
     const type = db.typeOf(key);
     if (type === null) return;

@@ -1,7 +1,7 @@
 /**
- * CLUSTER FAILOVER [FORCE | TAKEOVER]. The leader finishes the writes in progress and hands over to
- * the node that got the command, or to any other one if it got the command itself. FORCE and
- * TAKEOVER change nothing: a leader that does not answer is replaced without a command.
+ * CLUSTER FAILOVER [FORCE | TAKEOVER]. The leader finishes the writes in flight and hands over to
+ * the node that received the command, or to any other node if it received the command itself. FORCE
+ * and TAKEOVER have no effect, because an unresponsive leader is replaced automatically.
  * @module
  */
 import { syntaxError } from "../../../../../state/commands/errors.ts";
@@ -17,7 +17,7 @@ export async function clusterFailover(call: Call): Promise<void> {
   await handOver(call);
 }
 
-/** Also for SENTINEL FAILOVER. */
+/** Also used by SENTINEL FAILOVER. */
 export async function handOver(call: Call): Promise<void> {
   const { reply } = call;
   const cluster = clusterOf(call);

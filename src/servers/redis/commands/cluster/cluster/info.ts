@@ -1,6 +1,6 @@
 /**
- * CLUSTER INFO. Lines `field:value`. The state is "fail" while a slot
- * has no owner, or its group has no leader, or this node does not reach its own leader.
+ * CLUSTER INFO. Returns `field:value` lines. The state is "fail" while a slot has no owner, or its
+ * group has no leader, or this node cannot reach its own leader.
  * @module
  */
 import { slotCount } from "../../../../../base/slots.ts";

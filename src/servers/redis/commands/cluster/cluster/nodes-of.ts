@@ -15,7 +15,7 @@ export interface ClusterNode {
   /** 40 hexadecimal digits. */
   readonly id: string;
   readonly host: string;
-  /** The port for the client that asks, with or without TLS. */
+  /** The port for the requesting client, depending on whether it uses TLS. */
   readonly port: number;
   /** Equal to `tlsPort` if the node accepts only TLS. */
   readonly plainPort: number;
@@ -24,16 +24,16 @@ export interface ClusterNode {
   readonly isSelf: boolean;
   readonly isMaster: boolean;
   readonly alive: boolean;
-  /** Last entry that the node has applied, as far as it is known. */
+  /** The last entry that the node is known to have applied. */
   readonly offset: number;
 }
 
-/** The id of a node in the form of Redis. */
+/** A node's id in Redis's format. */
 export function nodeIdOf({ host }: ServerContext, { nodeId }: Pick<Member, "nodeId">): string {
   return host.sha256(Buffer.from(nodeId)).toString("hex", 0, 20);
 }
 
-/** @throws CommandError on a node that is no member of a cluster. */
+/** @throws CommandError on a node that is not a member of a cluster. */
 export function clusterOf({ server }: Pick<Call, "server">): ClusterAccess {
   if (server.cluster === null)
     throw new CommandError("ERR This instance has cluster support disabled");
@@ -42,23 +42,23 @@ export function clusterOf({ server }: Pick<Call, "server">): ClusterAccess {
 
 /** A group of nodes as Redis Cluster describes a shard. */
 export interface ClusterShard {
-  /** Ranges of slots, with both ends. */
+  /** Slot ranges, inclusive at both ends. */
   readonly ranges: readonly (readonly [first: number, last: number])[];
   /** The master first, if there is one. */
   readonly nodes: readonly ClusterNode[];
 }
 
-/** The nodes of this node's group, the master first. None without a cluster. */
+/** The nodes of this node's group, with the master first. Empty without a cluster. */
 export function nodesOf(server: ServerContext, cluster: ClusterAccess | null): ClusterNode[] {
   return cluster === null ? [] : describe(server, cluster, cluster.view);
 }
 
-/** True for a single node, and for a leader with a valid renewal. */
+/** True for a single node, and for a leader with a valid lease. */
 export function isMaster({ cluster }: ServerContext): boolean {
   return cluster?.view.isMaster ?? true;
 }
 
-/** For a node that is no master: the leader that it names, and whether it reaches that node. */
+/** For a node that is not the master, the leader that it knows and whether it can reach it. */
 export function linkOf(server: ServerContext): { master: ClusterNode | undefined; isUp: boolean } {
   const master = nodesOf(server, server.cluster).find((node) => node.isMaster && !node.isSelf);
   return { master, isUp: master?.alive === true && server.cluster?.view.reachesLeader === true };
@@ -101,7 +101,7 @@ export function shardsOf({ server, client }: Pick<Call, "server" | "client">): C
     return { ranges: slotRanges(slots), nodes: describe(server, cluster, state, tls) };
   });
   if (known.some(({ group }) => group === groups?.own)) return shards;
-  // Nobody has published the slots of this group yet.
+  // This group's slots have not been published yet.
   const ranges = slotRanges(parseSlots(server.engine.slots.text));
   return [{ ranges, nodes: describe(server, cluster, view, tls) }, ...shards];
 }

@@ -16,9 +16,9 @@ export interface MigrateRequest {
   readonly timeoutMs: number;
   readonly copies: boolean;
   readonly replaces: boolean;
-  /** Arguments of AUTH; null: none. */
+  /** The arguments of AUTH, or null if there are none. */
   readonly login: readonly Buffer[] | null;
-  /** Without repetitions. */
+  /** Without duplicates. */
   readonly keys: readonly Buffer[];
 }
 
@@ -27,7 +27,7 @@ const optionsFrom = 5;
 const timeoutMsDefault = 1000;
 const timeoutMsMax = 2 ** 31 - 1;
 
-/** Position of the word KEYS; -1 without it. Passwords can be the same word. */
+/** The position of the word KEYS, or -1 if it is absent. A password can be the same word. */
 function keysOptionAt(args: Args): number {
   for (let at = optionsFrom; at < args.count; at++) {
     if (args.is(at, "keys")) return at;

@@ -1,8 +1,8 @@
 /**
  * Moves keys for MIGRATE: DUMP here, RESTORE on the target, then DEL here, through the log. Hazard:
  * a write between DUMP and DEL would be lost. The DEL therefore runs only if the key has not
- * changed, as after WATCH. Keys that have changed are sent again while all writes of this node
- * wait, as they do in Redis from the beginning.
+ * changed, as after WATCH. Keys that have changed are sent again while all writes on this node are
+ * paused, which Redis does from the start.
  * @module
  */
 
@@ -25,7 +25,7 @@ import type { MigrateTarget } from "./target.ts";
 
 /** Size in bytes at which the collected payloads are sent. */
 const partBytesMax = 1 << 20;
-/** The later rounds hold writes, so only writes that were already on their way can interfere. */
+/** The later rounds hold writes, so only writes that were already in flight can interfere. */
 const roundsMax = 5;
 
 interface Sent {
@@ -42,7 +42,7 @@ export function readValue(server: ServerContext, spec: unknown, db: number, args
 }
 
 /**
- * A RESTORE in another form: that of Redis 7.0, or that of Valkey for a hash whose fields expire.
+ * The RESTORE in an alternative format: Redis 7.0's, or Valkey's for a hash with field expiries.
  * Null if there is none.
  */
 function inOtherForm(command: readonly Word[]): Word[] | null {
@@ -86,7 +86,7 @@ export class KeyMover {
       );
   }
 
-  /** @param again - The target has old copies. @returns the keys that changed meanwhile. */
+  /** @param again - True if the target has old copies. @returns the keys that changed meanwhile. */
   private async round(keys: readonly Buffer[], again: boolean): Promise<Buffer[]> {
     const changed: Buffer[] = [];
     let part: Sent[] = [];
@@ -105,7 +105,7 @@ export class KeyMover {
     return changed;
   }
 
-  /** Null: the key does not exist, and the target needs no command. */
+  /** Returns null if the key does not exist and the target needs no command. */
   private prepare(key: Buffer, again: boolean): Sent | null {
     const { server, db } = this;
     const token = server.engine.watch(db, key);
@@ -118,7 +118,9 @@ export class KeyMover {
     return { key, token, command };
   }
 
-  /** A target that does not know the form of a value gets another one. @returns the errors. */
+  /**
+   * Retries in an alternative format if the target rejects a value's format. @returns the errors.
+   */
   private async send(part: readonly Sent[]): Promise<(CommandError | null)[]> {
     const errors = await this.target.send(part.map(({ command }) => command));
     const again = part.flatMap(({ command }, n) => {
@@ -142,7 +144,7 @@ export class KeyMover {
     return restored.filter((_, n) => !deleted[n]).map(({ key }) => key);
   }
 
-  /** @returns false if the key has changed. It was not deleted then. */
+  /** @returns false if the key has changed, in which case it was not deleted. */
   private async delete({ key, token }: Sent): Promise<boolean> {
     const command = { spec: del as CommandSpec, db: this.db, args: Args.of(key), local: null };
     // After a hold, the key may belong to another group, where it would survive.

@@ -1,5 +1,5 @@
 /**
- * The connection of MIGRATE to the other server. Errors have the texts of Redis 7.0.
+ * MIGRATE's connection to the other server. Errors are worded as in Redis 7.0.
  * @module
  */
 
@@ -55,13 +55,14 @@ export class MigrateTarget {
   }
 
   /**
-   * Sends commands together. @returns for each of them null, or the error that it got.
+   * Pipelines commands. @returns each command's error, or null if it succeeded.
    * @throws CommandError if the connection fails. It is unknown which commands were executed.
    */
   async send(commands: readonly (readonly Word[])[]): Promise<(CommandError | null)[]> {
     const writer = new RequestWriter();
     for (const words of commands) writer.add(words);
-    // A target that replies while it still receives must not wait for this side to read.
+    // A target that replies while it is still receiving must not have to wait for this side to
+    // read.
     const written = this.peer.write(writer.take()).then(
       () => null,
       () => failed("writing to target instance"),

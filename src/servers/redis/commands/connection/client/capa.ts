@@ -1,7 +1,7 @@
 /**
- * CLIENT CAPA capability [capability ...], a command of Valkey. The filter CAPA finds the
- * connections that have announced `redirect`. A node never needs it, because followers relay.
- * `cross-slot` is for the import: its transactions may use all slots of a group, as scripts do.
+ * CLIENT CAPA capability [capability ...], a Valkey command. The CAPA filter finds the connections
+ * that have announced `redirect`. A node never needs it, because followers relay. `cross-slot` is
+ * for the import: its transactions may use all slots of a group, as scripts do.
  * @module
  */
 import { command, sessionFlags } from "../../define.ts";
@@ -11,7 +11,7 @@ export const capa = command({
   arity: -3,
   flags: [...sessionFlags, "allow_busy"],
   group: "connection",
-  summary: "Records what the client can handle",
+  summary: "Records the client's capabilities",
   arguments: "capability*",
   run: ({ client, args, reply }) => {
     for (let i = 0; i < args.count; i++)

@@ -1,6 +1,6 @@
 /**
  * The filters of CLIENT KILL and CLIENT LIST: those of Redis, and those that Valkey 9 has added. A
- * connection must fit all of them.
+ * connection must match all of them.
  * @module
  */
 import { parseInt64 } from "../../../../../state/commands/args.ts";
@@ -31,7 +31,7 @@ const atLeast =
     return (client) => secondsSince(server, sinceMs(client)) >= seconds;
   };
 
-/** Each letter of the value must be among those of a connection. */
+/** Every letter of the value must occur in the connection's field. */
 const letters =
   (name: string, known: RegExp, of: (call: Call, client: ClientConnection) => string): Parser =>
   (call, at) => {
@@ -105,7 +105,7 @@ function idsAt({ args }: Call, first: number): number[] {
 }
 
 /**
- * The connections that fit the arguments.
+ * The connections that match the arguments.
  * @param skipsMe - The default of SKIPME.
  * @throws CommandError
  */

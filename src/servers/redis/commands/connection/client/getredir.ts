@@ -1,6 +1,6 @@
 /**
- * CLIENT GETREDIR. The id of the connection that gets the messages of CLIENT TRACKING; 0:
- * this one, -1: tracking is off.
+ * CLIENT GETREDIR. The id of the connection that receives CLIENT TRACKING messages. 0 means this
+ * connection, and -1 that tracking is off.
  * @module
  */
 import { command, sessionFlags } from "../../define.ts";

@@ -29,7 +29,7 @@ export const kill = command({
   flags: adminFlags,
   group: "connection",
   since: "2.4.0",
-  summary: "Closes the connections that fit an address or filters",
+  summary: "Closes the connections that match an address or filters",
   complexity: "O(connections)",
   arguments:
     "filter{old-format~'ip:port'!2.8.12|new-format*{client-id:integer=ID^2.8.12?|" +

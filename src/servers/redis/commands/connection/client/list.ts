@@ -48,6 +48,6 @@ export const info = command({
   flags: sessionFlags,
   group: "connection",
   since: "6.2.0",
-  summary: "Shows this connection's line of CLIENT LIST",
+  summary: "Shows this connection's line from CLIENT LIST",
   run: (call) => call.reply.verbatim("txt", `${describe(call, call.client)}\n`),
 });

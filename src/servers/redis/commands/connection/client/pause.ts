@@ -15,9 +15,9 @@ export const pause = command({
   flags: adminFlags,
   group: "connection",
   since: "3.0.0",
-  summary: "Holds back all commands, or only writes, for some milliseconds",
+  summary: "Pauses all commands, or only writes, for the given time",
   arguments: "timeout:integer mode^6.2.0?{write=|all=}",
-  // It can lock everybody out.
+  // It can lock out all clients.
   audited: () => null,
   run: ({ server, args, reply }) => {
     const ms = Math.min(args.long(0, badTimeout), timeoutMsMax);

@@ -9,7 +9,7 @@ const nameBytesMax = 4096;
 
 /** Accepts printable characters without spaces, as Redis does. @throws CommandError */
 export function checkName(name: string, what = "Client names"): string {
-  // CLIENT LIST joins the names of all clients into one text.
+  // CLIENT LIST joins the names of all clients into one string.
   if (name.length > nameBytesMax)
     throw new CommandError(`ERR ${what} cannot be longer than ${nameBytesMax} bytes.`);
   if (!/^[!-~]*$/.test(name))

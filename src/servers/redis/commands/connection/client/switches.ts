@@ -32,7 +32,7 @@ export const noTouch: ServerCommand = command({
   flags: sessionFlags,
   group: "connection",
   since: "7.2.0",
-  summary: "Keeps the reads of this connection from counting as accesses of keys",
+  summary: "Stops this connection's reads from counting as key accesses",
   arguments: "enabled{on=|off=}",
   run: (call) => {
     call.client.session.noTouch = onOff(call);

@@ -107,7 +107,7 @@ export const tracking = command({
   flags: sessionFlags,
   group: "connection",
   since: "6.0.0",
-  summary: "Turns messages about changed keys on or off, for a client's cache",
+  summary: "Turns invalidation messages for client-side caching on or off",
   complexity: "O(prefixes) per new prefix",
   arguments:
     "status{on=|off=} client-id:integer=REDIRECT? prefix:string=?*+ bcast=? optin=? optout=? " +

@@ -1,6 +1,6 @@
 /**
- * The fields of the continuous backup in INFO persistence. The destination and the text of a
- * problem are only for the admin port.
+ * The continuous backup's fields in INFO persistence. The destination and error messages are
+ * available only on the admin port.
  * @module
  */
 import type { BackupStatus } from "../../../../../replica/api/backup-api.ts";

@@ -1,5 +1,5 @@
 /**
- * The fields of INFO persistence about erasure. Times are seconds since 1970.
+ * The erasure fields in INFO persistence. Times are in seconds since 1970.
  * @module
  */
 import type { ErasureSummary } from "../../../../../replica/api/erasure-api.ts";

@@ -63,7 +63,7 @@ function sized(name: string, bytes: number): Field[] {
 const share = (part: number, whole: number): string => (part / Math.max(whole, 1)).toFixed(2);
 const percent = (part: number, whole: number): string => `${share(100 * part, whole)}%`;
 
-/** The allocator of Redis corresponds to the heap and the memory of the data. */
+/** Redis's allocator figures correspond to the heap plus the memory that holds data. */
 function allocatorFields(used: number, reserved: number, rss: number): Field[] {
   return [
     ["allocator_frag_ratio", share(reserved, used)],
@@ -77,7 +77,7 @@ function allocatorFields(used: number, reserved: number, rss: number): Field[] {
   ];
 }
 
-/** One interpreter runs scripts and functions. It counts as that of scripts. */
+/** One interpreter runs both scripts and functions. Its memory is reported under scripts. */
 function scriptFields(server: ServerContext): Field[] {
   const { scripts, libraries, functions, memory } = server.engine.scripts();
   return [

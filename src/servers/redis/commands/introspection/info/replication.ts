@@ -1,6 +1,6 @@
 /**
- * INFO replication: the role of this node. Tools and load balancers find the leader of a cluster
- * with it. Offsets are indexes of log entries.
+ * INFO replication: the role of this node. Tools and load balancers use it to find a cluster's
+ * leader. Offsets are log indexes.
  * @module
  */
 import { countFollowers } from "../../../cluster-api.ts";

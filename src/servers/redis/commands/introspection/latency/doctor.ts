@@ -5,19 +5,18 @@
 import type { Latency, Series } from "../../../latency.ts";
 
 const disabled =
-  "This node records no spikes. To start, give latency-monitor-threshold a value above 0.\n";
+  "This node is not recording spikes. To enable it, set latency-monitor-threshold above 0.\n";
 const healthy = "No event has reached latency-monitor-threshold.\n";
 
 const advice: Readonly<Record<string, string>> = {
-  command: "- Some commands took long: SLOWLOG GET names them.\n",
+  command: "- Some commands were slow: SLOWLOG GET lists them.\n",
   "fast-command":
-    "- Commands that are quick by nature were slow: look for values that are not in memory on a " +
-    "slow disk (--cache-bytes), for other work on this machine, and for swapping.\n",
+    "- Commands that are normally fast were slow: check for uncached values on a slow disk " +
+    "(--cache-bytes), for other work on this machine, and for swapping.\n",
   "aof-fsync-always":
-    "- The disk takes long to make the log durable: use a faster one, or keep other work off it.\n",
-  "expire-cycle":
-    "- Many keys expire at the same time: spread their lifetimes, if that is possible.\n",
-  "eviction-cycle": "- The cache is full and much is read past it: make --cache-bytes larger.\n",
+    "- The disk is slow to sync the log: use a faster disk, or keep other work off it.\n",
+  "expire-cycle": "- Many keys expire at the same time: spread out their TTLs if possible.\n",
+  "eviction-cycle": "- The cache is full and many reads miss it: increase --cache-bytes.\n",
 };
 
 function described(event: string, { samples, maxMs }: Series, nowMs: number): string {

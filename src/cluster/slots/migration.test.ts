@@ -24,7 +24,7 @@ const lists = Array.from({ length: 12 }, (_, n) => `list${n}`);
 const { signal } = new AbortController();
 
 interface Member extends TestNode {
-  readonly moves: SlotMigrations;
+  readonly migrations: SlotMigrations;
   /** True while the clients of this node have to wait. */
   held: boolean;
 }
@@ -46,12 +46,12 @@ class Group {
   async open(name: string): Promise<Member> {
     const opened = await this.cluster.open(name);
     const { replica } = opened.node as unknown as { replica: Replica };
-    const moves = new SlotMigrations(replica, {
+    const migrations = new SlotMigrations(replica, {
       own: this.number,
       call: this.call,
       isKnown: () => this.known,
     });
-    const member: Member = { ...opened, moves, held: false };
+    const member: Member = { ...opened, migrations, held: false };
     const hold = () => {
       member.held = true;
       return () => {
@@ -79,7 +79,7 @@ class Group {
   }
 
   tick(): void {
-    this.leader?.moves.tick();
+    this.leader?.migrations.tick();
   }
 
   async disturb(random: () => number): Promise<void> {
@@ -95,27 +95,27 @@ class Group {
 /** Moves slots. @returns true if the leader has seen the end of the move. */
 async function carryOut(leader: Member | undefined, to: number, slots: SlotTable) {
   try {
-    await leader?.moves.begin(to, slots);
+    await leader?.migrations.begin(to, slots);
   } catch (error) {
     if (!isStrongroomError(error) && !(error instanceof CommandError)) throw error;
   }
-  await leader?.moves.running;
+  await leader?.migrations.running;
   return (
     leader?.node.engine.slots.table?.some((owned, slot) => owned + (slots[slot] ?? 0) > 1) === false
   );
 }
 
 for (const seed of sized([1], [1, 2]))
-  test(`slots: moves lose and double no write, seed ${seed}`, async () => {
+  test(`slots: migrations lose and double no write, seed ${seed}`, async () => {
     const random = chooser(seed);
     const call: GroupCalls["call"] = async (number, { run }, request) => {
       const { leader } = groups[number];
       const luck = random();
       if (leader === undefined || luck < 0.01) throw new StrongroomError("PEER_UNREACHABLE");
-      const reply = await run(leader.moves, request, signal);
+      const reply = await run(leader.migrations, request, signal);
       const again = async (): Promise<void> => {
         const next = groups[number].leader;
-        if (next !== undefined) await run(next.moves, request, signal).catch(() => {});
+        if (next !== undefined) await run(next.migrations, request, signal).catch(() => {});
       };
       if (luck > 0.9) setTimeout(again, random() * 300);
       if (luck > 0.98) throw new StrongroomError("PEER_UNREACHABLE", "the reply was lost");
@@ -190,7 +190,7 @@ for (const seed of sized([1], [1, 2]))
 test("slots: the source deletes no key before it has redirected its blocked clients", async () => {
   const target = new Group(1, () => Promise.reject(new StrongroomError("PEER_UNREACHABLE")));
   const source = new Group(0, (_, { run }, request) =>
-    run((target.leader as Member).moves, request, signal),
+    run((target.leader as Member).migrations, request, signal),
   );
   for (const [group, to] of [[source, allSlots] as const, [target, "none"] as const]) {
     await group.start();
@@ -201,13 +201,13 @@ test("slots: the source deletes no key before it has redirected its blocked clie
   await leader.run("xgroup", "create", "b", "g", "$", "mkstream");
   const known = Promise.withResolvers<void>();
   source.known = known.promise;
-  await leader.moves.begin(1, parseSlots("3300"));
+  await leader.migrations.begin(1, parseSlots("3300"));
   await until(() => leader.node.engine.slots.rows.has("leftover"));
   source.tick();
   await pause(100);
   expect([leader.held, await leader.run("dbsize")]).toEqual([true, ":1\r\n"]);
   known.resolve();
-  await leader.moves.running;
+  await leader.migrations.running;
   source.tick();
   await until(async () => (await leader.run("dbsize")) === ":0\r\n");
   await closeAll([...source.members, ...target.members]);

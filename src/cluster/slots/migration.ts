@@ -1,0 +1,293 @@
+/**
+ * Migrates slots to another group while clients are using them. The source's leader drives the
+ * migration. Each step is a log entry in one of the groups (`keyspace/slots/steps.ts`), so if
+ * either leader dies, the source's next leader completes the migration or rolls it back.
+ *
+ * Hazards: a write during the copy must reach the target, so changed keys are copied again. The
+ * last of them are copied while all of the source's clients wait. The source gives up the slots
+ * only if no key has changed since then.
+ * @module
+ */
+
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import type { Scheduler } from "../../base/ports.ts";
+import { difference, formatSlots, haveCommon } from "../../base/slots.ts";
+import { withTimeout } from "../../base/timeout.ts";
+import type { MovedKey } from "../../state/commands/server/moved-keys.ts";
+import {
+  type IncomingMigration,
+  type OutgoingMigration,
+  removedRow,
+  SlotState,
+  type SlotTable,
+} from "../../state/keyspace/slots/state.ts";
+import * as steps from "../../state/keyspace/slots/steps.ts";
+import type { SlotCopies } from "./copies.ts";
+import type { GroupSide } from "./group-side.ts";
+
+export interface MigrationDeps {
+  /** The number of the source group, which this node leads. */
+  readonly source: number;
+  readonly own: GroupSide;
+  readonly group: (number: number) => GroupSide;
+  /** Starts tracking changes to the keys in these slots. */
+  readonly watch: (slots: SlotTable) => SlotCopies;
+  readonly unwatch: (copies: SlotCopies) => void;
+  /** Pauses all of this node's clients until the returned function is called. */
+  readonly hold: () => () => void;
+  /** True while an erasure is searching for keys, which must not leave with their slots. */
+  readonly isErasing: () => boolean;
+  /** Resolves when this node would send clients to the new owner. */
+  readonly isKnown: (migration: OutgoingMigration) => Promise<void>;
+  readonly scheduler: Scheduler;
+  readonly monotonicMs: () => number;
+}
+
+/** Clients are paused only once about this many keys are left. */
+const lastKeysMax = 200;
+/** The time limit for recopying changed keys until at most `lastKeysMax` are left. */
+const catchUpMsMax = 30_000;
+/** The maximum time for which clients are paused. */
+const holdMsMax = 3000;
+/** The pause between parts, during which clients are served. */
+const pauseMs = 1;
+/** The delay before the next attempt to reach the target. */
+const retryMs = 100;
+
+const tooFast = "keys are changing too fast";
+const failed = (why: string): StrongroomError => new StrongroomError("SLOTS_MOVE_FAILED", why);
+const undone = (): StrongroomError => failed("another node has rolled back the migration");
+const newLeader = (): StrongroomError => failed("the group's leader has changed");
+
+/** One slot migration, from its first step to its last. */
+class Migration {
+  private readonly deps: MigrationDeps;
+  private readonly migration: OutgoingMigration;
+  private readonly target: GroupSide;
+  private readonly copies: SlotCopies;
+  /** The target's row while it is accepting keys from this migration. */
+  private incoming: IncomingMigration;
+  /** True once clients are no longer paused. */
+  private isOver = false;
+
+  constructor(deps: MigrationDeps, migration: OutgoingMigration, copies: SlotCopies) {
+    this.deps = deps;
+    this.migration = migration;
+    this.target = deps.group(migration.target);
+    this.copies = copies;
+    const { number, slots } = migration;
+    this.incoming = { number, state: "receiving", slots, parts: 0 };
+  }
+
+  /** The target's expected state, unless another node has ended the migration. */
+  private get expected(): SlotState {
+    const { name, to } = new SlotState(new Map()).setIncoming(this.deps.source, this.incoming);
+    return new SlotState(new Map([[name, to]]));
+  }
+
+  async run(): Promise<void> {
+    const { copies, deps } = this;
+    await this.receive();
+    for (let part = copies.next(); part !== null; part = copies.next()) {
+      await this.send(part);
+      await deps.scheduler.delay(pauseMs);
+    }
+    while (deps.isErasing()) {
+      await this.send(copies.nextChanged());
+      await deps.scheduler.delay(copies.changes > 0 ? pauseMs : retryMs);
+    }
+    const end = deps.monotonicMs() + catchUpMsMax;
+    while (copies.changes > lastKeysMax && deps.monotonicMs() < end)
+      await this.send(copies.nextChanged());
+    await this.handOver();
+  }
+
+  /** The target first deletes any keys left over from earlier migrations. */
+  private async receive(): Promise<void> {
+    const { deps, migration, target } = this;
+    for (;;) {
+      const state = await target.state();
+      // The source's next leader may already have ended this migration.
+      if ((state.incoming(deps.source)?.number ?? 0) >= migration.number) throw undone();
+      if (state.rows.has(removedRow)) throw failed("the target was removed from the cluster");
+      const changes = steps.receiveSlots(state, deps.source, migration);
+      const isClean = !haveCommon(state.leftover, migration.slots);
+      if (isClean && (await target.change(changes))) return;
+      await deps.scheduler.delay(retryMs);
+    }
+  }
+
+  private async send(keys: readonly MovedKey[]): Promise<void> {
+    if (this.copies.isFlushed) throw failed("all keys were deleted during the migration");
+    if (keys.length === 0) return;
+    const next = { ...this.incoming, parts: this.incoming.parts + 1 };
+    if (!(await this.target.write(this.expected.setIncoming(this.deps.source, next), keys)))
+      throw failed("the keys on the target were deleted during the migration");
+    this.incoming = next;
+  }
+
+  private async handOver(): Promise<void> {
+    const { deps, copies } = this;
+    const end = deps.monotonicMs() + holdMsMax;
+    const release = deps.hold();
+    try {
+      // An unresponsive group must not keep clients paused for longer.
+      const isReady = await withTimeout(deps.scheduler, holdMsMax, () => this.prepare(end));
+      if (!isReady) throw failed(copies.changes > 0 ? tooFast : "a group did not respond in time");
+      await this.give();
+      await withTimeout(deps.scheduler, holdMsMax, this.taken());
+    } finally {
+      this.isOver = true;
+      release();
+    }
+  }
+
+  /**
+   * Brings the target up to date while clients are paused. @returns false if `endMs` is reached.
+   */
+  private async prepare(endMs: number): Promise<boolean> {
+    const { deps, copies, migration, target } = this;
+    // After this, the log contains every write that clients sent earlier.
+    if (!(await deps.own.change(steps.confirmMigration(await deps.own.state(), migration))))
+      throw undone();
+    for (;;) {
+      if (this.isOver) return false;
+      if (copies.changes === 0) copies.values.end();
+      if (copies.changes === 0) break;
+      await this.send(copies.nextChanged(holdMsMax));
+    }
+    await this.awaitExpiries(endMs);
+    const { expected, incoming } = this;
+    if (!(await target.change(steps.completeMigration(expected, deps.source, incoming))))
+      throw undone();
+    return true;
+  }
+
+  /** A copied key that has expired here must not reappear because the target's clock is behind. */
+  private async awaitExpiries(endMs: number): Promise<void> {
+    const { own, scheduler, monotonicMs } = this.deps;
+    const nowMs = await own.nowMs();
+    while (this.copies.values.firstExpiryMs <= nowMs) {
+      const behindMs = nowMs - (await this.target.nowMs());
+      if (behindMs <= 0) return;
+      if (monotonicMs() + behindMs > endMs)
+        throw failed(`the clock of group ${this.migration.target} is ${behindMs} ms behind`);
+      await scheduler.delay(behindMs);
+    }
+  }
+
+  /** Another migration may change this group's slots concurrently. */
+  private async give(): Promise<void> {
+    const { deps, copies, migration } = this;
+    for (;;) {
+      const state = await deps.own.state();
+      if (state.outgoing?.number !== migration.number || state.outgoing.state !== "copying")
+        throw undone();
+      // Nothing may run between this check and the proposal.
+      if (copies.changes > 0 || copies.isFlushed) throw failed("a key changed during the handover");
+      if (deps.isErasing()) throw failed("an erasure started during the handover");
+      if (await deps.own.change(steps.giveSlots(state, migration))) return;
+    }
+  }
+
+  /** Resolves when the target owns the slots, and this node can send clients there. */
+  private async taken(): Promise<void> {
+    const { deps } = this;
+    const given = (await deps.own.state()).outgoing as OutgoingMigration;
+    while (!(await isSettled(deps, given))) await deps.scheduler.delay(pauseMs);
+    await deps.isKnown(given);
+  }
+}
+
+/**
+ * Records a new migration in the log.
+ * @throws SLOTS_MOVE_RUNNING, SLOTS_NOT_OWNED, NODE_NOT_LEADER.
+ */
+export async function beginMigration(
+  { own }: MigrationDeps,
+  target: number,
+  slots: SlotTable,
+): Promise<OutgoingMigration> {
+  const state = await own.state();
+  const { outgoing, owned } = state;
+  if (outgoing !== null && outgoing.state !== "ended")
+    throw new StrongroomError("SLOTS_MOVE_RUNNING", `to group ${outgoing.target}`);
+  const missing = difference(slots, owned);
+  if (missing.includes(1)) throw new StrongroomError("SLOTS_NOT_OWNED", formatSlots(missing));
+  if (!(await own.change(steps.beginMigration(state, target, slots))))
+    throw new StrongroomError("SLOTS_MOVE_RUNNING");
+  return (await own.state()).outgoing as OutgoingMigration;
+}
+
+/**
+ * Runs a migration that has been recorded. If it fails, the source keeps the slots and records the
+ * reason.
+ * @throws NODE_NOT_LEADER, after which the next leader completes or rolls back the migration.
+ */
+export async function runMigration(
+  deps: MigrationDeps,
+  migration: OutgoingMigration,
+): Promise<void> {
+  const copies = deps.watch(migration.slots);
+  try {
+    await new Migration(deps, migration, copies).run();
+  } catch (error) {
+    if (!isStrongroomError(error)) throw error;
+    await undo(deps.own, migration.number, error.message);
+  } finally {
+    deps.unwatch(copies);
+  }
+  await finishMigration(deps);
+}
+
+/** Rolls back a migration, unless its slots have already been handed over. */
+async function undo(own: GroupSide, number: number, problem: string): Promise<void> {
+  for (;;) {
+    const state = await own.state();
+    const migration = state.outgoing;
+    if (migration?.number !== number || migration.state !== "copying") return;
+    await own.change(steps.undoMigration(state, migration, problem));
+  }
+}
+
+/**
+ * Finishes this group's last migration, either by rolling it back or by letting the target take the
+ * slots that were handed over. Retries until the target responds.
+ * @throws NODE_NOT_LEADER, after which the next leader finishes it.
+ */
+export async function finishMigration(deps: MigrationDeps): Promise<void> {
+  const { own, scheduler } = deps;
+  for (;;) {
+    const state = await own.state();
+    const migration = state.outgoing;
+    if (migration === null || migration.state === "ended") return;
+    if (migration.state === "copying") await undo(own, migration.number, newLeader().message);
+    else if (await isSettled(deps, migration))
+      await own.change(steps.endMigration(state, migration));
+    else await scheduler.delay(retryMs);
+  }
+}
+
+/** Reports the result to the target. @returns whether the target has recorded it. */
+async function isSettled(
+  { group, source }: MigrationDeps,
+  migration: OutgoingMigration,
+): Promise<boolean> {
+  try {
+    const side = group(migration.target);
+    const state = await side.state();
+    const known = state.incoming(source);
+    const number = known?.number ?? 0;
+    if (number > migration.number) return true;
+    if (number === migration.number && (known?.state === "taken" || known?.state === "dropped"))
+      return true;
+    if (migration.state === "undone")
+      return await side.change(steps.dropMigration(state, source, migration));
+    return known?.state === "complete" && number === migration.number
+      ? await side.change(steps.takeSlots(state, source, known))
+      : false;
+  } catch (error) {
+    if (!isStrongroomError(error)) throw error;
+    return false;
+  }
+}
