@@ -10,15 +10,26 @@ import { isStrongroomError } from "../base/errors.ts";
 import { chooser } from "../platform/testing/chooser.ts";
 import { type CrashVariant, MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { sized } from "../platform/testing/sized.ts";
-import { pause } from "../platform/testing/wait.ts";
+import type { NodeOptions } from "../replica/api/api.ts";
+
 import { SegmentStore } from "../storage/store/segments/store.ts";
 import type { SegmentRun } from "../storage/store/segments/worker/run.ts";
 import { openTestNode, type TestNode } from "./testing/harness.ts";
 import { contents, hset, rpush, sadd, texts, zadd } from "./testing/large-collections.ts";
 import { countPages, databasesOf, reclaimAll } from "./testing/page-audit.ts";
 
+/** Time passes only after a command, so that no key expires while its pages are being counted. */
+let nowMs = Date.UTC(2026, 0);
+const clock = { nowMs: () => nowMs, monotonicMs: () => nowMs, sinceBootMs: () => nowMs };
+/** Longer than any TTL in these tests, and than the default flush interval. */
+const stepMs = 10;
+
+const open = (disk: MemoryDisk, options: Partial<NodeOptions> = {}): Promise<TestNode> =>
+  openTestNode(disk, options, clock);
+const contentsOf = (node: TestNode): string => contents(node, nowMs);
+
 async function payloadOf(...command: string[]): Promise<Buffer> {
-  const node = await openTestNode(new MemoryDisk());
+  const node = await open(new MemoryDisk());
   await node.run(...(command as [string]));
   const reply = Buffer.from(await node.run("dump", command[1]), "latin1");
   await node.node.close();
@@ -82,8 +93,7 @@ async function perform(node: TestNode, step: Step): Promise<boolean> {
     return !(await node.exec(...(step as string[][]))).startsWith("-");
   else {
     const reply = await node.run(...(step as [string, ...string[]]));
-    // The key must have expired before its database is compared.
-    if (step[0] === "pexpire") await pause(3);
+    nowMs += stepMs;
     return !reply.startsWith("-");
   }
   return true;
@@ -92,11 +102,11 @@ async function perform(node: TestNode, step: Step): Promise<boolean> {
 /** @returns the reasons why the node is not in one of the `allowed` states, or has wrong pages. */
 async function judge(node: TestNode, allowed: readonly string[]): Promise<string[]> {
   const problems: string[] = [];
-  if (!allowed.includes(contents(node))) problems.push("other elements");
+  if (!allowed.includes(contentsOf(node))) problems.push("other elements");
   await reclaimAll(node.node);
   const { missing, leaked } = countPages(node.node);
   if (missing + leaked > 0) problems.push(`${missing} pages missing, ${leaked} leaked`);
-  if (!allowed.includes(contents(node)))
+  if (!allowed.includes(contentsOf(node)))
     problems.push("other elements after the deletion of pages");
   // The next step finds no key in memory.
   await node.node.engine.evictAll();
@@ -109,12 +119,12 @@ const calm = { flushIntervalMs: 3_600_000, flushBytes: 1 << 20 };
 
 test("pages: none leaks and none is lost, whatever replaces a collection", async () => {
   const steps = scenario(await payloadOf(...zadd("z")));
-  const node = await openTestNode(new MemoryDisk(), calm);
+  const node = await open(new MemoryDisk(), calm);
   let most = 0;
   for (const [n, step] of steps.entries()) {
     expect(await perform(node, step), `step ${n}`).toBe(true);
     const place = `step ${n}: ${String(step).slice(0, 40)}`;
-    expect(await judge(node, [contents(node)]), place).toEqual([]);
+    expect(await judge(node, [contentsOf(node)]), place).toEqual([]);
     most = Math.max(most, countPages(node.node).collections);
   }
   expect(most).toBeGreaterThan(3);
@@ -123,13 +133,13 @@ test("pages: none leaks and none is lost, whatever replaces a collection", async
 
 test("pages: none leaks and none is lost after a flush that found a full disk", async () => {
   const disk = new MemoryDisk();
-  const node = await openTestNode(disk, calm);
+  const node = await open(disk, calm);
   for (const command of [hset("h"), sadd("s"), rpush("l"), zadd("z")])
     await node.run(...(command as [string]));
   await node.node.engine.evictAll();
   for (const command of [["set", "h", "v"], ["del", "s"], rpush("new"), ["rename", "l", "z"]])
     await node.run(...(command as [string]));
-  const before = contents(node);
+  const before = contentsOf(node);
   for (let attempt = 0; attempt < 3; attempt++) {
     disk.capacityBytes = [...disk.contents().values()].reduce((sum, { length }) => sum + length, 0);
     await expect(reclaimAll(node.node)).rejects.toMatchObject({ code: "STORE_DISK_FULL" });
@@ -141,7 +151,7 @@ test("pages: none leaks and none is lost after a flush that found a full disk", 
 });
 
 test("pages: a run has room for the list of all collections that it replaces", async () => {
-  const node = await openTestNode(new MemoryDisk(), calm);
+  const node = await open(new MemoryDisk(), calm);
   const keys = Array.from({ length: 50 }, (_, n) => `${n}`);
   for (const key of keys) await node.run("zadd", key, "1", "m".repeat(600));
   await node.node.engine.evictAll();
@@ -174,7 +184,7 @@ async function runUntilCrash(disk: MemoryDisk, steps: readonly Step[]): Promise<
   let node: TestNode | null = null;
   let done = 0;
   try {
-    node = await openTestNode(disk, calm);
+    node = await open(disk, calm);
     while (done < steps.length && (await perform(node, steps[done]))) done++;
     if (!disk.crashed) await node.node.close();
   } catch (error) {
@@ -189,13 +199,13 @@ test("pages: none leaks and none is lost after a crash at any moment", async () 
   const steps = scenario(await payloadOf(...zadd("z")));
   // The order of elements depends on a secret of the database.
   const fresh = new MemoryDisk();
-  await (await openTestNode(fresh, calm)).node.close();
+  await (await open(fresh, calm)).node.close();
   const whole = fresh.fork({ kind: "kept" });
-  const node = await openTestNode(whole, calm);
-  const states = [contents(node)];
+  const node = await open(whole, calm);
+  const states = [contentsOf(node)];
   for (const step of steps) {
     await perform(node, step);
-    states.push(contents(node));
+    states.push(contentsOf(node));
   }
   await node.node.close();
   const problems: string[] = [];
@@ -205,7 +215,7 @@ test("pages: none leaks and none is lost after a crash at any moment", async () 
     disk.stopAfter(stop);
     const done = await runUntilCrash(disk, steps);
     const after = disk.fork(fates[incarnations % fates.length]);
-    const again = await openTestNode(after, calm);
+    const again = await open(after, calm);
     const found = await judge(again, states.slice(done, done + 2));
     problems.push(...found.map((problem) => `${problem}: stop ${stop}, step ${done}`));
     await again.node.close();
@@ -256,9 +266,9 @@ test.each(sized([1], [1, 2, 3, 4]))(
     const payload = await payloadOf(...zadd("z"));
     let disk = new MemoryDisk();
     for (let incarnation = 0; incarnation < 8; incarnation++) {
-      const node = await openTestNode(disk);
+      const node = await open(disk);
       if (incarnation > 0)
-        expect(await judge(node, [contents(node)]), `incarnation ${incarnation}`).toEqual([]);
+        expect(await judge(node, [contentsOf(node)]), `incarnation ${incarnation}`).toEqual([]);
       disk.stopAfter(100 + Math.floor(random() * 900));
       try {
         for (let n = 0; n < 150 && !disk.crashed; n++) {

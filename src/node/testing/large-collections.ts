@@ -25,9 +25,9 @@ export const zadd = (key: string): string[] => [
 ];
 
 /** All elements of all databases. */
-export function contents(node: TestNode): string {
+export function contents(node: TestNode, nowMs = Date.now()): string {
   const databases = databasesOf(node.node);
-  databases.nowMs = Date.now();
+  databases.nowMs = nowMs;
   const rows: string[] = [];
   for (let number = 0; number < databases.databaseCount; number++) {
     const db = databases.database(number);

@@ -9,6 +9,7 @@ import { frameHeaderBytes } from "../../formats/files/framing.ts";
 import type { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { PageReclaimer } from "../../replica/flush/page-reclaimer.ts";
 import type { RecordLoader } from "../../replica/read/record-loader.ts";
+import type { Replica } from "../../replica/replica.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
 import { DroppedPages } from "../../state/keyspace/pages/reclaim.ts";
 import { collectionBytes, collectionOffset } from "../../state/keyspace/pages/root.ts";
@@ -83,8 +84,8 @@ export function corruptPages(node: StrongroomNode, disk: MemoryDisk, picks = (_:
 }
 
 /**
- * Deletes the pages of dropped collections without waiting for the node's timer, flushes, and
- * evicts all entries.
+ * Deletes expired keys and the pages of dropped collections without waiting for the node's timers,
+ * flushes, and evicts all entries. If keys can still expire, the node's clock must be stopped.
  */
 export async function reclaimAll(node: StrongroomNode): Promise<void> {
   const { databases, source } = partsOf(node);
@@ -93,12 +94,14 @@ export async function reclaimAll(node: StrongroomNode): Promise<void> {
   };
   const reclaimer = new PageReclaimer(databases, source, fail);
   const { dropped } = databases.resident;
+  const { maintenance, flusher } = (node as unknown as { replica: Replica }).replica;
+  await maintenance.deleteExpired();
   do {
     while (dropped.waiting > 0) reclaimer.step();
-    // The flush may find more collections that were replaced, and keys expire in the background.
+    // The flush may find more collections that were replaced.
     await node.engine.evictAll();
-    // The node's own reclaimer may have deleted pages during the flush.
-  } while (dropped.waiting > 0 || databases.resident.dirty.length > 0);
+    // Meanwhile, the node's own reclaimer may have deleted pages and started another flush.
+  } while (dropped.waiting + databases.resident.dirty.length + flusher.flushing.length > 0);
 }
 
 /** Call it directly after `reclaimAll`. */
