@@ -4,6 +4,7 @@
  * the pipeline fill the memory, so `send` makes the caller wait.
  * @module
  */
+import { assert } from "../base/assert.ts";
 import { type ErrorCode, StrongroomError } from "../base/errors.ts";
 import { connectOutgoing, type Outgoing, type OutgoingTls } from "../platform/net/outgoing.ts";
 import { ReplyReader } from "../resp/replies.ts";
@@ -122,6 +123,7 @@ export class RedisClient {
     if (this.failure !== null) throw this.failure;
     this.add(words);
     if (this.pendingBytes + this.requests.length < pendingBytesMax) return null;
+    assert(this.room === null, "a caller of send has not waited for the pipeline to drain");
     this.flush();
     return new Promise((resolve, reject) => {
       this.room = { resolve, reject };
@@ -204,6 +206,7 @@ export class RedisClient {
     }
     while (this.parts[0] !== undefined && this.parts[0].last <= this.confirmed)
       this.pendingBytes -= this.parts.shift()?.bytes ?? 0;
+    assert(this.parts.length > 0 || this.pendingBytes === 0, "pending bytes without a request");
     if (this.room === null || this.pendingBytes > pendingBytesMax / 2) return;
     this.room.resolve();
     this.room = null;

@@ -3,6 +3,7 @@
  * the keys before that position. This also shows other processes that this one is at work.
  * @module
  */
+import { assert } from "../base/assert.ts";
 import type { RedisClient } from "./client.ts";
 import { type LoaderOptions, RdbLoader } from "./rdb/loader.ts";
 import type { RdbScanner } from "./rdb/scanner.ts";
@@ -26,6 +27,7 @@ export interface Load extends Pick<LoaderOptions, "input" | "findings" | "from" 
 /** The connection uses database 0 before and afterwards. */
 export async function loadKeys(load: Load): Promise<RdbScanner> {
   const { client, lane, record, input, report } = load;
+  assert(record.phase === "loading", "keys are loaded over changes that were already applied");
   let savedMs = Date.now();
   const save = async (database: number): Promise<void> => {
     const { position } = input;

@@ -7,6 +7,7 @@
  * (suspect-keys.ts).
  * @module
  */
+import { assert } from "../../base/assert.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Word } from "../../resp/requests.ts";
 import { ReplyError, type Value } from "../../resp/values.ts";
@@ -115,6 +116,7 @@ export class ChangesTarget {
 
   /** @throws IMPORT_TARGET_FAILED, IMPORT_TAKEN_OVER. */
   async apply(parts: readonly Changes[]): Promise<void> {
+    assert(parts[0].position >= this.record.position, "a change would be applied twice");
     await this.requireDatabases(parts.flatMap(({ commands }) => commands));
     let from = 0;
     for (const [at, part] of parts.entries()) {
@@ -245,6 +247,7 @@ export class ChangesTarget {
     given: ImportRecord,
     areLost = false,
   ): Promise<ReplyError | null> {
+    assert(given.owner === this.record.owner, "a commit changes the owner of the import");
     const after = (isWrong: (words: readonly Word[], at: number) => boolean): SuspectKeys =>
       suspectKeysAfter(this.suspectKeys, commands, database, isWrong);
     // Only a running source can say what the result of a command was.

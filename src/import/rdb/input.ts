@@ -4,6 +4,7 @@
  * Hazard: a corrupted length could claim any number of bytes, so lengths are limited.
  * @module
  */
+import { assert } from "../../base/assert.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { stringBytesMax } from "../../state/commands/limits.ts";
 import { Crc64 } from "../../state/commands/rdb/crc64.ts";
@@ -99,6 +100,7 @@ export class RdbInput {
   /** CRC-64 of the bytes that were read. */
   checksum(): bigint {
     const { reader } = this;
+    assert(this.summedTo <= reader.at, "the reader has moved back into checksummed bytes");
     this.crc.add(reader.since(this.summedTo));
     this.summedTo = reader.at;
     return this.crc.value;
@@ -170,6 +172,7 @@ export class RdbInput {
 
   private async fill(bytes: number): Promise<void> {
     const { reader } = this;
+    assert(bytes > 0, "a parser would be retried without new bytes");
     this.checksum();
     const parts: Buffer[] = [];
     for (let left = bytes; left > 0; ) {

@@ -5,6 +5,7 @@
  * the new key to those under the old one.
  * @module
  */
+import { assert } from "../../base/assert.ts";
 import { Signer } from "../../crypto/signature.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { CycleRow } from "../../replica/shared/erasure-rows.ts";
@@ -54,6 +55,11 @@ function uncheckedOf(replica: Replica): string[] {
 function factsOf(replica: Replica, cycle: CycleRow): Omit<Statement, "publicKey"> {
   const { erasures, node, backup } = replica;
   const last = erasures.get("certificate", cycle.number - 1);
+  const isRetired = (id: number) =>
+    (replica.control.keys.get(id)?.state ?? "retired") === "retired";
+  assert(cycle.step === "done", "a certificate for an unfinished cycle");
+  assert(cycle.keys.every(isRetired), "a certificate for a key that is not retired");
+  assert(last !== null || cycle.number === 1, "a gap in the chain of certificates");
   const previous =
     last === null ? null : node.primitives.sha256(signedBytes(JSON.parse(last.text)));
   const covered = erasures.list("erasure").filter((one) => one.cycle === cycle.number);
@@ -111,7 +117,9 @@ export async function certify(replica: Replica, backups: OldBackups): Promise<vo
   for (const cycle of erasures.list("ended").sort((one, other) => one.number - other.number)) {
     if (!(await backups.areGone(cycle))) return;
     const { number, beganMs } = cycle;
-    const statement = signStatement(factsOf(replica, cycle), signerOf(replica) as Signer);
+    const signer = signerOf(replica);
+    assert(signer !== null, "a cycle in a database without encryption");
+    const statement = signStatement(factsOf(replica, cycle), signer);
     const row = { number, beganMs, text: JSON.stringify(statement) };
     const steps = [
       erasures.step("ended", number, cycle, null),

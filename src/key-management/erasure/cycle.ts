@@ -8,6 +8,7 @@
  * @module
  */
 
+import { assert } from "../../base/assert.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { exponentialBackoff } from "../../base/retry.ts";
 import { keksOfRewrap } from "../../control/events.ts";
@@ -58,6 +59,7 @@ export async function beginCycle(replica: Replica): Promise<void> {
   const { erasures, node } = replica;
   requireEncryption(replica);
   const last = erasures.get("cycle");
+  assert(last === null || last.step === "done", "a cycle begins before the previous one is done");
   const holders = await withHolders(replica, last?.holders ?? {});
   const number = (last?.number ?? 0) + 1;
   const begun = { number, step: "prepare", beganMs: node.clock.nowMs(), holders } as const;

@@ -5,6 +5,7 @@
  * as no restore needs them.
  * @module
  */
+import { assert } from "../../base/assert.ts";
 import type { MacKey, Primitives } from "../../platform/crypto/primitives.ts";
 import type { Marks } from "../../replica/shared/erasure-rows.ts";
 
@@ -23,6 +24,10 @@ export function marksOf(
   secret: Buffer,
   prefixes: readonly Uint8Array[],
 ): Marks {
+  assert(
+    prefixes.every(({ length }) => length > 0),
+    "an empty prefix would match every key",
+  );
   const key = primitives.mac(secret);
   const macs = prefixes.map((one) => [one.length, macOf(key, one, one.length)] as const);
   const marks = { key: secret.toString("base64"), macs };

@@ -6,9 +6,10 @@
  * @module
  */
 
+import { assert } from "../../base/assert.ts";
 import { readInternalLocally } from "../../replica/api/call.ts";
 import type { Replica } from "../../replica/replica.ts";
-import type { ErasureRow, SearchRow } from "../../replica/shared/erasure-rows.ts";
+import type { SearchRow } from "../../replica/shared/erasure-rows.ts";
 import { queueKeyName } from "../../state/acl/queue-actions.ts";
 import { Args } from "../../state/commands/args.ts";
 import { look } from "../../state/commands/look.ts";
@@ -37,6 +38,7 @@ const writeMsMax = 2000;
 
 /** Records a search for these erasures. */
 export function beginSearch(replica: Replica, ids: readonly string[]): Promise<boolean> {
+  assert(ids.length > 0 && ids.length <= searchedMax, "a search for no or too many erasures");
   const found = Object.fromEntries(ids.map((id) => [id, 0]));
   const search = { found, keyspaces: [...replica.databases.ids], cursor: "0" };
   return changeRows(replica, replica.erasures.step("search", "", null, search));
@@ -176,7 +178,8 @@ export async function continueSearch(
   const index = replica.machine.appliedIndex;
   const slots = heldSlots(replica);
   const ends = Object.entries(found).map(([id, keys]) => {
-    const row = erasures.get("erasure", id) as ErasureRow;
+    const row = erasures.get("erasure", id);
+    assert(row !== null, "a search for an unknown erasure");
     return erasures.step("erasure", id, row, { ...row, state: "confirming", keys, slots, index });
   });
   await changeRows(replica, erasures.step("search", "", written, null), ...ends);

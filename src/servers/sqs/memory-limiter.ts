@@ -4,6 +4,7 @@
  * one owner never gets all of it.
  * @module
  */
+import { assert } from "../../base/assert.ts";
 import type { Exchange } from "./protocol/http.ts";
 
 /** Smaller requests never wait, because the connection limit already bounds them. */
@@ -29,7 +30,9 @@ export class MemoryLimiter {
    * Calls `run` once memory is available, unless the exchange ends first. The memory is released
    * when it ends.
    */
-  take(owner: string, bytes: number, exchange: Exchange, run: () => void): void {
+  take(owner: string, wantedBytes: number, exchange: Exchange, run: () => void): void {
+    // A reply that is larger than a whole share would otherwise wait forever.
+    const bytes = Math.min(wantedBytes, this.shareBytes);
     if (bytes <= freeBytesMax) {
       run();
       return;
@@ -51,6 +54,8 @@ export class MemoryLimiter {
   private hold(share: Share, bytes: number): void {
     share.held += bytes;
     this.left -= bytes;
+    assert(share.held >= 0, "memory was released twice");
+    assert(share.held <= this.shareBytes && this.left >= 0, "more memory is held than allowed");
   }
 
   private admit(share: Share): void {

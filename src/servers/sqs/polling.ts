@@ -4,6 +4,7 @@
  * only as many are woken as the due messages can serve, minus the receives in progress.
  * @module
  */
+import { assert } from "../../base/assert.ts";
 import { readInternal } from "../../replica/api/call.ts";
 import type { CommandEngine } from "../../replica/api/engine-api.ts";
 import { Queue } from "../../state/commands/queues/queue.ts";
@@ -76,6 +77,7 @@ export class Polling {
 
   done(name: string, countMax: number): void {
     const line = this.lineOf(name);
+    assert(line.pending >= countMax, "a receive has ended that was not counted as in flight");
     line.pending -= countMax;
     this.tidy(name, line);
     this.changed(name);
@@ -91,6 +93,7 @@ export class Polling {
       const end = (hasTurn: boolean): void => {
         if (!line.waiters.delete(waiter)) return;
         cancel();
+        assert(this.size > 0, "a waiting receive was not counted");
         this.size--;
         if (hasTurn) line.pending += countMax;
         this.tidy(name, line);

@@ -52,3 +52,11 @@ test("hostile: an owner that keeps its room delays only itself", () => {
   first.close();
   expect(admitted.join("")).toBe("aaaabcd");
 });
+
+test("hostile: a reply that is larger than its owner's share does not wait forever", () => {
+  const limiter = new MemoryLimiter(1 << 20);
+  const admitted: string[] = [];
+  for (const name of ["large", "next"])
+    limiter.take("owner", 2 << 20, new Exchange(), () => admitted.push(name));
+  expect(admitted).toEqual(["large"]);
+});

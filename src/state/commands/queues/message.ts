@@ -7,6 +7,7 @@
  * The state of a message in a queue: everything except its content.
  * @module
  */
+import { assert } from "../../../base/assert.ts";
 
 /** Identifies a message in its queue, and orders messages by their age. */
 export interface MessageKey {
@@ -68,6 +69,7 @@ export function dueKey({ dueMs, sentMs, sequence }: Message): Buffer {
 
 export function encodeState(message: Message): Buffer {
   const { group, source } = message;
+  assert(group.length <= 0xff, "the length of a message group does not fit into its byte");
   const bytes = Buffer.allocUnsafe(groupAt + group.length + source.length);
   bytes.writeUIntBE(message.dueMs, 0, 6);
   bytes.writeUInt32BE(message.receives, 6);

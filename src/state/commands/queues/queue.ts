@@ -9,6 +9,7 @@
  * halting the node.
  * @module
  */
+import { assert } from "../../../base/assert.ts";
 import type { Database } from "../../keyspace/api.ts";
 import type { StreamView } from "../../keyspace/collections.ts";
 import { CommandError } from "../../keyspace/errors.ts";
@@ -135,6 +136,20 @@ export class Queue {
     return content === null ? null : Buffer.from(content);
   }
 
+  /** A message that one of the queue's own indexes refers to. */
+  private indexed(key: MessageKey): Message {
+    const message = this.message(key);
+    assert(message !== null, "an index of a queue refers to a missing message");
+    return message;
+  }
+
+  /** A copy of the content of a message that this command has found in the queue. */
+  contentOf(message: Message): Buffer {
+    const content = this.content(message);
+    assert(content !== null, "a message has no content");
+    return content;
+  }
+
   private startOf(section: number): number {
     return this.tree.countBelow(section, noBytes);
   }
@@ -191,7 +206,7 @@ export class Queue {
     const found: Message[] = [];
     for (const { key } of due) {
       if (found.length >= countMax) break;
-      const first = this.message(decodeKey(key, 6)) as Message;
+      const first = this.indexed(decodeKey(key, 6));
       for (const one of this.isFifo
         ? this.members(first.group, countMax - found.length)
         : [first]) {
@@ -216,7 +231,7 @@ export class Queue {
       let due = 0;
       for (const key of firsts) {
         if (this.isFifo && due >= count) break;
-        const first = this.message(key) as Message;
+        const first = this.indexed(key);
         const messages = this.isFifo ? this.members(first.group, aheadInGroup) : [first];
         for (const one of messages) this.load(one, targetOf(one));
         const hidden = messages.findIndex(({ dueMs }) => dueMs > this.nowMs);
@@ -254,8 +269,8 @@ export class Queue {
 
   /** The first messages of a group of a FIFO queue. */
   private members(group: string, countMax: number, skipped = 0): Message[] {
-    return recordsOf(this.tree, sections.members, group, countMax, "", skipped).map(
-      ({ value }) => this.message(decodeKey(value)) as Message,
+    return recordsOf(this.tree, sections.members, group, countMax, "", skipped).map(({ value }) =>
+      this.indexed(decodeKey(value)),
     );
   }
 
@@ -276,7 +291,11 @@ export class Queue {
     const { tree } = this;
     const heads = this.isFifo ? this.headChanges(changes) : [];
     for (const { from, to } of changes) {
-      const message = (from ?? to) as Message;
+      const message = from ?? to;
+      assert(message !== null, "a change has no message");
+      const keepsKey =
+        to === null || (to.sentMs === message.sentMs && to.sequence === message.sequence);
+      assert(keepsKey, "a change alters the key of a message");
       const key = encodeKey(message);
       if (from !== null) tree.delete(sectionOf(from), dueKey(from));
       if (to === null) {

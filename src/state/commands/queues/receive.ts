@@ -62,7 +62,7 @@ function plan(queue: Queue, target: Queue | null, asked: Fields<typeof fields>) 
       movedBytes += from.bytes;
       const sentMs = target.isFifo ? nowMs : from.sentMs;
       const message = { ...from, sentMs, dueMs: nowMs, earlier: from.receives, source: queue.name };
-      dead.push({ message, content: queue.content(from) as Buffer });
+      dead.push({ message, content: queue.contentOf(from) });
       changes.push({ from, to: null });
     } else {
       const receives = Math.min(from.receives + 1, receivesMax);

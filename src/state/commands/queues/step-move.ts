@@ -28,7 +28,7 @@ function plan(db: Database, source: Queue, task: MoveTask, next: Message[], ids:
     if (!delivery.queue.exists) return ended("AWS.SimpleQueueService.NonExistentQueue");
     deliveries.set(name, delivery);
     const message = newMessage(db.nowMs, db.nowMs, { ...from, id: ids[count++] });
-    delivery.arrivals.push({ message, content: source.content(from) as Buffer });
+    delivery.arrivals.push({ message, content: source.contentOf(from) });
     bytes += from.bytes;
   }
   return ended("");
