@@ -47,6 +47,13 @@ test("document: it is valid only at its place, for its cluster and from the floo
   expect(await verdict(encodeKeyringFile(document, macSource(keystore, primitives)))).toBe(refused);
 });
 
+test("document: that of a restored copy of the database is refused", async () => {
+  const historyId = "1".repeat(32);
+  const ofCopy = encodeDocument({ ...document, historyId }, place, { keystore, primitives });
+  expect(await verdict(ofCopy, { historyId })).toBe("accepted");
+  expect(await verdict(ofCopy, { historyId: "2".repeat(32) })).toBe("CLUSTER_OTHER");
+});
+
 test("document: each changed byte and each truncation gets an error code", async () => {
   for (let at = 0; at < bytes.length; at++) {
     const changed = Buffer.from(bytes);

@@ -1,7 +1,11 @@
 // Goal: a cluster with several groups records the first slots of each group in its log, and every
 // node of the group knows them, also after a restart.
-import { expect, test } from "vitest";
+
+import { expect, onTestFinished, test } from "vitest";
+import type { AdminBackend } from "../servers/admin/backend.ts";
+import { beginMove } from "../servers/admin/slots.ts";
 import type { ClusterGroups } from "../storage/log/cluster-groups.ts";
+import { TestGroups } from "./testing/groups.ts";
 import { closeAll, inStep, leaderOf, recover, TestCluster } from "./testing/nodes.ts";
 
 const groups: ClusterGroups = {
@@ -47,4 +51,19 @@ test("groups: a group that began alone keeps all slots after a recovery", async 
   await leaderOf([again]);
   expect(again.node.engine.slots.text).toBe("0-16383");
   await again.node.close();
+});
+
+test("groups: slots migrate only if users, functions and settings are equal", async () => {
+  const { nodes } = await new TestGroups().open();
+  onTestFinished(() => closeAll(nodes));
+  const [{ node, run }] = nodes;
+  expect(await node.cluster?.compareGroups(0, 1)).toEqual([]);
+  await node.engine.users.set("ann", ["on"]);
+  await run("function", "load", "#!lua name=l\nredis.register_function('f', function() end)");
+  const { sharedSettings } = node.engine;
+  await sharedSettings.set(new Map([[sharedSettings.names[0], "77"]]));
+  const request = { source: 0, target: 1, slots: "5", force: false };
+  await expect(beginMove({ cluster: node.cluster } as AdminBackend, request)).rejects.toThrow(
+    /SLOTS_GROUPS_DIFFER.*ACL users and functions and settings/,
+  );
 });

@@ -1,7 +1,10 @@
 // Goal: nodes that share a log hold the same data, one of them accepts writes, and any other one
 // takes over without a restart.
 // Method: whole nodes with in-memory disks and a shared log in this process.
+
 import { expect, test } from "vitest";
+import { entryHeaderIn } from "../formats/codec/log-entry.ts";
+
 import { closeAll, inStep, leaderOf, TestCluster } from "./testing/nodes.ts";
 
 test("leadership: three empty nodes start at once, share one keyring, and one leads", async () => {
@@ -36,4 +39,20 @@ test("leadership: the servers for clients hear of every change of the role", asy
     expect(heard).toEqual(nodes.map(({ node }) => ({ leads: node.cluster?.leads })));
   }
   await closeAll(nodes);
+});
+
+test("leadership: a node that leads again encrypts in a new session", async () => {
+  const cluster = new TestCluster();
+  const node = await cluster.open("a");
+  let session: bigint | undefined;
+  cluster.group.attempted = (entry) => {
+    session = entryHeaderIn(entry)?.session;
+  };
+  await node.run("set", "k", "1");
+  const first = session;
+  cluster.depose();
+  await leaderOf([node]);
+  expect(await node.run("set", "k", "2")).toBe("+OK\r\n");
+  expect(session).not.toBe(first);
+  await node.node.close();
 });

@@ -2,7 +2,7 @@
 // and all other nodes continue. Key changes reach every node.
 // Method: whole nodes on a shared log, with copied disks.
 
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
 import { Providers } from "../key-management/testing/providers.ts";
 import { fresh, type TestNode, testClient } from "../node/testing/harness.ts";
@@ -48,6 +48,16 @@ test("membership: an old copy of a disk is refused, and halts nobody", async () 
   await closeAll(nodes);
 });
 
+test("membership: an old copy of a disk is refused even if no other node runs", async () => {
+  const cluster = new TestCluster();
+  cluster.group.truncates = false;
+  await (await cluster.open("a")).node.close();
+  const old = cluster.disks.get("a")?.fork({ kind: "kept" }) as MemoryDisk;
+  await (await cluster.open("a")).node.close();
+  cluster.disks.set("a", old);
+  await expect(cluster.open("a")).rejects.toMatchObject({ code: "WRITER_ROLLED_BACK" });
+});
+
 test("membership: a directory that ended during its first registration is still new", async () => {
   const cluster = new TestCluster();
   cluster.group.truncates = false;
@@ -87,6 +97,52 @@ test("membership: a clone of a running node is refused, and halts nobody", async
   await closeAll(nodes);
 });
 
+test("membership: a node does not continue on, or copy from, a forked history", async () => {
+  const cluster = new TestCluster();
+  const { group } = cluster;
+  group.truncates = false;
+  const first = await cluster.open("a");
+  await (await cluster.open("b")).node.close();
+  const common = group.last;
+  await first.run("set", "k", "only copy");
+  await first.node.close();
+  const keyringFile = () => cluster.disks.get("a")?.readFile("/data/encryption/keys.json");
+  const before = keyringFile();
+  // etcd loses the write, and the other node appends different entries at the same indexes.
+  group.lose(common);
+  const other = await leaderOf([await cluster.open("b")]);
+  onTestFinished(() => other.node.close());
+  for (const value of "123") await other.run("set", "k", value);
+  await other.node.keys.rotate(fresh(), "storage", 0);
+  await other.node.checkpoint();
+  for (const reason of ["the log has another entry there", "no other node has it"]) {
+    const { node, run } = await cluster.start("a");
+    const writesRefused = expect.stringContaining(reason);
+    expect(node.status()).toMatchObject({ state: "waiting", writesRefused });
+    expect(await run("get", "k")).toContain("only copy");
+    await node.close();
+    group.drop(group.last);
+  }
+  expect(keyringFile()).toEqual(before);
+});
+
+test("membership: the settings of a join token exclude other clusters and old keys", async () => {
+  const cluster = new TestCluster();
+  const [leader] = await started(cluster, "a");
+  onTestFinished(() => leader.node.close());
+  const { clusterId } = leader.node.status();
+  await expect(cluster.open("b", { clusterId: "0".repeat(32) })).rejects.toThrow("CLUSTER_OTHER");
+  await expect(cluster.open("b", { clusterId, peerKeyMin: 5002 })).rejects.toThrow(
+    "CLUSTER_DOCUMENT_REFUSED",
+  );
+  await leader.node.close();
+  await expect(cluster.open("a", { peerKeyMin: 5002 })).rejects.toThrow("CLUSTER_DOCUMENT_REFUSED");
+  // With a mistyped root, etcd looks empty.
+  const empty = new TestCluster();
+  await expect(empty.open("b", { clusterId })).rejects.toThrow("CLUSTER_OTHER");
+  expect(empty.storage.document).toBeNull();
+});
+
 test("membership: two ids with one slot collide, and the second node is refused", async () => {
   const cluster = new TestCluster();
   const nodes = await started(cluster, "a", "b");
@@ -113,6 +169,19 @@ test("membership: a leader that stops or halts does not halt a node that registe
   expect(failures).toEqual([]);
   await requireUnharmed(nodes);
   await closeAll(nodes);
+});
+
+test("membership: a node stops when the leader refuses it as a clone", async () => {
+  const cluster = new TestCluster();
+  const nodes = await started(cluster, "a");
+  onTestFinished(() => closeAll(nodes));
+  await (await cluster.open("b")).node.close();
+  const refusing = interceptCall(cluster.peers.at("b"), registerWriterCall, () =>
+    Promise.reject(new StrongroomError("WRITER_CLONED")),
+  );
+  const root = cluster.storage.connect(Date.now);
+  const parts = { root, peers: refusing, peerAddress: "b", clientAddress: "b:6379" };
+  await expect(cluster.open("b", {}, { cluster: parts })).rejects.toThrow("WRITER_CLONED");
 });
 
 test("membership: a leader that refuses all writes lets a better node lead", async () => {

@@ -57,6 +57,25 @@ test("remove group: a group with queues stays, also without slots", async () => 
   expect(rows[2].has("removed")).toBe(false);
 });
 
+test("remove group: a running group first refuses migrations, unless one has begun", async () => {
+  for (const isRaced of [false, true]) {
+    const { rows, deps } = cluster([0, 1, 2]);
+    rows[0].set("owned", "0-199");
+    rows.push(new Map([["owned", "none"]]));
+    const sideOf = (group: number) => ({
+      ...deps.sideOf(group),
+      change(changes: readonly RowChange[]) {
+        if (isRaced) rows[2].set("in:0", "1 receiving 5 0");
+        return deps.sideOf(group).change(changes);
+      },
+    });
+    const removal = removeGroup({ ...deps, sideOf }, 2, false);
+    await (isRaced ? expect(removal).rejects.toThrow("GROUP_REMOVAL_REFUSED") : removal);
+    expect(rows[2].get("removed")).toBe(isRaced ? "" : "yes");
+    expect(readGroupList(rows[0]).get(2)?.removed).toBe(!isRaced);
+  }
+});
+
 test.each([
   ["out", "1 copying 2 200-299", "1 ended 2 200-299 the target was removed", "200-16383"],
   ["out", "1 undone 2 200-299 no answer", "1 ended 2 200-299 no answer", "200-16383"],

@@ -1,10 +1,12 @@
 // Goal: a check names added objects and missing groups. Added objects hide nothing.
+
 import { expect, onTestFinished, test, vi } from "vitest";
 import { recordName, recordNumberMax, timelinePrefix } from "../../formats/backup/names.ts";
 import { atIndex, BackupRig, shipped } from "../../node/restore/testing/rig.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
 import { OtherGroups } from "../write/other-groups.ts";
+import { groupsAt, timelinesOf } from "./listing.ts";
 import { verifyTimeline } from "./verify.ts";
 
 async function written() {
@@ -52,4 +54,20 @@ test("a group whose timeline is gone is corruption", async () => {
   expect((await verify()).problems).toMatchObject([{ object: `${timelinePrefix(other)}*` }]);
   add(recordName(other, 1));
   expect((await verify()).problems).toEqual([]);
+});
+
+test("authentic records of two writers are not joined", async () => {
+  const { rig, name, verify } = await written();
+  const base = await rig.planned({}, async ([{ overview }]) => overview.head.content.base);
+  await rig.reseal(name, base);
+  expect((await verify()).problems).toMatchObject([{ object: recordName(name, base) }]);
+  await expect(rig.restore()).rejects.toThrow(/BACKUP_OBJECT_.*follows another record/);
+});
+
+test("added folders are mistaken for neither groups nor timelines", async () => {
+  const { rig, name, add } = await written();
+  for (const added of ["00/x/y", "other/x/y", "0/0/log/1"]) add(added);
+  const lister = { objects: rig.objects, signal: rig.stop.signal };
+  expect(await groupsAt(lister)).toEqual([0]);
+  expect(await timelinesOf(lister, 0)).toEqual([name]);
 });

@@ -1,10 +1,14 @@
 // Goal: a timeline has one history. An old copy is refused, a failover never, and clones part.
+
 import { expect, onTestFinished, test, vi } from "vitest";
-import { closeAll, leaderOf, TestCluster } from "../../cluster/testing/nodes.ts";
+import type { LogIndex } from "../../base/brand.ts";
+import { closeAll, inStep, leaderOf, TestCluster } from "../../cluster/testing/nodes.ts";
+import { BackupRig } from "../../node/restore/testing/rig.ts";
 import { openTestNode, type TestNode } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
 import { until } from "../../platform/testing/wait.ts";
+import type { OpenedRecord } from "../read/timeline.ts";
 import { examine, timelinesIn } from "./testing/examine.ts";
 import {
   backupDeps,
@@ -50,6 +54,43 @@ test.each([0, 60])("backup: an old copy with %i own writes is refused", async (w
   await caughtUp(forced);
   expect([timelinesIn(destination.objects).length, forced.alarms]).toEqual([2, []]);
   for (const [name, bytes] of before) expect(destination.objects.get(name)).toEqual(bytes);
+});
+
+test("backup: a head record that does not match the node's history is not continued", async () => {
+  const { destination, disk } = await stopped();
+  const [name] = timelinesIn(destination.objects);
+  const contentWith = (fields: object) => (head: OpenedRecord) => ({
+    ...head,
+    content: { ...head.content, ...fields },
+  });
+  const changes: Record<string, (head: OpenedRecord) => OpenedRecord> = {
+    "and the log ends at": contentWith({ lastIndex: 1000 }),
+    "another copy of the data": (head) =>
+      contentWith({ usedWriterEpoch: head.header.number })(head),
+    "another database": (head) => ({
+      ...head,
+      header: { ...head.header, database: Buffer.alloc(16) },
+    }),
+    "has other entries": contentWith({ logDigest: Buffer.alloc(32) }),
+  };
+  for (const [reason, change] of Object.entries(changes)) {
+    const objects = new MemoryObjects(new Map(destination.objects));
+    const rig = new BackupRig(objects, openKek);
+    await rig.reseal(name, await rig.reading((all) => all.of(name).headNumber()), change);
+    await expect(openWithBackup(disk.fork({ kind: "kept" }), objects)).rejects.toThrow(reason);
+  }
+});
+
+test("backup: a timeline whose newest records were deleted is not continued", async () => {
+  const { destination, disk } = await stopped();
+  const older = new MemoryObjects(new Map(destination.objects));
+  const second = await openWithBackup(disk, destination);
+  await caughtUp(second);
+  await second.node.close();
+  const node = await openWithBackup(disk, older);
+  await caughtUp(node);
+  expect(timelinesIn(older.objects)).toHaveLength(2);
+  expect(eventsOf(node)).toEqual(["backup-new-timeline"]);
 });
 
 test("backup: the newest copy continues with a gap after a time without backup", async () => {
@@ -162,6 +203,56 @@ test("backup: each new leader continues the timeline, also behind a late record"
   await caughtUp(leader);
   expect(statusOf(leader).newestMs).toBeLessThanOrEqual(Date.now());
   await until(() => cluster.group.first > (base?.lastIndex ?? 0) + keys.length);
+});
+
+const forgeries: Record<string, (entries: Buffer[]) => void> = {
+  modified(entries) {
+    const entry = entries[entries.length - 1];
+    entry[entry.length - 20] ^= 1;
+  },
+  replayed(entries) {
+    entries[entries.length - 1] = entries[entries.length - 2];
+  },
+};
+
+test.for(Object.keys(forgeries))(
+  "backup: an entry that etcd has %s is not uploaded",
+  async (how) => {
+    const destination = new MemoryObjects();
+    const cluster = new TestCluster();
+    cluster.group.truncates = false;
+    const nodes = await openMembers(cluster, destination, ["a", "b"]);
+    const [first, next] = nodes;
+    await first.run("SET", "k", "1");
+    await caughtUp(first);
+    destination.fault = () => "down";
+    for (const value of "23") await first.run("SET", "k", value);
+    await inStep(nodes);
+    // The next leader has no copy of these entries, so it reads them from the log.
+    forgeries[how](cluster.group.entries);
+    cluster.group.mayLead = (id) => id === "b";
+    cluster.depose();
+    await leaderOf([next]);
+    destination.fault = () => null;
+    await caughtUp(next);
+    expect((await examineOnly(destination.objects)).base?.gaps).toHaveLength(1);
+  },
+);
+
+test("backup: the log retains entries that are not uploaded, until etcd runs short", async () => {
+  const destination = new MemoryObjects();
+  const cluster = new TestCluster();
+  const [leader] = await openMembers(cluster, destination, ["a"]);
+  await caughtUp(leader);
+  destination.fault = () => "down";
+  const needed = cluster.group.last + 1;
+  for (const value of "123") await leader.run("SET", "k", value);
+  await leader.node.checkpoint();
+  await cluster.group.leader?.truncate((cluster.group.last + 1) as LogIndex);
+  expect(cluster.group.first).toBeLessThanOrEqual(needed);
+  Object.assign(cluster.group.leader?.space ?? {}, { usedShare: 0.2 });
+  await until(() => cluster.group.first > needed);
+  destination.fault = () => null;
 });
 
 test("backup: a new cluster is not founded over a timeline", async () => {

@@ -1,7 +1,9 @@
 // Goal: the backup follows the KEKs, and a proof is not clean while the backup holds the key.
+
 import { expect, test } from "vitest";
-import { decodeKeyObject } from "../../formats/backup/key.ts";
+import { decodeKeyObject, encodeKeyObject } from "../../formats/backup/key.ts";
 import { fresh, type TestNode } from "../../node/testing/harness.ts";
+import { systemRandom } from "../../platform/crypto/random.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
 import { until } from "../../platform/testing/wait.ts";
@@ -13,6 +15,7 @@ import {
   movableClock,
   openWithBackup,
 } from "./testing/rig.ts";
+import { wrapKey } from "./wrapped-keys.ts";
 
 const [a, b] = ["test:a", "test:b"].map((spec) => kekNamed(spec).id);
 const needsKek = { code: "BACKUP_NEEDS_KEK" };
@@ -77,6 +80,30 @@ test("backup: a KEK stays while another timeline opens only with it", async () =
   await expect(node.keys.replaceKek(fresh(), a, "test:b")).rejects.toMatchObject(needsKek);
   for (const name of other) destination.objects.delete(name);
   await node.keys.replaceKek(fresh(), a, "test:b");
+});
+
+test("backup: a corrupt wrapped key is replaced before the last valid one is deleted", async () => {
+  const destination = new MemoryObjects();
+  const opened = await withHistory(destination);
+  await opened.node.keys.addKek(fresh(), "test:b");
+  for (const [name, bytes] of destination.objects) {
+    const object = name.includes("/keys/") ? decodeKeyObject(bytes, name) : null;
+    if (object?.wrap.kekId !== b) continue;
+    const wrap = { kekId: b, bytes: Buffer.alloc(object.wrap.bytes.length) };
+    destination.objects.set(name, encodeKeyObject({ ...object, wrap }));
+  }
+  await opened.node.keys.removeKek(fresh(), a);
+  await caughtUp(opened);
+  expect((await examineOnly(destination.objects, "test:b")).text).toContain("early");
+});
+
+test("backup: a wrapped key that its KEK cannot unwrap is never stored", async () => {
+  const kek = kekNamed("test:a");
+  const wrap = kek.wrap.bind(kek);
+  kek.wrap = (_, binding) => wrap(Buffer.alloc(32), binding);
+  const place = { database: Buffer.alloc(16), group: 0, timeline: "0".repeat(32), writerEpoch: 1 };
+  const wrapping = wrapKey(place, Buffer.alloc(32, 1), kek, systemRandom);
+  await expect(wrapping).rejects.toThrow("KEY_WRAP_DAMAGED");
 });
 
 async function retireFirst({ node }: TestNode, purpose: "storage" | "log"): Promise<number> {

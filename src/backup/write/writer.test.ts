@@ -1,7 +1,9 @@
 // Goal: the backup has every write, stays whole at each step, and never stops or fills the node.
 // Method: nodes in memory write to a destination with faults. `examine` reads what is there.
+
 import { expect, test } from "vitest";
-import { parseObjectName } from "../../formats/backup/names.ts";
+import { objectName, parseObjectName, recordName } from "../../formats/backup/names.ts";
+import type { Part } from "../../formats/backup/part.ts";
 import { fresh, type TestNode } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
@@ -323,4 +325,21 @@ test("backup: a dead destination does not fill a small disk", async () => {
   destination.fault = () => null;
   await caughtUp(node);
   await examineOnly(destination.objects);
+});
+
+test("backup: reading a base back detects any corrupted object that it needs", async () => {
+  const destination = new MemoryObjects();
+  const node = await openWithBackup(new MemoryDisk(), destination);
+  await write(node, "first");
+  const base = await backupOf(node).takeBase();
+  await backupOf(node).readBack(base);
+  const [timeline] = timelinesIn(destination.objects);
+  const part = (await examineOnly(new Map(destination.objects))).base?.segments[0].parts[0];
+  const records = [base.writerEpoch, base.record].map((number) => recordName(timeline, number));
+  for (const name of [...records, objectName(timeline, "data", part as Part)]) {
+    const object = destination.objects.get(name) as Buffer;
+    object[object.length - 1] ^= 1;
+    await expect(backupOf(node).readBack(base), name).rejects.toThrow("BACKUP_OBJECT_");
+    object[object.length - 1] ^= 1;
+  }
 });

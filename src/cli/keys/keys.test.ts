@@ -14,6 +14,7 @@ import { pause } from "../../platform/testing/wait.ts";
 import type { KekInfo } from "../../replica/api/key-api.ts";
 import { tokenFile } from "../../servers/admin/run-file.ts";
 import { openTestPort, type TestPort } from "../../servers/admin/testing/port.ts";
+import { inGroups, inNamedGroups } from "../admin/groups.ts";
 import type { CliContext } from "../context.ts";
 import { type Parts, run } from "../program.ts";
 import type { ServedNode } from "../serve/serve.ts";
@@ -266,4 +267,16 @@ test("encryption: each step is one request; capability changes nothing", async (
     "enableStorage",
     "enableLog",
   ]);
+});
+
+test("groups: a command runs in all groups by default, but a key id needs --group", async () => {
+  Object.assign(port.node, { cluster: { groups: { own: 0, all: [{ group: 1 }] } } });
+  const options = { url: port.url, tokenFile: tokenFile(port.folder) };
+  const visited: unknown[] = [];
+  const visit = async (_: CliContext, { group }: Record<string, unknown>) =>
+    void visited.push(group);
+  out = [];
+  await expect(inNamedGroups(context(), options, visit)).rejects.toThrow("add --group");
+  await inGroups(context(), options, visit);
+  expect(visited).toEqual([0, 1]);
 });

@@ -1,8 +1,10 @@
 // Goal: a comparison finds each difference between replicas, and none where there is none, while
 // clients write and keys expire.
 // Method: three nodes in one process. The test changes one of them behind the log's back.
+
 import { expect, test } from "vitest";
 import type { TestNode } from "../../node/testing/harness.ts";
+import { systemClock } from "../../platform/process/clock.ts";
 import { until } from "../../platform/testing/wait.ts";
 import type { Comparison } from "../../replica/api/doctor-api.ts";
 import type { Replica } from "../../replica/replica.ts";
@@ -21,8 +23,12 @@ const variantsOf = ({ replicas }: Comparison): number[] => replicas.map(({ varia
 
 async function filled(): Promise<{ nodes: TestNode[]; leader: TestNode }> {
   const cluster = new TestCluster();
-  const nodes = [await cluster.open("a"), await cluster.open("b"), await cluster.open("c")];
+  const nodes = [await cluster.open("a"), await cluster.open("b")];
+  // According to the clock of the third node, this key has already expired.
+  const clock = { ...systemClock, nowMs: () => systemClock.nowMs() + 1_200_000 };
+  nodes.push(await cluster.open("c", {}, { clock }));
   const leader = await leaderOf(nodes);
+  await leader.run("set", "expiring", "v", "px", "600000");
   await leader.run("mset", ...Array.from({ length: 1000 }, (_, n) => [`k${n}`, "v"]).flat());
   await leader.run("rpush", "list", ...Array.from({ length: 2000 }, (_, n) => `element ${n}`));
   await nodes[1].node.engine.evictAll();

@@ -1,8 +1,10 @@
 // Goal: large values of every type arrive unchanged in small parts, whatever clients do meanwhile.
+// The handover loses no late write, and no key escapes an erasure.
 // Method: two nodes with different keys. Random commands and evictions run between the parts, and
 // every part arrives twice.
 
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { replicaOf } from "../../backup/write/testing/rig.ts";
 import { allSlots, parseSlots } from "../../base/slots.ts";
 import { openTestNode, type TestNode } from "../../node/testing/harness.ts";
 import { systemClock } from "../../platform/process/clock.ts";
@@ -30,9 +32,15 @@ function openNode(clockOffsetMs = 0): Promise<TestNode> {
 /**
  * Moves all slots.
  * @param meanwhile - Runs after each request to the target, unless clients have to wait.
+ * @param whileHeld - Runs after the other requests.
  * @returns the row of the move, and the size of the largest request.
  */
-async function move(source: TestNode, target: TestNode, meanwhile: () => Promise<unknown>) {
+async function move(
+  source: TestNode,
+  target: TestNode,
+  meanwhile: () => Promise<unknown>,
+  whileHeld = async (): Promise<unknown> => null,
+) {
   let held = false;
   let bytesMax = 0;
   const { signal } = new AbortController();
@@ -40,7 +48,7 @@ async function move(source: TestNode, target: TestNode, meanwhile: () => Promise
     bytesMax = Math.max(bytesMax, encodeMessage({ request }).length);
     const reply = await step.run(to, request, signal);
     await step.run(to, request, signal);
-    if (!held) await meanwhile();
+    await (held ? whileHeld() : meanwhile());
     return reply;
   };
   const [from, to] = [source, target].map(({ node }, own) => {
@@ -140,6 +148,8 @@ test("large values: a changing string arrives in pieces, with its expiry", async
   const random = chooser(1);
   let writes = 0;
   const { row, bytesMax } = await move(source, target, async () => {
+    // If the incomplete copy expired, later pieces would create a string with holes.
+    expect(await run(target, "pexpiretime k")).toMatch(/^:-/);
     for (let n = 0; n < 20; n++, writes++) {
       const offset = Math.floor(random() * 3e6);
       await run(source, n === 0 ? "append k more" : `setrange k ${offset} ${writes}`);
@@ -168,4 +178,55 @@ test.for([
   expect(row).toMatch(end);
   expect(await exists(source.node.engine.slots.text === "none" ? target : source)).toBe(false);
   await closeAll([source, target]);
+});
+
+/** Two nodes, of which the first has a key. */
+async function pair(): Promise<TestNode[]> {
+  const nodes = [await openTestNode(new MemoryDisk()), await openTestNode(new MemoryDisk())];
+  onTestFinished(() => closeAll(nodes));
+  await run(nodes[0], "set k 1");
+  return nodes;
+}
+
+const nothing = async (): Promise<void> => {};
+const hasAllKeys = ({ node }: TestNode): boolean =>
+  node.engine.slots.rows.get("in:0")?.includes("complete") === true;
+
+test("handover: a write that is in flight when clients are paused reaches the target", async () => {
+  const [source, target] = await pair();
+  const hold = () => {
+    void run(source, "set k 2");
+    return () => {};
+  };
+  source.node.engine.attach({ hold });
+  expect((await move(source, target, nothing)).row).toBe(`1 ended 1 ${allSlots}`);
+  expect(await run(target, "get k")).toBe("$1\r\n2\r\n");
+});
+
+test("handover: the source keeps its slots if a key changes after the last copy", async () => {
+  const [source, target] = await pair();
+  const { row } = await move(source, target, nothing, async () => {
+    if (hasAllKeys(target)) await run(source, "set k 2");
+  });
+  expect(row).toMatch(/a key has changed/);
+  expect(await run(source, "get k")).toBe("$1\r\n2\r\n");
+});
+
+test("handover: it waits until an erasure has deleted its keys", async () => {
+  const [source, target] = await pair();
+  vi.spyOn(replicaOf(source).erasures, "isDeleting", "get").mockReturnValueOnce(true);
+  expect((await move(source, target, nothing)).row).toBe(`1 ended 1 ${allSlots}`);
+});
+
+test("handover: the source keeps its slots if an erasure begins after the last copy", async () => {
+  const [source, target] = await pair();
+  const isDeleting = vi.spyOn(replicaOf(source).erasures, "isDeleting", "get");
+  isDeleting.mockImplementation(() => hasAllKeys(target));
+  expect((await move(source, target, nothing)).row).toMatch(/an erasure/);
+});
+
+test("handover: a group that is being removed accepts no slots", async () => {
+  const [source, target] = await pair();
+  await target.node.engine.slots.change([{ name: "removed", from: "", to: "yes" }]);
+  expect((await move(source, target, nothing)).row).toMatch(/the target was removed/);
 });

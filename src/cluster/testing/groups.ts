@@ -2,7 +2,9 @@
  * Two groups of one node each in this process. Group 0 begins with all slots.
  * @module
  */
+
 import { allSlots, slotCount } from "../../base/slots.ts";
+import type { NodeDeps } from "../../node/open.ts";
 import type { TestNode } from "../../node/testing/harness.ts";
 import { LocalPeers } from "../../node/testing/local-peers.ts";
 import type { NodeOptions } from "../../replica/api/api.ts";
@@ -15,10 +17,10 @@ export class TestGroups {
   /** By group. Their names are `g0` and `g1`. */
   readonly nodes: TestNode[] = [];
 
-  async open(options: Partial<NodeOptions> = {}): Promise<this> {
+  async open(options: Partial<NodeOptions> = {}, deps: NodeDeps = {}): Promise<this> {
     for (const [own, cluster] of this.clusters.entries()) {
       cluster.groups = this.viewOf(own);
-      this.nodes[own] = await leaderOf([await cluster.open(`g${own}`, options)]);
+      this.nodes[own] = await leaderOf([await cluster.open(`g${own}`, options, deps)]);
     }
     return this;
   }

@@ -119,6 +119,14 @@ test("backup: the timeline of a former group blocks the certificate", async () =
   await certified(node, id);
 });
 
+test("backup: old keys that were not really deleted block the certificate", async () => {
+  const { objects, shift, node } = await begin();
+  objects.delete = async () => {};
+  const id = await eraseNow(node, "t:");
+  await untilState(node, id, "expiring");
+  expect(await untilBlocked(node, id, shift)).toMatch(/old keys/);
+});
+
 test("backup: the deadline must leave time for cycles after --backup-keep", async () => {
   const open = (eraseWithinMs: number) =>
     openWithBackup(new MemoryDisk(), new MemoryObjects(), {

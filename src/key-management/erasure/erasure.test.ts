@@ -1,9 +1,15 @@
 // Goal: `erase` deletes exactly the keys with its prefixes, the schedule keeps the deadline, and no
 // certificate is issued while a node may still have deleted data.
 // Method: whole nodes on in-memory disks, with clocks that the tests move.
-import { expect, test, vi } from "vitest";
-import { closeAll, leaderOf, TestCluster } from "../../cluster/testing/nodes.ts";
+
+import { expect, onTestFinished, test, vi } from "vitest";
+import { replicaOf } from "../../backup/write/testing/rig.ts";
+import { TestGroups } from "../../cluster/testing/groups.ts";
+import { closeAll, inStep, leaderOf, TestCluster } from "../../cluster/testing/nodes.ts";
+import { entryHeaderIn } from "../../formats/codec/log-entry.ts";
 import { fresh, openTestNode, type TestNode } from "../../node/testing/harness.ts";
+import { hset } from "../../node/testing/large-collections.ts";
+import { countPages } from "../../node/testing/page-audit.ts";
 import { nodePrimitives } from "../../platform/crypto/node.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { until } from "../../platform/testing/wait.ts";
@@ -80,6 +86,52 @@ test("cycle: it removes the scripts of EVAL, and keeps loaded ones", async () =>
     /^-NOSCRIPT/,
   );
   await node.node.close();
+});
+
+test("cycle: the keys rotate only after every node has flushed its deletions", async () => {
+  const cluster = new TestCluster();
+  const options = { flushIntervalMs: 3_600_000, flushBytes: 1 << 20 };
+  const nodes: TestNode[] = [];
+  onTestFinished(() => closeAll(nodes));
+  for (const name of "ab") nodes.push(await cluster.open(name, options));
+  const leader = await leaderOf(nodes);
+  await leader.run(...(hset("secret") as [string]));
+  await inStep(nodes);
+  for (const { node } of nodes) await node.engine.evictAll();
+  const pages = () => nodes.map(({ node }) => countPages(node).pages);
+  expect(pages()).not.toContain(0);
+  // The rotation begins with a control entry, which has no key id.
+  const rotating = Promise.withResolvers<number[]>();
+  cluster.group.attempted = (entry) => {
+    if (entryHeaderIn(entry)?.keyId === 0) rotating.resolve(pages());
+  };
+  await leader.run("set", "secret", "overwritten");
+  await erase(leader);
+  expect(await rotating.promise).toEqual([0, 0]);
+});
+
+test("erase: without a backup, the marks of the prefixes are deleted with the keys", async () => {
+  const node = await openTestNode(new MemoryDisk());
+  await untilState(node, await erase(node, "t:"), "deleted", "erasing", "expiring", "erased");
+  expect(replicaOf(node).erasures.all("marks").size).toBe(0);
+  await node.node.close();
+});
+
+test("groups: none deletes keys before all know the erasure and own every slot", async () => {
+  const { shift, clock } = shiftedClock();
+  const { nodes, peers } = await new TestGroups().open({}, { clock });
+  onTestFinished(() => closeAll(nodes));
+  const [first] = nodes;
+  await first.run("set", "t:1", "v");
+  const { slots } = first.node.engine;
+  const lost = { name: "owned", from: "0-16383", to: "1-16383" };
+  expect(await slots.change([lost])).toBe(true);
+  await expect(erase(first, "t:")).rejects.toThrow(/ERASE_REFUSED.*the slots 0$/);
+  await slots.change([{ ...lost, from: lost.to, to: lost.from }]);
+  const id = await erase(first, "t:");
+  peers.unreachable.add("g1");
+  expect(await untilBlocked(first, id, shift)).toMatch(/group 1/);
+  expect(await first.run("exists", "t:1")).toBe(":1\r\n");
 });
 
 test("certificate: a rotation of the peer key replaces the signing key", async () => {

@@ -62,6 +62,10 @@ test("recovery: it needs to read the backup, and ignores the timelines of copies
   objects.fault = () => "down";
   await expect(recover(newest, {})).rejects.toThrow("RECOVERY_BACKUP_UNCHECKED");
   objects.fault = () => null;
+  const stored = new Map(objects.objects);
+  objects.objects.clear();
+  await expect(recover(newest, {})).rejects.toThrow(/BACKUP_UNCHECKED.*no timeline/);
+  for (const [name, bytes] of stored) objects.objects.set(name, bytes);
   expect((await recover(newest, {})).phase).toBe("done");
 });
 

@@ -1,5 +1,6 @@
 // Goal: a restore gives the wanted state or a clear refusal, and never a directory that is only
 // partly restored.
+
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -17,6 +18,8 @@ import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
 import { sized } from "../../platform/testing/sized.ts";
 import { until } from "../../platform/testing/wait.ts";
 import type { TestNode } from "../testing/harness.ts";
+import { smallOptions } from "../testing/harness.ts";
+import { drill } from "./drill.ts";
 import { restoreSuite } from "./suite.ts";
 import { atIndex, atTime, BackupRig, replicaOf, shipped } from "./testing/rig.ts";
 
@@ -196,6 +199,38 @@ test("a restore that fails or is stopped removes its directory", async () => {
   };
   await expect(rig.restore({}, disk)).rejects.toThrow("RESTORE_INTERRUPTED");
   expect(disk.status("/data")).toBeNull();
+});
+
+test("a restore repeats a later erasure, and destroys the keys of the erased data", async () => {
+  const { rig, node, later } = await started();
+  const { index } = await later("set", "t:1", "secret");
+  const { storage, log } = node.node.status().active;
+  await untilState(node, await erase(node, "t:"), "deleted", "erasing", "expiring");
+  await node.node.close();
+  await rig.restored({ target: atIndex(index) }, async (restored) => {
+    expect(await restored.run("dbsize")).toBe(":0\r\n");
+    const retired = restored.node.status().keys.filter(({ state }) => state === "retired");
+    expect(retired.map(({ id }) => id)).toEqual(expect.arrayContaining([storage, log]));
+  });
+});
+
+test("a restored database has new keys, and a drill leaves no trace", async () => {
+  const { objects, rig, node, later } = await started();
+  await later("incr", "n");
+  const before = node.node.keys.keyring().active;
+  await node.node.close();
+  const after = await rig.restored({}, (restored) => restored.node.keys.keyring().active);
+  for (const purpose of ["storage", "log", "peer"] as const)
+    expect(after[purpose], purpose).toBeGreaterThan(before[purpose]);
+  const stored = new Map(objects.objects);
+  const disk = new MemoryDisk();
+  disk.makeDirectory("/drills");
+  const drilled = await rig.planned({}, (cuts, deps) =>
+    drill({ ...smallOptions, cuts, workDir: "/drills" }, { ...deps, disk }),
+  );
+  expect(drilled.keys).toBe(1);
+  expect([...disk.contents().keys()]).toEqual([]);
+  expect(objects.objects).toEqual(stored);
 });
 
 test("a restore does not undo an erasure whose base is missing", async () => {

@@ -1,11 +1,12 @@
 // Goal: a directory meets the guarantees of an object store, and destinations are named safely.
+
 import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { MemoryObjects } from "../testing/memory-objects.ts";
-import { checkCreateOnce } from "./objects.ts";
+import { checkCreateOnce, readOnly } from "./objects.ts";
 import { openObjectStore, parseDestination } from "./open.ts";
 import { objectStoreSuite } from "./suite.ts";
 
@@ -141,4 +142,12 @@ test("directory: a link that appears at any moment of a call is not followed", a
     expect(String(Object(read).value)).not.toBe("secret");
     expect(left()).toEqual(["b", "b/c", "c"]);
   }
+});
+
+test("a read-only view reads, but neither creates nor deletes", async () => {
+  const store = new MemoryObjects(new Map([["a", Buffer.of(1)]]));
+  const view = readOnly(store);
+  await expect(view.create("b", Buffer.of(2))).rejects.toThrow("DESTINATION_REFUSED");
+  await expect(view.delete("a")).rejects.toThrow("DESTINATION_REFUSED");
+  expect(await view.list("")).toEqual([{ name: "a", bytes: 1 }]);
 });

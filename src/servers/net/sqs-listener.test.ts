@@ -1,12 +1,13 @@
 // Goal: only the holder of an access key acts as its user, within that user's rules. Both protocols
 // work over real sockets, and no client can fill the memory.
 // Method: the AWS SDK signs, and the test changes what it has signed. Others are by hand.
+
 import { once } from "node:events";
-import { request as httpRequest } from "node:http";
+import { request as httpRequest, Server } from "node:http";
 import { connect } from "node:net";
 import { SQS, type SQSClientConfig } from "@aws-sdk/client-sqs";
-import { afterAll, beforeAll, expect, test } from "vitest";
-import { until } from "../../platform/testing/wait.ts";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { pause, until } from "../../platform/testing/wait.ts";
 import { arnOf, type Json, redrive, TestQueues, urlOf } from "../sqs/testing/harness.ts";
 import { SqsListener } from "./sqs-listener.ts";
 
@@ -159,6 +160,43 @@ test("limits: 1 MiB passes; a longer request and pipelining are refused", async 
   await until(() => sqs.service.counters.waiting === 0);
 });
 
+/** Opens a connection, and sends the start of a request whose body would have 7 MiB. */
+function stalledUpload() {
+  const socket = connect(listener.port, "127.0.0.1").on("error", () => {});
+  socket.write(`POST / HTTP/1.1\r\nContent-Length: ${7 << 20}\r\n\r\n${"x".repeat(100_000)}`);
+  onTestFinished(() => void socket.destroy());
+  return socket;
+}
+
+test("limits: a large request waits while earlier ones hold its client's memory", async () => {
+  const screen = vi.spyOn(sqs.service, "screen");
+  onTestFinished(() => screen.mockRestore());
+  const [stalled] = [stalledUpload(), stalledUpload()];
+  await until(() => screen.mock.settledResults.length === 2);
+  const headers = { "transfer-encoding": "chunked" };
+  const reply = http("/?Action=ListQueues", { method: "POST", headers, body: "x".repeat(100_000) });
+  await until(() => screen.mock.settledResults.length === 3);
+  expect(await Promise.race([reply, pause(50)])).toBeUndefined();
+  stalled.destroy();
+  expect((await reply).status).toBe(200);
+});
+
+test("limits: the number of connections and their idle time are bounded", async () => {
+  const listen = vi.spyOn(Server.prototype, "listen");
+  const options = { bind: ["127.0.0.1"], region: "eu", port: 0, isProtected: () => true };
+  const small = await SqsListener.open(sqs.service, { ...options, connectionsMax: 1 });
+  const [server] = listen.mock.contexts as Server[];
+  listen.mockRestore();
+  const first = connect(small.port, "127.0.0.1");
+  await until(() => small.connections === 1);
+  await once(connect(small.port, "127.0.0.1").resume(), "close");
+  expect([first.closed, small.connections]).toEqual([false, 1]);
+  // Node enforces these limits with timers that a test cannot advance.
+  expect(server).toMatchObject({ headersTimeout: 10_000, requestTimeout: 60_000, timeout: 75_000 });
+  first.destroy();
+  await small.close();
+});
+
 test("access: with a password, a request needs the right signature of a key", async () => {
   await users().set("default", [">password"]);
   const { id, secret, client } = await keyOf("all", "on ~* +@all");
@@ -201,6 +239,34 @@ test("access: with a password, a request needs the right signature of a key", as
   expect(sqs.audited).toContainEqual(
     expect.objectContaining({ event: "login", what: "sqs", code: "SignatureDoesNotMatch" }),
   );
+});
+
+test.each(["host", "x-amz-target"])(
+  "access: a signature must cover the header %s",
+  async (name) => {
+    const { client } = await keyOf("partial", "on ~* +sqs");
+    const signer = await client.config.signer();
+    const headers = { host: "localhost", "x-amz-target": "AmazonSQS.ListQueues" };
+    const request = {
+      method: "POST",
+      protocol: "http:",
+      hostname: "localhost",
+      path: "/",
+      headers,
+    };
+    const send = async (unsignableHeaders: Set<string>) =>
+      http("/", await signer.sign(request, { unsignableHeaders }));
+    expect((await send(new Set())).status).toBe(200);
+    expect((await send(new Set([name]))).text).toContain("IncompleteSignature");
+  },
+);
+
+test("access: the large body of an unauthenticated client is not kept", async () => {
+  await users().set("default", [">password"]);
+  const answer = vi.spyOn(sqs.service, "answer");
+  onTestFinished(() => answer.mockRestore());
+  expect((await http("/", { method: "POST", body: "x".repeat(100_000) })).status).toBe(403);
+  expect(answer).not.toHaveBeenCalled();
 });
 
 test("access: a signature in the URL is valid until it expires", async () => {

@@ -2,13 +2,19 @@
  * Nodes with a backup, and restores of it, on in-memory disks.
  * @module
  */
+
 import type { Deviation } from "../../../backup/read/deviations.ts";
 import type { Target } from "../../../backup/read/overview.ts";
 import { type Cut, type PlanRequest, planRestore } from "../../../backup/read/plan.ts";
+import type { OpenedRecord } from "../../../backup/read/timeline.ts";
 import { Timelines } from "../../../backup/read/timeline.ts";
 import { type OpenKek, openKeks } from "../../../crypto/kek/kek-set.ts";
+import type { TimelineName } from "../../../formats/backup/names.ts";
+import { recordName } from "../../../formats/backup/names.ts";
+import { recordSaltBytes, sealRecord } from "../../../formats/backup/record.ts";
 import { Providers } from "../../../key-management/testing/providers.ts";
 import { loadPrimitives } from "../../../platform/crypto/primitives.ts";
+import { systemRandom } from "../../../platform/crypto/random.ts";
 import type { ObjectStore } from "../../../platform/objects/objects.ts";
 import { systemScheduler } from "../../../platform/process/scheduler.ts";
 import { MemoryDisk } from "../../../platform/testing/memory-disk.ts";
@@ -84,6 +90,20 @@ export class BackupRig {
     };
     await using timelines = new Timelines(source);
     return await work(timelines, { source, kekSet });
+  }
+
+  /** Replaces a record with another authentic one, as a second writer with the same key could. */
+  reseal(name: TimelineName, number: number, change = (record: OpenedRecord) => record) {
+    return this.reading(async (timelines, { source }) => {
+      const reader = timelines.of(name);
+      const original = await reader.record(number);
+      const [{ key }] = await reader.keysOf(original.header.writerEpoch);
+      const { header, content } = change(original);
+      const salted = { ...header, salt: systemRandom.bytes(recordSaltBytes) };
+      const bytes = sealRecord(source.primitives, key as Buffer, salted, content);
+      await this.objects.delete(recordName(name, number));
+      await this.objects.create(recordName(name, number), bytes);
+    });
   }
 
   planned<T>(request: Partial<PlanRequest>, work: (cuts: Cut[], deps: RestoreDeps) => Promise<T>) {

@@ -1,8 +1,10 @@
 // Goal: messages behave as the Amazon SQS API Reference says.
 // Method: requests to a node in memory, whose clock the test puts forward.
+
 import { createHash } from "node:crypto";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { until } from "../../../platform/testing/wait.ts";
+import { receiveMessages } from "../../../state/commands/queues/receive.ts";
 import { Exchange } from "../protocol/http.ts";
 import { arnOf, type Json, redrive, TestQueues, urlOf } from "../testing/harness.ts";
 
@@ -295,12 +297,27 @@ test("long polling: idle receives write nothing, and one message wakes one of th
   const polls = exchanges.map((exchange) => own.ask("ReceiveMessage", input, exchange));
   await until(() => own.service.counters.waiting === 1000);
   expect(applied()).toBe(before);
+  const write = vi.spyOn(own.test.node.engine, "write");
   exchanges[0].close();
   await own.send("idle", "now");
   expect((await polls[1]).Messages[0].Body).toBe("now");
   expect([applied(), own.service.counters.waiting]).toEqual([before + 2, 998]);
+  expect(write).toHaveBeenCalledTimes(2);
   await own.on("idle", "DeleteQueue");
   expect((await polls[999]).error).toBe("400 QueueDoesNotExist");
+});
+
+test("long polling: of many simultaneous receives, only one writes for a message", async () => {
+  await sqs.create("crowded");
+  await sqs.send("crowded", "m");
+  using write = vi.spyOn(sqs.test.node.engine, "write");
+  const input = { QueueUrl: urlOf("crowded"), WaitTimeSeconds: 20 };
+  const polls = Array.from({ length: 10 }, () => sqs.ask("ReceiveMessage", input));
+  await Promise.race(polls);
+  await until(() => sqs.service.counters.waiting === 9);
+  expect(write.mock.calls.filter(([, spec]) => spec === receiveMessages.spec)).toHaveLength(1);
+  sqs.service.endWaits();
+  await Promise.all(polls);
 });
 
 test("long polling: the end of a delay or of a timeout wakes a receive", async () => {

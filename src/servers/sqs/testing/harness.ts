@@ -2,6 +2,7 @@
  * An SQS front end on a node in memory, without sockets. A test can put the node's clock forward.
  * @module
  */
+
 import type { AuditEvent } from "../../../audit/event.ts";
 import { openTestNode, type TestNode } from "../../../node/testing/harness.ts";
 import { systemClock } from "../../../platform/process/clock.ts";
@@ -9,6 +10,7 @@ import { MemoryDisk } from "../../../platform/testing/memory-disk.ts";
 import type { NodeOptions } from "../../../replica/api/api.ts";
 import { nodeHost } from "../../net/host.ts";
 import { Exchange, type SqsReply, type SqsRequest } from "../protocol/http.ts";
+import type { SqsOptions } from "../service/service.ts";
 import { SqsService } from "../service/service.ts";
 
 // biome-ignore lint/suspicious/noExplicitAny: tests compare replies of many shapes.
@@ -60,11 +62,11 @@ export class TestQueues {
   }
 
   /** Uses a node that is open already. */
-  serve(test: TestNode): this {
+  serve(test: TestNode, cluster: SqsOptions["cluster"] = null): this {
     this.test = test;
     const host = { ...nodeHost((error) => this.bugs.push(error)), clock: this.clock };
     const audit = { note: (event: AuditEvent) => void this.audited.push(event) };
-    this.service = new SqsService({ engine: this.test.node.engine, host, audit, cluster: null });
+    this.service = new SqsService({ engine: this.test.node.engine, host, audit, cluster });
     return this;
   }
 

@@ -1,0 +1,45 @@
+/**
+ * Tells a main thread that is computing from one that hangs. Hazard: a leader that hangs must be
+ * replaced. So the thread does not count as busy if the process uses no CPU, as with a dead disk,
+ * or if it has been blocked for longer than any request can take.
+ * @module
+ */
+
+/** Several times the duration of the largest work budget. */
+const blockedMsMax = 60_000;
+/** A thread that waits for the disk between its steps still uses this share of a CPU. */
+const workingShare = 0.01;
+
+export interface Sample {
+  /** A counter that the main thread increments unless it is blocked. */
+  readonly turn: number;
+  /** Monotonic time. */
+  readonly nowMs: number;
+  /** Total CPU time of the process, without that of the observing thread. */
+  readonly cpuMs: number;
+}
+
+export class MainThreadWatch {
+  private readonly periodMs: number;
+  private last: Sample;
+  private turnedMs: number;
+
+  /** @param periodMs - The interval between two samples. */
+  constructor(periodMs: number, first: Sample) {
+    this.periodMs = periodMs;
+    this.last = first;
+    this.turnedMs = first.nowMs;
+  }
+
+  /** @returns true if the main thread has been blocked by a computation since the last sample. */
+  isBusy(sample: Sample): boolean {
+    const { last } = this;
+    this.last = sample;
+    if (sample.turn !== last.turn) {
+      this.turnedMs = sample.nowMs;
+      return false;
+    }
+    const isWorking = sample.cpuMs - last.cpuMs > workingShare * this.periodMs;
+    return isWorking && sample.nowMs - this.turnedMs < blockedMsMax;
+  }
+}

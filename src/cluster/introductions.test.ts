@@ -1,0 +1,31 @@
+// Goal: a new group learns the newest peer key of every other group, even if it is unreachable at
+// first.
+import { expect, test } from "vitest";
+import { StrongroomError } from "../base/errors.ts";
+import { ManualTime } from "../platform/testing/manual-time.ts";
+import { readGroupList } from "../state/keyspace/slots/group-list.ts";
+import { SlotState } from "../state/keyspace/slots/state.ts";
+import type { RowChange } from "../state/keyspace/stored-rows.ts";
+import { Introductions } from "./introductions.ts";
+import type { GroupSide } from "./slots/group-side.ts";
+
+test("introductions: a group gets the list of the others once it is reachable", async () => {
+  const time = new ManualTime();
+  const rows = new Map<string, string>();
+  const side = {
+    state: async () => new SlotState(rows),
+    async change(changes: readonly RowChange[]) {
+      if (time.clock.monotonicMs() === 0) throw new StrongroomError("PEER_UNREACHABLE");
+      for (const { name, to } of changes) rows.set(name, to);
+      return true;
+    },
+  };
+  const introductions = new Introductions(() => side as GroupSide, time.clock);
+  const known = new Map([0, 1, 2].map((n) => [n, { cluster: `${n}`.repeat(32), floor: 5001 + n }]));
+  for (let second = 0; second < 2; second++) {
+    introductions.tick([2], () => known);
+    await time.advance(1000);
+  }
+  const floors = [...readGroupList(rows)].map(([group, { floor }]) => `${group} ${floor}`);
+  expect(floors).toEqual(["0 5001", "1 5002"]);
+});

@@ -1,0 +1,99 @@
+// Goal: when etcd loses entries, no node gives up acknowledged writes or keeps keys whose entries
+// are lost, and empty nodes do not replace the database with a new one.
+// Method: whole nodes on a shared log in memory. test/etcd/recovery.test.ts uses a real etcd.
+import { expect, onTestFinished, test } from "vitest";
+import { fresh, type TestNode } from "../../node/testing/harness.ts";
+import { systemClock } from "../../platform/process/clock.ts";
+import { systemScheduler } from "../../platform/process/scheduler.ts";
+import { until } from "../../platform/testing/wait.ts";
+import { SharedStorage } from "../../storage/log/testing/shared-log.ts";
+import { inStep, leaderOf, recover, TestCluster } from "../testing/nodes.ts";
+import { awaitDocument } from "./founding.ts";
+
+const rareFlushes = { flushIntervalMs: 600_000, flushBytes: 1 << 20 };
+
+function closing(started: TestNode): TestNode {
+  onTestFinished(() => started.node.close());
+  return started;
+}
+
+test("recovery: a running node flushes its writes before it leaves a lost log", async () => {
+  const cluster = new TestCluster();
+  const leader = closing(await cluster.open("a", rareFlushes));
+  await leader.run("set", "k", "acknowledged");
+  await cluster.storage.connect().recovery.close();
+  cluster.group.lose(0);
+  await until(() => leader.alarms.some((text) => text.startsWith("recovery-needed")));
+  expect(await leader.run("get", "k")).toContain("acknowledged");
+});
+
+test("recovery: a node that is ahead of the log stops the outdated leader", async () => {
+  const cluster = new TestCluster();
+  cluster.group.truncates = false;
+  const first = await cluster.open("a");
+  await (await cluster.open("b")).node.close();
+  const common = cluster.group.last;
+  for (const value of "12345") await first.run("set", "k", value);
+  await first.node.close();
+  cluster.group.lose(common);
+  const outdated = closing(await leaderOf([await cluster.open("b")]));
+  const newer = closing(await cluster.start("a"));
+  expect(newer.node.status().writesRefused).toContain("LOG_LOST");
+  expect(await outdated.run("set", "k", "other")).toMatch(/^-/);
+});
+
+test("recovery: keys whose entries are lost give way to new keys with the same ids", async () => {
+  const lost = new TestCluster();
+  const killed = [await lost.open("a", rareFlushes), await lost.open("b", rareFlushes)];
+  await inStep(killed);
+  for (const { node } of killed) await node.checkpoint();
+  const { keyId } = await killed[0].node.keys.rotate(fresh(), "storage", 0);
+  await inStep(killed);
+  await Promise.all(killed.map((one) => lost.kill(one)));
+  const cluster = new TestCluster();
+  cluster.group.truncates = false;
+  for (const [name, disk] of lost.disks) cluster.disks.set(name, disk);
+  const chosen = closing(await cluster.start("a"));
+  await recover(chosen, { from: "a" });
+  await chosen.node.joined;
+  expect(await chosen.node.keys.rotate(fresh(), "log", 0)).toMatchObject({ keyId });
+  await chosen.run("set", "k", "v");
+  const other = closing(await cluster.open("b"));
+  expect(await other.run("get", "k")).toBe("$1\r\nv\r\n");
+  expect(other.node.keys.keyring().active.log).toBe(keyId);
+});
+
+/** Runs one of two founders for a simulated minute. @returns true if it has created a database. */
+async function founds(prepare: (storage: SharedStorage) => void, isOtherRunning = true) {
+  const storage = new SharedStorage(systemScheduler);
+  const { recovery } = storage.connect();
+  await recovery.offer("other");
+  prepare(storage);
+  let nowMs = 0;
+  let hasCreated = false;
+  const delay = async (): Promise<void> => {
+    nowMs += 1000;
+    if (isOtherRunning) await recovery.offer("other");
+  };
+  await awaitDocument({
+    recovery,
+    peerAddress: "own",
+    founders: 2,
+    objection: null,
+    async create() {
+      hasCreated = true;
+      return { document: Buffer.of(1), entry: Buffer.of(1) };
+    },
+    clock: { ...systemClock, monotonicMs: () => nowMs },
+    scheduler: { ...systemScheduler, delay },
+    alarm: () => {},
+    stopping: () => nowMs > 60_000,
+  }).catch((error) => expect(error).toMatchObject({ code: "NODE_STOPPING" }));
+  return hasCreated;
+}
+
+test("founding: a database is created only while all founders are running", async () => {
+  expect(await founds(() => {})).toBe(true);
+  // The offer of a founder that has died stays in etcd.
+  expect(await founds(() => {}, false)).toBe(false);
+});

@@ -1,0 +1,78 @@
+// Goal: a node never trusts a peer key that it knows to be outdated, whatever etcd shows it.
+// Method: real keyring documents of another group, in a fake etcd.
+import { expect, test } from "vitest";
+import { replicaOf } from "../backup/write/testing/rig.ts";
+import { moveToKeystore } from "../control/deks.ts";
+import { planFirstKeys } from "../control/planning.ts";
+import { TestKek, testRandom } from "../control/testing/world.ts";
+import type { KekSet } from "../crypto/kek/kek-set.ts";
+import { Keystore } from "../crypto/keystore.ts";
+import { fresh } from "../node/testing/harness.ts";
+import { nodePrimitives } from "../platform/crypto/node.ts";
+import type { NodeSystem } from "../replica/node-context.ts";
+import { encodeDocument } from "./document.ts";
+import { TestCluster } from "./testing/nodes.ts";
+import { ClusterTrust } from "./trust.ts";
+
+const keks = [new TestKek(7)];
+const keystore = new Keystore(nodePrimitives);
+const { document, deks } = await planFirstKeys({ random: testRandom(1), keks, nodeId: "a" });
+moveToKeystore(deks, keystore);
+const cluster = document.cluster.toString("hex");
+const peerKey = 5001;
+
+/** A node of group 0, to which etcd presents the same keys as those of every other group. */
+function trusting() {
+  let nowMs = 0;
+  const groups = {
+    trust: () => {},
+    refresh: async () => {},
+    keyring: async (group: number) =>
+      encodeDocument(document, { root: "/r", group }, { keystore, primitives: nodePrimitives }),
+  };
+  const system = {
+    cluster: { root: { place: { root: "/r", group: 0 } }, groups },
+    clock: { monotonicMs: () => nowMs },
+    alarm: () => {},
+    primitives: nodePrimitives,
+    options: { encryption: "on" },
+  };
+  const trust = new ClusterTrust(system as unknown as NodeSystem, { keks } as unknown as KekSet);
+  const accepts = async (group: number): Promise<boolean> => {
+    nowMs += 10_000;
+    trust.reread(group);
+    await trust.settled();
+    return trust.keysOf(group) !== null;
+  };
+  return { trust, accepts };
+}
+
+test("trust: no other group is accepted before the node has its list of groups", async () => {
+  const { trust, accepts } = trusting();
+  expect(await accepts(1)).toBe(false);
+  trust.useList(new Map());
+  expect(await accepts(1)).toBe(true);
+});
+
+test("trust: a key is dropped for good once the list names a newer one", async () => {
+  const { trust, accepts } = trusting();
+  trust.useList(new Map([[1, { cluster, floor: peerKey }]]));
+  expect(await accepts(1)).toBe(true);
+  trust.useList(new Map([[1, { cluster, floor: peerKey + 1 }]]));
+  expect(trust.keysOf(1)).toBeNull();
+  expect(await accepts(1)).toBe(false);
+});
+
+test("trust: the old key of one group cannot pose as a new group", async () => {
+  const { trust, accepts } = trusting();
+  trust.useList(new Map([[1, { cluster, floor: peerKey + 1 }]]));
+  expect(await accepts(2)).toBe(false);
+});
+
+test("trust: a rotation drops the old peer key of the node's own group", async () => {
+  const leader = await new TestCluster().open("a");
+  const { keyId } = await leader.node.keys.rotate(fresh(), "peer", 0);
+  const trusted = [...(replicaOf(leader).node.trust?.keysOf()?.secrets.keys() ?? [])];
+  await leader.node.close();
+  expect(trusted).toEqual([keyId]);
+});

@@ -1,0 +1,31 @@
+// Goal: a request that a follower forwards adds its message once, even if the reply is lost.
+// Method: two nodes in memory. The leader runs the request, and then the call fails.
+import { expect, onTestFinished, test, vi } from "vitest";
+import { StrongroomError } from "../../../base/errors.ts";
+import { closeAll, TestCluster } from "../../../cluster/testing/nodes.ts";
+import { TestQueues, urlOf } from "../testing/harness.ts";
+
+test("forwarding: a send whose reply is lost is not repeated", async () => {
+  const cluster = new TestCluster();
+  const nodes = [await cluster.open("a"), await cluster.open("b")];
+  onTestFinished(() => closeAll(nodes));
+  const [leader, follower] = nodes.map((one) => new TestQueues().serve(one, one.node.cluster));
+  await follower.create("q");
+  const loseReply = (): never => {
+    throw new StrongroomError("PEER_UNREACHABLE");
+  };
+  const { service } = leader;
+  const answerHere = service.answerHere.bind(service);
+  vi.spyOn(service, "answerHere").mockImplementationOnce((...given) =>
+    answerHere(...given).then(loseReply),
+  );
+  const sent = await follower.ask("SendMessage", { QueueUrl: urlOf("q"), MessageBody: "client" });
+  expect(sent.message).toContain("QUEUE_OUTCOME_UNKNOWN");
+  const { send } = service.own;
+  vi.spyOn(service.own, "send").mockImplementationOnce((...given) =>
+    send(...given).then(loseReply),
+  );
+  const asked = { queue: "q", body: "operator", group: "", token: "" };
+  await expect(follower.service.operations.send(null, asked)).rejects.toThrow("OUTCOME_UNKNOWN");
+  expect(await leader.bodies("q")).toEqual(["client", "operator"]);
+});
