@@ -131,7 +131,7 @@ test("groups: a lockout replaces the keys of all groups, once the KEK is out of 
   const output = await lockout("local:0123456789abcdef");
   expect(output).toContain(`${accessKey} of default: deleted`);
   expect(await administer(asked, "access-keys", "list")).toContain("there are no access keys");
-  expect(output).toContain("does not name local:0123456789abcdef");
+  expect(output).toContain("local:0123456789abcdef does not appear in the key history");
   const tokens = output.match(/join1\.\S+/g)?.map(settingsInToken);
   expect(tokens).toMatchObject(["0", "1"].map((group) => ({ group, peerKeyMin: "5003" })));
   const { groups } = JSON.parse(await administer(asked, "keys", "status", "--json"));
