@@ -265,7 +265,8 @@ test("faults: a start that waits for disk space says so and can be stopped", asy
   };
   const start = openTestNode(disk, {}, { stopping: () => stopping, alarm });
   await expect(start).rejects.toMatchObject({ code: "NODE_STOPPING" });
-  const expected = /^disk-full: encryption\/keys.json is waiting for free .*: \[SIDECAR_DISK_FULL\] /;
+  const expected =
+    /^disk-full: encryption\/keys.json is waiting for free .*: \[SIDECAR_DISK_FULL\] /;
   for (const text of alarms) expect(text).toMatch(expected);
   disk.clearFaults();
   const again = await openTestNode(disk);
