@@ -42,7 +42,7 @@ async function contents(root: string): Promise<string[]> {
   const range = { key: Buffer.from(`${root}/`), end: Buffer.from(`${root}0`) };
   const { ranges } = await transact({ success: [{ kind: "get", ...range }] });
   return (ranges[0]?.found ?? [])
-    .filter(({ key }) => !/\/(liveness record|held)\//.test(key.toString()))
+    .filter(({ key }) => !/\/(life|held)\//.test(key.toString()))
     .map(({ key, modRevision }) => `${key} ${modRevision}`);
 }
 

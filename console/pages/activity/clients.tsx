@@ -72,7 +72,7 @@ export function Clients({ redis, nodeId }: { redis: Redis; nodeId: string }) {
       disabled={!mayEnd}
       onClick={() => setEnding(client)}
     >
-      End
+      Disconnect
     </Button>
   );
   const end = async ({ id, address }: ClientInfo) => {

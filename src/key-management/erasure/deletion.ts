@@ -68,7 +68,7 @@ export const shareCall = definePeerCall(
   },
 );
 
-interface EraseRequest {
+export interface EraseRequest {
   readonly asked: Omit<ErasureOrder, "requestedMs" | "groups">;
   readonly marks: Marks | null;
 }

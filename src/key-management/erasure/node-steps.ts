@@ -64,7 +64,7 @@ async function rewriteKey(replica: Replica, keyId: number): Promise<number> {
   return Math.max(bytesLeft, 1);
 }
 
-interface OldData extends Pick<CycleRow, "keys" | "commitTs"> {
+export interface OldData extends Pick<CycleRow, "keys" | "commitTs"> {
   /** The node first applies the log up to this entry. */
   readonly index: number;
 }
