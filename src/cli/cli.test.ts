@@ -349,9 +349,7 @@ test("verify: the running node checks the data while it serves", async () => {
       const findings = [{ code: "CRYPTO_TAG_MISMATCH", place: "segment 4 at offset 4096" }];
       served!.progress = [{ ...step, phase: "done", clean: false, failures: 3, findings }];
       expect(await strongroom("verify", "--data-dir", dataDir)).toBe(1);
-      expect(out.join("\n")).toMatch(
-        /Damage segment 4 at offset 4096: \[CRYPTO_TAG_MISMATCH\]/,
-      );
+      expect(out.join("\n")).toMatch(/Damage segment 4 at offset 4096: \[CRYPTO_TAG_MISMATCH\]/);
       expect(out.join("\n")).toMatch(/and 2 more/);
       served!.progress = [];
       expect(await strongroom("verify", "--data-dir", dataDir)).toBe(1);
