@@ -3,7 +3,7 @@
 
 import { expect, onTestFinished, test } from "vitest";
 import type { AdminBackend } from "../servers/admin/backend.ts";
-import { beginMove } from "../servers/admin/slots.ts";
+import { beginMigration } from "../servers/admin/slots.ts";
 import type { ClusterGroups } from "../storage/log/cluster-groups.ts";
 import { TestGroups } from "./testing/groups.ts";
 import { closeAll, inStep, leaderOf, recover, TestCluster } from "./testing/nodes.ts";
@@ -63,7 +63,7 @@ test("groups: slots migrate only if users, functions and settings are equal", as
   const { sharedSettings } = node.engine;
   await sharedSettings.set(new Map([[sharedSettings.names[0], "77"]]));
   const request = { source: 0, target: 1, slots: "5", force: false };
-  await expect(beginMove({ cluster: node.cluster } as AdminBackend, request)).rejects.toThrow(
+  await expect(beginMigration({ cluster: node.cluster } as AdminBackend, request)).rejects.toThrow(
     /SLOTS_GROUPS_DIFFER.*ACL users and functions and settings/,
   );
 });

@@ -115,7 +115,7 @@ test("membership: a node does not continue on, or copy from, a forked history", 
   for (const value of "123") await other.run("set", "k", value);
   await other.node.keys.rotate(fresh(), "storage", 0);
   await other.node.checkpoint();
-  for (const reason of ["the log has another entry there", "no other node has it"]) {
+  for (const reason of ["the log has a different entry there", "no other node has it"]) {
     const { node, run } = await cluster.start("a");
     const writesRefused = expect.stringContaining(reason);
     expect(node.status()).toMatchObject({ state: "waiting", writesRefused });

@@ -208,7 +208,7 @@ test("handover: the source keeps its slots if a key changes after the last copy"
   const { row } = await move(source, target, nothing, async () => {
     if (hasAllKeys(target)) await run(source, "set k 2");
   });
-  expect(row).toMatch(/a key has changed/);
+  expect(row).toMatch(/a key changed during the handover/);
   expect(await run(source, "get k")).toBe("$1\r\n2\r\n");
 });
 

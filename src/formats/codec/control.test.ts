@@ -81,7 +81,7 @@ const changes: KeyChange[] = [
     index: 77,
     digest: Buffer.alloc(32, 9),
     next: Buffer.alloc(32, 8),
-    reason: "disk damage",
+    reason: "disk defect",
   },
   { kind: "feature-level", level: 2 },
   {
@@ -123,7 +123,7 @@ describe("golden vectors", () => {
       `${head}0500000001`,
       `${head}06`,
       `${head}07`,
-      `${head}08000000000000004d${"09".repeat(32)}${"08".repeat(32)}000b6469736b2064616d616765`,
+      `${head}08000000000000004d${"09".repeat(32)}${"08".repeat(32)}000b6469736b20646566656374`,
       `${head}0900000002`,
       `${head}0a${"c1".repeat(16)}00000003${"11".repeat(32)}00000000${registrationHex.slice(8)}`,
     ]);

@@ -1,7 +1,7 @@
 // Goal: an unauthenticated client of the health port learns only whether the node is healthy.
 import { expect, onTestFinished, test } from "vitest";
 import { serveHealth } from "./health-port.ts";
-import { doorLimits } from "./http-server.ts";
+import { listenerLimits } from "./http-server.ts";
 
 test("health port: it gives no reasons, and serves no other page", async () => {
   const page = (status: number) => async () => ({ status, type: "text/plain", text: "/secret" });
@@ -12,7 +12,7 @@ test("health port: it gives no reasons, and serves no other page", async () => {
     "/metrics": page(200),
     "/other": page(200),
   };
-  const options = { host: "127.0.0.1", port: 0, metrics: false, limits: doorLimits };
+  const options = { host: "127.0.0.1", port: 0, metrics: false, limits: listenerLimits };
   const server = await serveHealth({ ...options, pages: () => pages });
   onTestFinished(() => server.close());
   const statuses: number[] = [];
