@@ -56,6 +56,8 @@ test("health: nodes that are cut off are unready, and say why", async () => {
   network.cut = false;
   cluster.peers.unreachable.clear();
   await untilHealth(nodes, "leader", "ready", "ready");
+  // A node is ready before it has applied the last entries, and cannot get them without etcd.
+  await until(() => new Set(nodes.map(({ node }) => node.status().appliedIndex)).size === 1);
 
   await etcd.kill(0);
   await untilHealth(nodes, "unready", "unready", "unready");
