@@ -171,7 +171,8 @@ export class TimelineReader {
   /** @throws as `record`, also if the record is no base. */
   async base(number: number): Promise<OpenedRecord & { readonly content: Base }> {
     const { content, ...rest } = await this.record(number);
-    if (content.kind !== "base") throw corrupted(recordName(this.name, number), "it is no base");
+    if (content.kind !== "base")
+      throw corrupted(recordName(this.name, number), "it is not a base backup");
     return { ...rest, content };
   }
 
