@@ -120,7 +120,8 @@ function parse(text: string): { readonly groups?: unknown } | null {
 export function checkCertificate(text: string, publicKeys: readonly string[]): Certificate {
   const file = parse(text);
   const statements = file?.groups;
-  if (!Array.isArray(statements) || statements.length === 0) invalid("the file is no certificate");
+  if (!Array.isArray(statements) || statements.length === 0)
+    invalid("the file is not a certificate");
   for (const one of statements as (Partial<SignedStatement> | null)[]) {
     const { publicKey, signature } = one ?? {};
     if (typeof publicKey !== "string" || !publicKeys.includes(publicKey))
