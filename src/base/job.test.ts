@@ -17,6 +17,7 @@ class Rig {
   state: AbortController | null = new AbortController();
   readonly runner = new JobRunner({
     clock: this.time.clock,
+    explain: (error) => (error instanceof StrongroomError ? error.explain() : null),
     alarm: (event, error) => this.alarms.push(`${event} ${(error as StrongroomError).code}`),
   });
 
@@ -119,13 +120,21 @@ test("job: a failure and its backoff end with the state", async () => {
   const rig = new Rig();
   const job = rig.add({ alarm: "a", backoff: 60_000 }, fail);
   await rig.pass(200);
-  expect(job.error).toBe(outage);
+  expect(job.problem).toBe(outage.explain());
   rig.state?.abort();
-  expect(job.error).toBeNull();
+  expect(job.problem).toBe("");
   rig.state = new AbortController();
   await rig.pass(200);
   expect(rig.starts).toEqual([0, 200]);
   expect(rig.alarms).toHaveLength(2);
+});
+
+test("job: a single failure raises its alarm even if the job is then no longer due", async () => {
+  const rig = new Rig();
+  rig.add({ alarm: "a", isDue: () => rig.starts.length === 0 }, fail);
+  await rig.pass(500);
+  expect(rig.alarms).toEqual(["a KEK_UNAVAILABLE"]);
+  expect(rig.runner.failing).toEqual([]);
 });
 
 test("job: the status does not quote the message of a bug", async () => {

@@ -28,11 +28,11 @@ export interface JobOptions {
   readonly graceMs?: number;
   /**
    * The alarm event for a failure. Jobs that share an event raise it once, for the first of them
-   * that fails. Without an event, a StrongroomError only appears in the status, and any other error
-   * is treated as a bug and becomes an unhandled rejection.
+   * that fails. Without an event, an expected failure only appears in the status, and a bug becomes
+   * an unhandled rejection, which ends the process.
    */
   readonly alarm?: string;
-  /** The alarm is repeated at this interval while the failure persists. Default: 10 min. */
+  /** A further failure repeats the alarm after this long. Default: 10 min. */
   readonly repeatAlarmMs?: number;
 }
 
@@ -45,11 +45,19 @@ export type JobScope = () => AbortSignal | null;
 /** One run of a job. It should return or throw soon after `signal` is aborted. */
 export type JobRun = (signal: AbortSignal, job: Job) => Promise<unknown>;
 
+export interface JobDeps {
+  readonly clock: Pick<Clock, "monotonicMs">;
+  readonly alarm: Alarm;
+  /** Describes an expected failure. Returns null for a bug, whose message may quote user data. */
+  readonly explain: (error: unknown) => string | null;
+}
+
 /** The current failure of a job. Times are on the monotonic clock. */
 interface Failure {
   readonly error: Error;
   /** The first of the consecutive failures. */
   readonly sinceMs: number;
+  readonly lastMs: number;
   /** The last time at which the job was known to fail. A retry in flight may still succeed. */
   confirmedMs: number;
 }
@@ -57,7 +65,7 @@ interface Failure {
 export class Job {
   readonly name: string;
   readonly options: JobOptions;
-  private readonly clock: Pick<Clock, "monotonicMs">;
+  private readonly deps: JobDeps & { readonly failed: () => void };
   private readonly scope: JobScope;
   private readonly run: JobRun;
   /** The signal of the latest run. */
@@ -69,14 +77,8 @@ export class Job {
   private nextRunMs = Number.NEGATIVE_INFINITY;
 
   /** Use `JobRunner.add`. */
-  constructor(
-    clock: Job["clock"],
-    name: string,
-    scope: JobScope,
-    options: JobOptions,
-    run: JobRun,
-  ) {
-    this.clock = clock;
+  constructor(deps: Job["deps"], name: string, scope: JobScope, options: JobOptions, run: JobRun) {
+    this.deps = deps;
     this.name = name;
     this.scope = scope;
     this.options = options;
@@ -88,19 +90,25 @@ export class Job {
     return this.failureTotal;
   }
 
-  /** The last error, once the job has been failing for `graceMs`; otherwise null. */
-  get error(): Error | null {
+  /** The current failure, once it has persisted for `graceMs`; otherwise null. */
+  get reported(): Readonly<Failure> | null {
     const failure = this.currentFailure;
     if (failure === null) return null;
-    const isReported = failure.confirmedMs - failure.sinceMs >= (this.options.graceMs ?? 0);
-    return isReported ? failure.error : null;
+    return failure.confirmedMs - failure.sinceMs >= (this.options.graceMs ?? 0) ? failure : null;
+  }
+
+  /** Describes the reported failure for the status. Empty if there is none. */
+  get problem(): string {
+    const { reported } = this;
+    if (reported === null) return "";
+    return this.deps.explain(reported.error) ?? "unexpected error; see the node's log";
   }
 
   /** The last error, if the job has not succeeded for `ms` since it first failed. */
   errorOlderThan(ms: number): Error | null {
     const failure = this.currentFailure;
     if (failure === null) return null;
-    return this.clock.monotonicMs() - failure.sinceMs >= ms ? failure.error : null;
+    return this.deps.clock.monotonicMs() - failure.sinceMs >= ms ? failure.error : null;
   }
 
   /** A failure ends with the state in which it occurred. */
@@ -123,7 +131,7 @@ export class Job {
       if (this.failure !== null) this.reset();
       return;
     }
-    const nowMs = this.clock.monotonicMs();
+    const nowMs = this.deps.clock.monotonicMs();
     if (nowMs >= this.nextRunMs) this.start(signal);
     else if (this.failure !== null) this.failure.confirmedMs = nowMs;
   }
@@ -136,9 +144,11 @@ export class Job {
 
   /** Records a failure that the run handles itself, for example by retrying one request. */
   noteFailure(error: Error): void {
-    const nowMs = this.clock.monotonicMs();
-    this.failure = { error, sinceMs: this.failure?.sinceMs ?? nowMs, confirmedMs: nowMs };
+    const nowMs = this.deps.clock.monotonicMs();
+    const sinceMs = this.failure?.sinceMs ?? nowMs;
+    this.failure = { error, sinceMs, lastMs: nowMs, confirmedMs: nowMs };
     this.failureTotal++;
+    this.deps.failed();
   }
 
   /** Clears the failure. The backoff keeps growing if the run fails later. */
@@ -174,15 +184,15 @@ export class Job {
     try {
       await this.run(signal, this);
       this.progressed();
-      this.nextRunMs = this.clock.monotonicMs() + everyMs;
+      this.nextRunMs = this.deps.clock.monotonicMs() + everyMs;
     } catch (error) {
       if (signal.aborted && error === signal.reason) return;
-      if (alarm === undefined && !isStrongroomError(error)) throw error;
+      if (alarm === undefined && this.deps.explain(error) === null) throw error;
       if (signal.aborted) return;
       this.noteFailure(error as Error);
       this.failedRuns++;
       const delayMs = typeof backoff === "number" ? backoff : backoff(this.failedRuns);
-      this.nextRunMs = this.clock.monotonicMs() + delayMs;
+      this.nextRunMs = this.deps.clock.monotonicMs() + delayMs;
     }
   }
 }
@@ -193,62 +203,60 @@ export interface FailingJob {
   readonly problem: string;
 }
 
-/** Describes a job's error for the status. The message of a bug may quote user data. */
-export function problemText(error: Error): string {
-  return isStrongroomError(error) ? error.explain() : "unexpected error; see the node's log";
-}
-
 export class JobRunner {
-  private readonly clock: Pick<Clock, "monotonicMs">;
-  private readonly alarm: Alarm;
+  private readonly deps: JobDeps;
   private readonly jobs = new Map<string, Job>();
-  /** For each alarm event whose cause persists: the error code and time of the last alarm. */
-  private readonly raised = new Map<string, { readonly code: string; readonly atMs: number }>();
+  /** For each alarm event whose cause persists, the failure that last raised it. */
+  private readonly raised = new Map<string, Failure>();
 
-  constructor(node: { readonly clock: Pick<Clock, "monotonicMs">; readonly alarm: Alarm }) {
-    this.clock = node.clock;
-    this.alarm = node.alarm;
+  constructor(deps: JobDeps) {
+    this.deps = deps;
   }
 
   /** Adds a job, which first runs at the next tick. The name must be unique. */
   add(name: string, scope: JobScope, options: JobOptions, run: JobRun): Job {
     assert(!this.jobs.has(name), "two jobs have the same name");
-    const job = new Job(this.clock, name, scope, options, run);
+    const job = new Job(
+      { ...this.deps, failed: () => this.raiseAlarms() },
+      name,
+      scope,
+      options,
+      run,
+    );
     this.jobs.set(name, job);
     return job;
   }
 
-  /** The `error` of the job with this name; null if there is no such job. */
-  errorOf(name: string): Error | null {
-    return this.jobs.get(name)?.error ?? null;
+  /** The `problem` of the job with this name. Empty if there is no such job. */
+  problemOf(name: string): string {
+    return this.jobs.get(name)?.problem ?? "";
   }
 
   get failing(): FailingJob[] {
-    return [...this.jobs.values()].flatMap(({ name, error }) =>
-      error === null ? [] : [{ name, problem: problemText(error) }],
-    );
+    const jobs = [...this.jobs.values()];
+    return jobs.flatMap(({ name, problem }) => (problem === "" ? [] : [{ name, problem }]));
   }
 
   /** Starts the jobs that are due, and raises alarms. Call it a few times per second. */
   tick(): void {
-    const reported = new Set<string>();
-    for (const job of this.jobs.values()) {
-      job.tick();
-      const { error } = job;
-      const { alarm, repeatAlarmMs = repeatAlarmMsDefault } = job.options;
-      if (error === null || alarm === undefined || reported.has(alarm)) continue;
-      reported.add(alarm);
-      this.raise(alarm, error, repeatAlarmMs);
-    }
-    for (const event of this.raised.keys()) if (!reported.has(event)) this.raised.delete(event);
+    for (const job of this.jobs.values()) job.tick();
+    this.raiseAlarms();
   }
 
-  private raise(event: string, error: Error, repeatAlarmMs: number): void {
-    const code = isStrongroomError(error) ? error.code : error.name;
-    const nowMs = this.clock.monotonicMs();
-    const last = this.raised.get(event);
-    if (last?.code === code && nowMs - last.atMs < repeatAlarmMs) return;
-    this.raised.set(event, { code, atMs: nowMs });
-    this.alarm(event, error, isStrongroomError(error) ? error.explain() : undefined);
+  private raiseAlarms(): void {
+    const events = new Set<string>();
+    for (const { reported, options } of this.jobs.values()) {
+      const { alarm: event, repeatAlarmMs = repeatAlarmMsDefault } = options;
+      if (reported === null || event === undefined || events.has(event)) continue;
+      events.add(event);
+      const last = this.raised.get(event);
+      const isSame = last !== undefined && codeOf(last.error) === codeOf(reported.error);
+      if (isSame && (last === reported || reported.lastMs - last.lastMs < repeatAlarmMs)) continue;
+      this.raised.set(event, reported);
+      this.deps.alarm(event, reported.error, this.deps.explain(reported.error) ?? undefined);
+    }
+    for (const event of this.raised.keys()) if (!events.has(event)) this.raised.delete(event);
   }
 }
+
+const codeOf = (error: Error): string => (isStrongroomError(error) ? error.code : error.name);

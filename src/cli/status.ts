@@ -68,6 +68,8 @@ export function renderStatus(status: NodeStatus): string[] {
       `storage ${active.storage}, log ${active.log}, index ${active.index}`,
     ]);
   if (status.backup !== undefined) facts.push(...backupFacts(status.backup));
+  for (const { name, problem } of status.failingJobs ?? [])
+    facts.push([`job ${name}`, `FAILING: ${problem}`]);
   const lines = renderTable(facts);
   if (status.keys.length === 0) return lines;
   const keys = [...status.keys]

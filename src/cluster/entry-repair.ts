@@ -12,33 +12,16 @@ const pollMs = 500;
 /** If no leader has passed the entry within this time, the member retries it. */
 const haltMsMax = 30_000;
 
-export class EntryRepair {
-  private readonly replica: Replica;
-  private readonly log: ClusterLog;
-  private isStarted = false;
-
-  constructor(replica: Replica, log: ClusterLog) {
-    this.replica = replica;
-    this.log = log;
-  }
-
-  /** Call a few times per second once the node has joined, or has started in the halted state. */
-  tick(): void {
-    const { state, entryGuard } = this.replica;
-    if (entryGuard.remedy === null || state.haltedBy === null || this.isStarted) return;
-    this.isStarted = true;
-    void this.run();
-  }
-
-  private async run(): Promise<void> {
-    const { replica, log } = this;
-    const { applier, entryGuard, node } = replica;
+export function addEntryRepairJob(replica: Replica, log: ClusterLog): void {
+  const { applier, entryGuard, state, jobs, node } = replica;
+  const isDue = (): boolean => entryGuard.remedy !== null && state.haltedBy !== null;
+  jobs.whileServing("entry-repair", { isDue }, async (signal) => {
     const endMs = node.clock.monotonicMs() + (entryGuard.remedy === "peer" ? haltMsMax : 0);
-    const isOver = (): boolean => !replica.state.isServing || node.stopping();
+    const isOver = (): boolean => signal.aborted || node.stopping();
     while (!isOver() && !log.isLost && node.clock.monotonicMs() < endMs) {
       if (await leaderHasApplied(replica, applier.haltedAt)) break;
       await node.scheduler.delay(pollMs);
     }
     if (!isOver()) await replica.clusterRole.reopen();
-  }
+  });
 }

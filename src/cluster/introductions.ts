@@ -5,48 +5,45 @@
  * list.
  * @module
  */
-import { isStrongroomError } from "../base/errors.ts";
-import type { Clock } from "../base/ports.ts";
+import type { ReplicaJobs } from "../replica/jobs.ts";
 import { type GroupList, listChanges } from "../state/keyspace/slots/group-list.ts";
 import type { GroupSide } from "./slots/group-side.ts";
 
 const retryMs = 1000;
 
+export interface IntroductionDeps {
+  readonly jobs: ReplicaJobs;
+  sideOf(group: number): GroupSide;
+  /** All groups that this node knows, including its own. */
+  known(): GroupList;
+  /** True if this node has accepted the group, and its own list is up to date. */
+  mayTell(group: number): boolean;
+}
+
 export class Introductions {
-  private readonly sideOf: (group: number) => GroupSide;
-  private readonly clock: Clock;
-  /** When to contact each group next, on the monotonic clock. Infinity if done or in progress. */
-  private readonly dueMs = new Map<number, number>();
+  private readonly deps: IntroductionDeps;
+  private readonly added = new Set<number>();
 
-  constructor(sideOf: (group: number) => GroupSide, clock: Clock) {
-    this.sideOf = sideOf;
-    this.clock = clock;
+  constructor(deps: IntroductionDeps) {
+    this.deps = deps;
   }
 
-  /**
-   * Call a few times per second while this node is the leader.
-   * @param others - The groups that this node has accepted.
-   * @param known - All groups that it knows, including its own.
-   */
-  tick(others: Iterable<number>, known: () => GroupList): void {
-    for (const group of others) {
-      if (this.clock.monotonicMs() < (this.dueMs.get(group) ?? 0)) continue;
-      this.dueMs.set(group, Number.POSITIVE_INFINITY);
-      void this.tell(group, known()).then((done) => {
-        if (!done) this.dueMs.set(group, this.clock.monotonicMs() + retryMs);
-      });
-    }
+  /** Each group gets its own job, so that a slow group does not delay the others. */
+  add(group: number): void {
+    if (this.added.has(group)) return;
+    this.added.add(group);
+    let isTold = false;
+    const isDue = (): boolean => !isTold && this.deps.mayTell(group);
+    const options = { everyMs: retryMs, backoff: retryMs, isDue };
+    this.deps.jobs.whileLeading(`introduction-${group}`, options, async () => {
+      isTold = await this.tell(group);
+    });
   }
 
-  private async tell(group: number, known: GroupList): Promise<boolean> {
-    const side = this.sideOf(group);
-    const news = new Map([...known].filter(([number]) => number !== group));
-    try {
-      const changes = listChanges((await side.state()).rows, news);
-      return changes.length === 0 || (await side.change(changes));
-    } catch (error) {
-      if (!isStrongroomError(error)) throw error;
-      return false;
-    }
+  private async tell(group: number): Promise<boolean> {
+    const side = this.deps.sideOf(group);
+    const news = new Map([...this.deps.known()].filter(([number]) => number !== group));
+    const changes = listChanges((await side.state()).rows, news);
+    return changes.length === 0 || side.change(changes);
   }
 }

@@ -4,7 +4,10 @@
  * it at any time, so the leader rereads it regularly, and rewrites it unless it is valid and newer.
  * @module
  */
+
 import { StrongroomError } from "../base/errors.ts";
+import { retry } from "../base/retry.ts";
+import { TurnQueue } from "../base/turn-queue.ts";
 import { activeKey, type KeyringFileDocument } from "../control/document.ts";
 import type { NodeContext } from "../replica/node-context.ts";
 import type { ClusterRoot } from "../storage/log/cluster-log.ts";
@@ -12,54 +15,53 @@ import { awaitsRecovery } from "../storage/log/cluster-recovery.ts";
 import { acceptDocument, compareDocuments, encodeDocument, isRefusal } from "./document.ts";
 
 /** The interval between reads of a document that should not have changed. */
-const checkMs = 1000;
+export const checkMs = 1000;
 const retryDeadlineMs = 5000;
-const pollMs = 20;
 
 export class KeyringPublisher {
   private readonly root: ClusterRoot;
   private readonly node: NodeContext;
-  /** This node's document at the last check, and the time of the next check. */
+  /** This node's document at the last check. */
   private checked: KeyringFileDocument | null = null;
-  private nextMs = 0;
   /** The shared document that this node last wrote or found to be correct. */
   private good: Buffer | null = null;
   /** A valid shared document that is newer than `checked`. */
   private newer: Buffer | null = null;
   /** The version of this node's document that the shared storage held at the last check. */
   private shared: KeyringFileDocument | null = null;
-  private busy = false;
+  private readonly turns = new TurnQueue();
 
   constructor(root: ClusterRoot, node: NodeContext) {
     this.root = root;
     this.node = node;
   }
 
-  /** May be called often. @throws LOG_UNREACHABLE, LOG_ACCESS_DENIED, KEK_UNAVAILABLE. */
-  async publish(): Promise<void> {
-    const { keeper, clock } = this.node;
-    const { document } = keeper;
-    if (this.busy || (document === this.checked && clock.monotonicMs() < this.nextMs)) return;
-    if (document !== this.checked) this.newer = null;
-    this.busy = true;
-    this.checked = document;
-    try {
-      await this.check(document);
-    } finally {
-      this.nextMs = clock.monotonicMs() + checkMs;
-      this.busy = false;
-    }
+  /** True if this node's document has changed since the last check. */
+  get isStale(): boolean {
+    return this.node.keeper.document !== this.checked;
   }
 
-  /** Resolves once the shared document matches this node's. @throws LOG_UNREACHABLE. */
+  /** @throws LOG_UNREACHABLE, LOG_ACCESS_DENIED, KEK_UNAVAILABLE. */
+  publish(): Promise<void> {
+    return this.turns.run(() => {
+      if (this.isStale) this.newer = null;
+      this.checked = this.node.keeper.document;
+      return this.check(this.checked);
+    });
+  }
+
+  /** Resolves once the shared document matches this node's. @throws as `publish`. */
   async published(): Promise<void> {
-    const { keeper, clock, scheduler } = this.node;
-    const endMs = clock.monotonicMs() + retryDeadlineMs;
-    for (await this.publish(); this.shared !== keeper.document; await this.publish()) {
-      if (clock.monotonicMs() > endMs)
-        throw new StrongroomError("LOG_UNREACHABLE", "etcd does not accept the keyring document");
-      await scheduler.delay(pollMs);
-    }
+    const isShared = (): boolean => this.shared === this.node.keeper.document;
+    const refused = new StrongroomError(
+      "LOG_UNREACHABLE",
+      "etcd does not accept the keyring document",
+    );
+    const retryIf = (error: Error): boolean => error === refused;
+    await retry(this.node, { backoff: checkMs, deadlineMs: retryDeadlineMs, retryIf }, async () => {
+      if (!isShared()) await this.publish();
+      if (!isShared()) throw refused;
+    });
   }
 
   private async check(document: KeyringFileDocument): Promise<void> {

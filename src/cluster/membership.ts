@@ -5,6 +5,7 @@
  */
 
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
+import type { Job, JobOptions } from "../base/job.ts";
 import { withTimeout } from "../base/timeout.ts";
 import type { Encryption } from "../control/guards.ts";
 import { type ClusterRole, type LeaderReach, noClusterRole } from "../replica/api/cluster-role.ts";
@@ -18,9 +19,9 @@ import {
   liveOthers,
   type Member,
 } from "../storage/log/cluster-log.ts";
-import { EntryRepair } from "./entry-repair.ts";
+import { addEntryRepairJob } from "./entry-repair.ts";
 import { Introductions } from "./introductions.ts";
-import { KeyringPublisher } from "./keyring.ts";
+import { checkMs, KeyringPublisher } from "./keyring.ts";
 import { LeaderContact } from "./leader-contact.ts";
 import { Leadership } from "./leadership.ts";
 import { isDeparture } from "./recovery/leave-log.ts";
@@ -39,7 +40,7 @@ const stuckMsMax = 5000;
 const answerTimeouts = 1.5;
 /** After a long request, a renewal has this fraction of the failure timeout to arrive. */
 const renewalShare = 0.1;
-/** The delay between registration attempts. */
+/** The delay before a job that has not reached its goal runs again. */
 const retryMs = 200;
 /** A node that is farther behind would need too long to take over. */
 const behindEntriesMax = 50;
@@ -62,32 +63,24 @@ export class Membership implements ClusterRole {
   private readonly log: ClusterLog;
   private readonly registration: StorageRegistration;
   private readonly publisher: KeyringPublisher;
+  private readonly publishing: Job;
   private readonly root: ClusterRoot;
   private readonly trust: ClusterTrust;
   /** True once this node has applied the log, and with it the list of groups. */
   private hasList = false;
-  /** True while a change of that list is in progress. */
-  private listing = false;
   private readonly introductions: Introductions;
-  /** This node's incarnation when it last enrolled. */
-  private enrolled: string;
   private readonly changed: () => void;
-  private readonly repair: EntryRepair;
   private readonly spread = new LeaderSpread();
   private hasJoined = false;
   /** Null until the node is serving. */
   private rejoin: (() => Promise<void>) | null = null;
-  private attempting = false;
   /** True while the log is not responding. */
   private cutOff = false;
   /** When this leader noticed that its lease had expired, or null while the lease is valid. */
   private expiredMs: number | null = null;
   /** True from the expiry of the lease until the next renewal arrives. */
   private isExpired = false;
-  private retryAtMs = 0;
-  /**
-   * Since when the leader has lacked a KEK, disk space or a correct clock; 0 if it lacks nothing.
-   */
+  /** Since when the leader has lacked a KEK, disk space or a correct clock; 0 if it does not. */
   private stuckSinceMs = 0;
 
   /** @param changed - Called after each change of `leads`. */
@@ -103,23 +96,58 @@ export class Membership implements ClusterRole {
     const { peers } = replica.node;
     this.root = root;
     this.trust = trust;
-    this.enrolled = log.self.incarnation;
     this.changed = changed;
     replica.state.onChange(changed);
     this.leadership = new Leadership(replica, log, encryption);
     log.deferElections(() => replica.executor.waiting || this.refusesWrites);
     const serves = (): boolean => this.leads && this.leadership.serves && this.follows;
     this.contact = new LeaderContact({ log, peers, clock: replica.node.clock, serves });
-    this.repair = new EntryRepair(replica, log);
     this.registration = new StorageRegistration(replica, log);
     this.publisher = new KeyringPublisher(root, replica.node);
     replica.attachCluster(this);
-    this.introductions = new Introductions((group) => this.slotsOf(group), replica.node.clock);
+    this.introductions = new Introductions({
+      jobs: replica.jobs,
+      sideOf: (group) => this.slotsOf(group),
+      known: () => trust.known,
+      mayTell: (group) => this.isListCurrent && trust.accepted.has(group),
+    });
+    this.publishing = this.addJobs();
     const groups = replica.node.cluster?.groups;
     if (groups === undefined) return;
     this.groupCalls = groupCallsOf(peers, groups, replica.node.scheduler);
     this.slotMigrations = new SlotMigrations(replica, this.groupCalls);
     peers.serve(this.slotMigrations, slotCalls);
+    this.slotMigrations.addJobs(replica.jobs);
+    replica.jobs.whileServing("leader-spread", {}, () => this.spreadLeaders());
+  }
+
+  /** @returns the job that publishes the keyring document. */
+  private addJobs(): Job {
+    const { replica, log, root, trust, registration, leadership } = this;
+    const { jobs, engine, node } = replica;
+    const every = (isDue: () => boolean) => ({ everyMs: retryMs, backoff: retryMs, isDue });
+    addEntryRepairJob(replica, log);
+    // An operator may have removed this node while it was unreachable.
+    let enrolled = log.self.incarnation;
+    const mustEnroll = (): boolean => log.self.incarnation !== enrolled;
+    jobs.whileServing("enrollment", every(mustEnroll), async () => {
+      const { self } = log;
+      await root.enroll(self);
+      enrolled = self.incarnation;
+    });
+    const mustRegister = (): boolean => !log.leads && this.follows && !registration.done;
+    jobs.whileServing("storage-registration", every(mustRegister), () => this.register());
+    // The leader adds the groups that it has accepted to the replicated list.
+    const changes = () => listChanges(engine.slots.rows, trust.accepted);
+    const mustList = (): boolean => this.isListCurrent && changes().length > 0;
+    jobs.whileLeading("group-list", every(mustList), () => engine.slots.change(changes()));
+    const publishing: JobOptions = {
+      everyMs: checkMs,
+      backoff: checkMs,
+      isDue: () => leadership.serves && node.keeper.exists,
+      alarm: "keyring-not-published",
+    };
+    return jobs.whileServing("keyring-publication", publishing, () => this.publisher.publish());
   }
 
   /**
@@ -146,6 +174,7 @@ export class Membership implements ClusterRole {
       if (this.leadership.serves && entryGuard.dropped === null) return;
       if (machine.appliedIndex >= last && this.registration.done && !this.log.leads) return;
       this.tick();
+      this.replica.jobs.tick();
       await node.scheduler.delay(pollMs);
     }
     // A node that cannot apply an entry starts halted, so that an operator can examine it. The
@@ -154,23 +183,16 @@ export class Membership implements ClusterRole {
     if (applier.haltedAt === 0 || isRefused || this.mustReopen) throw state.haltedBy;
   }
 
-  /** Call a few times per second. */
+  /** Watches the leader lease and the leader. Call a few times per second, before the jobs. */
   tick(): void {
-    const { node } = this.replica;
-    this.repair.tick();
+    const { node, engine } = this.replica;
     this.checkLog();
     this.contact.tick();
-    this.enroll();
     this.shareList();
-    void this.spreadLeaders();
     if (this.log.leads) this.checkLeader();
-    else if (this.follows) void this.register();
     if (!this.leadership.serves || !node.keeper.exists) return;
-    this.slotMigrations?.tick();
-    node.cluster?.groups?.publish(this.replica.engine.slots.text, this.log.self.incarnation);
-    this.publisher.publish().catch((error: Error) => {
-      node.alarm("keyring-not-published", error);
-    });
+    node.cluster?.groups?.publish(engine.slots.text, this.log.self.incarnation);
+    if (this.publisher.isStale) this.publishing.runNow();
   }
 
   /** Call after `join`. Resolves once this node knows the other groups, or after a timeout. */
@@ -190,37 +212,17 @@ export class Membership implements ClusterRole {
     await withTimeout(scheduler, meetingMsMax, meet());
   }
 
-  /**
-   * Passes the list of groups to `trust`. The leader also adds the groups it has accepted to the
-   * list.
-   */
-  private shareList(): void {
-    const { engine, machine, isBehindKeyring } = this.replica;
-    if (!this.hasList || machine.midEntry || isBehindKeyring) return;
-    const { slots } = engine;
-    this.trust.useList(readGroupList(slots.rows));
-    if (!this.leadership.serves || this.listing) return;
-    const { accepted } = this.trust;
-    this.introductions.tick(accepted.keys(), () => this.trust.known);
-    const changes = listChanges(slots.rows, accepted);
-    if (changes.length === 0) return;
-    this.listing = true;
-    // After a failure, the next tick or the next leader retries.
-    const done = (): void => {
-      this.listing = false;
-    };
-    slots.change(changes).then(done, done);
+  /** True if the replicated list of groups is up to date, and can be read now. */
+  private get isListCurrent(): boolean {
+    return this.hasList && !this.replica.machine.midEntry && !this.replica.isBehindKeyring;
   }
 
-  /** An operator may have removed this node while it was unresponsive. */
-  private enroll(): void {
-    const { self } = this.log;
-    if (self.incarnation === this.enrolled) return;
-    const before = this.enrolled;
-    this.enrolled = self.incarnation;
-    this.root.enroll(self).catch(() => {
-      this.enrolled = before;
-    });
+  /** Passes the replicated list of groups to `trust`. */
+  private shareList(): void {
+    if (!this.isListCurrent) return;
+    this.trust.useList(readGroupList(this.replica.engine.slots.rows));
+    if (!this.leadership.serves) return;
+    for (const group of this.trust.accepted.keys()) this.introductions.add(group);
   }
 
   /** True if this node refuses writes for a local reason, such as its disk or its clock. */
@@ -310,20 +312,13 @@ export class Membership implements ClusterRole {
     return nowMs - this.expiredMs >= renewalShare * log.failureTimeoutMs;
   }
 
-  /** Registers the store through the leader, if necessary. */
+  /** Registers the store through the leader. Any error other than a full disk halts the node. */
   private async register(): Promise<void> {
-    const { applier, node } = this.replica;
-    const now = node.clock.monotonicMs();
-    if (this.attempting || this.registration.done || now < this.retryAtMs) return;
-    this.attempting = true;
     try {
-      if (!(await this.registration.attempt())) this.retryAtMs = now + retryMs;
+      await this.registration.attempt();
     } catch (error) {
-      if (isStrongroomError(error, "SIDECAR_DISK_FULL", "STORE_DISK_FULL"))
-        this.retryAtMs = now + retryMs;
-      else applier.halt(error as Error);
-    } finally {
-      this.attempting = false;
+      if (isStrongroomError(error, "SIDECAR_DISK_FULL", "STORE_DISK_FULL")) throw error;
+      this.replica.applier.halt(error as Error);
     }
   }
 

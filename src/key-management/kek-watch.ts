@@ -109,44 +109,22 @@ function failing(found: readonly KekHealth[]): Map<string, string> {
 }
 
 /** Checks the KEKs periodically, and raises an alarm when a KEK starts to fail. */
-export class KekWatch {
-  private readonly replica: Replica;
-  private lookAt = 0;
-  private roundAt = 0;
-  private busy = false;
-  /** Failures that were reported and still last. The start has reported the first ones. */
-  private reported: ReadonlyMap<string, string>;
-
-  constructor(replica: Replica) {
-    this.replica = replica;
-    this.reported = failing(replica.node.kekSet.known());
-  }
-
-  /** Called often; checks only when the interval has passed. */
-  tick(): void {
-    const now = this.replica.node.clock.monotonicMs();
-    if (this.busy || now < this.lookAt) return;
-    this.lookAt = now + localMs;
-    const round = now >= this.roundAt;
-    if (round) {
-      if (this.roundAt > 0) this.reported = new Map();
-      this.roundAt = now + roundMs;
-    }
-    this.busy = true;
-    this.look(round)
-      // A KEK that the stopping node closes meanwhile cannot answer.
-      .catch(() => {})
-      .finally(() => {
-        this.busy = false;
-      });
-  }
-
-  private async look(round: boolean): Promise<void> {
-    const { kekSet, alarm } = this.replica.node;
-    if (kekSet.broken.length > 0) await this.replica.node.keyTurns.run(() => kekSet.retry());
-    const found = failing(await probeKeks(this.replica, (kek) => round || isLocal(kek)));
+export function addKekCheckJob(replica: Replica): void {
+  const { kekSet, keyTurns, clock, alarm } = replica.node;
+  // Failures that persist and have been reported. Startup has reported the first ones.
+  let reported: ReadonlyMap<string, string> = failing(kekSet.known());
+  let roundAtMs = 0;
+  replica.jobs.whileServing("kek-check", { everyMs: localMs, backoff: localMs }, async (signal) => {
+    const isRound = clock.monotonicMs() >= roundAtMs;
+    if (isRound && roundAtMs > 0) reported = new Map();
+    if (isRound) roundAtMs = clock.monotonicMs() + roundMs;
+    if (kekSet.broken.length > 0) await keyTurns.run(() => kekSet.retry());
+    // A KEK that is closed meanwhile, by a stop or a reload, cannot answer.
+    const probed = await probeKeks(replica, (kek) => isRound || isLocal(kek)).catch(() => null);
+    if (probed === null || signal.aborted) return;
+    const found = failing(probed);
     for (const [line, reason] of found)
-      if (!this.reported.has(line)) alarm("kek-unhealthy", parseError(reason) ?? line, line);
-    this.reported = found;
-  }
+      if (!reported.has(line)) alarm("kek-unhealthy", parseError(reason) ?? line, line);
+    reported = found;
+  });
 }

@@ -5,69 +5,41 @@
  * @module
  */
 import type { Replica } from "../replica/replica.ts";
-import { ErasureWork } from "./erasure/work.ts";
-import { KekWatch, reportMismatch } from "./kek-watch.ts";
-import { parsePolicy, RotationClock } from "./policy.ts";
+import { addErasureJobs } from "./erasure/work.ts";
+import { addKekCheckJob, reportMismatch } from "./kek-watch.ts";
+import { addRotationJobs, parsePolicy } from "./policy.ts";
 import { purgeRemovedWrappedKeys } from "./removed-wrapped-keys.ts";
-import { KeyRequests } from "./requests.ts";
 import { purgeRetiredKeys } from "./retirement.ts";
-import { Rotation } from "./rotation.ts";
 
-/**
- * Starts the work and does not wait for it.
- * @returns a function to be called a few times per second while the node serves.
- * @throws KEY_POLICY_INVALID.
- */
-export function startKeyMaintenance(replica: Replica): () => void {
+/** Adds the jobs to the replica, which runs them from now on. @throws KEY_POLICY_INVALID. */
+export function startKeyMaintenance(replica: Replica): void {
   const { options, alarm, kekSet } = replica.node;
-  const { control } = replica;
+  const { control, state } = replica;
   const policy = parsePolicy(options.rotateAfter ?? []);
   reportMismatch(control.keys.values(), kekSet.keks, alarm);
-  const requests = new KeyRequests(replica);
-  const rotation = new Rotation(requests);
-  const rotations = new RotationClock(requests, rotation, policy);
-  const watch = new KekWatch(replica);
-  const erasure = new ErasureWork(replica);
-  if (replica.state.haltedBy === null) {
-    replica.rewrites.resume();
-    void purge(replica);
-    if (options.rotateOnStartup === true) rotations.rotateAtStart();
-  }
-  const later = purgeAsFollower(replica);
-  erasure.tick();
-  return () => {
-    rotations.tick();
-    watch.tick();
-    erasure.tick();
-    later();
-  };
-}
-
-/** Completes interrupted purges, and those of key changes that another node has made. */
-async function purge(replica: Replica): Promise<void> {
-  try {
-    await purgeRetiredKeys(replica);
-    await purgeRemovedWrappedKeys(replica);
-  } catch (error) {
-    // If a stop interrupts the purge, the next start repeats it.
-    if (!replica.state.isStopping) replica.node.alarm("clearing", error as Error);
-  }
+  addRotationJobs(replica, policy);
+  addKekCheckJob(replica);
+  if (state.haltedBy === null) replica.rewrites.resume();
+  addPurgeJob(replica);
+  addErasureJobs(replica);
 }
 
 /**
- * The leader purges its own files as a part of the key operation.
- * @returns a function that looks for changes of the keyring while another node leads.
+ * Completes interrupted purges at startup. After that it runs only on followers, once for each
+ * change to the keyring, because the leader purges its own files as part of the key operation.
  */
-function purgeAsFollower(replica: Replica): () => void {
-  const { control } = replica;
-  let seen = control.keyringIndex;
-  let busy = false;
-  return () => {
-    if (busy || control.keyringIndex === seen || replica.state.notLeader === null) return;
-    seen = control.keyringIndex;
-    busy = true;
-    void purge(replica).finally(() => {
-      busy = false;
-    });
-  };
+function addPurgeJob(replica: Replica): void {
+  const { control, state, jobs } = replica;
+  let isStartup = state.haltedBy === null;
+  let seenIndex = control.keyringIndex;
+  const isDue = (): boolean =>
+    isStartup || (state.notLeader !== null && control.keyringIndex !== seenIndex);
+  // A purge deletes log files, so a failed one is not repeated until the next change or restart.
+  const job = jobs.whileServing("key-purge", { alarm: "clearing", isDue }, async () => {
+    isStartup = false;
+    seenIndex = control.keyringIndex;
+    await purgeRetiredKeys(replica);
+    await purgeRemovedWrappedKeys(replica);
+  });
+  job.tick();
 }

@@ -5,15 +5,17 @@
  * section 8; SP 800-57 part 1, section 5.3.
  * @module
  */
+
 import { StrongroomError } from "../base/errors.ts";
+import type { JobOptions } from "../base/job.ts";
 import { epochRotateAt } from "../control/planning.ts";
 import type { KeyRow } from "../control/state.ts";
 import { envelopesMax } from "../crypto/envelope.ts";
 import { usageOf } from "../replica/keystate/key-usage.ts";
 import type { Replica } from "../replica/replica.ts";
 import { renewIncarnation } from "./registration.ts";
-import type { KeyRequests } from "./requests.ts";
-import type { Rotation } from "./rotation.ts";
+import { KeyRequests } from "./requests.ts";
+import { Rotation } from "./rotation.ts";
 
 export interface Limits {
   /** Milliseconds since the key became active, by the proposer's clock. */
@@ -74,86 +76,43 @@ const retryMs = 60_000;
 /** Least age of a key that a start rotates, so that not every node of a cluster rotates. */
 const startupRotationMsMin = 3_600_000;
 
-/** A task that is due. After a failure only the task of this name waits. */
-interface Due {
-  readonly name: "load" | DataPurpose;
-  readonly run: () => Promise<unknown>;
+/** Adds the jobs that rotate keys by policy. A key that cannot be rotated holds up no other. */
+export function addRotationJobs(replica: Replica, policy: RotationPolicy): void {
+  const { control, proposer, session, jobs, node } = replica;
+  const requests = new KeyRequests(replica);
+  const rotation = new Rotation(requests);
+  const options: JobOptions = {
+    everyMs: checkMs,
+    backoff: retryMs,
+    alarm: "rotation-failed",
+    repeatAlarmMs: retryMs,
+  };
+  const canRotate = (): boolean => control.bootstrapped && proposer.refusing === null;
+  jobs.whileLeading("subkey-renewal", options, async () => {
+    if (canRotate() && session.sealed >= renewAt) await renewIncarnation(requests);
+  });
+  for (const purpose of ["storage", "log"] as const) {
+    const first = control.active(purpose);
+    const isOld = first !== null && node.clock.nowMs() - first.activatedMs >= startupRotationMsMin;
+    const isAsked = node.options.rotateOnStartup === true && replica.state.haltedBy === null;
+    const startupKeyId = isAsked && isOld ? first.id : null;
+    jobs.whileLeading(`${purpose}-key-rotation`, options, async () => {
+      const key = control.active(purpose);
+      if (key === null || !canRotate()) return;
+      const reason = key.id === startupKeyId ? "startup" : reasonFor(replica, key, policy[purpose]);
+      if (reason !== null) await rotation.because(reason, purpose);
+    });
+  }
 }
 
-export class RotationClock {
-  private readonly requests: KeyRequests;
-  private readonly rotation: Rotation;
-  private readonly policy: RotationPolicy;
-  private readonly renewAt: number;
-  private nextMs = 0;
-  private readonly retryAt = { load: 0, storage: 0, log: 0 };
-  /** Keys that were old enough at the start to be rotated. */
-  private readonly atStart = new Map<DataPurpose, number>();
-  private busy = false;
-
-  constructor(requests: KeyRequests, rotation: Rotation, policy: RotationPolicy, renew = renewAt) {
-    this.requests = requests;
-    this.rotation = rotation;
-    this.policy = policy;
-    this.renewAt = renew;
-  }
-
-  /** Marks the active keys for rotation, unless they became active recently. */
-  rotateAtStart(): void {
-    const { clock } = this.requests.replica.node;
-    const { control } = this.requests.replica;
-    for (const purpose of ["storage", "log"] as const) {
-      const key = control.active(purpose);
-      if (key !== null && clock.nowMs() - key.activatedMs >= startupRotationMsMin)
-        this.atStart.set(purpose, key.id);
-    }
-  }
-
-  /** Called often; checks only when the interval has passed. */
-  tick(): void {
-    const { replica } = this.requests;
-    const now = replica.node.clock.monotonicMs();
-    if (this.busy || now < this.nextMs) return;
-    this.nextMs = now + checkMs;
-    const { control } = replica;
-    if (replica.state.haltedBy !== null || replica.proposer.refusing !== null) return;
-    if (replica.state.notLeader !== null) return;
-    const due = this.due(replica, now);
-    if (due === null || !control.bootstrapped) return;
-    this.busy = true;
-    due
-      .run()
-      .catch((error: Error) => {
-        replica.node.alarm("rotation-failed", error, `${due.name}: ${error.message}`);
-        this.retryAt[due.name] = replica.node.clock.monotonicMs() + retryMs;
-      })
-      .finally(() => {
-        this.busy = false;
-      });
-  }
-
-  /** Returns one task, the most urgent first. */
-  private due(replica: Replica, now: number): Due | null {
-    if (replica.session.sealed >= this.renewAt && now >= this.retryAt.load)
-      return { name: "load", run: () => renewIncarnation(this.requests) };
-    for (const name of ["storage", "log"] as const) {
-      const key = replica.control.active(name);
-      if (key === null || now < this.retryAt[name]) continue;
-      const reason = this.reason(replica, key, this.policy[name]);
-      if (reason !== null) return { name, run: () => this.rotation.because(reason, name) };
-    }
-    return null;
-  }
-
-  private reason(replica: Replica, key: KeyRow, limits: Limits): string | null {
-    const { clock, keeper } = replica.node;
-    if (this.atStart.get(key.purpose as DataPurpose) === key.id) return "startup";
-    if (keeper.epochOf(key.id) >= epochRotateAt) return "epochs";
-    if (key.activatedMs > 0 && clock.nowMs() - key.activatedMs >= limits.ageMs) return "age";
-    const { bytes, writes } = sealedUnder(replica, key);
-    if (bytes >= limits.bytes) return "bytes";
-    return writes >= limits.writes ? "writes" : null;
-  }
+/** The limit that the key has reached; null if it has reached none. */
+function reasonFor(replica: Replica, key: KeyRow, limits: Limits): string | null {
+  const { clock, keeper } = replica.node;
+  if (keeper.epochOf(key.id) >= epochRotateAt) return "epochs";
+  if (key.activatedMs > 0 && clock.nowMs() - key.activatedMs >= limits.ageMs) return "age";
+  const { bytes, writes } = sealedUnder(replica, key);
+  if (bytes >= limits.bytes) return "bytes";
+  return writes >= limits.writes ? "writes" : null;
 }
 
 /** Data on disk under an active key, or written under it since the start. */

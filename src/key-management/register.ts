@@ -57,7 +57,7 @@ export async function registerWriter(
 /**
  * Rotates before the start does anything else that may fail, because each start takes an epoch. A
  * failed rotation does not stop the node, because many epochs are left. It raises an alarm, and
- * `RotationClock` tries again.
+ * a job of `policy.ts` tries again.
  * @throws the reason of a halt, or NODE_STOPPING.
  */
 export async function rotateSoon(

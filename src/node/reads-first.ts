@@ -31,12 +31,12 @@ export function beginServing(replica: Replica, membership: Membership | null): C
   if (backup === null && typeof readTimelineRow(replica) === "object")
     replica.node.alarm("backup-missing", "the old backup is unchanged; --backup continues it");
   void prepareScripts(replica);
-  const keysTick = startKeyMaintenance(replica);
+  startKeyMaintenance(replica);
   const timer = setInterval(() => {
     membership?.tick();
     replica.maintenance.tick();
-    keysTick();
     backup?.tick();
+    replica.jobs.tick();
   }, tickMs);
   timer.unref();
   watchdog?.limitTurns(turnCpuMsMax);

@@ -3,6 +3,7 @@
  * deleted data, starts due flushes, and compacts sooner while disk space is short.
  * @module
  */
+import type { JobOptions } from "../base/job.ts";
 import { expireCode, expireFieldsCode } from "../formats/codec/batch.ts";
 import type { IsReady } from "./flush/page-reclaimer.ts";
 import type { ReplicaParts } from "./parts.ts";
@@ -34,8 +35,6 @@ export class Maintenance {
   private readonly blocks: CommandBlocks;
   private readonly sharedSpace: SharedSpace;
   private readonly reclaiming: BackgroundFetch;
-  /** The monotonic time at which the keyring file last recorded the store's progress. */
-  private notedMs: number | null = null;
   /** The reclaimer continues as soon as its pages have been fetched from the disk. */
   private readonly hasPages: IsReady = (look) =>
     this.reclaiming.isReady(look, () => {
@@ -48,14 +47,15 @@ export class Maintenance {
     blocks: CommandBlocks,
     shared: SharedSpace,
   ) {
-    const { node, engine, store } = replica;
+    const { node, engine, store, jobs } = replica;
     this.replica = replica;
     this.expiry = expiry;
     this.blocks = blocks;
     this.sharedSpace = shared;
     this.reclaiming = new BackgroundFetch(store.fetcher);
     const isActive = (): boolean => this.canPropose && replica.hasQueues;
-    this.queues = new QueueMaintenance({ node, engine, isActive });
+    this.queues = new QueueMaintenance({ node, engine, jobs, isActive });
+    this.addProgressJob();
   }
 
   /** True while this node is the leader, and its own proposals reach the log. */
@@ -76,8 +76,6 @@ export class Maintenance {
       store.reader.trimBuffers();
       this.saveSpace();
       this.keepTime();
-      this.queues.tick();
-      this.noteDurable();
     }
     this.sharedSpace.tick(node.clock.monotonicMs());
     // Clients that are held by backpressure continue now, or get an error after a halt.
@@ -100,14 +98,20 @@ export class Maintenance {
    * Records the store's progress, so that a start after a crash can detect an older copy of the
    * store and log.
    */
-  private noteDurable(): void {
-    const { keeper, alarm, clock } = this.replica.node;
-    const nowMs = clock.monotonicMs();
-    this.notedMs ??= nowMs;
-    if (nowMs - this.notedMs < noteIntervalMs) return;
-    this.notedMs = nowMs;
-    const { appliedIndex } = this.replica.store.durable;
-    keeper.noteDurable(appliedIndex).catch((error: Error) => alarm("flush-failed", error));
+  private addProgressJob(): void {
+    const { jobs, state, store, node } = this.replica;
+    const options: JobOptions = {
+      everyMs: noteIntervalMs,
+      backoff: noteIntervalMs,
+      isDue: () => state.isRunning,
+      alarm: "flush-failed",
+      repeatAlarmMs: noteIntervalMs,
+    };
+    let runs = 0;
+    jobs.whileServing("durable-index", options, async () => {
+      // The first run only starts the interval, because startup has just written the file.
+      if (runs++ > 0) await node.keeper.noteDurable(store.durable.appliedIndex);
+    });
   }
 
   /** Frees the pages and the memory of deleted data. */

@@ -22,6 +22,7 @@ import type { GroupEngine } from "./engine.ts";
 import type { DiskSpace } from "./flush/disk-space.ts";
 import type { Flusher } from "./flush/flusher.ts";
 import type { PageReclaimer } from "./flush/page-reclaimer.ts";
+import type { ReplicaJobs } from "./jobs.ts";
 import type { RequestLog } from "./keystate/request-log.ts";
 import type { RewriteJobs } from "./keystate/rewrites.ts";
 import type { StorageKeyProvider } from "./keystate/storage-keys.ts";
@@ -35,6 +36,7 @@ export interface ReplicaParts {
   /** The parts that belong to the node, not to the group. */
   readonly node: NodeContext;
   readonly state: StateView;
+  readonly jobs: ReplicaJobs;
   readonly clusterRole: ClusterRole;
   /** Null without `--backup`, and until the node serves. */
   readonly backup: GroupBackup | null;

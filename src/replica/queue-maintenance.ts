@@ -4,6 +4,7 @@
  * because all progress is in the replicated state.
  * @module
  */
+
 import { StrongroomError } from "../base/errors.ts";
 import type { Value } from "../resp/values.ts";
 import type { Args } from "../state/commands/args.ts";
@@ -18,6 +19,7 @@ import { CommandError } from "../state/keyspace/errors.ts";
 import { call, readInternalLocally, unlessError } from "./api/call.ts";
 import type { CommandEngine } from "./api/engine-api.ts";
 import type { QueueTotals } from "./api/queue-api.ts";
+import type { ReplicaJobs } from "./jobs.ts";
 import type { NodeContext } from "./node-context.ts";
 
 /** The pause after a visit of all queues, and after each page of them. */
@@ -36,67 +38,51 @@ const rateDefault = 5000;
 export interface MaintenanceDeps {
   readonly node: Pick<NodeContext, "scheduler" | "random" | "observers">;
   readonly engine: CommandEngine;
+  readonly jobs: ReplicaJobs;
   /** True while the group has queues, and the proposals of this node reach the log. */
   isActive(): boolean;
 }
 
 const noTotals: QueueTotals = { queues: 0, visible: 0, inFlight: 0, delayed: 0, oldestAgeMs: 0 };
 
-/** Refused writes and corrupted records concern one queue. The next round tries again. */
-function skipRefusal(error: unknown): void {
-  if (!(error instanceof CommandError || error instanceof StrongroomError)) throw error;
+/** Rethrows a bug. Any other error is a refused write or a corrupted record. */
+function requireExpected(error: unknown): Error {
+  if (error instanceof CommandError || error instanceof StrongroomError) return error;
+  throw error;
 }
 
 export class QueueMaintenance {
   private last = noTotals;
   private readonly deps: MaintenanceDeps;
-  private isRunning = false;
+  /** The database time up to which the move tasks have had their share of messages. */
+  private movedMs = 0;
 
   constructor(deps: MaintenanceDeps) {
     this.deps = deps;
+    const isDue = (): boolean => deps.isActive();
+    const retention = { everyMs: roundMs, backoff: roundMs, isDue };
+    deps.jobs.whileLeading("queue-retention", retention, (signal) =>
+      this.visitAll(expiresMax, signal),
+    );
+    const moves = { everyMs: moveTickMs, backoff: moveTickMs, isDue };
+    deps.jobs.whileLeading("queue-moves", moves, (signal) => this.moveAll(signal));
   }
 
-  /** The counts of the last round. Only the leader has them. */
+  /** The counts from the last round. Only the leader has them. */
   get totals(): QueueTotals {
-    return this.isRunning ? this.last : noTotals;
+    return this.deps.isActive() ? this.last : noTotals;
   }
 
-  /** Starts the work, unless it runs. It ends by itself when this node is not active any more. */
-  tick(): void {
-    if (this.isRunning || !this.deps.isActive()) return;
-    this.isRunning = true;
-    let isOver = false;
-    const repeat = async (pauseMs: number, round: () => Promise<unknown>): Promise<void> => {
-      while (!isOver && this.deps.isActive()) {
-        await round().catch(skipRefusal);
-        await this.deps.node.scheduler.delay(pauseMs);
-      }
-    };
-    let movedMs = 0;
-    const moving = repeat(moveTickMs, async () => {
-      const sinceMs = movedMs;
-      // A task has its start in this time. The system clock may be up to an hour behind it.
-      movedMs = await this.read((db) => db.nowMs);
-      await this.moveAll(Math.max(sinceMs, movedMs - 1000), movedMs);
-    });
-    // Either loop may be the only one that sees a short loss of the leadership.
-    const loops = [moving, repeat(roundMs, () => this.visitAll(expiresMax, skipRefusal))];
-    void Promise.race(loops).then(() => {
-      isOver = true;
-      this.isRunning = false;
-    });
-  }
-
-  /** Deletes all messages that are too old by now. @returns false if that was not possible. */
+  /** Deletes all messages that have expired by now. @returns false if that was not possible. */
   async deleteExpired(): Promise<boolean> {
     if (!this.deps.isActive()) return true;
-    let isComplete = true;
-    const failed = (error: unknown): void => {
-      skipRefusal(error);
-      isComplete = false;
-    };
-    await this.visitAll(Number.POSITIVE_INFINITY, failed).catch(failed);
-    return isComplete;
+    try {
+      await this.visitAll(Number.POSITIVE_INFINITY);
+      return true;
+    } catch (error) {
+      requireExpected(error);
+      return false;
+    }
   }
 
   private read<Result>(read: (db: Database) => Result): Promise<Result> {
@@ -108,15 +94,19 @@ export class QueueMaintenance {
     return call(this.deps.engine, spec, 0, args, { late }).then(unlessError);
   }
 
-  private async visitAll(writesMax: number, failed: (error: unknown) => void) {
+  /** A failure of one queue does not hold up the others. @throws the first one, at the end. */
+  private async visitAll(writesMax: number, signal?: AbortSignal): Promise<void> {
     const totals = { ...noTotals };
-    for (let after = ""; ; await this.deps.node.scheduler.delay(pageMs)) {
+    const errors: Error[] = [];
+    const failed = (error: unknown) => errors.push(requireExpected(error));
+    for (let after = ""; ; await this.deps.node.scheduler.delay(pageMs, signal)) {
       const page = await this.read((db) => new Catalog(db).list(after, pageQueues));
       for (const queue of page) await this.visit(queue, writesMax, totals).catch(failed);
       if (page.length < pageQueues) break;
       after = page[pageQueues - 1].name;
     }
     this.last = totals;
+    if (errors.length > 0) throw errors[0];
   }
 
   private async visit(
@@ -150,14 +140,21 @@ export class QueueMaintenance {
     for (const observer of this.deps.node.observers.all) observer.queueChanged?.(name);
   }
 
-  /** Moves the messages that each task may move in the time between two ticks. */
-  private async moveAll(fromMs: number, toMs: number): Promise<void> {
-    for (let after = ""; ; ) {
+  /** Moves each task's share of messages for the time since the last run. @throws as `visitAll`. */
+  private async moveAll(signal: AbortSignal): Promise<void> {
+    // Tasks record their start in database time. The system clock may be up to an hour behind it.
+    const toMs = await this.read((db) => db.nowMs);
+    const fromMs = Math.max(this.movedMs, toMs - 1000);
+    this.movedMs = toMs;
+    const errors: Error[] = [];
+    const failed = (error: unknown) => errors.push(requireExpected(error));
+    for (let after = ""; !signal.aborted; ) {
       const names = await this.read((db) => new Catalog(db).running(after, pageQueues));
-      await Promise.all(names.map((one) => this.move(one, fromMs, toMs).catch(skipRefusal)));
-      if (names.length < pageQueues) return;
+      await Promise.all(names.map((name) => this.move(name, fromMs, toMs).catch(failed)));
+      if (names.length < pageQueues) break;
       after = names[pageQueues - 1];
     }
+    if (errors.length > 0) throw errors[0];
   }
 
   private async move(name: string, fromMs: number, toMs: number): Promise<void> {

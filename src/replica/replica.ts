@@ -45,6 +45,7 @@ import { fileSizesOf } from "./flush/file-sizes.ts";
 import { Flusher } from "./flush/flusher.ts";
 import { PageReclaimer } from "./flush/page-reclaimer.ts";
 import { GroupFlush } from "./group-flush.ts";
+import { ReplicaJobs } from "./jobs.ts";
 import type { ClearingDeps } from "./keystate/purge.ts";
 import { RequestLog } from "./keystate/request-log.ts";
 import { RewriteJobs } from "./keystate/rewrites.ts";
@@ -100,6 +101,7 @@ export class Replica implements ReplicaParts {
   readonly reclaimer: PageReclaimer;
   readonly erasures: ErasureRows;
   readonly guard: ClockGuard;
+  readonly jobs: ReplicaJobs;
   readonly maintenance: Maintenance;
   /** Changes `state`. */
   readonly role: Role;
@@ -117,6 +119,7 @@ export class Replica implements ReplicaParts {
 
   constructor(node: NodeContext, deps: ReplicaDeps) {
     this.node = node;
+    this.jobs = new ReplicaJobs(node, this.state);
     this.place = deps.place;
     this.control = deps.control;
     this.session = deps.session;

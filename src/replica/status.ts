@@ -4,6 +4,7 @@
  */
 
 import { StrongroomError } from "../base/errors.ts";
+import type { JobRunner } from "../base/job.ts";
 import type { ControlState } from "../control/state.ts";
 import type { Databases } from "../state/keyspace/databases.ts";
 import type { StateMachine } from "../state/machine/machine.ts";
@@ -35,6 +36,7 @@ export interface StatusSource {
   readonly databases: Databases;
   readonly flusher: Flusher;
   readonly state: StateView;
+  readonly jobs: Pick<JobRunner, "failing">;
   readonly writeRefusal: Error | null;
   readonly control: ControlState;
   readonly store: SegmentStore;
@@ -75,6 +77,7 @@ export function statusOf(group: StatusSource): NodeStatus {
   const active = (purpose: KeyStatus["purpose"]): number => control.active(purpose)?.id ?? 0;
   const state = stateOf(group.state);
   const erasure = group.erasures?.summary ?? null;
+  const failingJobs = group.jobs.failing;
   return {
     nodeId: document.nodeId,
     clusterId: document.cluster.toString("hex"),
@@ -102,6 +105,7 @@ export function statusOf(group: StatusSource): NodeStatus {
     ...(log.untilDurable === undefined ? {} : { appendfsync: "everysec" as const }),
     featureLevel: control.featureLevel,
     featureLevelMax: node.build.levelMax,
+    ...(failingJobs.length === 0 ? {} : { failingJobs }),
     ...(erasure === null ? {} : { erasure }),
     ...(cluster === null ? {} : { cluster: roleOf(group, cluster) }),
     ...(group.backup === null ? {} : { backup: group.backup.status() }),

@@ -7,7 +7,7 @@ import type { BasePlace } from "../../formats/backup/content.ts";
 import type { GroupBackup } from "../../replica/api/backup-api.ts";
 import { BaseAttempt } from "./base.ts";
 import type { Chain } from "./chain.ts";
-import type { BackupContext } from "./context.ts";
+import type { BackupContext, Task } from "./context.ts";
 import { holdsRetiredWrappedKeys } from "./links.ts";
 import type { LogRetention } from "./log-retention.ts";
 import { OtherGroups } from "./other-groups.ts";
@@ -15,8 +15,6 @@ import { isBaseDue } from "./retention.ts";
 import type { Shipper } from "./shipper.ts";
 import { wallTimeOf } from "./wall-time.ts";
 
-/** The pause after a failed attempt. Each one writes a writer epoch, so it doubles. */
-const pauseMs = { first: 1000, max: 300_000 } as const;
 /** Dead segments are uploaded first, so they may exceed log retention for a moment. */
 const excessMsMax = 3000;
 const usualLagMsMax = 1300;
@@ -35,10 +33,10 @@ export class Bases {
   attempt: BaseAttempt | null = null;
   /** Number of the attempts that have chosen their state. */
   linkings = 0;
+  readonly others: OtherGroups;
   private readonly context: BackupContext;
   private readonly logRetention: LogRetention;
   private readonly settings: Pick<GroupBackup, "keepMs" | "erasures">;
-  private readonly others: OtherGroups;
   private readonly free: Buffer[] = [];
   private readonly requests = new Set<Request>();
   /** True if a base is due although nobody waits for it. */
@@ -59,13 +57,13 @@ export class Bases {
     return new Promise((resolve, reject) => {
       const sinceMs = this.context.replica.node.clock.monotonicMs();
       this.requests.add({ pruneBeforeMs, sinceMs, resolve, reject });
-      this.context.wake.notify();
+      this.context.jobs.base.runNow();
     });
   }
 
   want(): void {
     this.isWanted = true;
-    this.context.wake.notify();
+    this.context.jobs.base.tick();
   }
 
   /** Fails the requests of this age. Their base is still taken, but deletes nothing for them. */
@@ -88,7 +86,8 @@ export class Bases {
   tick(): void {
     const { logRetention } = this;
     const nowMs = this.context.replica.node.clock.monotonicMs();
-    this.others.tick();
+    // A caller that waits for a base does not have to sit out the backoff.
+    if (this.requests.size > 0) this.context.jobs.base.runNow();
     this.lastWriteMs();
     const deadBytes = this.attempt?.deadBytes ?? 0;
     if (deadBytes === 0 || deadBytes + logRetention.bytes <= logRetention.bytesMax)
@@ -110,7 +109,7 @@ export class Bases {
     return this.writes.timeMs;
   }
 
-  private isDue({ timeline, task }: Chain): boolean {
+  isDue({ timeline, task }: Chain): boolean {
     const { base, bases, bytesSinceBase } = timeline;
     const { node, control } = this.context.replica;
     if (base === null || timeline.needsBase || this.isWanted || this.requests.size > 0) return true;
@@ -125,38 +124,35 @@ export class Bases {
     return isBaseDue(task.timeMs - base.timeMs, bytesSinceBase, this.settings.keepMs);
   }
 
-  /** Runs until the chain's task ends. @param taken - Called after each base. */
+  /** Takes bases while one is due. @param taken - Called after each base. */
   async run(chain: Chain, shipper: Shipper, taken: (place: BasePlace) => void): Promise<void> {
     const { task } = chain;
-    const { problems, replica } = this.context;
-    let waitsSinceMs: number | null = null;
-    const mayBegin = (): boolean => {
-      if (!holdsRetiredWrappedKeys(replica)) return true;
-      waitsSinceMs ??= task.monotonicMs;
-      if (task.monotonicMs - waitsSinceMs > purgeMsMax)
-        problems.failed("base", new StrongroomError("BACKUP_BASE_WAITS"));
-      return false;
-    };
-    for (let ms: number = pauseMs.first; ; ) {
-      await task.until(() => this.isDue(chain) && mayBegin());
-      waitsSinceMs = null;
+    while (this.isDue(chain)) {
+      await this.untilPurged(task);
       try {
         await this.take(chain, shipper, taken);
-        problems.succeeded("base");
-        ms = pauseMs.first;
+        this.context.jobs.base.progressed();
       } catch (error) {
         task.signal.throwIfAborted();
-        if (isStrongroomError(error, "BACKUP_BASE_WAITS")) {
-          await task.pause(1);
-          continue;
+        if (!isStrongroomError(error, "BACKUP_BASE_WAITS")) {
+          this.refuse(error as Error);
+          throw error;
         }
-        problems.failed("base", error as Error);
-        this.refuse(error as Error);
-        const endMs = task.monotonicMs + ms;
-        await task.until(() => task.monotonicMs >= endMs || this.requests.size > 0);
-        ms = Math.min(2 * ms, pauseMs.max);
+        await task.delay(1);
       }
     }
+  }
+
+  /** A base must not contain the wrapped copies of a retired key. */
+  private untilPurged(task: Task): Promise<void> {
+    const { jobs, replica } = this.context;
+    const lateMs = task.monotonicMs + purgeMsMax;
+    return task.until(() => {
+      if (!holdsRetiredWrappedKeys(replica)) return true;
+      if (task.monotonicMs > lateMs)
+        jobs.base.noteFailure(new StrongroomError("BACKUP_BASE_WAITS"));
+      return false;
+    });
   }
 
   private async take(chain: Chain, shipper: Shipper, taken: (place: BasePlace) => void) {

@@ -4,8 +4,10 @@
  * and the next one reads the head and writer epochs again.
  * @module
  */
+
 import { assert } from "../../base/assert.ts";
 import { parseError, StrongroomError } from "../../base/errors.ts";
+import { exponentialBackoff } from "../../base/retry.ts";
 import { TurnQueue } from "../../base/turn-queue.ts";
 import type { Content, DataKey, Origin, Progress } from "../../formats/backup/content.ts";
 import { recordName } from "../../formats/backup/names.ts";
@@ -23,7 +25,7 @@ import { keksOfKeyring, wrapKey } from "./wrapped-keys.ts";
  * Entries wait for a writer epoch. So a slow KEK gets its wrapped key later, if another one has
  * answered. The time doubles while none answers in time.
  */
-const kekMs = { first: 700, max: 5600 } as const;
+const kekTimeoutMs = exponentialBackoff(700, 5600);
 
 interface OwnWriterEpoch {
   readonly number: number;
@@ -63,7 +65,7 @@ export class Chain {
   isSkip = false;
   private own: OwnWriterEpoch | null = null;
   private appendedMs: number;
-  private kekMsMax: number = kekMs.first;
+  private kekTimeouts = 0;
 
   constructor(task: Task, timeline: Timeline) {
     this.task = task;
@@ -112,7 +114,7 @@ export class Chain {
     const salt = random.bytes(recordSaltBytes);
     const header = { ...place, number, previous: timeline.digest, writerEpoch, salt };
     const record = sealRecord(primitives, key, header, content);
-    await task.upload("entries", recordName(place, number), record);
+    await task.upload(task.context.jobs.entries, recordName(place, number), record);
     task.signal.throwIfAborted();
     this.appendedMs = task.monotonicMs;
     timeline.useRecord(number, recordDigest(primitives, record), content);
@@ -131,7 +133,7 @@ export class Chain {
     try {
       const { made: wrappedKeys, isComplete } = await this.wrappedKeys(number, key, mode);
       const upload = ({ name, bytes }: (typeof wrappedKeys)[0]) =>
-        task.upload("entries", name, bytes);
+        task.upload(task.context.jobs.entries, name, bytes);
       const write = async (): Promise<void> => {
         await Promise.all(wrappedKeys.map(upload));
         const progress = mode === "skip" ? this.skipped() : this.progress;
@@ -201,11 +203,11 @@ export class Chain {
           task.context.wake.notify();
         });
     }
-    const lateMs = task.monotonicMs + this.kekMsMax;
+    const lateMs = task.monotonicMs + kekTimeoutMs(this.kekTimeouts + 1);
     const isLate = (): boolean =>
       task.monotonicMs > lateMs && (made.length > 0 || mode === "optional");
     await task.until(() => made.length + errors.length === keks.length || isLate());
-    if (made.length + errors.length === 0) this.kekMsMax = Math.min(2 * this.kekMsMax, kekMs.max);
+    if (made.length + errors.length === 0) this.kekTimeouts++;
     const none = keks.length === 0 ? "KEK_NOT_CONFIGURED" : "KEK_UNAVAILABLE";
     if (made.length === 0) throw errors[0] ?? new StrongroomError(none, "for a backup key");
     return { made: [...made], isComplete: made.length === keks.length };

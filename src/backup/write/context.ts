@@ -2,18 +2,30 @@
  * The parts that the tasks of a backup's writer share, and the means to wait and to upload.
  * @module
  */
+
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import type { Job } from "../../base/job.ts";
+import { exponentialBackoff, type RetryPolicy, retry } from "../../base/retry.ts";
 import type { Signal } from "../../base/signal.ts";
+import { abortable } from "../../base/timeout.ts";
 import type { ObjectStore } from "../../platform/objects/objects.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Capture } from "./capture.ts";
-import type { Problems, Work } from "./problems.ts";
 import { wallTimeOf } from "./wall-time.ts";
 import type { Reader } from "./writer-epochs.ts";
 
 /** After this long without success the writer reads the head again, because pruning frees names. */
 export const silentMsMax = 90_000;
-const pauseMs = { first: 50, max: 1000 } as const;
+const uploadBackoff = exponentialBackoff(50, 1000);
+const diskFullRetryMs = 50;
+
+/** See `jobs.ts`. `lag` only fails while the backup lags, and does no work. */
+export type BackupJobs = Readonly<Record<"entries" | "base" | "lag" | "maintenance", Job>>;
+
+/** The error of the first of these jobs that has been failing for `ms`; null if there is none. */
+export function firstError(jobs: readonly Job[], ms = 0): Error | null {
+  return jobs.map((job) => job.errorOlderThan(ms)).find((error) => error !== null) ?? null;
+}
 
 /** The parts that exist as long as the replica serves. */
 export interface BackupContext {
@@ -21,7 +33,7 @@ export interface BackupContext {
   readonly objects: ObjectStore;
   readonly group: number;
   readonly capture: Capture;
-  readonly problems: Problems;
+  readonly jobs: BackupJobs;
   /** Notified a few times per second, and when there is urgent work. */
   readonly wake: Signal;
   readonly counts: { uploadedBytes: number; gaps: number; rowWrites: number };
@@ -81,7 +93,8 @@ export class Task {
       await this.context.wake.wait(Number.POSITIVE_INFINITY);
   }
 
-  pause(ms: number): Promise<void> {
+  /** Like `Scheduler.delay`, but with the resolution of the node's tick. */
+  delay(ms: number): Promise<void> {
     const endMs = this.monotonicMs + ms;
     return this.until(() => this.monotonicMs >= endMs);
   }
@@ -94,49 +107,38 @@ export class Task {
 
   /** Waits for work that cannot be ended, such as an append to the log. */
   awaiting<T>(work: Promise<T>): Promise<T> {
-    const { signal } = this;
-    return new Promise((resolve, reject) => {
-      const giveUp = (): void => reject(signal.reason);
-      work.then(resolve, reject).finally(() => signal.removeEventListener("abort", giveUp));
-      if (signal.aborted) giveUp();
-      else signal.addEventListener("abort", giveUp);
-    });
+    return abortable(work, this.signal);
   }
 
   /**
    * Creates an object. Without an answer it sends the same bytes again.
+   * @param job - The job that reports the failed attempts.
    * @throws BACKUP_CONFLICT if the name has other bytes; DESTINATION_* after a long time.
    */
-  async upload(work: Work, name: string, bytes: Buffer): Promise<void> {
-    const { problems, counts } = this.context;
+  async upload(job: Job, name: string, bytes: Buffer): Promise<void> {
+    const { replica, counts } = this.context;
     await this.untilLogged();
-    const beganMs = this.monotonicMs;
-    for (let ms: number = pauseMs.first; ; ms = Math.min(2 * ms, pauseMs.max)) {
-      try {
-        if (!(await this.create(name, bytes))) throw new StrongroomError("BACKUP_CONFLICT", name);
-        counts.uploadedBytes += bytes.length;
-        problems.succeeded(work);
-        return;
-      } catch (error) {
-        this.signal.throwIfAborted();
-        const mayPass = isStrongroomError(error) && error.code.startsWith("DESTINATION_");
-        if (!mayPass || this.monotonicMs - beganMs > silentMsMax) throw error;
-        problems.failed(work, error);
-      }
-      await this.pause(ms);
-    }
+    const policy: RetryPolicy = {
+      backoff: uploadBackoff,
+      deadlineMs: silentMsMax,
+      signal: this.signal,
+      retryIf: (error) => isStrongroomError(error) && error.code.startsWith("DESTINATION_"),
+      onRetry: (error) => job.noteFailure(error),
+    };
+    const ports = { clock: replica.node.clock, scheduler: this };
+    if (!(await retry(ports, policy, () => this.create(name, bytes))))
+      throw new StrongroomError("BACKUP_CONFLICT", name);
+    counts.uploadedBytes += bytes.length;
+    job.clearFailure();
   }
 
   /** A backup that has entries which a crash removes from the log would refuse the next start. */
   private async untilLogged(): Promise<void> {
     const { log } = this.context.replica;
-    while (log.isDurable === false)
-      try {
-        return await this.awaiting(log.untilDurable?.() ?? Promise.resolve());
-      } catch (error) {
-        if (!isStrongroomError(error, "LOG_DISK_FULL")) throw error;
-        await this.pause(pauseMs.first);
-      }
+    const retryIf = (error: Error): boolean => isStrongroomError(error, "LOG_DISK_FULL");
+    await retry({ scheduler: this }, { backoff: diskFullRetryMs, retryIf }, async () => {
+      if (log.isDurable === false) await this.awaiting(log.untilDurable?.() ?? Promise.resolve());
+    });
   }
 
   private async create(name: string, bytes: Buffer): Promise<boolean> {

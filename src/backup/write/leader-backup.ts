@@ -15,7 +15,7 @@ import type { GroupBackup } from "../../replica/api/backup-api.ts";
 import { readTimelineRow } from "../timeline-row.ts";
 import { Bases } from "./bases.ts";
 import { Chain, noteInRow } from "./chain.ts";
-import { type BackupContext, Task } from "./context.ts";
+import { type BackupContext, firstError, Task } from "./context.ts";
 import { LogRetention } from "./log-retention.ts";
 import { Maintenance } from "./maintenance.ts";
 import { Shipper } from "./shipper.ts";
@@ -24,11 +24,6 @@ import { Timeline } from "./timeline.ts";
 import { lost, matchTimeline, type TimelineMatch } from "./timeline-match.ts";
 import { isUnreadable, type ReadRecord, readRecord } from "./writer-epochs.ts";
 
-/**
- * The pause between two sessions. Two clones must not take the writer epoch from each other for
- * ever.
- */
-const pauseMs = { first: 100, max: 2000 } as const;
 /** A destination that loses everything must not get a full copy of the store each time. */
 const newTimelineMsMin = 3_600_000;
 const checkMs = 10_000;
@@ -55,7 +50,6 @@ export class LeaderBackup {
   } | null = null;
   upload: UploadAttempt | null = null;
   readonly beganMs: number;
-  readonly ended: Promise<void>;
   private readonly context: BackupContext;
 
   constructor(context: BackupContext, settings: Pick<GroupBackup, "keepMs" | "erasures">) {
@@ -64,24 +58,28 @@ export class LeaderBackup {
     this.beganMs = this.task.monotonicMs;
     this.logRetention = new LogRetention(context.replica, context.capture);
     this.bases = new Bases(context, this.logRetention, settings);
-    this.ended = this.run().catch(() => {});
   }
 
-  private async run(): Promise<void> {
-    const { problems, replica } = this.context;
-    for (let ms: number = pauseMs.first; ; ms = Math.min(2 * ms, pauseMs.max)) {
-      const task = new Task(this.context, this.task);
-      await this.attemptUpload(task).catch((error: Error) => task.abort(error));
-      if (this.upload !== null) ms = pauseMs.first;
-      this.upload = null;
-      this.task.signal.throwIfAborted();
-      problems.failed("entries", task.signal.reason);
-      await this.task.pause(ms * (1 + replica.node.random.bytes(1)[0] / 256));
-    }
+  /** One run of the job `backup-entries`. It ends only by throwing the reason for its end. */
+  async runUploadAttempt(): Promise<never> {
+    const task = new Task(this.context, this.task);
+    await this.attemptUpload(task).catch((error: Error) => task.abort(error));
+    this.upload = null;
+    throw task.signal.reason;
+  }
+
+  get isBaseDue(): boolean {
+    return this.upload !== null && this.bases.isDue(this.upload.chain);
+  }
+
+  /** One run of the job `backup-base`. */
+  async takeBases(): Promise<void> {
+    if (this.upload === null) return;
+    await this.bases.run(this.upload.chain, this.upload.shipper, () => this.note("base"));
   }
 
   private async attemptUpload(task: Task): Promise<void> {
-    const { replica, objects, destination } = this.context;
+    const { replica, objects, destination, jobs } = this.context;
     const { node } = replica;
     const timeline = await this.findTimeline(task);
     // Without its row a writer epoch is useless, and each attempt would leave one.
@@ -101,9 +99,11 @@ export class LeaderBackup {
       if (timeline.progress === null) await shipper.skip();
       else await chain.newWriterEpoch("needed");
       this.upload = { chain, shipper };
-      const taken = (): void => this.note("base");
-      const loops = [shipper.run(), this.bases.run(chain, shipper, taken), this.watch(chain)];
+      jobs.entries.progressed();
+      jobs.base.tick();
+      const loops = [shipper.run(), this.watch(chain)];
       await Promise.all(loops.map((loop) => loop.catch((error) => task.abort(error))));
+      await jobs.base.idle();
     } finally {
       chain.close();
     }
@@ -124,7 +124,7 @@ export class LeaderBackup {
     const { objects } = this.context;
     const newestWriterEpoch = (): number => timeline.bases.at(-1)?.writerEpoch ?? 1;
     for (let checks = 1; ; checks++) {
-      await task.pause(checkMs);
+      await task.delay(checkMs);
       if (checks % checksPerNote === 0) this.note("head");
       const name = recordName(timeline.place, newestWriterEpoch());
       // The uploads report a destination that fails.
@@ -237,7 +237,7 @@ export class LeaderBackup {
 
   /** True if the destination has refused the last upload for lack of space. */
   get isFull(): boolean {
-    const error = this.context.problems.lasting(0, ["entries", "base"]);
-    return isStrongroomError(error, "DESTINATION_FULL");
+    const { entries, base } = this.context.jobs;
+    return isStrongroomError(firstError([entries, base]), "DESTINATION_FULL");
   }
 }

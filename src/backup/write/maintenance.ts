@@ -3,6 +3,7 @@
  * piece runs at a time, so that no wrapped key is added to a writer epoch that is being deleted.
  * @module
  */
+import { withTimeout } from "../../base/timeout.ts";
 import { TurnQueue } from "../../base/turn-queue.ts";
 import type { Kek } from "../../control/deks.ts";
 import type { Pruned } from "../../replica/api/key-api.ts";
@@ -12,8 +13,6 @@ import { keptFrom } from "./retention.ts";
 import type { Timeline } from "./timeline.ts";
 import { changeWrappedKeys, keksOfKeyring, requireOthersOpen, wasRemoved } from "./wrapped-keys.ts";
 
-/** The pause after a failure. It doubles. */
-const pauseMs = { first: 500, max: 300_000 } as const;
 /** An operator waits this long for the objects that no key opens any more. */
 const restMsMax = 15_000;
 
@@ -25,9 +24,6 @@ export class Maintenance {
   /** Everything before this writer epoch is deleted. */
   private prunedTo = 0;
   private wrappedKeysAreDue = true;
-  private busy = false;
-  private retryAtMs = 0;
-  private pauseMs: number = pauseMs.first;
 
   /** @param task - Ends with the leadership, or with the timeline. */
   constructor(task: Task, timeline: Timeline) {
@@ -40,33 +36,18 @@ export class Maintenance {
     this.wrappedKeysAreDue = true;
   }
 
-  /** Call it a few times per second. */
-  tick(): void {
-    const { task } = this;
-    const { problems } = task.context;
-    const mayPrune = (this.timeline.bases[0]?.writerEpoch ?? 0) > this.prunedTo;
-    if (this.busy || task.monotonicMs < this.retryAtMs || !(mayPrune || this.wrappedKeysAreDue))
-      return;
-    this.busy = true;
-    const work = async (): Promise<void> => {
-      if (mayPrune) await (await this.startPruning())?.rest;
-      if (this.wrappedKeysAreDue) await this.followKeyring();
-    };
-    work()
-      .then(
-        () => {
-          this.pauseMs = pauseMs.first;
-          problems.succeeded("maintenance");
-        },
-        (error: Error) => {
-          this.retryAtMs = task.monotonicMs + this.pauseMs;
-          this.pauseMs = Math.min(2 * this.pauseMs, pauseMs.max);
-          if (!task.signal.aborted) problems.failed("maintenance", error);
-        },
-      )
-      .finally(() => {
-        this.busy = false;
-      });
+  private get canPrune(): boolean {
+    return (this.timeline.bases[0]?.writerEpoch ?? 0) > this.prunedTo;
+  }
+
+  get isDue(): boolean {
+    return this.canPrune || this.wrappedKeysAreDue;
+  }
+
+  /** One run of the job `backup-maintenance`. */
+  async run(): Promise<void> {
+    if (this.canPrune) await (await this.startPruning())?.rest;
+    if (this.wrappedKeysAreDue) await this.followKeyring();
   }
 
   /** Resolves once the keys are deleted. */
@@ -86,8 +67,8 @@ export class Maintenance {
   /** Deletes what the newest base does not list. */
   async prune(): Promise<Pruned> {
     const { scheduler } = this.task.context.replica.node;
-    const rest = (await this.startPruning())?.rest.then(() => true) ?? true;
-    const isComplete = await Promise.race([rest, scheduler.delay(restMsMax).then(() => false)]);
+    const rest = (await this.startPruning())?.rest ?? Promise.resolve();
+    const isComplete = (await withTimeout(scheduler, restMsMax, rest, () => "late")) !== "late";
     const { bases } = this.timeline;
     return { oldestMs: bases[0]?.timeMs ?? 0, bases: bases.length, isComplete };
   }

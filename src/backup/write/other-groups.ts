@@ -3,18 +3,21 @@
  * of the cluster does not mix timelines of different clusters.
  * @module
  */
-
+import { exponentialBackoff } from "../../base/retry.ts";
+import { withTimeout } from "../../base/timeout.ts";
 import type { TimelineName } from "../../formats/backup/names.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
 import { statusCall } from "../../replica/status.ts";
 
-/** The pause between two rounds. It doubles while nothing changes. */
-const pauseMs = { first: 500, max: 60_000 } as const;
+/** The interval between two rounds. It starts again when the number of groups changes. */
+const intervalMs = exponentialBackoff(500, 60_000);
+/** A round waits this long for a slow leader. Its answer is still used when it arrives. */
+const roundMsMax = 500;
 
 export class OtherGroups {
   private readonly node: NodeSystem;
   private readonly timelines = new Map<number, string>();
-  private pauseMs: number = pauseMs.first;
+  private rounds = 0;
   private dueMs = 0;
   private count = 0;
 
@@ -35,25 +38,27 @@ export class OtherGroups {
     });
   }
 
-  /** Call it a few times per second. */
-  tick(): void {
+  get isDue(): boolean {
     const { cluster, clock } = this.node;
+    if (cluster?.groups === undefined) return false;
+    return cluster.groups.all.length !== this.count || clock.monotonicMs() >= this.dueMs;
+  }
+
+  /** One run of the job `backup-other-groups`. */
+  async ask(): Promise<void> {
+    const { cluster, clock, scheduler } = this.node;
     if (cluster?.groups === undefined) return;
     const { groups, peers } = cluster;
-    const nowMs = clock.monotonicMs();
-    if (groups.all.length !== this.count) this.pauseMs = pauseMs.first;
-    else if (nowMs < this.dueMs) return;
+    this.rounds = groups.all.length === this.count ? this.rounds + 1 : 1;
     this.count = groups.all.length;
-    this.dueMs = nowMs + this.pauseMs;
-    this.pauseMs = Math.min(2 * this.pauseMs, pauseMs.max);
-    for (const { group, leader } of groups.all) {
-      if (group === groups.own || leader === null) continue;
-      const note = (timeline = ""): void => {
-        if (/^[0-9a-f]{32}$/.test(timeline)) this.timelines.set(group, timeline);
-      };
-      const status = peers.atNode({ ...leader, group }, statusCall);
-      // The next round asks again.
-      status.then(({ backup }) => note(backup?.timeline)).catch(() => {});
-    }
+    this.dueMs = clock.monotonicMs() + intervalMs(this.rounds);
+    const asked = groups.all.map(async ({ group, leader }) => {
+      if (group === groups.own || leader === null) return;
+      const timeline =
+        (await peers.atNode({ ...leader, group }, statusCall)).backup?.timeline ?? "";
+      if (/^[0-9a-f]{32}$/.test(timeline)) this.timelines.set(group, timeline);
+    });
+    // After a failure, the next round asks again.
+    await withTimeout(scheduler, roundMsMax, Promise.allSettled(asked));
   }
 }

@@ -47,8 +47,8 @@ export class Parts {
     const buffer = free.pop() ?? Buffer.allocUnsafeSlow(sealedPartBytes(partBytes));
     const object = buffer.subarray(0, sealedPartBytes(bytes));
     for (const _ of sealPart(primitives, part, object, fill)) await task.yieldNow();
-    const work = kind === "data" ? "base" : "entries";
-    const stored = task.upload(work, objectName(place, kind, part), object).then(
+    const job = task.context.jobs[kind === "data" ? "base" : "entries"];
+    const stored = task.upload(job, objectName(place, kind, part), object).then(
       () => free.push(buffer) > 0,
       (error: Error) => {
         task.abort(error);

@@ -3,7 +3,9 @@
  * records, ever more seldom, which tell a restore that nothing is missing.
  * @module
  */
+
 import { StrongroomError } from "../../base/errors.ts";
+import { type Backoff, exponentialBackoff } from "../../base/retry.ts";
 import { entryLabelBytes, putEntryLabel } from "../../formats/backup/entries.ts";
 import type { Part } from "../../formats/backup/part.ts";
 import { logDigestOf } from "../../formats/codec/log-entry.ts";
@@ -77,7 +79,9 @@ export class Shipper {
   private readonly buffer = Buffer.allocUnsafeSlow(partBytes);
   private readonly free: Buffer[] = [];
   private readonly intervalMs: number;
-  private idleMs: number;
+  /** The interval between two empty records, by the number of records since the last entry. */
+  private readonly idleBackoff: Backoff;
+  private idleRecords = 1;
   /** The beginning of the last record that had all applied entries. */
   private completeMs = Number.NEGATIVE_INFINITY;
   /** Number of the calls of `drain`, and of those before that record. */
@@ -90,7 +94,7 @@ export class Shipper {
     this.logRetention = logRetention;
     this.source = new EntrySource(task);
     this.intervalMs = task.context.replica.node.options.backupIntervalMs ?? intervalMsDefault;
-    this.idleMs = this.intervalMs;
+    this.idleBackoff = exponentialBackoff(this.intervalMs, idleMsMax);
   }
 
   /** Runs until the task ends. */
@@ -119,7 +123,8 @@ export class Shipper {
     const { replica, capture } = task.context;
     const waitedMs = task.monotonicMs - this.completeMs;
     if (this.asked > this.answered) return true;
-    if (replica.machine.appliedIndex <= progress.lastIndex) return waitedMs >= this.idleMs;
+    if (replica.machine.appliedIndex <= progress.lastIndex)
+      return waitedMs >= this.idleBackoff(this.idleRecords);
     return waitedMs >= this.intervalMs || capture.isUrgent;
   }
 
@@ -159,7 +164,7 @@ export class Shipper {
       logRetention.caughtUp(goal);
       this.completeMs = goal.atMs;
       this.answered = asked;
-      this.idleMs = count > 0 ? this.intervalMs : Math.min(2 * this.idleMs, idleMsMax);
+      this.idleRecords = count > 0 ? 1 : this.idleRecords + 1;
     } else logRetention.shipped(text.bytes, count);
     if (obstacle === "writer-epoch") await chain.newWriterEpoch("needed");
     if (obstacle === "gap") await this.skip();

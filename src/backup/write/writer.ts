@@ -3,7 +3,7 @@
  * for it. docs/operations/backup.md.
  * @module
  */
-import { StrongroomError } from "../../base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { Signal } from "../../base/signal.ts";
 import type { KekProvider } from "../../crypto/kek/provider.ts";
 import type { BasePlace } from "../../formats/backup/content.ts";
@@ -18,10 +18,10 @@ import { lastDrillMs } from "../drills.ts";
 import { readTimelineRow, writerEpochAfterRetirement } from "../timeline-row.ts";
 import { describeOther } from "./author.ts";
 import { Capture } from "./capture.ts";
-import { type BackupContext, Task } from "./context.ts";
+import { type BackupContext, firstError, Task } from "./context.ts";
 import { holdersOf, leftoversOf, leftoversOfFormer } from "./holders.ts";
+import { addBackupJobs } from "./jobs.ts";
 import { LeaderBackup } from "./leader-backup.ts";
-import { Problems } from "./problems.ts";
 import { readBack } from "./read-back.ts";
 import { keepMsDefault } from "./retention.ts";
 import { groupOf } from "./start.ts";
@@ -42,8 +42,6 @@ const waitsMs = {
   /** The same if it has failed for so long already: the time for one more attempt. */
   retry: 1200,
 } as const;
-/** A backup that is farther behind has a problem, even if no upload fails. */
-const lagMsMax = 4000;
 /** Multiples of the disk's reserve that a destination on the data's volume leaves free. */
 const freeReservesMin = 3;
 /** INFO asks for the status, too, so the file of the last drill is not read each time. */
@@ -55,8 +53,6 @@ export class BackupWriter implements GroupBackup {
   private readonly replica: Replica;
   private readonly context: BackupContext;
   private leaderBackup: LeaderBackup | null = null;
-  /** The end of the last term. Its base may still have links. */
-  private ended: Promise<void> = Promise.resolve();
   private isStopped = false;
   /** The first call of `finish`, on the monotonic clock. All calls share one time limit. */
   private finishBeganMs: number | null = null;
@@ -89,7 +85,7 @@ export class BackupWriter implements GroupBackup {
       destination,
       mustSpareVolume,
       group: groupOf(node),
-      problems: new Problems(node),
+      jobs: addBackupJobs(replica.jobs, node.random, () => this.leaderBackup),
       counts: { uploadedBytes: 0, gaps: 0, rowWrites: 0 },
     };
     proposer.tap = {
@@ -114,21 +110,18 @@ export class BackupWriter implements GroupBackup {
     if (!leads) this.endTerm();
     else this.leaderBackup ??= new LeaderBackup(context, this);
     if (this.leaderBackup !== null) this.tend(this.leaderBackup);
-    context.problems.report();
     context.wake.notify();
   }
 
   private tend(leaderBackup: LeaderBackup): void {
-    const { problems } = this.context;
+    const { entries, base } = this.context.jobs;
+    entries.tick();
     const { logRetention, bases, known, upload } = leaderBackup;
     if (logRetention.tick(known?.timeline.progress?.lastIndex ?? null))
       upload?.shipper.source.close();
-    if (logRetention.lagMs <= lagMsMax) problems.succeeded("lag");
-    else problems.failed("lag", new StrongroomError("BACKUP_BEHIND"));
     bases.tick();
     if (leaderBackup.isFull) known?.maintenance.shed(leaderBackup.task.timeMs - this.keepMs, 2);
-    known?.maintenance.tick();
-    const error = problems.lasting(waitsMs.failure, ["entries", "base"]);
+    const error = firstError([entries, base], waitsMs.failure);
     if (error !== null) bases.refuse(error, waitsMs.failure);
   }
 
@@ -140,9 +133,7 @@ export class BackupWriter implements GroupBackup {
     leaderBackup.task.abort(error);
     leaderBackup.bases.refuse(error);
     this.leaderBackup = null;
-    this.ended = leaderBackup.ended;
     context.capture.dropBefore(Number.POSITIVE_INFINITY);
-    context.problems.clear();
     // The next leadership keeps all entries until it knows the head.
     if (replica.cluster !== null) replica.log.keep(0);
   }
@@ -161,7 +152,7 @@ export class BackupWriter implements GroupBackup {
     work: () => Promise<unknown>,
   ): Promise<boolean> {
     const { task } = leaderBackup;
-    const { problems, wake } = this.context;
+    const { jobs, wake } = this.context;
     const beganMs = task.monotonicMs;
     let outcome: boolean | null = null;
     const end = (succeeded: boolean) => (): void => {
@@ -170,7 +161,7 @@ export class BackupWriter implements GroupBackup {
     };
     work().then(end(true), end(false));
     const limitMs = (): number =>
-      problems.lasting(waitsMs.failure, ["entries"]) === null ? ms : Math.min(ms, waitsMs.retry);
+      jobs.entries.errorOlderThan(waitsMs.failure) === null ? ms : Math.min(ms, waitsMs.retry);
     const isOver = (): boolean => outcome !== null || task.monotonicMs - beganMs > limitMs();
     await task.until(isOver).catch(() => {});
     return outcome === true;
@@ -189,7 +180,7 @@ export class BackupWriter implements GroupBackup {
     const { leaderBackup } = this;
     if (leaderBackup === null) return;
     const isBegun = (): boolean =>
-      this.context.problems.failures > 0 ||
+      this.failures > 0 ||
       leaderBackup.known?.timeline.needsBase === false ||
       leaderBackup.bases.linkings > 0;
     await this.within(leaderBackup, waitsMs.start, () => leaderBackup.task.until(isBegun));
@@ -204,7 +195,7 @@ export class BackupWriter implements GroupBackup {
   async handOver(): Promise<void> {
     this.tick();
     const { leaderBackup } = this;
-    if (leaderBackup === null || this.context.problems.lasting(0, ["entries"]) !== null) return;
+    if (leaderBackup === null || this.context.jobs.entries.errorOlderThan(0) !== null) return;
     if (leaderBackup.known?.timeline.progress?.lastIndex === this.replica.machine.appliedIndex)
       return;
     await this.within(leaderBackup, waitsMs.handOver, () => this.drain(leaderBackup));
@@ -229,7 +220,7 @@ export class BackupWriter implements GroupBackup {
       await this.complete(leaderBackup);
     });
     if (isComplete || this.leaderBackup !== leaderBackup) return;
-    const error = new StrongroomError("BACKUP_INCOMPLETE", context.problems.lasting(0)?.message);
+    const error = new StrongroomError("BACKUP_INCOMPLETE", this.error?.message);
     replica.node.alarm("backup-failed", error, error.explain());
   }
 
@@ -241,12 +232,13 @@ export class BackupWriter implements GroupBackup {
     this.isStopped = true;
     this.endTerm();
     replica.proposer.tap = null;
-    await this.ended;
+    // The last base may still have links.
+    await this.context.jobs.entries.idle();
   }
 
   status(): BackupStatus {
     const { leaderBackup, context, replica } = this;
-    const { objects, counts, problems } = context;
+    const { objects, counts } = context;
     const { timeline } = leaderBackup?.known ?? {};
     const { progress = null, bases = [], base = null } = timeline ?? {};
     const row = replica.machine.midEntry ? "none" : readTimelineRow(replica);
@@ -269,11 +261,29 @@ export class BackupWriter implements GroupBackup {
           ? 0
           : leaderBackup.logRetention.bytes + (leaderBackup.bases.attempt?.deadBytes ?? 0),
       uploadedBytes: counts.uploadedBytes,
-      failures: problems.failures,
+      failures: this.failures,
       gaps: counts.gaps,
       drillMs: typeof row === "string" ? 0 : this.drillMs(row.timeline),
-      problem: problems.text,
+      problem: this.problem,
     };
+  }
+
+  /** The current error of any job, even if it is too recent to be reported. */
+  private get error(): Error | null {
+    return firstError(Object.values(this.context.jobs));
+  }
+
+  private get failures(): number {
+    const { entries, base, maintenance } = this.context.jobs;
+    return entries.failures + base.failures + maintenance.failures;
+  }
+
+  /** The reported error, for the status. The message of a bug may quote user data. */
+  private get problem(): string {
+    const error = Object.values(this.context.jobs).find((job) => job.reported)?.reported?.error;
+    if (error === undefined) return "";
+    if (isStrongroomError(error)) return error.explain();
+    return new StrongroomError("BACKUP_BEHIND", "the node's log has the cause").explain();
   }
 
   private drillMs(timeline: string): number {
@@ -296,7 +306,7 @@ export class BackupWriter implements GroupBackup {
     const { bases, task } = leaderBackup;
     const before = bases.linkings;
     bases.want();
-    if (bases.attempt !== null || this.context.problems.lasting(0) !== null) return;
+    if (bases.attempt !== null || this.error !== null) return;
     await this.within(leaderBackup, waitsMs.start, () => task.until(() => bases.linkings > before));
   }
 
@@ -381,7 +391,7 @@ export class BackupWriter implements GroupBackup {
   }
 
   private failure(): Error {
-    return this.context.problems.lasting(0) ?? new StrongroomError("BACKUP_BEHIND");
+    return this.error ?? new StrongroomError("BACKUP_BEHIND");
   }
 
   async prepareRemoval(kekId: string, keks: readonly KekProvider[]): Promise<void> {

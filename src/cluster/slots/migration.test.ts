@@ -11,6 +11,7 @@ import type { TestNode } from "../../node/testing/harness.ts";
 import { chooser } from "../../platform/testing/chooser.ts";
 import { sized } from "../../platform/testing/sized.ts";
 import { pause, until } from "../../platform/testing/wait.ts";
+import { ReplicaJobs } from "../../replica/jobs.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { slotOf } from "../../state/commands/slot.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
@@ -25,6 +26,7 @@ const { signal } = new AbortController();
 
 interface Member extends TestNode {
   readonly migrations: SlotMigrations;
+  readonly jobs: ReplicaJobs;
   /** True while the clients of this node have to wait. */
   held: boolean;
 }
@@ -51,7 +53,9 @@ class Group {
       call: this.call,
       isKnown: () => this.known,
     });
-    const member: Member = { ...opened, migrations, held: false };
+    const jobs = new ReplicaJobs(replica.node, replica.state);
+    migrations.addJobs(jobs);
+    const member: Member = { ...opened, migrations, jobs, held: false };
     const hold = () => {
       member.held = true;
       return () => {
@@ -79,7 +83,7 @@ class Group {
   }
 
   tick(): void {
-    this.leader?.migrations.tick();
+    this.leader?.jobs.tick();
   }
 
   async disturb(random: () => number): Promise<void> {

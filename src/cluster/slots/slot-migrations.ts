@@ -4,7 +4,9 @@
  * away.
  * @module
  */
+
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import type { ReplicaJobs } from "../../replica/jobs.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { leftoverRow, SlotState, type SlotTable } from "../../state/keyspace/slots/state.ts";
 import { type CopiesDeps, SlotCopies } from "./copies.ts";
@@ -15,6 +17,7 @@ import { beginMigration, finishMigration, type MigrationDeps, runMigration } fro
 
 /** The pause between parts of a deletion, during which clients are served. */
 const pauseMs = 1;
+const retryMs = 100;
 
 export class SlotMigrations implements LocalGroup {
   /** Resolves when the current migration ends. */
@@ -26,7 +29,6 @@ export class SlotMigrations implements LocalGroup {
   private readonly deps: MigrationDeps;
   private readonly source: CopiesDeps;
   private isMigrating = false;
-  private isDeleting = false;
   /** True during a migration's handover. Blocked clients are redirected when it ends. */
   private isHolding = false;
 
@@ -87,7 +89,7 @@ export class SlotMigrations implements LocalGroup {
     this.isMigrating = true;
     try {
       const migration = await beginMigration(this.deps, target, slots);
-      this.run(() => runMigration(this.deps, migration));
+      void this.run(() => runMigration(this.deps, migration));
       return migration.number;
     } catch (error) {
       this.isMigrating = false;
@@ -104,31 +106,31 @@ export class SlotMigrations implements LocalGroup {
     };
   }
 
-  private run(work: () => Promise<void>): void {
+  private run(work: () => Promise<void>): Promise<void> {
     this.isMigrating = true;
-    this.running = work()
-      .catch(later)
-      .finally(() => {
-        this.isMigrating = false;
-      });
+    const ended = work().finally(() => {
+      this.isMigrating = false;
+    });
+    this.running = ended.catch(later);
+    return ended;
   }
 
-  /** Call a few times per second while this node is the leader. */
-  tick(): void {
-    const { rows } = this.replica.engine.slots;
-    const state = rows.get("out")?.split(" ")[1] ?? "ended";
-    if (state !== "ended" && !this.isMigrating) this.run(() => finishMigration(this.deps));
-    // Deleting a stream now would answer a blocked XREADGROUP with NOGROUP instead of MOVED.
-    if (!rows.has(leftoverRow) || this.isDeleting || this.isHolding) return;
-    this.isDeleting = true;
-    this.deleteLeftover()
-      .catch(later)
-      .finally(() => {
-        this.isDeleting = false;
-      });
+  /** Adds the jobs that finish an interrupted migration, and delete the keys of migrated slots. */
+  addJobs(jobs: ReplicaJobs): void {
+    const rows = () => this.replica.engine.slots.rows;
+    const isInterrupted = (): boolean =>
+      (rows().get("out")?.split(" ")[1] ?? "ended") !== "ended" && !this.isMigrating;
+    const recovery = { backoff: retryMs, isDue: isInterrupted };
+    jobs.whileLeading("slot-migration-recovery", recovery, () =>
+      this.run(() => finishMigration(this.deps)),
+    );
+    // Deleting a stream earlier would answer a blocked XREADGROUP with NOGROUP instead of MOVED.
+    const hasLeftover = (): boolean => rows().has(leftoverRow) && !this.isHolding;
+    const cleanup = { backoff: retryMs, isDue: hasLeftover };
+    jobs.whileLeading("slot-migration-cleanup", cleanup, (signal) => this.deleteLeftover(signal));
   }
 
-  private async deleteLeftover(): Promise<void> {
+  private async deleteLeftover(signal: AbortSignal): Promise<void> {
     const { own, deps } = this;
     const state = await own.state();
     const text = state.rows.get(leftoverRow) ?? "";
@@ -136,7 +138,7 @@ export class SlotMigrations implements LocalGroup {
     const keys = new SlotCopies(this.source, state.leftover, true);
     for (let part = keys.next(); part !== null; part = keys.next()) {
       if (part.length > 0 && !(await own.write(row, part))) return;
-      await deps.scheduler.delay(pauseMs);
+      await deps.scheduler.delay(pauseMs, signal);
     }
     await own.change([{ ...row, to: "" }]);
   }

@@ -23,20 +23,11 @@ import { countCall, flushCall, rewriteCall } from "./node-steps.ts";
 import { erasureStep, ownGroup, requireLeader } from "./peers.ts";
 import { requireEncryption } from "./schedule.ts";
 import { searchedShare } from "./search.ts";
-import { summaryOf } from "./summary.ts";
+import { jobOf, summaryOf } from "./summary.ts";
 import { remindCall } from "./work.ts";
 
 const listedMax = 1000;
 const prefixesMax = 10_000;
-
-/** The work that ends each state. */
-const workOf = {
-  deleting: "deletion",
-  confirming: "confirmation",
-  deleted: "cycle",
-  erasing: "cycle",
-  expiring: "certificate",
-} as const;
 
 function stateOf({ erasures }: Replica, { state, cycle }: ErasureRow): ErasureState {
   if (state !== "deleted") return state;
@@ -51,7 +42,7 @@ function infoOf(replica: Replica, row: ErasureRow): ErasureInfo {
   const state = stateOf(replica, row);
   const ended = replica.erasures.get("ended", cycle);
   const expectedMs = ended === null ? 0 : expiryMs(replica, ended);
-  const problem = state === "erased" ? "" : replica.erasures.problems[workOf[state]];
+  const problem = state === "erased" ? "" : replica.jobs.problemOf(jobOf[state]);
   return { id, state, requestedMs, prefixes, keys, cycle, expectedMs, problem };
 }
 

@@ -22,6 +22,21 @@ function isLate(replica: Replica): boolean {
   return delayMs > Math.max(periodMs(replica) / 2, delayMsMin);
 }
 
+/** The job that takes an erasure out of each state. */
+export const jobOf = {
+  deleting: "erasure-deletion",
+  confirming: "erasure-confirmation",
+  deleted: "erasure-cycle",
+  erasing: "erasure-cycle",
+  expiring: "erasure-certificate",
+} as const;
+
+/** The reason why this node cannot make progress; empty if there is none. */
+function problemOf({ jobs }: Replica): string {
+  const names = [...Object.values(jobOf), "erasure-reminder"];
+  return names.map((name) => jobs.problemOf(name)).find((text) => text !== "") ?? "";
+}
+
 export function summaryOf(replica: Replica): ErasureSummary {
   const { erasures, node, control } = replica;
   const cycle = erasures.get("cycle");
@@ -37,7 +52,7 @@ export function summaryOf(replica: Replica): ErasureSummary {
     step: cycle?.step ?? "done",
     certificate,
     open: open.length,
-    problem: Object.values(erasures.problems).find((text) => text !== "") ?? "",
+    problem: problemOf(replica),
     late: isLate(replica),
   };
 }

@@ -4,10 +4,12 @@
  * @module
  */
 
-import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
-import type { ErasureSummary } from "../../replica/api/erasure-api.ts";
+import { StrongroomError } from "../../base/errors.ts";
+import type { JobOptions, JobScope } from "../../base/job.ts";
+import { exponentialBackoff } from "../../base/retry.ts";
 import { definePeerCall } from "../../replica/api/peer-call.ts";
 import type { Replica } from "../../replica/replica.ts";
+import type { ErasureRow } from "../../replica/shared/erasure-rows.ts";
 import { listedErasures, OldBackups } from "./backups.ts";
 import { certify } from "./certify.ts";
 import { beginCycle, continueCycle } from "./cycle.ts";
@@ -17,14 +19,12 @@ import { isCycleDue, nextCycleMs } from "./schedule.ts";
 import { summaryOf } from "./summary.ts";
 import { changeRows } from "./writes.ts";
 
-/** The pause after a failure is a part of the time since the first one, within these limits. */
-const retryShare = 0.2;
-const retryMsMin = 100;
-const retryMsMax = 60_000;
-/** A failure that lasts longer than a change of the leader is reported. */
-const quietMsMax = 5000;
-/** The alarm of a lasting problem is repeated at this interval. */
-const repeatMs = 600_000;
+/** The grace period covers a change of leader. */
+const blocking: JobOptions = {
+  alarm: "erasure-blocked",
+  graceMs: 5000,
+  backoff: exponentialBackoff(100, 60_000, 1.2),
+};
 /** A follower gives the leader this much time to begin a cycle by itself. */
 const remindMs = 2000;
 
@@ -42,131 +42,71 @@ export const remindCall = definePeerCall(
   },
 );
 
-type Kind = keyof Replica["erasures"]["problems"];
-
-/** Runs one kind of work at a time, and again after a failure. */
-class Task {
-  private readonly replica: Replica;
-  private readonly kind: Kind;
-  private isRunning = false;
-  /** On the monotonic clock: the next attempt, the first failure in a row, the next alarm. */
-  private nextMs = 0;
-  private failingMs: number | null = null;
-  private alarmMs = 0;
-
-  constructor(replica: Replica, kind: Kind) {
-    this.replica = replica;
-    this.kind = kind;
-  }
-
-  /** @param work - Null if there is nothing to do. */
-  tick(work: (() => Promise<unknown>) | null): void {
-    if (this.isRunning) return;
-    if (work === null) this.succeeded();
-    if (work === null || this.replica.node.clock.monotonicMs() < this.nextMs) return;
-    this.isRunning = true;
-    work()
-      .then(this.succeeded, (error) => this.failed(error))
-      .finally(() => {
-        this.isRunning = false;
-      });
-  }
-
-  readonly succeeded = (): void => {
-    this.replica.erasures.problems[this.kind] = "";
-    this.failingMs = null;
-    this.alarmMs = this.nextMs = 0;
-  };
-
-  private failed(error: Error): void {
-    const { node, state, erasures } = this.replica;
-    const now = node.clock.monotonicMs();
-    this.failingMs ??= now;
-    this.nextMs = now + Math.min(retryMsMin + (now - this.failingMs) * retryShare, retryMsMax);
-    if (now - this.failingMs < quietMsMax || !state.isServing) return;
-    // The message of a bug may quote data. The alarm names its place.
-    const text = isStrongroomError(error) ? error.explain() : undefined;
-    erasures.problems[this.kind] = text ?? "see the log of the leader";
-    if (now < this.alarmMs) return;
-    this.alarmMs = now + repeatMs;
-    node.alarm("erasure-blocked", error, text);
-  }
+/** Adds the jobs and starts those that are due. `summary.ts` finds their problems by name. */
+export function addErasureJobs(replica: Replica): void {
+  const { erasures, jobs, state, machine, backup } = replica;
+  if (backup !== null) backup.erasures = () => listedErasures(replica);
+  // The rows are consistent only between entries, and a later version may have written them.
+  let isReadable = false;
+  const summary = jobs.add(
+    "erasure-summary",
+    () => (state.isServing && !machine.midEntry ? state.service : null),
+    blocking,
+    async () => {
+      isReadable = false;
+      erasures.summary = summaryOf(replica);
+      isReadable = true;
+    },
+  );
+  summary.tick();
+  const canRead = (): boolean => isReadable && state.isServing && !machine.midEntry;
+  addLeaderJobs(replica, () => (canRead() && state.isLeading ? state.leadership : null));
+  addDeadlineJobs(replica, () => (canRead() ? state.service : null));
 }
 
-export class ErasureWork {
-  private readonly replica: Replica;
-  private readonly tasks: Readonly<Record<Kind, Task>>;
-  private readonly backups: OldBackups;
-  /** On the monotonic clock: the next alarm about the schedule. */
-  private lateMs = 0;
-
-  constructor(replica: Replica) {
-    this.replica = replica;
-    this.backups = new OldBackups(replica);
-    if (replica.backup !== null) replica.backup.erasures = () => listedErasures(replica);
-    this.tasks = {
-      deletion: new Task(replica, "deletion"),
-      confirmation: new Task(replica, "confirmation"),
-      cycle: new Task(replica, "cycle"),
-      certificate: new Task(replica, "certificate"),
-    };
-  }
-
-  /** Call it a few times per second. */
-  tick(): void {
-    const { replica } = this;
-    if (!replica.state.isServing || replica.machine.midEntry) return;
-    try {
-      replica.erasures.all("cycle");
-    } catch (error) {
-      if (!isStrongroomError(error)) throw error;
-      this.tasks.cycle.tick(() => Promise.reject(error));
-      return;
-    }
-    if (replica.state.haltedBy === null) this.startTasks();
-    const { erasures } = replica;
-    erasures.summary = summaryOf(replica);
-    this.reportDelay(erasures.summary);
-  }
-
-  private startTasks(): void {
-    const { replica, tasks } = this;
-    const { erasures } = replica;
-    const leads = replica.state.notLeader === null;
-    const states = new Set(leads ? erasures.list("erasure").map(({ state }) => state) : []);
-    tasks.deletion.tick(
-      states.has("deleting") ? () => deleteKeys(replica, tasks.deletion.succeeded) : null,
+function addLeaderJobs(replica: Replica, scope: JobScope): void {
+  const { erasures, jobs } = replica;
+  const backups = new OldBackups(replica);
+  const add = (
+    name: string,
+    isDue: () => boolean,
+    run: (progressed: () => void) => Promise<void>,
+  ) => {
+    const job = jobs.add(name, scope, { ...blocking, isDue }, (signal) =>
+      run(() => {
+        signal.throwIfAborted();
+        job.progressed();
+      }),
     );
-    tasks.confirmation.tick(states.has("confirming") ? () => confirmDeletions(replica) : null);
-    tasks.cycle.tick(leads ? this.cycleWork() : this.reminder());
-    tasks.certificate.tick(
-      leads && erasures.all("ended").size > 0 ? () => certify(replica, this.backups) : null,
-    );
-  }
+    job.tick();
+  };
+  const has = (wanted: ErasureRow["state"]) => (): boolean =>
+    erasures.list("erasure").some(({ state }) => state === wanted);
+  const isCycleOpen = (): boolean => (erasures.get("cycle")?.step ?? "done") !== "done";
+  const needsCycle = (): boolean => isCycleOpen() || isCycleDue(replica);
+  const needsCertificate = (): boolean => erasures.all("ended").size > 0;
+  add("erasure-deletion", has("deleting"), (progressed) => deleteKeys(replica, progressed));
+  add("erasure-confirmation", has("confirming"), () => confirmDeletions(replica));
+  add("erasure-cycle", needsCycle, async (progressed) => {
+    if (!isCycleOpen()) await beginCycle(replica);
+    await continueCycle(replica, progressed);
+  });
+  add("erasure-certificate", needsCertificate, () => certify(replica, backups));
+}
 
-  private cycleWork(): (() => Promise<void>) | null {
-    const { replica, tasks } = this;
-    const isDone = (replica.erasures.get("cycle")?.step ?? "done") === "done";
-    if (isDone && !isCycleDue(replica)) return null;
-    return async () => {
-      if (isDone) await beginCycle(replica);
-      await continueCycle(replica, tasks.cycle.succeeded);
-    };
-  }
-
-  private reminder(): (() => Promise<unknown>) | null {
-    const { replica } = this;
-    const { erasures, node } = replica;
-    const isKnown = erasures.get("due") !== null;
-    if (isKnown || nextCycleMs(replica) + remindMs > node.clock.nowMs()) return null;
-    return () => node.peers.atLeader(remindCall, erasures.get("cycle")?.number ?? 0);
-  }
-
-  private reportDelay({ late, cycle, step }: ErasureSummary): void {
-    const { clock, alarm } = this.replica.node;
-    if (!late) this.lateMs = 0;
-    if (!late || clock.monotonicMs() < this.lateMs) return;
-    this.lateMs = clock.monotonicMs() + repeatMs;
-    alarm("erasure-late", new StrongroomError("ERASE_BLOCKED", `cycle ${cycle}, step ${step}`));
-  }
+function addDeadlineJobs(replica: Replica, scope: JobScope): void {
+  const { erasures, jobs, state, node } = replica;
+  const mustRemind = (): boolean =>
+    state.notLeader !== null &&
+    state.haltedBy === null &&
+    erasures.get("due") === null &&
+    nextCycleMs(replica) + remindMs <= node.clock.nowMs();
+  jobs.add("erasure-reminder", scope, { ...blocking, isDue: mustRemind }, () =>
+    node.peers.atLeader(remindCall, erasures.get("cycle")?.number ?? 0),
+  );
+  const isLate = (): boolean => erasures.summary?.late === true;
+  jobs.add("erasure-deadline", scope, { alarm: "erasure-late", isDue: isLate }, async () => {
+    const { cycle, step } = summaryOf(replica);
+    throw new StrongroomError("ERASE_BLOCKED", `cycle ${cycle}, step ${step}`);
+  });
 }

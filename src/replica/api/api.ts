@@ -2,6 +2,7 @@
  * The interface of a running node for its servers, the command line and the library.
  * @module
  */
+import type { FailingJob } from "../../base/job.ts";
 import type { Encryption } from "../../control/guards.ts";
 import type { BackupStatus } from "./backup-api.ts";
 import type { ErasureSummary } from "./erasure-api.ts";
@@ -134,6 +135,8 @@ export interface NodeStatus {
   readonly erasure?: ErasureSummary;
   /** Absent without a backup. */
   readonly backup?: BackupStatus;
+  /** Background jobs that keep failing, each with its last error. Absent if there are none. */
+  readonly failingJobs?: readonly FailingJob[];
 }
 
 export interface ClusterStatus {

@@ -102,8 +102,6 @@ export class ErasureRows {
   summary: ErasureSummary | null = null;
   /** On the leader: the bytes that the slowest node still has to copy. */
   bytesLeft = 0;
-  /** For each kind of work, the reason why this node cannot continue it; else "". */
-  readonly problems = { deletion: "", confirmation: "", cycle: "", certificate: "" };
   private readonly stored: StoredRows;
   private readonly proposer: Proposer;
   private readonly kinds = new Map<string, Map<string, unknown>>();

@@ -128,7 +128,7 @@ function streaming(input: DescMessage, call: RawCall<AsyncIterable<Message>>) {
 function statusOf(message: Response<proto.GetStatusResponse>): AdminStatus {
   const { keyring } = message;
   const node = message.node as Plain<proto.NodeStatus>;
-  const { haltReason, writesRefused } = node;
+  const { haltReason, writesRefused, failingJobs } = node;
   const keys = keyring.keys.flatMap(({ id, purpose, state, bytes, records }) =>
     state === "clear" ? [] : [{ id, purpose, state, bytes, records }],
   );
@@ -157,6 +157,7 @@ function statusOf(message: Response<proto.GetStatusResponse>): AdminStatus {
     featureLevel: node.featureLevel,
     featureLevelMax: node.featureLevelMax,
     primitives: node.primitives as NodeStatus["primitives"],
+    ...(failingJobs.length === 0 ? {} : { failingJobs }),
     ...(node.appendfsync === "everysec" ? { appendfsync: "everysec" as const } : {}),
     ...(node.backup === undefined ? {} : { backup: node.backup as BackupStatus }),
   };

@@ -104,6 +104,7 @@ function statusMessage(status: NodeStatus): MessageInitShape<typeof NodeStatusSc
     haltReason: status.haltReason ?? "",
     writesRefused: status.writesRefused ?? "",
     appendfsync: status.appendfsync ?? "",
+    failingJobs: status.failingJobs ?? [],
     logFirst: log.first,
     logLast: log.last,
     logBytes: log.bytes,
