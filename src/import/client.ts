@@ -1,7 +1,7 @@
 /**
- * A pipelining client of a Redis-compatible server. Most commands of an import need no look at
- * their replies: `send` only checks that none of them is an error. Hazard: a slow server would let
- * the pipeline fill the memory, so `send` makes the caller wait.
+ * A pipelining client for a Redis-compatible server. Most commands of an import do not need their
+ * replies, so `send` only checks that none of them is an error. Hazard: with a slow server the
+ * pipeline could fill memory, so `send` applies backpressure.
  * @module
  */
 import { assert } from "../base/assert.ts";
@@ -14,26 +14,26 @@ import { ReplyError, type Value } from "../resp/values.ts";
 export interface Endpoint {
   readonly host: string;
   readonly port: number;
-  /** Null: no TLS. */
+  /** Null if TLS is not used. */
   readonly tls: OutgoingTls | null;
-  /** Arguments of AUTH; empty: none. */
+  /** The arguments of AUTH. Empty if no authentication is needed. */
   readonly login: readonly string[];
 }
 
-/** Sends a command. The promise resolves when there is room for more. */
+/** Sends a command. The promise resolves when the pipeline can accept more. */
 export type Send = (...words: Word[]) => Promise<void> | null;
 
-/** The role of a server in the import. It selects the code of the errors. */
+/** A server's role in the import, which determines the error code. */
 export type Side = "source" | "target";
 
 const sendBytes = 64 * 1024;
-/** Bytes without a reply at which `send` makes the caller wait. */
+/** `send` makes the caller wait once this many bytes are awaiting a reply. */
 const pendingBytesMax = 4 * 1024 * 1024;
 
-/** A source sends a replica something at least every ten seconds (`repl-ping-replica-period`). */
+/** A source pings its replicas at least every ten seconds (`repl-ping-replica-period`). */
 const sourceIdleMsMax = 120_000;
 
-/** Number of names that are forgotten together. */
+/** Command names are discarded in batches of this size. */
 const namesAtOnce = 10_000;
 
 const codes: Readonly<Record<Side, ErrorCode>> = {
@@ -41,7 +41,7 @@ const codes: Readonly<Record<Side, ErrorCode>> = {
   target: "IMPORT_TARGET_FAILED",
 };
 
-/** The text of an error reply without quoted arguments or bytes that a terminal acts on. */
+/** The text of an error reply, without quoted arguments or terminal control characters. */
 export function replyText({ message }: Error): string {
   return message
     .replace(/, with args.*/s, "")
@@ -58,9 +58,9 @@ function causeText(error: unknown): string {
   return code ?? message;
 }
 
-/** A caller that wants the replies of consecutive commands. */
+/** A caller that is waiting for the replies to consecutive commands. */
 interface Waiting {
-  /** Number of its first command. */
+  /** The sequence number of its first command. */
   readonly from: number;
   readonly count: number;
   readonly replies: Value[];
@@ -75,24 +75,24 @@ export async function connectTo(endpoint: Endpoint, side: Side): Promise<Outgoin
   try {
     return await connectOutgoing({ host, port, tls, idleMsMax });
   } catch (error) {
-    throw sideError(side, `no connection to ${host}:${port}: ${causeText(error)}`, error);
+    throw sideError(side, `cannot connect to ${host}:${port}: ${causeText(error)}`, error);
   }
 }
 
 export class RedisClient {
-  /** Number of commands that were sent, and of those with a reply. */
+  /** The number of commands sent, and the number that have been answered. */
   sent = 0;
   confirmed = 0;
-  /** The connection has failed. A new one may work. */
+  /** True if the connection has failed, in which case reconnecting may help. */
   isLost = false;
   private readonly side: Side;
   private readonly connection: Outgoing;
   private readonly requests = new RequestWriter();
   private readonly waiting: Waiting[] = [];
-  /** Names of the sent commands, without the oldest `dropped` ones. */
+  /** The names of the commands sent, except for the oldest `dropped`. */
   private names: Word[] = [];
   private dropped = 0;
-  /** Sizes of the written parts, with the number of the last command in each. */
+  /** The size of each chunk written, with the sequence number of its last command. */
   private readonly parts: { readonly last: number; readonly bytes: number }[] = [];
   private pendingBytes = 0;
   private room: { resolve: () => void; reject: (error: Error) => void } | null = null;
@@ -118,7 +118,7 @@ export class RedisClient {
     }
   }
 
-  /** The reply must not be an error, or later calls throw it. */
+  /** If the reply is an error, later calls throw it. */
   readonly send: Send = (...words) => {
     if (this.failure !== null) throw this.failure;
     this.add(words);
@@ -130,14 +130,14 @@ export class RedisClient {
     });
   };
 
-  /** Sends a command and returns its reply, unless that is an error. */
+  /** Sends a command and returns its reply. Throws if the reply is an error. */
   async call(...words: Word[]): Promise<Value> {
     const value = (await this.exchange([words]))[0];
     if (value instanceof ReplyError) throw sideError(this.side, `${words[0]}: ${replyText(value)}`);
     return value;
   }
 
-  /** Sends commands together. Error replies are values. */
+  /** Sends commands as one pipeline. Error replies are returned as values. */
   exchange(commands: readonly (readonly Word[])[]): Promise<Value[]> {
     if (this.failure !== null) return Promise.reject(this.failure);
     if (commands.length === 0) return Promise.resolve([]);
@@ -184,7 +184,7 @@ export class RedisClient {
         part = await this.connection.read();
       }
       this.isLost = true;
-      this.fail(sideError(this.side, "it has closed the connection"));
+      this.fail(sideError(this.side, "the server closed the connection"));
     } catch (error) {
       this.lost(error);
     }
@@ -192,7 +192,7 @@ export class RedisClient {
 
   private replied(value: Value): void {
     this.confirmed++;
-    // Another node may lead the group now.
+    // Another node may be the group's leader now.
     if (value instanceof ReplyError && /^(MOVED|CLUSTERDOWN)$/.test(value.code)) this.isLost = true;
     const waiting = this.waiting[0];
     if (waiting !== undefined && this.confirmed >= waiting.from) {
@@ -212,14 +212,14 @@ export class RedisClient {
     this.room = null;
   }
 
-  /** Name of the command whose reply came last. */
+  /** The name of the most recently answered command. */
   private confirmedName(): string {
     return String(this.names[this.confirmed - this.dropped - 1]).toUpperCase();
   }
 
   private lost(error: unknown): void {
     this.isLost = true;
-    this.fail(sideError(this.side, `the connection is broken: ${causeText(error)}`, error));
+    this.fail(sideError(this.side, `the connection was lost: ${causeText(error)}`, error));
   }
 
   private fail(error: StrongroomError): void {

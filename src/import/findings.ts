@@ -1,14 +1,14 @@
 /**
- * Collects the parts of a source that do not arrive as they are. Their keys are the result of the
- * command, so they go to its output and never into an error.
+ * Collects the source data that cannot be imported unchanged. The affected key names are part of
+ * the command's result, so they go to its output and never into an error.
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
 import type { Report } from "./report.ts";
 
-/** Lines that are remembered, so that a second pass over the source does not repeat them. */
+/** Maximum number of lines that are remembered, so that a second pass does not repeat them. */
 const knownMax = 4_000_000;
-/** Lines of an import that ends anyway. */
+/** Maximum number of lines for an import that is going to fail anyway. */
 const refusedLinesMax = 20;
 const kindsMax = 10;
 
@@ -17,7 +17,7 @@ export interface KeyPlace {
   readonly database: number;
 }
 
-/** A name in quotes, without bytes that a terminal would act on. */
+/** A quoted name, without terminal control characters. */
 export function quoted(name: Uint8Array): string {
   const escaped = (text: string) => `\\x${text.charCodeAt(0).toString(16).padStart(2, "0")}`;
   return `"${Buffer.from(name)
@@ -29,11 +29,11 @@ export const keyText = ({ key, database }: KeyPlace): string =>
   `key ${quoted(key)} in database ${database}`;
 
 export class Findings {
-  /** The import goes on without data that the target cannot store. */
+  /** True if the import skips data that the target cannot store. */
   readonly skips: boolean;
-  /** Number of keys and other things that the target cannot store. */
+  /** The number of keys and other items that the target cannot store. */
   count = 0;
-  /** True while the source is only read: `unsupported` does not throw. */
+  /** True while the source is only being checked, during which `unsupported` does not throw. */
   collects = false;
   private readonly report: Report;
   private readonly listsAll: boolean;
@@ -46,7 +46,10 @@ export class Findings {
     this.listsAll = listsAll || skips;
   }
 
-  /** @param kind - Has no user data. @throws IMPORT_DATA_UNSUPPORTED unless the import goes on. */
+  /**
+   * @param kind - Must not contain user data. @throws IMPORT_DATA_UNSUPPORTED unless the data is
+   *   skipped.
+   */
   unsupported(kind: string, place?: KeyPlace): void {
     const where = place === undefined ? "" : `${keyText(place)}: `;
     const line = `${this.skips ? "skipped" : "unsupported"}: ${where}${kind}`;
@@ -57,23 +60,25 @@ export class Findings {
     if (refusal !== null) throw refusal;
   }
 
-  /** Null if nothing that was found so far ends the import. */
+  /** Null if nothing found so far prevents the import. */
   refusal(): StrongroomError | null {
     if (this.skips || this.count === 0) return null;
     return new StrongroomError("IMPORT_DATA_UNSUPPORTED", [...this.kinds].join(", "));
   }
 
   shortened(place: KeyPlace): void {
-    this.alters(`shortened: ${keyText(place)}: an expiry lies beyond the limit of the target`);
+    this.alters(`shortened: ${keyText(place)}: an expiry exceeds the target's limit`);
   }
 
-  /** Lists a difference from the source. The import goes on, but does not count as a success. */
+  /**
+   * Reports a difference from the source. The import continues, but does not count as a success.
+   */
   alters(line: string): void {
     this.mention(line);
     this.report.differs?.();
   }
 
-  /** Lists something that does not end the import. */
+  /** Reports something that does not stop the import. */
   mention(line: string): void {
     if (this.isNew(line)) this.report.list(line);
   }

@@ -1,6 +1,7 @@
 /**
- * Loads RDB data on one lane. About once per second it writes its position into the record, behind
- * the keys before that position. This also shows other processes that this one is at work.
+ * Loads RDB data over one route. About once per second it writes its position to the progress
+ * record, after the keys that precede that position. This also shows other processes that this one
+ * is running.
  * @module
  */
 import { assert } from "../base/assert.ts";
@@ -24,7 +25,7 @@ export interface Load extends Pick<LoaderOptions, "input" | "findings" | "from" 
   progress(): string;
 }
 
-/** The connection uses database 0 before and afterwards. */
+/** The connection has database 0 selected before and after the call. */
 export async function loadKeys(load: Load): Promise<RdbScanner> {
   const { client, lane, record, input, report } = load;
   assert(record.phase === "loading", "keys are loaded over changes that were already applied");
@@ -42,7 +43,7 @@ export async function loadKeys(load: Load): Promise<RdbScanner> {
   const scanner = await new RdbLoader({
     ...load,
     databaseCount: lane.databaseCount,
-    // A master may still have keys of slots that it has given away.
+    // A master may still have keys in slots that it no longer owns.
     takes: (key) => owns(lane.group, key) && owns(lane.source, key),
     send: stoppable(client.send, report),
     select: async (database) => {

@@ -1,6 +1,6 @@
 /**
- * Checks and empties the target at the start of an import. Hazard: the operator would lose the
- * target's data for nothing if the source were refused later, so every check comes first.
+ * Checks and empties the target at the start of an import. Hazard: if the source were rejected
+ * later, the operator would have lost the target's data for nothing, so all checks come first.
  * @module
  */
 import { setTimeout as delay } from "node:timers/promises";
@@ -12,10 +12,10 @@ import { type ImportRequest, mebibytes } from "./report.ts";
 import type { Survey } from "./survey.ts";
 import { keyCounts, type Lane, type Target, takenOver } from "./target.ts";
 
-/** An import that loads keys changes its record about once per second. */
+/** An import that is loading keys updates its record about once per second. */
 const quietMs = 2500;
 
-/** One for each lane; null: it has none. */
+/** One per route, or null for a route without a record. */
 export type Records = readonly (ImportRecord | null)[];
 
 export interface Plan {
@@ -23,14 +23,14 @@ export interface Plan {
   readonly target: Target;
   readonly lanes: readonly Lane[];
   readonly findings: Findings;
-  /** True if the import can go on from these records, of which at least one exists. */
+  /** True if the import can resume from these records, at least one of which exists. */
   continues(records: Records): boolean;
-  /** Reads the whole source, or returns what an earlier pass has found. */
+  /** Reads the whole source, or returns the result of an earlier pass. */
   survey(): Promise<Survey>;
 }
 
 interface GroupState {
-  /** With the records. */
+  /** Includes the progress records. */
   readonly keys: number;
   readonly libraries: number;
   readonly usedBytes: number;
@@ -64,7 +64,7 @@ async function recordsOf({ target, lanes }: Plan): Promise<Records> {
   return records;
 }
 
-/** @throws IMPORT_TAKEN_OVER if another process loads keys right now. */
+/** @throws IMPORT_TAKEN_OVER if another process is currently loading keys. */
 async function quietRecords(plan: Plan): Promise<Records> {
   const records = await recordsOf(plan);
   if (!records.some((record) => record?.phase === "loading")) return records;
@@ -78,14 +78,17 @@ function filledError({ request }: Plan, states: readonly GroupState[], records: 
   const count = states.reduce((sum, { keys }) => sum + keys, -recordCount);
   if (request.filled === "flush") return null;
   if (recordCount === 0 && (request.filled === "merge" || count === 0)) return null;
-  const more = recordCount === 0 ? "" : ", and another import is not complete";
+  const more = recordCount === 0 ? "" : ", and another import is unfinished";
   return new StrongroomError("IMPORT_TARGET_FILLED", `${count} keys${more}`);
 }
 
 function evictionError(states: readonly GroupState[]): StrongroomError | null {
   const found = states.find(({ limitBytes, policy }) => limitBytes > 0 && policy !== "noeviction");
   if (found === undefined) return null;
-  return new StrongroomError("IMPORT_TARGET_LIMITED", `it evicts keys, by ${found.policy}`);
+  return new StrongroomError(
+    "IMPORT_TARGET_LIMITED",
+    `it evicts keys under the policy ${found.policy}`,
+  );
 }
 
 function sizeError({ request }: Plan, states: readonly GroupState[], { bytes }: Survey) {
@@ -93,7 +96,7 @@ function sizeError({ request }: Plan, states: readonly GroupState[], { bytes }: 
     const needed = bytes[n] + (request.filled === "merge" ? usedBytes : 0);
     if (limitBytes === 0 || needed <= limitBytes) continue;
     const detail = `the data needs about ${mebibytes(needed)} of ${mebibytes(limitBytes)}`;
-    return new StrongroomError("IMPORT_TARGET_LIMITED", `${detail}, so it would answer OOM`);
+    return new StrongroomError("IMPORT_TARGET_LIMITED", `${detail}, so it would reply with OOM`);
   }
   return null;
 }
@@ -106,9 +109,9 @@ function refuse(...errors: (StrongroomError | null)[]): void {
 }
 
 /**
- * Returns the records if the import can continue, or nulls after it made sure that the target is
- * ready for a new one.
- * @throws IMPORT_TARGET_FILLED, IMPORT_TARGET_LIMITED, IMPORT_TAKEN_OVER, and errors of the source.
+ * Returns the records if the import can resume. Otherwise it prepares the target for a new import
+ * and returns nulls.
+ * @throws IMPORT_TARGET_FILLED, IMPORT_TARGET_LIMITED, IMPORT_TAKEN_OVER, and source errors.
  */
 export async function prepareTarget(plan: Plan): Promise<Records> {
   const { target, request, findings } = plan;
@@ -131,7 +134,10 @@ export async function prepareTarget(plan: Plan): Promise<Records> {
   return records.map(() => null);
 }
 
-/** Lists all obstacles of an import, and changes nothing. @throws IMPORT_CHECK_FAILED */
+/**
+ * Lists everything that would prevent an import, without changing anything. @throws
+ * IMPORT_CHECK_FAILED
+ */
 export async function checkImport(plan: Plan): Promise<void> {
   const { target, request, findings } = plan;
   const survey = await plan.survey();

@@ -1,18 +1,18 @@
 /**
- * The progress of an import is a key of the target, so that it is exactly as new as the data beside
- * it. The import deletes the key at its end.
+ * An import stores its progress in a key in the target, so that the progress is always consistent
+ * with the data. The import deletes the key when it finishes.
  * @module
  */
 import type { RedisClient } from "./client.ts";
 
-/** The keys of further lanes begin with this one. */
+/** The record keys of additional routes have this key as a prefix. */
 export const recordKey = "strongroom:import";
 
-/** The part of a change that the target has. */
+/** How much of a change the target has applied. */
 export interface PartialChange {
-  /** Number of its commands that are complete. */
+  /** The number of its commands that are complete. */
   readonly commands: number;
-  /** Number of the next command's elements that are done. */
+  /** The number of elements of the next command that are done. */
   readonly elements: number;
 }
 
@@ -20,32 +20,39 @@ export interface ImportRecord {
   /** Identifies the source. */
   readonly source: string;
   /**
-   * `loading`: the keys of the source are incomplete. `following`: all of them are there, and the
-   * source sends changes. `finishing`: the source is not needed any more.
+   * `loading` means that some source keys are still missing. `following` means that all keys are
+   * loaded and the source is sending changes. `finishing` means that the source is no longer
+   * needed.
    */
   readonly phase: "loading" | "following" | "finishing";
-  /** The process that imports. */
+  /** The process that is running the import. */
   readonly owner: string;
-  /** Position in the file, or in the source's stream of changes. */
+  /** The position in the file, or in the source's replication stream. */
   readonly position: number;
   /** The database that is selected there. */
   readonly database: number;
-  /** Id of the source's stream of changes. */
+  /** The source's replication id. */
   readonly stream: string;
-  /** Set while the change at `position` is applied in steps, because it is too large for one. */
+  /**
+   * Set while the change at `position` is applied in steps because it is too large for one
+   * transaction.
+   */
   readonly partial?: PartialChange | undefined;
   /** Keys that may differ from the source; see live/suspect-keys.ts. */
   readonly suspectKeys?: readonly string[];
-  /** Further ones, if commands of the last transaction have failed and nobody saw the replies. */
+  /**
+   * Additional keys that are suspect if the last transaction had failures and its replies were
+   * never read.
+   */
   readonly unconfirmed?: readonly string[];
 }
 
-/** The stored JSON has the suspect keys in the field "doubts". */
+/** The stored JSON keeps the suspect keys in the field "doubts". */
 export function recordText({ suspectKeys, unconfirmed, ...rest }: ImportRecord): string {
   return JSON.stringify({ ...rest, doubts: suspectKeys, unconfirmed });
 }
 
-/** Null for any other value, which the record never has. */
+/** Null for any value that is not a valid record. */
 export function parseRecord(value: unknown): ImportRecord | null {
   if (!Buffer.isBuffer(value)) return null;
   try {
@@ -58,7 +65,7 @@ export function parseRecord(value: unknown): ImportRecord | null {
   }
 }
 
-/** The connection must use database 0. */
+/** The connection must have database 0 selected. */
 export async function readRecord(target: RedisClient, key: string): Promise<ImportRecord | null> {
   return parseRecord(await target.call("GET", key));
 }

@@ -1,39 +1,40 @@
 /**
- * An import reports its progress to the command line, and asks whether the user wants to stop.
+ * The interface through which an import reports its progress to the command line, and checks
+ * whether the user wants to stop.
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
 import type { Endpoint, Send } from "./client.ts";
 
 export interface Report {
-  /** The present state, which replaces the previous one. Called about once per second. */
+  /** Shows the current status in place of the previous one. Called about once per second. */
   progress(text: string): void;
-  /** A line that stays. */
+  /** Prints a permanent line. */
   note(text: string): void;
-  /** A line of the result. Only such a line may name a key. */
+  /** Prints a line of the result. Only these lines may contain key names. */
   list(line: string): void;
-  /** The target will differ from the source in a way that a line has described. */
+  /** Records that the target will differ from the source, as described in an earlier line. */
   differs?(): void;
-  /** The user wants to stop. */
+  /** True if the user wants to stop. */
   readonly stopping: boolean;
 }
 
-/** The treatment of a target that contains data. */
+/** What to do if the target already contains data. */
 export type Filled = "refuse" | "flush" | "merge";
 
 export interface ImportRequest {
   readonly target: Endpoint;
   readonly filled: Filled;
-  /** Go on without the data that the target cannot store. */
+  /** Skip data that the target cannot store. */
   readonly skips: boolean;
-  /** Only look for obstacles. */
+  /** Only check whether the import is possible. */
   readonly checks: boolean;
-  /** A random text that identifies this process. */
+  /** A random string that identifies this process. */
   readonly owner: string;
   readonly report: Report;
 }
 
-/** The report of several lanes. When one fails, it asks the others to stop. */
+/** A report shared by several routes. When one fails, it asks the others to stop. */
 export class SharedReport implements Report {
   readonly progress: Report["progress"];
   readonly note: Report["note"];
@@ -57,7 +58,7 @@ export class SharedReport implements Report {
   }
 }
 
-/** Text of a size for progress lines. */
+/** Formats a size for progress lines. */
 export function mebibytes(bytes: number): string {
   return `${(bytes / 2 ** 20).toFixed(1)} MiB`;
 }

@@ -10,9 +10,9 @@ import { type Endpoint, RedisClient, type Side } from "./client.ts";
 
 export interface Shard {
   readonly endpoint: Endpoint;
-  /** 1 for each of its hash slots. Null: it has all keys. */
+  /** Contains 1 for each hash slot that the shard owns. Null if it has all keys. */
   readonly slots: Uint8Array | null;
-  /** Nodes that can tell who has its slots now. */
+  /** Nodes that can be asked who currently owns its slots. */
   readonly others: readonly Endpoint[];
 }
 
@@ -21,7 +21,7 @@ export const wholeShard = (endpoint: Endpoint): Shard => ({ endpoint, slots: nul
 export const owns = ({ slots }: Pick<Shard, "slots">, key: Uint8Array): boolean =>
   slots === null || slots[slotOf(key)] === 1;
 
-/** Runs `work` with a connection of its own. */
+/** Runs `work` with a dedicated connection. */
 export async function withClient<Result>(
   opening: Promise<RedisClient>,
   work: (client: RedisClient) => Promise<Result>,
@@ -36,14 +36,14 @@ export async function withClient<Result>(
 
 type SlotsRow = [first: number, last: number, ...nodes: [host: Buffer | null, port: number][]];
 
-/** In the order of their first slots. @param seed - The address of `client`. */
+/** The shards are sorted by their first slot. @param seed - The address of `client`. */
 export async function clusterShards(client: RedisClient, seed: Endpoint): Promise<Shard[]> {
   const rows = (await client.call("CLUSTER", "SLOTS")) as SlotsRow[];
   const found = new Map<string, Shard & { slots: Uint8Array }>();
   const all = new Map<string, Endpoint>();
   for (const [first, last, ...nodes] of rows.sort(([one], [other]) => one - other)) {
     const [name] = nodes.map(([given, port]) => {
-      // A node that does not know its own address leaves it out.
+      // A node that does not know its own address omits it.
       const host = given === null || given.length < 2 ? seed.host : String(given);
       all.set(`${host}:${port}`, { ...seed, host, port });
       return `${host}:${port}`;
@@ -58,7 +58,7 @@ export async function clusterShards(client: RedisClient, seed: Endpoint): Promis
   return [...found.values()].map((shard) => ({ ...shard, others: [...all.values()] }));
 }
 
-/** The present master of a shard, which may have changed in a failover. */
+/** The current master of a shard, which may have changed in a failover. */
 export async function locate(shard: Shard, side: Side): Promise<Endpoint> {
   const slot = shard.slots?.indexOf(1) ?? 0;
   for (const node of shard.others) {
@@ -71,7 +71,7 @@ export async function locate(shard: Shard, side: Side): Promise<Endpoint> {
   return shard.endpoint;
 }
 
-/** A text that changes when slots move. Empty for a single server. */
+/** A string that changes when slots are migrated. Empty for a single server. */
 export function layoutOf(shards: readonly Shard[]): string {
   const text = shards.map(({ slots }) => (slots === null ? "" : formatSlots(slots))).join(" ");
   return text === "" ? "" : ` ${crc64(Buffer.from(text)).toString(16)}`;
@@ -81,7 +81,8 @@ export const slotsMoved = (detail: string) => new StrongroomError("IMPORT_SLOTS_
 
 /**
  * The server at this address, or all masters of its cluster.
- * @throws IMPORT_SOURCE_FAILED; IMPORT_SLOTS_MOVED while a slot is on its way between two of them.
+ * @throws IMPORT_SOURCE_FAILED; IMPORT_SLOTS_MOVED while a slot is being migrated between two of
+ *   them.
  */
 export async function mastersOf(source: Endpoint): Promise<Shard[]> {
   const masters = await withClient(RedisClient.open(source, "source"), async (client) => {

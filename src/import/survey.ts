@@ -1,6 +1,6 @@
 /**
- * Reads a source as the import would, but sends nothing. So it finds corruption, values that the
- * target cannot store, and the size of the data.
+ * Reads a source as the import would, but sends nothing. This finds corruption and values that the
+ * target cannot store, and measures the size of the data.
  * @module
  */
 import type { Word } from "../resp/requests.ts";
@@ -12,7 +12,7 @@ import { checkStop, mebibytes, type Report } from "./report.ts";
 import { owns, type Shard } from "./shards.ts";
 import type { Target } from "./target.ts";
 
-/** About what `maxmemory` counts for a key and for an element, beside their bytes. */
+/** The approximate overhead that `maxmemory` counts for a key and for an element. */
 const keyBytes = 100;
 const elementBytes = 2;
 
@@ -25,7 +25,7 @@ function elementsOf(value: LoadedValue): Buffer[] {
   return value.nodes.flatMap(({ entries }) => entries.flatMap(({ id, fields }) => [id, ...fields]));
 }
 
-/** The size of the data that a command of the loader adds. */
+/** The size of the data that a loader command adds. */
 function addedBy(words: readonly Word[]): number {
   if (words[0] !== "RESTORE") return bytesOf(words.slice(2));
   const value = decodePayload(words[3] as Buffer);
@@ -35,10 +35,10 @@ function addedBy(words: readonly Word[]): number {
 
 export class Survey {
   keys = 0;
-  /** Of an append-only file. */
+  /** The number of commands in an append-only file. */
   commands = 0;
   highestDatabase = 0;
-  /** For each group of the target. */
+  /** One value for each group of the target. */
   readonly bytes: number[];
   private readonly target: Target;
   private readonly findings: Findings;
@@ -51,7 +51,7 @@ export class Survey {
     this.bytes = target.groups.map(() => 0);
   }
 
-  /** Runs passes over the source, during which no finding ends the import. */
+  /** Runs passes over the source, during which findings do not abort the import. */
   async run<Result>(read: () => Promise<Result>): Promise<Result> {
     this.findings.collects = true;
     const result = await read();

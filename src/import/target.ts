@@ -1,6 +1,6 @@
 /**
- * The node or cluster that receives an import. The data of each source flows into each group on a
- * lane of its own, which has its own connection and its own record.
+ * The node or cluster that receives an import. Data flows from each source to each group over a
+ * separate route, which has its own connection and its own progress record.
  * @module
  */
 
@@ -15,7 +15,7 @@ import { recordKey } from "./record.ts";
 import { checkStop, type ImportRequest, type Report } from "./report.ts";
 import { clusterShards, locate, owns, type Shard, wholeShard, withClient } from "./shards.ts";
 
-/** The target may be away for this long, for example for a restart or a failover. */
+/** The target may be unreachable for this long, for example during a restart or a failover. */
 export const lostMsMax = 300_000;
 const retryMs = 1000;
 /** After an attempt that has lasted this long, a failure counts as a new outage. */
@@ -23,21 +23,21 @@ const steadyMs = 30_000;
 
 export interface Lane {
   readonly group: Shard;
-  /** The slots of its source, if other sources write to the target, too. */
+  /** The slots of its source, if other sources also write to the target. */
   readonly source: Pick<Shard, "slots">;
-  /** The key of its record. */
+  /** The key of its progress record. */
   readonly recordKey: string;
-  /** The most databases that the group can have. */
+  /** The maximum number of databases in the group. */
   readonly databaseCount: number;
-  /** Keys that the target cannot store are left out. */
+  /** True if keys that the target cannot store are skipped. */
   readonly skips: boolean;
 }
 
-/** Makes sure that the target has a database. The connection uses database 0 afterwards. */
+/** Ensures that the target has a database. Leaves database 0 selected. */
 export async function requireDatabase(target: RedisClient, database: number): Promise<void> {
   const selects = [String(database), "0"].map((number) => ["SELECT", number]);
   if (!((await target.exchange(selects))[0] instanceof ReplyError)) return;
-  // Another lane may have raised the number further meanwhile.
+  // Another route may have raised the number even further in the meantime.
   const raise = ["CONFIG", "SET", "databases", String(database + 1)];
   const [raised, selected] = await target.exchange([raise, ...selects]);
   if (!(selected instanceof ReplyError)) return;
@@ -45,7 +45,7 @@ export async function requireDatabase(target: RedisClient, database: number): Pr
   throw sideError("target", `it needs ${database + 1} databases: ${cause}`);
 }
 
-/** The number of keys of each database that has some. */
+/** The number of keys in each non-empty database. */
 export async function keyCounts(target: RedisClient): Promise<Map<number, number>> {
   const info = String(await target.call("INFO", "keyspace"));
   const rows = [...info.matchAll(/^db(\d+):keys=(\d+)/gm)];
@@ -66,7 +66,7 @@ export class Target {
   /** @throws IMPORT_TARGET_FOREIGN; IMPORT_TARGET_FAILED, as do all methods. */
   static open({ target: endpoint, skips }: ImportRequest): Promise<Target> {
     return withClient(RedisClient.open(endpoint, "target"), async (client) => {
-      // With a wrong port, --flush would empty the server that the data comes from.
+      // With the wrong port, --flush would empty the source server itself.
       if (!/^redis_build_id:strongroom/m.test(String(await client.call("INFO", "server"))))
         throw new StrongroomError("IMPORT_TARGET_FOREIGN", `${endpoint.host}:${endpoint.port}`);
       const [reply] = await client.exchange([["SELECT", "1"]]);
@@ -79,15 +79,15 @@ export class Target {
     });
   }
 
-  /** Connects to the present leader of a group. */
+  /** Connects to the current leader of a group. */
   async connect(group: Shard): Promise<RedisClient> {
     const client = await RedisClient.open(await locate(group, "target"), "target");
-    // A transaction has changes of many slots, and the record.
+    // A transaction contains changes to many slots, as well as the record.
     if (group.slots !== null) await client.send("CLIENT", "CAPA", "cross-slot");
     return client;
   }
 
-  /** Runs `work` for all groups at once. */
+  /** Runs `work` for all groups concurrently. */
   each<Result>(work: (client: RedisClient, group: Shard) => Promise<Result>): Promise<Result[]> {
     return Promise.all(
       this.groups.map((group) => withClient(this.connect(group), (client) => work(client, group))),
@@ -95,7 +95,7 @@ export class Target {
   }
 
   /**
-   * Runs `work` with a connection to the leader of a group, and again if that connection is lost.
+   * Runs `work` with a connection to a group's leader, and retries if that connection is lost.
    * @param work - Must be safe to repeat after an interruption at any point.
    */
   async resuming(
@@ -130,7 +130,7 @@ export class Target {
     }).finally(() => client?.close());
   }
 
-  /** As `resuming`, for all groups at once. */
+  /** Like `resuming`, but for all groups concurrently. */
   async resumingEach(
     report: Report,
     work: (client: RedisClient, group: Shard) => Promise<unknown>,
@@ -139,7 +139,7 @@ export class Target {
     await together(this.groups.map(run), () => {});
   }
 
-  /** One lane for each group. @param nth - The position of the source among all of them. */
+  /** Creates one route per group. @param nth - The index of the source among all sources. */
   lanesOf(source: Lane["source"], nth = 0): Lane[] {
     const name = nth === 0 ? recordKey : `${recordKey}:${nth}`;
     return this.groups.map((group) => {
@@ -163,8 +163,8 @@ export class Target {
 }
 
 /**
- * Runs all tasks at once. After the first failure it calls `stop`, and throws that error when all
- * have ended.
+ * Runs all tasks concurrently. After the first failure it calls `stop`, and throws that error once
+ * all tasks have finished.
  */
 export async function together(
   tasks: readonly Promise<unknown>[],

@@ -1,6 +1,6 @@
 /**
- * Turns a value of the source into reads of the target, each with the reply that it must get. A
- * large value needs many of them, so neither side is in memory as a whole.
+ * Turns a source value into read commands for the target, each with its expected reply. A large
+ * value is checked with many commands, so that neither copy has to be held in memory in full.
  * @module
  */
 import type { Word } from "../../resp/requests.ts";
@@ -15,18 +15,18 @@ import type { Entry } from "../rdb/scanner.ts";
 import { entriesOf, idText, readStream, type StreamGroup } from "../rdb/stream.ts";
 import { expiryShiftMs, isMoved, keptTime, movedTime } from "../times.ts";
 
-/** The clocks of the target and of this machine may differ so much. */
+/** The tolerated clock skew between the target and this machine. */
 const skewMs = 1000;
 const pendingAtOnce = 500;
-/** Up to this RDB version (Redis 6.2) a source sends relative times, which arrive with a delay. */
+/** Up to this RDB version (Redis 6.2), a source sends relative times, which arrive with a delay. */
 const relativeVersionMax = 9;
 const delayMsMax = 300_000;
 
 export interface Check {
-  /** The part of the key that differs if the check fails. */
+  /** The aspect of the key that differs if the check fails. */
   readonly part: string;
   readonly words: readonly Word[];
-  /** Gets no error replies. */
+  /** Never called with an error reply. */
   accepts(reply: Value): boolean;
 }
 
@@ -54,7 +54,7 @@ const equal = (part: string, words: readonly Word[], expected: Expected): Check 
   accepts: (reply) => isSame(reply, expected),
 });
 
-/** An import that is not finished yet has the moved time. @param at - 0: none. */
+/** While an import is unfinished, the target has the shifted time. @param at - 0 for no expiry. */
 function isSameTime(found: Value, at: number, max: number): boolean {
   if (at === 0) return found === -1;
   const kept = keptTime(at, max);
@@ -80,7 +80,7 @@ const each = (
 const everySecond = (words: Word[], first: number): Word[] =>
   words.filter((_, n) => n % 2 === first);
 
-/** @param done - Elements before this piece. */
+/** @param done - The number of elements before this chunk. */
 function checksOf(key: Buffer, { kind, words, expiries }: Piece, done: number): Check[] {
   if (kind === "list")
     return [equal("elements", ["LRANGE", key, `${done}`, `${done + words.length - 1}`], words)];
@@ -97,7 +97,7 @@ function checksOf(key: Buffer, { kind, words, expiries }: Piece, done: number): 
     each("fields", ["HMGET", key, ...even], (value, n) =>
       value === null ? isDue(timeOf(n)) : isSame(value, odd[n]),
     ),
-    each("expiries of fields", times, (at, n) =>
+    each("field expiries", times, (at, n) =>
       at === -2 ? true : isSameTime(at, timeOf(n), fieldExpireAtMax),
     ),
   ];
@@ -105,7 +105,7 @@ function checksOf(key: Buffer, { kind, words, expiries }: Piece, done: number): 
 
 const lengthCommands = { list: "LLEN", set: "SCARD", hash: "HLEN", zset: "ZCARD" } as const;
 
-/** @returns the time when the last element expires; 0: never. */
+/** @returns the time when the last element expires, or 0 if it never does. */
 async function askCollection(input: RdbInput, entry: Entry, ask: Ask): Promise<number> {
   const { key } = entry;
   const times: number[] = [];
@@ -124,14 +124,14 @@ async function askCollection(input: RdbInput, entry: Entry, ask: Ask): Promise<n
   return times.length < count ? 0 : times.reduce((last, at) => Math.max(last, at), 1);
 }
 
-/** The values of some names in a reply of XINFO. */
+/** The values of the given fields in an XINFO reply. */
 function picked(reply: Value, ...names: string[]): Value[] {
   const items = Array.isArray(reply) ? reply : [];
   const at = (name: string) => items.findIndex((item, n) => n % 2 === 0 && `${item}` === name);
   return names.map((name) => items[at(name) + 1]);
 }
 
-/** Checks that each row in a reply of XINFO is one of these, and that there are `countMin`. */
+/** Checks that an XINFO reply has at least `countMin` rows, and that each is one of these. */
 function rowsCheck(
   part: string,
   words: Word[],
@@ -157,7 +157,7 @@ function pendingOf({ consumers, released }: StreamGroup) {
 
 async function askGroup(key: Buffer, group: StreamGroup, ask: Ask): Promise<void> {
   const consumers = group.consumers.map(({ name, pending }) => [name, pending.length]);
-  // A source tells its replicas nothing of a consumer that has only claimed in vain.
+  // A source does not replicate a consumer whose only commands were unsuccessful claims.
   const words = ["XINFO", "CONSUMERS", key, group.name];
   await ask(rowsCheck("consumers", words, ["pending"], consumers, 0));
   const pending = pendingOf(group);
@@ -167,7 +167,7 @@ async function askGroup(key: Buffer, group: StreamGroup, ask: Ask): Promise<void
     await ask({
       part: "pending entries",
       words: ["XPENDING", key, group.name, idText(some[0].id), "+", `${some.length}`],
-      // The third item is the time since the delivery.
+      // The third item is the time since delivery.
       accepts: (reply) =>
         isSame(
           (reply as Value[][]).map((row) => row.toSpliced(2, 1)),
@@ -198,7 +198,7 @@ async function askStream(input: RdbInput, { key, type }: Entry, ask: Ask): Promi
   for (const group of groups) await askGroup(key, group, ask);
 }
 
-/** Reads the value at the input's position, and hands over all checks of its key. */
+/** Reads the value at the input's position, and emits all checks for its key. */
 export async function askKey(input: RdbInput, entry: Entry, ask: Ask): Promise<void> {
   const { key, type, expireAt } = entry;
   let emptyAt = 0;

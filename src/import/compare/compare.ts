@@ -1,6 +1,7 @@
 /**
- * Compares the target with RDB data: a file, or the copy that a running source sends to a replica.
- * It changes neither side. Keys and fields that have expired meanwhile do not count.
+ * Compares the target with RDB data, either from a file or from the snapshot that a running source
+ * sends to a replica. It changes neither side, and ignores keys and fields that have expired in the
+ * meantime.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -17,19 +18,19 @@ import { keyCounts, Target } from "../target.ts";
 import { askKey, type Check, isDue } from "./checks.ts";
 
 const checksAtOnce = 2000;
-/** Bytes of the source's data whose checks are sent together. */
+/** The checks for this many bytes of source data are sent as one pipeline. */
 const bytesAtOnce = 1 << 20;
 const pageKeys = 4000;
 const linesMax = 1000;
-/** Errors that tell of other data in the target. Any other one ends the comparison. */
+/** Errors that indicate different data in the target. Any other error aborts the comparison. */
 const otherData = /^(WRONGTYPE|NOGROUP|ERR no such key|ERR DB index)/;
 
-/** Calls `read` with the data of each source, one after the other. */
+/** Calls `read` with the data of each source in turn. */
 export type Snapshots = (
   read: (input: RdbInput, source: Pick<Shard, "slots">) => Promise<void>,
 ) => Promise<void>;
 
-/** The keys of the source, in 8 bytes each. */
+/** The set of source keys, stored in 8 bytes each. */
 class KeySet {
   private hashes = new BigUint64Array(1024);
   size = 0;
@@ -47,7 +48,7 @@ class KeySet {
     this.hashes[this.size++] = KeySet.hashOf(place);
   }
 
-  /** Call it between the last `add` and the first `has`. */
+  /** Must be called between the last `add` and the first `has`. */
   close(): void {
     this.hashes.subarray(0, this.size).sort();
   }
@@ -68,7 +69,7 @@ interface Queue {
   readonly group: Shard;
   readonly client: RedisClient;
   readonly checks: { readonly entry: Entry; readonly check: Check }[];
-  /** The last key that differs. Each gets one line. */
+  /** The last key that differed, so that each key is reported only once. */
   reported: Entry | null;
 }
 
@@ -122,7 +123,7 @@ class Comparison {
     await this.send();
   }
 
-  /** The waiting checks all concern one database. */
+  /** All pending checks apply to the same database. */
   private async send(): Promise<void> {
     const { report } = this.request;
     checkStop(report);
@@ -149,12 +150,12 @@ class Comparison {
       queue.reported = entry;
       const type = hasDatabase ? await queue.client.call("TYPE", entry.key) : "none";
       const part = isError && reply.code === "WRONGTYPE" ? "type" : check.part;
-      if (type === "none") this.differ(`missing in the target: ${keyText(entry)}`);
+      if (type === "none") this.differ(`missing from the target: ${keyText(entry)}`);
       else this.differ(`different: ${keyText(entry)}: ${part}`);
     }
   }
 
-  /** Finds the keys and libraries that only one side has. */
+  /** Finds the keys and libraries that exist on only one side. */
   async readTarget(): Promise<void> {
     const hasOwnData = this.request.filled === "merge";
     this.keys.close();
@@ -163,7 +164,7 @@ class Comparison {
       const codes = new Set(listed.map((row) => (row.at(-1) as Buffer).toString("latin1")));
       const nameOf = (code: string) => quoted(Buffer.from(/name=(\S*)/.exec(code)?.[1] ?? ""));
       for (const code of this.libraries)
-        if (!codes.has(code)) this.differ(`missing in the target: the library ${nameOf(code)}`);
+        if (!codes.has(code)) this.differ(`missing from the target: the library ${nameOf(code)}`);
       if (hasOwnData) continue;
       for (const code of codes)
         if (!this.libraries.has(code))
@@ -182,13 +183,13 @@ class Comparison {
         if (this.keys.has({ key, database })) continue;
         const mayBeRecord = String(key).startsWith(recordKey);
         if (mayBeRecord && parseRecord((await client.exchange([["GET", key]]))[0])) continue;
-        // A hash stays for a moment after its last field has expired.
+        // A hash remains briefly after its last field has expired.
         const isListed = this.differences < linesMax;
         if (isListed && (await client.exchange([["HLEN", key]]))[0] === 0) continue;
         this.differ(`only in the target: ${keyText({ key, database })}`);
       }
       checkStop(report);
-      report.progress(`looking for other keys in database ${database} of the target`);
+      report.progress(`looking for extra keys in database ${database} of the target`);
       cursor = String(next);
     } while (cursor !== "0");
   }
@@ -198,7 +199,7 @@ class Comparison {
   }
 }
 
-/** @returns the number of keys. @throws IMPORT_DIFFERS, and the errors of both sides. */
+/** @returns the number of keys. @throws IMPORT_DIFFERS, and errors from either side. */
 export async function compare(request: ImportRequest, snapshots: Snapshots): Promise<number> {
   const target = await Target.open(request);
   const findings = new Findings(request.report, request.skips, true);

@@ -1,6 +1,6 @@
 /**
- * Reads all files of a source before anything is imported, so that a corrupted copy changes no key.
- * The first file may begin with RDB data. Everything after that is commands.
+ * Reads all source files before anything is imported, so that a corrupted copy does not change any
+ * key. The first file may begin with RDB data, and everything after that consists of commands.
  * @module
  */
 import type { Findings } from "../findings.ts";
@@ -15,16 +15,19 @@ import { partsOf, type SourceFile } from "./files.ts";
 /** The commands in a file. */
 export interface Log {
   readonly file: SourceFile;
-  /** Position of the first one in the file. */
+  /** The offset of the first command in the file. */
   readonly from: number;
-  /** Size of the files before it. Positions in a record count from the first file. */
+  /**
+   * The total size of the preceding files. Positions in a progress record count from the first
+   * file.
+   */
   readonly offset: number;
 }
 
 export interface Contents {
   /** Identifies the content. */
   readonly source: string;
-  /** Of the RDB data; null: there is none. */
+  /** The version of the RDB data, or null if there is none. */
   readonly version: number | null;
   readonly logs: readonly Log[];
 }
@@ -38,11 +41,15 @@ async function bytesAt({ handle, size }: SourceFile, at: number): Promise<Buffer
 export const beginsWithRdb = async (file: SourceFile): Promise<boolean> =>
   isRdb(await bytesAt(file, 0));
 
-/** @param end - Of the RDB data in the first file. Redis ignores other bytes behind an RDB file. */
+/**
+ * @param end - The end of the RDB data in the first file. Redis ignores trailing bytes in an RDB
+ *   file.
+ */
 export async function logsOf(files: readonly SourceFile[], end: number): Promise<Log[]> {
   const [first] = files;
   const hasCommands = first.isLog || /^(\*\d|#TS)/.test(String(await bytesAt(first, end)));
-  if (!hasCommands && end === 0) throw corrupted("it is neither an RDB nor an append-only file");
+  if (!hasCommands && end === 0)
+    throw corrupted("it is neither an RDB file nor an append-only file");
   let offset = 0;
   return (hasCommands ? files : [])
     .map((file, n) => {
@@ -59,7 +66,7 @@ export interface Reading {
   readonly report: Report;
 }
 
-/** @returns the number of bytes at the end that are no complete command or transaction. */
+/** @returns the number of trailing bytes that do not form a complete command or transaction. */
 async function surveyLog({ file, from }: Log, reading: Reading): Promise<number> {
   const { target, survey, findings, report } = reading;
   const lanes = target.lanesOf({ slots: null });
@@ -96,9 +103,9 @@ export async function readContents(
     const left = await surveyLog(log, reading);
     if (left === 0) continue;
     // As with `aof-load-truncated yes`.
-    if (log.file !== files.at(-1)) throw corrupted("a file before the last one ends too early");
-    reading.report.note(`the last ${left} bytes are an incomplete write, and are left out`);
-    // A copy that was cut short looks the same, and may lack much more.
+    if (log.file !== files.at(-1)) throw corrupted("a file other than the last one is truncated");
+    reading.report.note(`the last ${left} bytes are an incomplete write and were skipped`);
+    // A truncated copy looks the same, and may be missing much more.
     reading.report.differs?.();
   }
   const end = (await bytesAt(first, Math.max(0, input.position - 8))).toString("hex", 0, 8);

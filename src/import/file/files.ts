@@ -1,8 +1,8 @@
 /**
- * Finds and opens the files of a source: an RDB file, an append-only file, or the files that the
- * manifest of an append-only directory names (aof.c of Redis 7.0). Hazard: a running server may
- * extend or replace them, so they stay open and count with the size that they have now. The
- * source is not trusted: a link in it could bring another file of this user into the target.
+ * Finds and opens the source files: an RDB file, an append-only file, or the files listed in the
+ * manifest of an append-only directory (aof.c in Redis 7.0). Hazard: a running server may extend or
+ * replace them, so they are kept open and read only up to their current size. The source is not
+ * trusted, because a link in it could pull another of this user's files into the target.
  * @module
  */
 import { constants, readdirSync, type Stats } from "node:fs";
@@ -19,7 +19,7 @@ export interface SourceFile {
   readonly handle: FileHandle;
   readonly size: number;
   readonly changedMs: number;
-  /** Its name or a manifest says that it is an append-only file. */
+  /** True if its name or a manifest identifies it as an append-only file. */
   readonly isLog: boolean;
 }
 
@@ -33,7 +33,7 @@ async function reading<Result>(path: string, work: () => Result | Promise<Result
   }
 }
 
-/** Reads the file from `position` on. */
+/** Reads the file starting at `position`. */
 export function partsOf({ handle, size }: SourceFile, position: number): ReadPart {
   let at = position;
   return async () => {
@@ -42,13 +42,13 @@ export function partsOf({ handle, size }: SourceFile, position: number): ReadPar
     const { bytesRead } = await reading("the file", () =>
       handle.read(buffer, 0, buffer.length, at),
     );
-    if (bytesRead === 0) throw corrupted("the file has become shorter");
+    if (bytesRead === 0) throw corrupted("the file was truncated");
     at += bytesRead;
     return buffer.subarray(0, bytesRead);
   };
 }
 
-/** A name with spaces or other special bytes stands in quotes. */
+/** A name that contains spaces or other special bytes is quoted. */
 function unquoted(word: string): string {
   if (!word.startsWith('"')) return word;
   const text = word
@@ -75,7 +75,7 @@ function namesIn(manifest: string): string[] {
     });
   const [bases, increments] = ["b", "i"].map((kind) => rows.filter(({ type }) => type === kind));
   if (bases.length > 1 || bases.length + increments.length === 0)
-    throw corrupted("the manifest names no file, or several base files");
+    throw corrupted("the manifest lists no files, or more than one base file");
   return [...bases, ...increments].map(({ name }) => name);
 }
 
@@ -88,8 +88,8 @@ interface Place {
 }
 
 /**
- * Hard links are the usual way to copy append-only files. They are suspect only if somebody other
- * than the file's owner, this user or root can have made them.
+ * Hard links are the usual way to copy append-only files. They are suspect only if someone other
+ * than the file's owner, this user or root could have created them.
  */
 function mayBePlanted(file: Stats, folder: Stats): boolean {
   const isTrusted = [0, file.uid, process.geteuid?.()].includes(folder.uid);
@@ -103,13 +103,13 @@ function openFile({ folder, name }: Place, isLog: boolean): Promise<SourceFile> 
     const status = entry.statusSync();
     if (!status.isFile()) throw failed(`${path} is not a regular file, but ${typeOf(status)}`);
     if (mayBePlanted(status, folder.statusSync()))
-      throw failed(`${path} is a hard link in a directory that another user can write: copy it`);
+      throw failed(`${path} is a hard link in a directory that another user can write to: copy it`);
     const handle = await open(entry.path, "r");
     return { handle, size: status.size, changedMs: status.mtimeMs, isLog };
   });
 }
 
-/** The place itself, or the manifest in it if it is a directory. `held` releases the folders. */
+/** The path itself, or its manifest if the path is a directory. `held` releases the directories. */
 function fileAt(held: DisposableStack, place: Place, mayDescend = true): Place {
   const folder = held.use(place.folder.entrySync(place.name));
   if (!folder.statusSync().isDirectory()) return place;
@@ -118,8 +118,8 @@ function fileAt(held: DisposableStack, place: Place, mayDescend = true): Place {
   if (found.length === 1) return { folder, name: found[0] };
   if (found.length === 0 && mayDescend && names.includes("appendonlydir"))
     return fileAt(held, { folder, name: "appendonlydir" }, false);
-  const problem = found.length === 0 ? "no manifest of append-only files" : "several manifests";
-  const advice = "name a manifest, an append-only file or an RDB file";
+  const problem = found.length === 0 ? "no append-only manifest found" : "several manifests";
+  const advice = "specify a manifest, an append-only file or an RDB file";
   throw failed(`${folder.name} has ${problem}: ${advice}`);
 }
 
@@ -131,7 +131,7 @@ async function readManifest(place: Place): Promise<string[]> {
   return namesIn(buffer.toString("latin1", 0, bytesRead));
 }
 
-/** Appends the files to `files` in their order. The caller closes them, also after a failure. */
+/** Appends the files to `files` in order. The caller must close them, even after a failure. */
 async function openAll(given: string, files: SourceFile[]): Promise<void> {
   using held = new DisposableStack();
   const path = resolve(given);
@@ -144,7 +144,7 @@ async function openAll(given: string, files: SourceFile[]): Promise<void> {
       files.push(await openFile({ folder: place.folder, name }, true));
 }
 
-/** Runs `work` with the files in their order. @throws IMPORT_SOURCE_FAILED, IMPORT_DATA_DAMAGED. */
+/** Runs `work` with the files in order. @throws IMPORT_SOURCE_FAILED, IMPORT_DATA_DAMAGED. */
 export async function withFiles<Result>(
   path: string,
   work: (files: readonly SourceFile[]) => Promise<Result>,

@@ -1,7 +1,7 @@
 /**
- * Imports an RDB file or append-only files. About once per second it records how far it has come in
- * the RDB data, so that a later call continues there. Keys after that point are sent again, which
- * changes nothing. Commands are applied exactly once, like the changes of a running source.
+ * Imports an RDB file or append-only files. About once per second it records its position in the
+ * RDB data, so that a later run can resume there. Keys after that position are sent again, which is
+ * harmless. Commands are applied exactly once, like the changes from a running source.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -28,8 +28,9 @@ export interface FileRequest extends ImportRequest {
 }
 
 const refusedCommand =
-  "a command that only the source can run; load the files into it, and import from there";
-const unseenReply = "the import was interrupted during a command for it; compare this key";
+  "a command that only the source can run; load the files into the source, and import from there";
+const unseenReply =
+  "the import was interrupted during a command on this key; compare it with the source";
 
 class FileImport {
   private readonly plan: Plan;
@@ -70,8 +71,8 @@ class FileImport {
   }
 
   /**
-   * @param first - The record with which this process began.
-   * @throws IMPORT_TAKEN_OVER if another process has changed or deleted the record meanwhile.
+   * @param first - The record that this process started from.
+   * @throws IMPORT_TAKEN_OVER if another process has changed or deleted the record since.
    */
   private async recordAfterOutage(client: RedisClient, lane: Lane, first: ImportRecord | null) {
     this.hasResumed = true;
@@ -109,7 +110,7 @@ class FileImport {
     await this.dropSuspectKeys(changes);
   }
 
-  /** A file cannot say which value a key had after a command that the target has refused. */
+  /** A file cannot tell us the value of a key after a command that the target rejected. */
   private async dropSuspectKeys(changes: ChangesTarget): Promise<void> {
     const { findings } = this.plan;
     findings.collects = true;
@@ -142,7 +143,7 @@ class FileImport {
   private async replay(changes: ChangesTarget, lane: Lane, { file, from, offset }: Log) {
     const { report, plan } = this;
     if (changes.record.position >= offset + file.size) return;
-    // Each file begins in database 0.
+    // Each file starts in database 0.
     if (changes.record.position <= offset + from)
       changes.record = { ...changes.record, position: offset + from, database: 0 };
     const reader = new ChangeReader(changes.record, lane, plan.findings);
@@ -163,7 +164,7 @@ const onlyKeys = (option: string, advice: string): StrongroomError =>
     `${option} does not work with append-only files: ${advice}`,
   );
 
-/** @returns the number of keys; 0 if it is unknown. @throws the errors of the area `import`. */
+/** @returns the number of keys, or 0 if it is unknown. @throws IMPORT_*. */
 export function importFile(request: FileRequest): Promise<number> {
   return withFiles(request.path, async (files) => {
     const { report } = request;
@@ -173,7 +174,7 @@ export function importFile(request: FileRequest): Promise<number> {
     const found = await survey.run(() => readContents(files, { target, survey, findings, report }));
     const contents = { ...found, source: found.source + layoutOf(target.groups) };
     if (request.filled === "merge" && contents.logs.length > 0)
-      throw onlyKeys("--merge", "their commands would change the keys of the target");
+      throw onlyKeys("--merge", "their commands would change existing keys in the target");
     const plan: Plan = {
       request,
       target,
@@ -189,7 +190,7 @@ export function importFile(request: FileRequest): Promise<number> {
   });
 }
 
-/** @returns the number of keys. @throws IMPORT_DIFFERS, and the other errors of the area. */
+/** @returns the number of keys. @throws IMPORT_DIFFERS, and other IMPORT_* errors. */
 export function compareFile(request: FileRequest): Promise<number> {
   return withFiles(request.path, (files) =>
     compare(request, async (read) => {

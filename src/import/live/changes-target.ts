@@ -1,10 +1,10 @@
 /**
- * Applies the source's changes to the target. Several parts and the new position are one
- * transaction, so no change is lost or applied twice, whenever the import is interrupted. The
- * transaction watches the record, so that only one process can import. A transaction that the
- * target refuses as too large is split: into its parts, their commands, and steps of a command.
- * The keys of a command that fails, or that cannot be split, are in doubt afterwards
- * (suspect-keys.ts).
+ * Applies the source's changes to the target. Each batch of changes is written in one transaction
+ * together with the new position, so an interruption never loses a change or applies it twice. The
+ * transaction watches the progress record, so that only one process can import. If the target
+ * rejects a transaction as too large, it is split into its parts, then into commands, and then into
+ * steps of one command. If a command fails or cannot be split, its keys become suspect (see
+ * suspect-keys.ts).
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -28,28 +28,32 @@ import {
   usesSuspectKey,
 } from "./suspect-keys.ts";
 
-/** Elements of the first step of a command that is split. Each refusal halves the number. */
+/** The number of elements in the first step of a split command. Each rejection halves it. */
 const stepElementsMax = 50_000;
-/** Errors of a transaction that had no effect: it was too large, or others came first. */
+/** Errors for a transaction that had no effect, because it was too large or others came first. */
 const tooLarge = /^EXECABORT .*\[(COMMAND_CHANGES_TOO_MUCH|REQUEST_TOO_LONG)\]/;
 const crowded = /^EXECABORT .*\[(ENTRY_CHANGES_TOO_MUCH|ENTRY_TOO_LONG)\]/;
-/** The refusal of a command for its arguments. Errors with a code tell of the target's state. */
+/**
+ * Matches a command that was rejected for its arguments. Coded errors describe the target's state.
+ */
 const invalid = /^ERR (?!.*\[[A-Z_]+\])/;
 
 type Commands = readonly (readonly Word[])[];
 
 /** The result of one transaction. */
 type Outcome =
-  /** It was too large or had an invalid command, and had no effect. */
+  /** The transaction had no effect, because it was too large or contained an invalid command. */
   | ReplyError
   /** The reply to each command. */
   | readonly Value[];
 
-/** Each transaction writes all suspect keys. */
+/** This is limited because every transaction writes the whole list of suspect keys. */
 const suspectKeysMax = 50_000;
 const restoredAtOnce = 200;
 const pageKeys = 4000;
-/** The changes of other groups move the position, too. The source keeps only the newest ones. */
+/**
+ * Changes for other groups also advance the position, and the source keeps only a short backlog.
+ */
 const unsavedBytesMax = 16 * 1024;
 
 const isSelect = (words: readonly Word[]): boolean => nameOf(words) === "select";
@@ -60,8 +64,8 @@ const watching = ({ recordKey: key }: Lane): Commands => [
 ];
 
 /**
- * True for an error after which both sides are still equal: the key was skipped, another master has
- * deleted the library already, or the target remembers a message for longer than the source.
+ * True for an error that leaves both sides equal: the key was skipped, another master has already
+ * deleted the library, or the target remembers a message for longer than the source does.
  */
 function isHarmless(words: readonly Word[], { message }: ReplyError, skips: boolean): boolean {
   const name = nameOf(words);
@@ -72,11 +76,11 @@ function isHarmless(words: readonly Word[], { message }: ReplyError, skips: bool
 
 export class ChangesTarget {
   record: ImportRecord;
-  /** True if the stored record would make another process read keys of the source again. */
+  /** True if the stored record would make another process read keys from the source again. */
   storesSuspectKeys = false;
   readonly lane: Lane;
   private readonly target: RedisClient;
-  /** The target has at least so many databases. */
+  /** The target has at least this many databases. */
   private databaseCount = 1;
   private savedPosition: number;
 
@@ -88,10 +92,10 @@ export class ChangesTarget {
   }
 
   /**
-   * Makes this process the owner of an import. Another process that follows the source stops before
-   * its next write.
-   * @param change - Returns the new record for the present one.
-   * @throws IMPORT_TAKEN_OVER if there is no import any more.
+   * Makes this process the owner of an import. Any other process that is following the source stops
+   * before its next write.
+   * @param change - Returns the new record, given the current one.
+   * @throws IMPORT_TAKEN_OVER if the import no longer exists.
    */
   static async claim(
     target: RedisClient,
@@ -108,7 +112,7 @@ export class ChangesTarget {
     }
   }
 
-  /** @throws IMPORT_TAKEN_OVER if another process has continued or finished the import. */
+  /** @throws IMPORT_TAKEN_OVER if another process has resumed or finished the import. */
   async checkOwner(): Promise<void> {
     const owner = parseRecord(await this.target.call("GET", this.lane.recordKey))?.owner;
     if (owner !== this.record.owner) throw new StrongroomError("IMPORT_TAKEN_OVER");
@@ -130,8 +134,8 @@ export class ChangesTarget {
   }
 
   /**
-   * Ends the doubt about a key.
-   * @param commands - They give the key its value at the present position, and may be repeated.
+   * Repairs a suspect key.
+   * @param commands - Idempotent commands that give the key its value at the current position.
    * @throws as `apply`.
    */
   async settle(suspectKey: string, commands: Commands): Promise<void> {
@@ -157,16 +161,16 @@ export class ChangesTarget {
     return this.record.suspectKeys ?? [];
   }
 
-  /** Stores the record, so that another process knows that no reply is unseen. */
+  /** Stores the record, so that another process knows that all replies have been checked. */
   async save(): Promise<void> {
     await this.transact([], this.record);
   }
 
-  /** A master of a cluster empties only its own slots. */
+  /** A cluster master flushes only its own slots. */
   private readonly isSharedFlush = (words: readonly Word[]): boolean =>
     this.lane.source.slots !== null && /^flush(all|db)$/.test(nameOf(words));
 
-  /** Deletes the keys of this lane's master. It may be repeated. */
+  /** Deletes the keys that belong to this route's master. Safe to repeat. */
   private async flushOwn(words: readonly Word[], selected: number): Promise<void> {
     const isAll = nameOf(words) === "flushall";
     const isOwn = (key: Buffer) => owns(this.lane.source, key) && !`${key}`.startsWith(recordKey);
@@ -193,7 +197,7 @@ export class ChangesTarget {
     await this.applyParts(parts.slice(parts.length >> 1));
   }
 
-  /** Applies one part in several transactions. The record says how much of it is done. */
+  /** Applies one part in several transactions. The record tracks how much of it is done. */
   private async applyInSteps({ commands, position, database }: Changes): Promise<void> {
     const start = this.record;
     const after = { ...start, position, database, partial: undefined };
@@ -238,8 +242,8 @@ export class ChangesTarget {
 
   /**
    * Applies commands together with the next record.
-   * @param areLost - The commands are not sent, and count as failed.
-   * @returns the error if the target has refused the transaction, and nothing was applied.
+   * @param areLost - If true, the commands are not sent and count as failed.
+   * @returns the error if the target rejected the transaction, in which case nothing was applied.
    */
   private async commit(
     database: number,
@@ -250,15 +254,15 @@ export class ChangesTarget {
     assert(given.owner === this.record.owner, "a commit changes the owner of the import");
     const after = (isWrong: (words: readonly Word[], at: number) => boolean): SuspectKeys =>
       suspectKeysAfter(this.suspectKeys, commands, database, isWrong);
-    // Only a running source can say what the result of a command was.
+    // Only a running source can supply the result of a command.
     const isWrong = (words: readonly Word[]) =>
       areLost || (given.stream !== "" && mayDiffer(words));
     const expected = new Set(after(isWrong));
-    // This process may end before it reads the replies.
+    // This process may exit before it reads the replies.
     const possible = after((words) => isWrong(words) || mayFail(words));
     const unconfirmed = possible.filter((suspectKey) => !expected.has(suspectKey));
     const next = { ...given, suspectKeys: [...expected], unconfirmed };
-    // Without commands there is nothing that could be applied twice.
+    // Without commands, nothing could be applied twice.
     if (commands.length === 0 && next.position < this.savedPosition + unsavedBytesMax) {
       this.record = next;
       return null;
@@ -283,15 +287,15 @@ export class ChangesTarget {
     return null;
   }
 
-  /** The data of both sides differs, so no process may continue the import. */
+  /** The two sides now differ, so no process may resume the import. */
   private async abandon({ detail }: StrongroomError): Promise<never> {
     await this.target.call("DEL", this.lane.recordKey);
-    throw new StrongroomError("IMPORT_TARGET_FAILED", `${detail}; begin again with --flush`);
+    throw new StrongroomError("IMPORT_TARGET_FAILED", `${detail}; start again with --flush`);
   }
 
   /**
-   * Makes sure that each SELECT will work. In a transaction, the commands after a failed one would
-   * change another database.
+   * Ensures that every SELECT will succeed. In a transaction, the commands after a failed SELECT
+   * would change the wrong database.
    */
   private async requireDatabases(commands: Commands): Promise<void> {
     const highest = [this.selecting(this.record.database), ...commands]
@@ -302,7 +306,7 @@ export class ChangesTarget {
     this.databaseCount = highest + 1;
   }
 
-  /** The commands for a database that the target cannot have were left out. */
+  /** Commands for a database that the target cannot have were skipped. */
   private selecting(database: number): Word[] {
     return ["SELECT", String(database < this.lane.databaseCount ? database : 0)];
   }
@@ -317,15 +321,15 @@ export class ChangesTarget {
   }
 
   /**
-   * `outcome`: null if a watched key seems to have changed, and nothing was applied. `owner`: the
-   * owner of the import afterwards.
+   * `outcome` is null if a watched key appears to have changed, in which case nothing was applied.
+   * `owner` is the owner of the import afterwards.
    */
   private async attempt(
     commands: Commands,
     next: ImportRecord,
   ): Promise<{ outcome: Outcome | null; owner: string | undefined }> {
     const { recordKey: key } = this.lane;
-    // A SWAPDB of the source would move the record, so it is not there meanwhile.
+    // A SWAPDB from the source would move the record, so it is deleted while the commands run.
     const ending = [
       ["SELECT", "0"],
       ["SET", key, recordText(next)],
@@ -346,7 +350,7 @@ export class ChangesTarget {
     }
     if (!Array.isArray(result)) return { outcome: null, owner };
     this.storesSuspectKeys = Boolean(next.suspectKeys?.length || next.unconfirmed?.length);
-    // The budget has ended the transaction halfway.
+    // The work budget stopped the transaction halfway.
     if (result.at(-1) instanceof ReplyError)
       await this.abandon(this.refused(["EXEC"], result.at(-1)));
     return { outcome: result.slice(1, -ending.length), owner };
@@ -358,7 +362,7 @@ export class ChangesTarget {
   }
 }
 
-/** Records that the source is not needed any more. All lanes must have all their changes. */
+/** Records that the source is no longer needed. All routes must have applied all their changes. */
 export async function beginFinishing(
   target: Target,
   lanes: readonly Lane[],

@@ -1,7 +1,7 @@
 /**
- * Splits the source's stream of changes into parts that the target must apply as a whole: single
- * commands, and everything between MULTI and EXEC. Hazard: the source, or somebody between it and
- * this process, could send CONFIG SET or ACL SETUSER. Only changes of data are therefore applied.
+ * Splits the source's replication stream into parts that the target must apply atomically: single
+ * commands, and everything between MULTI and EXEC. Hazard: the source, or an attacker between it
+ * and this process, could send CONFIG SET or ACL SETUSER. Only data changes are therefore applied.
  * @module
  */
 
@@ -19,31 +19,31 @@ import { withMovedExpiry } from "./moved-expiry.ts";
 import { checkOwnSlots, routed } from "./routing.ts";
 import { forClients } from "./stream-commands.ts";
 
-/** A place in the stream of changes, and the database that is selected there. */
+/** A position in the replication stream, and the database that is selected there. */
 export interface ChangePlace {
   readonly position: number;
   readonly database: number;
 }
 
-/** The place is that after the commands. */
+/** The position is the one after the commands. */
 export interface Changes extends ChangePlace {
-  /** Commands, among them SELECT. None for messages between the servers. */
+  /** The commands, including SELECT. Empty for control messages between the servers. */
   readonly commands: readonly (readonly Word[])[];
 }
 
-/** Commands that concern only the connection between the two servers. */
+/** Commands that only concern the replication link. */
 const connectionCommands = new Set(["ping", "replconf"]);
 
-/** Commands that Redis sends to replicas although they do not belong to the writes. */
+/** Commands that Redis replicates although they are not classified as writes. */
 const otherChanges = new Set([
   ...["publish", "spublish", "pfcount", "script", "eval", "evalsha", "fcall"],
 ]);
 
-/** Commands that do not concern the selected database. */
+/** Commands that do not depend on the selected database. */
 const global = new Set(["flushall", "swapdb", "function", "script", "publish", "spublish"]);
 
 function isChange(name: string, words: readonly Buffer[]): boolean {
-  // No real source sends it, and it names an address to which keys are sent.
+  // No real source sends this command, and it specifies an address to which keys are sent.
   if (name === "migrate") return false;
   const found = findListed(name);
   const command = found?.subcommands.length ? findListed(`${name}|${words[1]}`) : found;
@@ -52,7 +52,7 @@ function isChange(name: string, words: readonly Buffer[]): boolean {
 
 export const nameOf = (words: readonly Word[]): string => String(words[0]).toLowerCase();
 
-/** The databases that a command names. */
+/** The databases that a command refers to. */
 export function databasesIn(words: readonly Word[]): number[] {
   const name = nameOf(words);
   const isDb = (_: Word, n: number) => n > 3 && String(words[n - 1]).toLowerCase() === "db";
@@ -77,7 +77,7 @@ export class ChangeReader {
   private position: number;
   private database: number;
   private isOpen = false;
-  /** Commands of a transaction whose EXEC has not arrived. */
+  /** The commands of a transaction whose EXEC has not arrived yet. */
   private commands: (readonly Word[])[] = [];
 
   constructor({ position, database }: ChangePlace, lane: Lane, findings: Findings) {
@@ -88,7 +88,7 @@ export class ChangeReader {
   }
 
   /**
-   * @returns the parts that are complete with these bytes.
+   * @returns the parts that these bytes complete.
    * @throws IMPORT_DATA_DAMAGED, IMPORT_DATA_UNSUPPORTED, IMPORT_SLOTS_MOVED.
    */
   add(bytes: Buffer, nowMs: number): Changes[] {
@@ -109,7 +109,7 @@ export class ChangeReader {
     if (name === "multi" || name === "exec") this.isOpen = name === "multi";
     else if (name === "select") {
       if (!/^(0|[1-9]\d*)$/.test(words.slice(1).join(" ")))
-        throw corrupted("SELECT names no database");
+        throw corrupted("SELECT has no valid database number");
       this.database = Number(String(words[1]));
       if (this.database < this.lane.databaseCount) this.commands.push(words);
     } else if (!connectionCommands.has(name)) {
@@ -129,14 +129,14 @@ export class ChangeReader {
       this.findings.unsupported(kind, { key, database: this.database });
   }
 
-  /** Reports a command that is not. The key that it replaces or takes away is deleted. */
+  /** Reports an unsupported command, and deletes the key that it replaces or removes. */
   private isSupported(name: string, words: readonly Buffer[]): boolean {
     const { databaseCount, group } = this.lane;
     const isHere = this.database < databaseCount;
     const hasKey = !global.has(name) && name !== "flushdb";
     const key = hasKey ? words[name === "xgroup" || name === "bitop" ? 2 : 1] : undefined;
     if (!isChange(name, words)) {
-      // Only the commands of other data types begin with a key.
+      // Only commands for unsupported data types are known to start with a key.
       this.leaveOut(shown(name), findListed(name) === undefined ? key : undefined);
       return false;
     }
@@ -144,10 +144,7 @@ export class ChangeReader {
     const isForeign = name.startsWith("restore") && isForeignPayload(words[3]);
     const isOutside = databasesIn(words).some((database) => database >= databaseCount);
     if (!isForeign && !isOutside && (isHere || global.has(name))) return true;
-    this.leaveOut(
-      isForeign ? "an array or a value of a module" : missingDatabase(databaseCount),
-      key,
-    );
+    this.leaveOut(isForeign ? "an array or a module value" : missingDatabase(databaseCount), key);
     if (isHere && (isForeign || name === "move") && key !== undefined && owns(group, key))
       this.commands.push(["UNLINK", key]);
     return false;
@@ -157,12 +154,13 @@ export class ChangeReader {
     const name = nameOf(words);
     const { findings, database, lane } = this;
     if (name === "xadd" || name === "xtrim") return forClients(words);
-    // Valkey takes any word in the place of FIELDS.
+    // Valkey accepts any word in place of FIELDS.
     if (name === "hgetdel") return [["HDEL", words[1], ...words.slice(4)]];
     if (name === "hpersist") return [["HPERSIST", words[1], "FIELDS", ...words.slice(3)]];
-    // Each master of a cluster sends the same library.
+    // Every master in a cluster sends the same library.
     if (name === "function" && lane.source.slots !== null) return [repeatable(words)];
-    // The key that is renamed or copied may have been skipped, but the other one is replaced.
+    // The key being renamed or copied may have been skipped, but the destination key is still
+    // replaced.
     const replaces = name === "rename" || (name === "copy" && databasesIn(words).length === 0);
     if (lane.skips && replaces && words.length > 2 && !words[1].equals(words[2]))
       return [["UNLINK", words[2]], words];

@@ -1,6 +1,6 @@
 /**
- * Reads the commands of a replication stream or an append-only file, which arrive in parts. Such a
- * file may have comments between them (`aof-timestamp-enabled`).
+ * Reads the commands in a replication stream or an append-only file, which arrive in chunks. A file
+ * may contain comments between the commands (`aof-timestamp-enabled`).
  * @module
  */
 import { stringBytesMax } from "../../state/commands/limits.ts";
@@ -9,15 +9,15 @@ import { corrupted } from "../rdb/input.ts";
 const lineBytesMax = 1024;
 const [arrayMark, stringMark, commentMark] = Buffer.from("*$#");
 
-/** @param words - Empty for a comment. @param bytes - Its size in the data. */
+/** @param words - Empty for a comment. @param bytes - The command's size in the input. */
 export type TakeCommand = (words: Buffer[], bytes: number) => void;
 
-const invalid = () => corrupted("a command has an invalid form");
+const invalid = () => corrupted("a command is malformed");
 
 export class CommandReader {
   private parts: Buffer[] = [];
   private partBytes = 0;
-  /** Bytes of `parts` with which reading can continue. */
+  /** The number of bytes that `parts` must contain before parsing can continue. */
   private needed = 1;
   /** The incomplete command. */
   private words: Buffer[] = [];
@@ -43,7 +43,7 @@ export class CommandReader {
     this.partBytes = data.length - at;
   }
 
-  /** Reads a line or a word. @returns the position after it; 0 if it is incomplete. */
+  /** Reads a line or a word. @returns the position after it, or 0 if it is incomplete. */
   private item(data: Buffer, at: number): number {
     this.needed = data.length - at + 1;
     if (at === data.length) return 0;

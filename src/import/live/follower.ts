@@ -1,5 +1,5 @@
 /**
- * Follows the source's stream of changes. If the connection breaks, it continues where it was.
+ * Follows the source's replication stream, and resumes where it left off if the connection breaks.
  * @module
  */
 
@@ -19,9 +19,9 @@ import { ReplicationSource, type StreamPlace, streamPlaceIn } from "./source.ts"
 import type { SuspectKeys } from "./suspect-keys.ts";
 
 const lookMs = 500;
-/** The source may be away for this time, for example for a restart. */
+/** The source may be unreachable for this long, for example during a restart. */
 const awayMsMax = 300_000;
-/** Looks at a source that changes although the import should end. */
+/** The number of polls allowed for a source that keeps changing when the import should finish. */
 const changesMax = 20;
 const originalsAtOnce = 200;
 const failedAsksMax = 3;
@@ -30,18 +30,18 @@ export interface FollowRequest {
   readonly master: Shard;
   readonly target: ChangesTarget;
   readonly findings: Findings;
-  /** End when the source has no more changes. */
+  /** True to finish once the source has no more changes. */
   readonly finishes: boolean;
   readonly report: Report;
   /**
    * Called regularly.
-   * @param commands - Applied since the last call.
-   * @param behind - Bytes of changes that the target lacks; null: the source does not answer.
+   * @param commands - The number applied since the last call.
+   * @param behind - The replication lag in bytes, or null if the source is not responding.
    */
   looked(commands: number, behind: number | null): void;
 }
 
-/** The place of the newest change; null if the server does not know it. */
+/** The position of the newest change, or null if the server does not know it. */
 async function newestPlace(source: RedisClient): Promise<StreamPlace | null> {
   const info = String(await source.call("INFO", "replication"));
   // The master of such a replica may have further changes.
@@ -51,13 +51,13 @@ async function newestPlace(source: RedisClient): Promise<StreamPlace | null> {
 export class SourceFollower {
   private readonly request: FollowRequest;
   private commands = 0;
-  /** Keys of the source that wait until the target has reached their positions. */
+  /** Values read from the source, which are held until the target reaches their positions. */
   private originals: Original[] = [];
-  /** The time when the source may be asked for further ones. */
+  /** The earliest time at which more values may be requested from the source. */
   private originalsDueMs = 0;
   private failedAsks = 0;
   private source: ReplicationSource | null = null;
-  /** Set when `run` has to end. `error` is null if the target has everything. */
+  /** Set when `run` has to stop. `error` is null if the target has all changes. */
   private end: { readonly error: unknown } | null = null;
 
   constructor(request: FollowRequest) {
@@ -65,9 +65,9 @@ export class SourceFollower {
   }
 
   /**
-   * Returns when the target has all changes, if the import is to finish. Otherwise it ends with an
-   * error, at the latest when the user stops it.
-   * @param source - The connection on which the changes follow; null: open one.
+   * If the import is to finish, returns once the target has all changes. Otherwise it runs until it
+   * fails or the user stops it.
+   * @param source - The connection that delivers the changes, or null to open one.
    */
   async run(source: ReplicationSource | null): Promise<void> {
     this.source = source;
@@ -100,12 +100,12 @@ export class SourceFollower {
   private async reconnect(): Promise<ReplicationSource> {
     const { target, master } = this.request;
     const source = await ReplicationSource.open(await locate(master, "source"));
-    // `stop` may have missed it.
+    // `stop` may have run before this connection existed.
     this.source = source;
     if (this.end !== null) throw sideError("source", "the connection is closed");
     const { isFull, stream } = await source.sync(target.record);
     if (!isFull) {
-      // The id changes when a replica becomes the new master.
+      // The replication id changes when a replica is promoted.
       target.record = { ...target.record, stream };
       return source;
     }
@@ -142,7 +142,7 @@ export class SourceFollower {
     }
   }
 
-  /** Asks the source for keys in doubt, and stores those that belong at the present position. */
+  /** Fetches suspect keys from the source, and stores those that belong at the current position. */
   private async settleSuspectKeys(): Promise<void> {
     const { target, findings } = this.request;
     const { suspectKeys } = target;
@@ -152,7 +152,7 @@ export class SourceFollower {
       Date.now() >= this.originalsDueMs
     ) {
       this.originals = await this.ask(suspectKeys.slice(0, originalsAtOnce));
-      // A key that is in doubt again and again must not keep the source busy.
+      // A key that keeps becoming suspect must not keep the source busy.
       if (suspectKeys.length <= originalsAtOnce) this.originalsDueMs = Date.now() + lookMs;
     }
     const { stream, position } = target.record;
@@ -177,7 +177,7 @@ export class SourceFollower {
     }
   }
 
-  /** Looks at the source regularly. Returns when the target has all its changes. */
+  /** Polls the source. Returns when the target has all its changes. */
   private async watch(): Promise<void> {
     const { report, target, finishes, master } = this.request;
     let client: RedisClient | null = null;
@@ -191,7 +191,8 @@ export class SourceFollower {
           () => null,
         );
         const place = client === null ? null : await newestPlace(client).catch(() => null);
-        // A position in another stream means nothing, as after a restart without data.
+        // A position in a different stream is meaningless, for example after a restart without
+        // data.
         const newest =
           place !== null && place.stream === target.record.stream ? place.position : -1;
         if (newest < 0) {

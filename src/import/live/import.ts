@@ -1,6 +1,6 @@
 /**
- * Imports a running server, or all masters of a cluster: loads all keys, then follows the changes
- * until the operator finishes the import. Each lane is a replica of its master.
+ * Imports from a running server, or from all masters of a cluster. It loads all keys, then follows
+ * the changes until the operator finishes the import. Each route acts as a replica of its master.
  * @module
  */
 
@@ -24,7 +24,7 @@ import { restoreExpiries } from "./restore-expiries.ts";
 import { ReplicationSource } from "./source.ts";
 
 const retryMs = 1000;
-/** No process applies changes if a record stays the same for this time. */
+/** If a record does not change for this long, no process is applying changes. */
 const stillMsMax = 10_000;
 
 export interface LiveRequest extends ImportRequest {
@@ -32,18 +32,18 @@ export interface LiveRequest extends ImportRequest {
   readonly finishes: boolean;
 }
 
-/** A lane with its progress. */
+/** A route and its progress. */
 interface Flow {
   readonly lane: Lane;
   readonly master: Shard;
   isLoading: boolean;
   loadedBytes: number;
   commands: number;
-  /** Bytes of changes that the target lacks; null: unknown. */
+  /** The replication lag in bytes, or null if it is unknown. */
   behind: number | null;
 }
 
-/** Runs `read` with a copy of all keys of a master, and follows no changes. */
+/** Runs `read` with a snapshot of a master's keys, without following its changes. */
 async function withSnapshot(master: Shard, read: (input: RdbInput) => Promise<unknown>) {
   const source = await ReplicationSource.open(master.endpoint);
   try {
@@ -63,7 +63,7 @@ class LiveImport implements Plan {
   private readonly masters: readonly Shard[];
   private readonly flows: readonly Flow[];
   private readonly report: SharedReport;
-  /** Identifies the slots of both sides in the records. */
+  /** Identifies the slot layout of both sides in the records. */
   private readonly source: string;
   private keys = 0;
 
@@ -81,7 +81,10 @@ class LiveImport implements Plan {
     this.lanes = this.flows.map(({ lane }) => lane);
   }
 
-  /** Once a lane is finishing, all have their changes, and some records may be deleted. */
+  /**
+   * Once one route is finishing, all routes have their changes, and some records may have been
+   * deleted.
+   */
   continues(records: Records): boolean {
     if (records.some((record) => record?.phase === "finishing"))
       return records.every((record) => record?.source.startsWith("live") ?? true);
@@ -112,7 +115,7 @@ class LiveImport implements Plan {
       await together(tasks, () => report.stop());
       await this.checkSlots();
       await beginFinishing(target, this.lanes, request);
-      report.note("the target has all changes of the source");
+      report.note("the target has all changes from the source");
     }
     await target.resumingEach(report, (client) => restoreExpiries(client, report));
     await target.deleteRecords(this.lanes, report);
@@ -120,9 +123,9 @@ class LiveImport implements Plan {
   }
 
   /**
-   * A source keeps only its newest changes for a new connection. So this process must not stop
-   * another one that lags further behind, or that follows another source.
-   * @throws IMPORT_CHANGES_MISSING if no such process is at work.
+   * A source keeps only a short backlog for new connections, so this process must not take over
+   * from one that lags further behind or follows a different source.
+   * @throws IMPORT_CHANGES_MISSING if no such process is running.
    */
   private async awaitBacklog({ lane, master }: Flow): Promise<void> {
     for (let last = "", stillMs = 0; ; stillMs += retryMs) {
@@ -135,7 +138,7 @@ class LiveImport implements Plan {
         await withClient(opening, (client) => client.call("INFO", "replication")),
       );
       const first = /^repl_backlog_first_byte_offset:(\d+)/m.exec(info)?.[1] ?? 0;
-      // After a failover, INFO shows the earlier stream as the second one.
+      // After a failover, INFO shows the previous replication id as the second one.
       const isKnown = info.includes(`:${record.stream}`);
       if (isKnown && Number(first) <= record.position + 1) return;
       if (recordText(record) !== last) {
@@ -143,14 +146,14 @@ class LiveImport implements Plan {
         stillMs = 0;
       }
       if (!isKnown || stillMs >= stillMsMax) throw new StrongroomError("IMPORT_CHANGES_MISSING");
-      this.report.progress("waiting until the running import has caught up");
+      this.report.progress("waiting for the running import to catch up");
       await delay(retryMs);
       checkStop(this.report);
     }
   }
 
   /**
-   * The changes of two masters arrive in any order, so keys that moved between them may be lost.
+   * Changes from two masters arrive in any order, so keys that moved between them could be lost.
    */
   private async checkSlots(): Promise<void> {
     const [first] = this.masters;
@@ -214,7 +217,7 @@ class LiveImport implements Plan {
       report.note(`loaded ${this.keys} keys; the target follows the source`);
   }
 
-  /** Follows the source. Also continues after a restart or a failover of the target. */
+  /** Follows the source, and resumes after a restart or failover of the target. */
   private async follow(flow: Flow, source: ReplicationSource | null): Promise<void> {
     const { owner } = this.request;
     const { lane } = flow;
@@ -273,7 +276,7 @@ class LiveImport implements Plan {
         const isKnown = flows.every((each) => each.behind !== null);
         if (!isKnown && behind !== null) return;
         const lag = `${this.sum((each) => each.behind ?? 0)} bytes behind`;
-        const state = isKnown ? lag : "the source does not answer";
+        const state = isKnown ? lag : "the source is not responding";
         report.progress(
           `following the source: ${this.sum((each) => each.commands)} commands, ${state}`,
         );
@@ -282,7 +285,7 @@ class LiveImport implements Plan {
   }
 }
 
-/** @returns the number of keys; 0 if it is unknown. @throws the errors of the area `import`. */
+/** @returns the number of keys, or 0 if it is unknown. @throws IMPORT_*. */
 export async function importLive(request: LiveRequest): Promise<number> {
   const target = await Target.open(request);
   const masters = await mastersOf(request.source);
@@ -293,7 +296,7 @@ export async function importLive(request: LiveRequest): Promise<number> {
   return 0;
 }
 
-/** @returns the number of keys. @throws IMPORT_DIFFERS, and the other errors of the area. */
+/** @returns the number of keys. @throws IMPORT_DIFFERS, and other IMPORT_* errors. */
 export function compareLive(request: LiveRequest): Promise<number> {
   return compare(request, async (read) => {
     request.report.progress("waiting for the source's keys, to compare them");

@@ -1,6 +1,6 @@
 /**
- * Moves the expiries in the commands of a source, as times.ts explains. The source sends a DEL or
- * an HDEL for each key or field that expires.
+ * Shifts the expiry times in the source's commands, as explained in times.ts. The source sends a
+ * DEL or an HDEL for each key or field that expires.
  * @module
  */
 import type { Word } from "../../resp/requests.ts";
@@ -12,7 +12,7 @@ import { fieldExpireAtMax } from "../../state/keyspace/pages/field-value.ts";
 import { keptTime, movedTime } from "../times.ts";
 
 export interface Moving {
-  /** For relative times, which only sources before Redis 7.0 send. */
+  /** Used for relative times, which only sources older than Redis 7.0 send. */
   readonly nowMs: number;
   /** Called for a time that the target cannot store. */
   shortened(): void;
@@ -20,7 +20,7 @@ export interface Moving {
 
 type Words = readonly Word[];
 
-/** Options with a time: milliseconds of one unit, and whether the time is relative. */
+/** Options that take a time: the unit in milliseconds, and whether the time is relative. */
 const units: ReadonlyMap<string, readonly [ms: number, isRelative: boolean]> = new Map([
   ["ex", [1000, true]],
   ["px", [1, true]],
@@ -28,7 +28,7 @@ const units: ReadonlyMap<string, readonly [ms: number, isRelative: boolean]> = n
   ["pxat", [1, false]],
 ]);
 
-/** Commands that set an expiry with their second argument. Those for fields begin with an h. */
+/** Commands whose second argument is an expiry. The variants for fields start with an h. */
 const expiring: ReadonlyMap<string, string> = new Map([
   ["expire", "ex"],
   ["pexpire", "px"],
@@ -52,7 +52,10 @@ function moved(time: Word, unit: string, moving: Moving, max = expireAtMax): str
   return String(movedAt(Number(String(time)) * ms + (isRelative ? moving.nowMs : 0), max, moving));
 }
 
-/** @param width - Words per field, for a command of hashes. Its options may follow the fields. */
+/**
+ * @param width - The number of words per field in a hash command, whose options may follow the
+ *   fields.
+ */
 function movedOption(words: Words, from: number, moving: Moving, width = 0): Words {
   const places: number[] = [];
   for (let at = from; at + 1 < words.length; at++) {
@@ -61,7 +64,7 @@ function movedOption(words: Words, from: number, moving: Moving, width = 0): Wor
     else if (name === "fields") at += 1 + width * Math.max(0, Number(String(words[at + 1])));
     else if (/^ifd?(eq|ne)$/.test(name)) at++;
   }
-  // The last time counts if there are several.
+  // If there are several times, the last one applies.
   const last = places.pop();
   if (last === undefined) return words;
   const max = width > 0 ? fieldExpireAtMax : expireAtMax;
@@ -88,8 +91,8 @@ function movedRestore(given: readonly Buffer[], moving: Moving): Words {
 }
 
 /**
- * The source sends only commands that have changed something. So a condition was true, unless there
- * are several fields. It might be false for a moved time beside one that has not moved.
+ * The source sends only commands that changed something, so any condition was true, unless there
+ * are several fields. In the target it might be false, if one time is shifted and the other is not.
  */
 function movedFields(words: Words, unit: string, moving: Moving): Words {
   const fieldsAt = words.findIndex((word, n) => n > 2 && option(word) === "fields");

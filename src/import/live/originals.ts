@@ -1,7 +1,7 @@
 /**
- * Reads single keys of the source again. Hazard: the source is ahead of the target, so a change
- * could be applied to a value that contains it already. One transaction therefore reads the value
- * and the position in the stream of changes. The target gets the value exactly at that position.
+ * Rereads individual keys from the source. Hazard: the source is ahead of the target, so a change
+ * could be applied to a value that already contains it. One transaction therefore reads both the
+ * value and the replication offset, and the target gets the value at exactly that offset.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -20,36 +20,36 @@ import { placeOf, type SuspectKeys } from "./suspect-keys.ts";
 
 export interface Original extends StreamPlace {
   readonly suspectKey: string;
-  /** Null: the source lacks the key. */
+  /** Null if the source does not have the key. */
   readonly payload: Buffer | null;
-  /** Milliseconds since 1970; below 0: none. */
+  /** Milliseconds since 1970. Negative if the key does not expire. */
   readonly expireAt: bigint;
 }
 
 function originalOf(suspectKey: string, replies: readonly Value[]): Original {
   const refusal = replies.flat().find((reply) => reply instanceof ReplyError);
-  // Not IMPORT_SOURCE_FAILED, which the import would wait out.
+  // This is not IMPORT_SOURCE_FAILED, which the import would retry.
   if (refusal !== undefined) throw new StrongroomError("IMPORT_DUMP_REFUSED", replyText(refusal));
   const [info, payload, time, clock] = [replies.at(-1)].flat();
   const isValid = payload === null || (Buffer.isBuffer(payload) && isPayload(payload));
   const [seconds, microseconds] = Array.isArray(clock) ? clock.map(Number) : [0, 0];
   const nowMs = seconds * 1000 + Math.floor(microseconds / 1000);
   if (!isValid || !/^-?\d+$/.test(String(time)) || !Number.isInteger(nowMs))
-    throw corrupted("a reply to DUMP is invalid");
+    throw corrupted("invalid reply to DUMP");
   const given = BigInt(String(time));
   const expireAt = given < 0n ? given : given + BigInt(nowMs);
   return { ...streamPlaceIn(String(info)), suspectKey, payload, expireAt };
 }
 
-/** In the order of their positions. @throws IMPORT_SOURCE_FAILED, IMPORT_DUMP_REFUSED. */
+/** The results are ordered by position. @throws IMPORT_SOURCE_FAILED, IMPORT_DUMP_REFUSED. */
 export async function readOriginals(
   source: RedisClient,
   suspectKeys: SuspectKeys,
 ): Promise<Original[]> {
   const [probe] = await source.exchange([["PEXPIRETIME", ""]]);
-  // Redis 6 knows only the remaining time.
+  // Redis 6 reports only the remaining time.
   const isOld = probe instanceof ReplyError && probe.message.includes("unknown command");
-  // The keys of one transaction of a cluster must be in one slot.
+  // In a cluster, all keys of a transaction must be in the same slot.
   const reads = suspectKeys.map(async (suspectKey) => {
     const { database, key } = placeOf(suspectKey);
     const time = isOld ? [["PTTL", key], ["TIME"]] : [["PEXPIRETIME", key]];
@@ -60,14 +60,14 @@ export async function readOriginals(
   return Promise.all(reads);
 }
 
-/** The commands that make the key of the target equal to its original. */
+/** The commands that make the target's key equal to the source's. */
 export async function commandsFor(original: Original, findings: Findings): Promise<Word[][]> {
   const { suspectKey, payload, expireAt } = original;
   const { database, key } = placeOf(suspectKey);
   const commands: Word[][] = [["UNLINK", Buffer.from(key)]];
   if (payload === null) return commands;
   if (isForeignPayload(payload)) {
-    findings.unsupported("an array or a value of a module", { database, key });
+    findings.unsupported("an array or a module value", { database, key });
     return commands;
   }
   const expiry = Buffer.alloc(9, marker.expiryMs);
@@ -76,7 +76,7 @@ export async function commandsFor(original: Original, findings: Findings): Promi
   const value = payload.subarray(1, -footerBytes);
   const parts = [expiry, payload.subarray(0, 1), encodeString(key), value, end];
   await new RdbLoader({
-    // Only data from the position 0 on has a header and a checksum.
+    // Only data that starts at position 0 has a header and a checksum.
     input: new RdbInput(async () => parts.shift() ?? null, 1),
     from: { database, version: versionIn(payload) },
     findings,

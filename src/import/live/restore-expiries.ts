@@ -1,6 +1,6 @@
 /**
- * Moves the expiries of keys and fields back that the import has moved into the far future. The
- * application may already use the target: a key that it changes meanwhile keeps its new expiry.
+ * Restores the key and field expiries that the import shifted into the far future. The application
+ * may already be using the target, so a key that it changes in the meantime keeps its new expiry.
  * @module
  */
 import type { Word } from "../../resp/requests.ts";
@@ -14,7 +14,7 @@ const pageKeys = 4000;
 const pageFields = 1000;
 const hashesAtOnce = 200;
 
-/** A key, or one field of it. */
+/** A key, or one of its fields. */
 interface Timed {
   readonly key: Buffer;
   readonly field?: Buffer;
@@ -26,7 +26,7 @@ const asking = ({ key, field }: Timed): Word[] =>
 const setting = ({ key, field }: Timed, time: string): Word[] =>
   field === undefined ? ["PEXPIREAT", key, time] : ["HPEXPIREAT", key, time, "FIELDS", "1", field];
 
-/** Reads may only fail because the application has given a key another type. */
+/** A read may fail only because the application has changed the key's type. */
 async function read(target: RedisClient, commands: readonly Word[][]): Promise<Value[]> {
   const replies = await target.exchange(commands);
   for (const [n, reply] of replies.entries())
@@ -36,8 +36,8 @@ async function read(target: RedisClient, commands: readonly Word[][]): Promise<V
 }
 
 /**
- * Returns false if some are not done: one of the keys changed meanwhile, or the values are too
- * large for one transaction. Those that are done do not count when it is called again.
+ * Returns false if some items remain, because a key changed concurrently or the values are too
+ * large for one transaction. A later call skips the items that are done.
  */
 async function restore(target: RedisClient, all: readonly Timed[]): Promise<boolean> {
   const watches = [...new Set(all.map(({ key }) => key))].map((key) => ["WATCH", key]);
@@ -60,7 +60,7 @@ async function restore(target: RedisClient, all: readonly Timed[]): Promise<bool
 async function restoreAll(target: RedisClient, all: readonly Timed[]): Promise<void> {
   while (all.length === 1) if (await restore(target, all)) return;
   if (all.length === 0 || (all.length <= pageKeys && (await restore(target, all)))) return;
-  // Smaller parts have a better chance against a busy application.
+  // Smaller batches are less likely to conflict with a busy application.
   const half = Math.ceil(all.length / 2);
   await restoreAll(target, all.slice(0, half));
   await restoreAll(target, all.slice(half));
@@ -105,7 +105,7 @@ async function restorePage(target: RedisClient, keys: readonly Buffer[]): Promis
     await restoreFields(target, hashes.slice(at, at + hashesAtOnce));
 }
 
-/** @throws IMPORT_TARGET_FAILED, IMPORT_INTERRUPTED. A later call continues. */
+/** @throws IMPORT_TARGET_FAILED, IMPORT_INTERRUPTED. A later call resumes the work. */
 export async function restoreExpiries(target: RedisClient, report: Report): Promise<void> {
   let seen = 0;
   for (const database of (await keyCounts(target)).keys()) {

@@ -1,6 +1,6 @@
 /**
- * Selects the changes of a source that belong to one group of the target, and notices when slots
- * move between the masters of the source.
+ * Selects the source's changes that belong to one group of the target, and detects slot migrations
+ * between the source's masters.
  * @module
  */
 import type { Word } from "../../resp/requests.ts";
@@ -16,7 +16,7 @@ type Command = readonly Buffer[];
 
 const accesses = new Map<string, CommandAccess>();
 
-/** Commands with which Redis and Valkey move slots, or drop their keys. */
+/** Commands that Redis and Valkey use to migrate slots or drop their keys. */
 const moving = new Set(["restore-asking", "trimslots", "sflush", "cluster"]);
 
 function accessOf(name: string, words: Command): [CommandAccess, Args] | null {
@@ -34,7 +34,7 @@ function slotOfCommand(name: string, words: Command): number {
   return found === null ? noSlot : slotOfKeys(...found);
 }
 
-/** The keys that a command names. */
+/** The keys that a command refers to. */
 export function keysOf(words: readonly Word[]): { key: Buffer; isChanged: boolean }[] {
   const command = words.map((word) => (Buffer.isBuffer(word) ? word : Buffer.from(word)));
   const [access, args] = accessOf(String(words[0]).toLowerCase(), command) ?? [];
@@ -44,16 +44,16 @@ export function keysOf(words: readonly Word[]): { key: Buffer; isChanged: boolea
     .map(({ at, flags }) => ({ key: args.bytes(at), isChanged: !flags.startsWith("RO") }));
 }
 
-/** One command for each key; null if the keys depend on each other. */
+/** One command per key, or null if the keys depend on each other. */
 function singly(name: string, words: Command): Command[] | null {
   if (name === "del" || name === "unlink") return words.slice(1).map((key) => [words[0], key]);
   if (!/^mset(nx|ex)?$/.test(name)) return null;
   const first = name === "msetex" ? 2 : 1;
   const end = name === "msetex" ? 2 + 2 * Number(String(words[1])) : words.length;
-  // The source has found the condition to be true.
+  // The source has already found the condition to be true.
   const options = words.slice(end).filter((word) => !/^[nx]x$/i.test(String(word)));
   const pairs = words.slice(first, end);
-  if (pairs.length % 2 !== 0) throw corrupted("a key lacks its value");
+  if (pairs.length % 2 !== 0) throw corrupted("a key has no value");
   return pairs.flatMap((key, n) =>
     n % 2 === 0 ? [[Buffer.from("SET"), key, pairs[n + 1], ...options]] : [],
   );
@@ -67,11 +67,11 @@ export function checkOwnSlots({ source }: Lane, name: string, words: Command): v
   if (isForeign || moving.has(name)) throw slotsMoved("keys have moved between the masters");
 }
 
-/** The commands for this lane. Null if the keys are in several slots and cannot be separated. */
+/** The commands for this route. Null if the keys are in several slots and cannot be separated. */
 export function routed({ group }: Lane, name: string, words: Command): Command[] | null {
   if (group.slots === null) return [words];
   if (name === "spublish") return [];
-  // The groups pass messages on to each other.
+  // The groups forward published messages to each other.
   if (name === "publish") return group.slots[0] === 1 ? [words] : [];
   const slot = slotOfCommand(name, words);
   if (slot === crossing) return singly(name, words)?.filter(([, key]) => owns(group, key)) ?? null;

@@ -1,7 +1,7 @@
 /**
- * Connects to a Redis server as a replica (replication.c of Redis 7.0): REPLCONF, PSYNC, then
- * either all keys as RDB data, or only the changes since a known position. A replica must report
- * how far it is, or the server ends the connection after `repl-timeout`.
+ * Connects to a Redis server as a replica (replication.c in Redis 7.0). After REPLCONF and PSYNC,
+ * the server sends either all keys as RDB data, or only the changes since a known offset. A replica
+ * must acknowledge its offset, or the server closes the connection after `repl-timeout`.
  * @module
  */
 import type { Outgoing } from "../../platform/net/outgoing.ts";
@@ -14,18 +14,18 @@ const lineBytesMax = 64 * 1024;
 const markBytes = 40;
 const valkeyVersion = "9.1.0";
 
-/** A place in the source's stream of changes. */
+/** A position in the source's replication stream. */
 export interface StreamPlace {
   readonly stream: string;
   readonly position: number;
 }
 
 export interface Sync extends StreamPlace {
-  /** All keys follow as RDB data. */
+  /** True if all keys follow as RDB data. */
   readonly isFull: boolean;
 }
 
-/** The place of the newest change. @param info - A reply to INFO. @throws IMPORT_SOURCE_FAILED */
+/** The position of the newest change. @param info - An INFO reply. @throws IMPORT_SOURCE_FAILED */
 export function streamPlaceIn(info: string): StreamPlace {
   const [stream, position] = [/^master_replid:(\w+)/m, /^master_repl_offset:(\d+)/m].map(
     (pattern) => pattern.exec(info)?.[1],
@@ -39,7 +39,7 @@ export class ReplicationSource {
   private readonly connection: Outgoing;
   private rest: Buffer = Buffer.alloc(0);
   private timer: NodeJS.Timeout | null = null;
-  /** Position that is reported; -1: none yet, so only an empty line is sent. */
+  /** The position to acknowledge. While it is -1, only an empty line is sent. */
   private applied = -1;
 
   private constructor(connection: Outgoing) {
@@ -53,7 +53,7 @@ export class ReplicationSource {
       if (endpoint.login.length > 0) await source.ask("AUTH", ...endpoint.login);
       await source.ask("PING");
       await source.ask("REPLCONF", "capa", "eof", "capa", "psync2");
-      // Valkey sends a replica only the types of its version. Redis refuses this option.
+      // Valkey sends a replica only the types that its version supports. Redis rejects this option.
       await source.ask("REPLCONF", "version", valkeyVersion).catch(() => {});
       return source;
     } catch (error) {
@@ -62,14 +62,18 @@ export class ReplicationSource {
     }
   }
 
-  /** @param since - Null: all keys. Else the server decides whether it still has the changes. */
+  /**
+   * @param since - Null requests all keys. Otherwise the server checks that it still has the
+   *   changes.
+   */
   async sync(since: StreamPlace | null): Promise<Sync> {
     const place = since === null ? ["?", "-1"] : [since.stream, String(since.position + 1)];
     const [word, stream = "", position = ""] = (await this.ask("PSYNC", ...place)).split(" ");
     this.timer = setInterval(() => this.acknowledge(), reportMs);
     if (word === "FULLRESYNC" && /^\d{1,15}$/.test(position))
       return { isFull: true, stream, position: Number(position) };
-    if (word !== "CONTINUE" || since === null) throw sideError("source", "unknown reply to PSYNC");
+    if (word !== "CONTINUE" || since === null)
+      throw sideError("source", "unexpected reply to PSYNC");
     this.applied = since.position;
     return { isFull: false, stream: stream || since.stream, position: since.position };
   }
@@ -84,19 +88,20 @@ export class ReplicationSource {
     return async (input) => {
       if (mark !== "") {
         const found = await input.read((reader) => reader.take(markBytes) as Buffer);
-        if (found.toString("latin1") !== mark) throw sideError("source", "it broke off the data");
+        if (found.toString("latin1") !== mark)
+          throw sideError("source", "the transfer was cut short");
       }
       this.rest = input.rest();
     };
   }
 
-  /** Reports that everything up to this position is in the target. */
+  /** Acknowledges that the target has everything up to this position. */
   report(position: number): void {
     this.applied = position;
     this.acknowledge();
   }
 
-  /** The next received bytes. */
+  /** The next bytes received. */
   readonly read = async (): Promise<Buffer> => {
     if (this.rest.length > 0) {
       const { rest } = this;
@@ -104,9 +109,9 @@ export class ReplicationSource {
       return rest;
     }
     const part = await this.connection.read().catch((error: Error) => {
-      throw sideError("source", `the connection is broken: ${error.message}`, error);
+      throw sideError("source", `the connection was lost: ${error.message}`, error);
     });
-    if (part === null) throw sideError("source", "it has closed the connection");
+    if (part === null) throw sideError("source", "the server closed the connection");
     return part;
   };
 
@@ -116,8 +121,8 @@ export class ReplicationSource {
   }
 
   /**
-   * Stays one byte behind. FAILOVER would choose a replica that has everything as the new master,
-   * and WAIT would count it.
+   * Stays one byte behind, because FAILOVER would promote a replica that is fully caught up, and
+   * WAIT would count it.
    */
   private acknowledge(): void {
     const position = String(Math.max(0, this.applied - 1));
@@ -129,14 +134,14 @@ export class ReplicationSource {
   /** Sends a command and returns its status line. */
   private async ask(...words: Word[]): Promise<string> {
     await this.connection.write(encodeRequest(...words)).catch((error: Error) => {
-      throw sideError("source", `the connection is broken: ${error.message}`, error);
+      throw sideError("source", `the connection was lost: ${error.message}`, error);
     });
     const line = await this.line();
     if (line.startsWith("+")) return line.slice(1);
     throw sideError("source", `${words[0]}: ${replyText(new Error(line.slice(1)))}`);
   }
 
-  /** The next line. The server sends empty ones while it prepares the data. */
+  /** The next line. The server sends empty lines while it prepares the data. */
   private async line(): Promise<string> {
     let bytes = Buffer.alloc(0);
     for (;;) {
@@ -147,7 +152,7 @@ export class ReplicationSource {
       }
       if (end >= 0) bytes = bytes.subarray(end + 1);
       else if (bytes.length > lineBytesMax)
-        throw sideError("source", "it does not reply like Redis");
+        throw sideError("source", "it does not speak the Redis protocol");
       else bytes = Buffer.concat([bytes, await this.read()]);
     }
   }

@@ -1,7 +1,7 @@
 /**
- * Splits a command that the target refuses as too large into steps with the same result. A step
- * follows only from the target's data and the number of elements that are done, so another process
- * can continue after an interruption.
+ * Splits a command that the target rejects as too large into steps with the same result. Each step
+ * depends only on the target's data and the number of elements already done, so another process can
+ * resume after an interruption.
  * @module
  */
 import type { Word } from "../../resp/requests.ts";
@@ -11,15 +11,15 @@ import { optionsOf } from "./stream-commands.ts";
 
 export interface Step {
   readonly words: readonly Word[];
-  /** Elements that are done after it; null: the command is complete. */
+  /** The number of elements done after this step, or null if the command is complete. */
   readonly done: number | null;
 }
 
 export interface StepRequest {
   readonly words: readonly Word[];
-  /** Elements that earlier steps have changed. */
+  /** The number of elements that earlier steps have changed. */
   readonly done: number;
-  /** Most elements of this step. */
+  /** The maximum number of elements in this step. */
   readonly size: number;
   /** Runs a read in the command's database. */
   ask(...words: Word[]): Promise<Value>;
@@ -29,7 +29,7 @@ type Splitter = (request: StepRequest) => Step | Promise<Step>;
 
 const numberIn = (word: Word | undefined): number => Number(String(word));
 
-/** The next step of `total` elements. @param wordsOf - Makes the command for so many of them. */
+/** The next step for `total` elements. @param wordsOf - Builds the command for a number of them. */
 function next(
   { done, size }: StepRequest,
   total: number,
@@ -39,7 +39,7 @@ function next(
   return { words: wordsOf(count), done: done + count < total ? done + count : null };
 }
 
-/** Commands with `width` arguments for each element. */
+/** Commands with `width` arguments per element. */
 const byArguments =
   (width: number, options = /^$/): Splitter =>
   (request) => {
@@ -79,7 +79,10 @@ const byRank: Splitter = async (request) => {
   return next(request, total, (count) => ranks(key, from, count));
 };
 
-/** These commands may be repeated. So the steps shorten the range, and the command ends it. */
+/**
+ * These commands are idempotent, so the steps shrink the range and the original command finishes
+ * it.
+ */
 const byBounds =
   (countCommand: string, rangeCommand: string): Splitter =>
   async ({ words, done, size, ask }) => {
@@ -89,7 +92,7 @@ const byBounds =
     return { words: ranks(key, Number(await ask("ZRANK", key, first)), size), done: done + size };
   };
 
-/** Removes the end of the list first, then its beginning. */
+/** Removes the tail of the list first, then its head. */
 const trimList: Splitter = async (request) => {
   const { words, done, size } = request;
   const [name, key, start, stop] = words;
@@ -117,7 +120,9 @@ function idNumber(id: Word): bigint {
   return (BigInt(ms) << 64n) + BigInt(sequence);
 }
 
-/** XTRIM and XADD may follow steps that remove only entries which they would remove. */
+/**
+ * XTRIM and XADD can be preceded by steps that remove only entries which they would remove anyway.
+ */
 const trimStream: Splitter = async ({ words, done, size, ask }) => {
   const { trim, rule } = optionsOf(words);
   const key = words[1];

@@ -1,6 +1,6 @@
 /**
- * Redis replicates XADD and XTRIM in forms that only a replica accepts: an exact limit together
- * with the option LIMIT, and the id of the new entry together with IDMP.
+ * Redis replicates XADD and XTRIM in forms that only a replica accepts: an exact threshold combined
+ * with the LIMIT option, and an explicit entry id combined with IDMP.
  * @module
  */
 import type { Word } from "../../resp/requests.ts";
@@ -8,7 +8,7 @@ import { messageOf } from "../../state/commands/streams/producing.ts";
 import type { Budget } from "../../state/keyspace/budget.ts";
 
 export interface StreamOptions {
-  /** MAXLEN or MINID, perhaps an operator, and the threshold. Empty: no trim. */
+  /** MAXLEN or MINID, an optional operator, and the threshold. Empty if nothing is trimmed. */
   trim: Word[];
   /** KEEPREF, DELREF or ACKED, if given. */
   rule: Word[];
@@ -16,7 +16,7 @@ export interface StreamOptions {
   message: Word[];
   /** The words of the command up to the id, without LIMIT and the message. */
   readonly kept: Word[];
-  /** Position of the id in XADD. */
+  /** The position of the id in XADD. */
   end: number;
 }
 
@@ -34,7 +34,7 @@ const lengths: ReadonlyMap<string, number> = new Map(
   }),
 );
 
-/** The options of XADD and XTRIM may have any order. */
+/** The options of XADD and XTRIM may appear in any order. */
 export function optionsOf(words: readonly Word[]): StreamOptions {
   const found: StreamOptions = { trim: [], rule: [], message: [], kept: words.slice(0, 2), end: 2 };
   for (;;) {
@@ -54,14 +54,14 @@ export function optionsOf(words: readonly Word[]): StreamOptions {
 
 const unlimited = { pay() {} } as unknown as Budget;
 
-/** Commands that a client may send, with the same result. */
+/** Equivalent commands that a client is allowed to send. */
 export function forClients(words: readonly Buffer[]): Word[][] {
   const { trim, rule, message, kept, end } = optionsOf(words);
   if (message.length === 0) return [[...kept, ...words.slice(end)]];
   const key = words[1];
   const id = words[end];
   const fields = words.slice(end + 1);
-  // A repeated message has added no entry.
+  // A duplicate message did not add an entry.
   if (id === undefined || String(id) === "*") return [];
   const [producer, given = null] = message as Buffer[];
   const { name } = messageOf(unlimited, { producer, name: given }, fields);

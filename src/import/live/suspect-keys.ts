@@ -1,7 +1,7 @@
 /**
- * Tracks the keys whose value in the target may differ from the source. Versions of Redis disagree
- * about some commands, so the target may refuse one that the source has executed, or get another
- * result. A command that uses such a key puts the keys that it changes in doubt, too.
+ * Tracks the keys whose value in the target may differ from the source. Redis versions disagree
+ * about some commands, so the target may reject one that the source executed, or get a different
+ * result. If a command uses a suspect key, the keys that it changes become suspect too.
  * @module
  */
 import type { Word } from "../../resp/requests.ts";
@@ -11,7 +11,7 @@ import { keysOf } from "./routing.ts";
 
 type Words = readonly Word[];
 
-/** Each is a database, a space, and a key with one character per byte. */
+/** Each consists of a database number, a space, and a key with one character per byte. */
 export type SuspectKeys = readonly string[];
 
 const suspectKeyOf = (database: number, key: Word): string =>
@@ -23,7 +23,7 @@ export function placeOf(suspectKey: string): KeyPlace {
   return { database: Number(suspectKey.slice(0, space)), key };
 }
 
-/** Frequent commands that no version refuses once another one has executed them. */
+/** Common commands that no version rejects if another version has executed them. */
 const certain = new Set([
   ...["select", "publish", "spublish", "set", "setnx", "mset", "append", "del", "unlink"],
   ...["pexpireat", "persist", "rename", "incr", "incrby", "decr", "setbit", "pfadd"],
@@ -37,8 +37,8 @@ const certain = new Set([
 export const mayFail = (words: Words): boolean => !certain.has(nameOf(words));
 
 /**
- * True if the result of a command may depend on the version or the platform of the server: on the
- * order of elements with equal weights, or on the last digits of a distance.
+ * True if a command's result may depend on the server's version or platform, for example through
+ * the order of elements with equal weights or the last digits of a distance.
  */
 export function mayDiffer(words: Words): boolean {
   const name = nameOf(words);
@@ -63,7 +63,7 @@ function spread(suspectKeys: Set<string>, words: Words, database: number, isWron
     isChanged,
   }));
   if (name === "move") places.push({ suspectKey: suspectKeyOf(other, words[1]), isChanged: true });
-  // The patterns of SORT may name any key.
+  // SORT patterns can refer to any key.
   const hasPattern = name === "sort" && words.slice(2).some((word) => String(word).includes("*"));
   if (!isWrong && (name === "del" || name === "unlink"))
     for (const { suspectKey } of places) suspectKeys.delete(suspectKey);
@@ -72,9 +72,9 @@ function spread(suspectKeys: Set<string>, words: Words, database: number, isWron
 }
 
 /**
- * The suspect keys after some commands.
- * @param database - Selected before the first command.
- * @param isWrong - True for a command that may have had another effect than in the source.
+ * The suspect keys after the given commands.
+ * @param database - The database selected before the first command.
+ * @param isWrong - True for a command that may have had a different effect than in the source.
  */
 export function suspectKeysAfter(
   before: SuspectKeys,
@@ -95,7 +95,7 @@ export function suspectKeysAfter(
   return [...suspectKeys];
 }
 
-/** True if the command uses a key that is in doubt. */
+/** True if the command uses a suspect key. */
 export const usesSuspectKey = (suspectKeys: SuspectKeys, words: Words, database: number): boolean =>
   suspectKeys.length > 0 &&
   keysOf(words).some(({ key }) => suspectKeys.includes(suspectKeyOf(database, key)));

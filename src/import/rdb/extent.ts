@@ -1,5 +1,5 @@
 /**
- * Finds the end of a value in RDB data without decoding it (rdb.c of Redis 8.8).
+ * Finds the end of a value in RDB data without decoding it (rdb.c in Redis 8.8).
  * @module
  */
 import { rdbType } from "../../state/commands/rdb/payload.ts";
@@ -58,7 +58,7 @@ function passStream(reader: RdbReader, type: number): void {
   lengths(2);
 }
 
-/** Moves the reader behind a value of this type. @throws IMPORT_DATA_DAMAGED */
+/** Moves the reader past a value of this type. @throws IMPORT_DATA_DAMAGED */
 export function passValue(reader: RdbReader, type: number): void {
   const string = (): void => need(reader.skipString());
   switch (type) {

@@ -1,6 +1,6 @@
 /**
- * Passes over the values in RDB data that Strongroom cannot store: those of modules (module.c of
- * Redis 7.0), and the arrays of Redis 8.8.
+ * Skips the values in RDB data that Strongroom cannot store: module values (module.c in Redis 7.0)
+ * and the arrays of Redis 8.8.
  * @module
  */
 import { countOf } from "./extent.ts";
@@ -9,7 +9,7 @@ import { corrupted, type PartReader, type RdbInput } from "./input.ts";
 export const moduleType = 7;
 export const arrayType = 28;
 
-/** The first byte of a payload whose key has data of modules attached. */
+/** The first byte of a payload whose key has module data attached. */
 const attachedMark = 243;
 
 export const isForeignPayload = (payload: Buffer | undefined): boolean =>
@@ -20,7 +20,7 @@ const length = 9;
 const itemsAtOnce = 200;
 const itemBytesMax = 256 * 1024;
 
-/** An id has nine characters of 6 bits, then a version of 10 bits. */
+/** An id consists of nine 6-bit characters and a 10-bit version. */
 function moduleName(id: bigint): string {
   return Array.from({ length }, (_, n) => {
     const code = (id >> BigInt(10 + 6 * (length - 1 - n))) & 63n;
@@ -34,7 +34,7 @@ const string: Pass = (reader) => reader.skipString();
 const number: Pass = (reader) => reader.length() >= 0;
 const eightBytes: Pass = (reader) => reader.take(8);
 
-/** By the number before an item. 0 ends the data of a module. */
+/** Indexed by the opcode that precedes an item. Opcode 0 ends a module's data. */
 const moduleItems = [undefined, number, number, (r: PartReader) => r.take(4), eightBytes, string];
 const arrayItems = [string, eightBytes, eightBytes, string];
 
@@ -55,7 +55,7 @@ export async function passModuleData(input: RdbInput): Promise<void> {
   while (await input.read(passSome));
 }
 
-/** Passes over a value or the state of a module. @returns the name of its data type. */
+/** Skips a module's value or state. @returns the name of its data type. */
 export async function readModule(input: RdbInput): Promise<string> {
   const id = await input.read((reader) => reader.long() ?? 0n);
   await passModuleData(input);

@@ -1,7 +1,7 @@
 /**
- * Reads RDB data that arrives in parts. A parse function runs synchronously on the bytes that are
- * there. If they end too early, it runs again from its beginning when more bytes have arrived.
- * Hazard: a corrupted length could claim any number of bytes, so lengths are limited.
+ * Reads RDB data that arrives in chunks. A parse function runs synchronously on the available
+ * bytes. If it runs out, it is restarted when more bytes have arrived. Hazard: a corrupted length
+ * could specify any number of bytes, so lengths are limited.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -10,10 +10,10 @@ import { stringBytesMax } from "../../state/commands/limits.ts";
 import { Crc64 } from "../../state/commands/rdb/crc64.ts";
 import { RdbReader } from "../../state/commands/rdb/strings.ts";
 
-/** Returns the next bytes; null at the end. */
+/** Returns the next bytes, or null at the end. */
 export type ReadPart = () => Promise<Buffer | null>;
 
-/** Thrown by `PartReader` when the bytes end too early. */
+/** Thrown by `PartReader` when it runs out of bytes. */
 class Shortage extends Error {
   /** Number of missing bytes. */
   readonly bytes: number;
@@ -63,7 +63,7 @@ export class PartReader extends RdbReader {
     return this.bytes.subarray(start, this.at);
   }
 
-  /** Replaces the bytes that were read by new ones behind the rest. */
+  /** Discards the bytes that were read, and appends new ones to the remainder. */
   refill(parts: readonly Buffer[]): void {
     this.bytes = Buffer.concat([this.bytes.subarray(this.at), ...parts]);
     this.at = 0;
@@ -80,10 +80,10 @@ export function stringOf(reader: PartReader): Buffer {
 export class RdbInput {
   private readonly reader = new PartReader();
   private readonly part: ReadPart;
-  /** Position of the reader's first byte in the data. */
+  /** The offset of the reader's first byte in the data. */
   private base: number;
   private readonly crc = new Crc64();
-  /** Position in the reader up to which `crc` has the bytes. */
+  /** The position in the reader up to which `crc` has been computed. */
   private summedTo = 0;
 
   /** @param base - Position of the first byte that `part` returns. */
@@ -92,7 +92,7 @@ export class RdbInput {
     this.base = base;
   }
 
-  /** Bytes that were read so far, from the beginning of the data. */
+  /** The number of bytes read since the start of the data. */
   get position(): number {
     return this.base + this.reader.at;
   }
@@ -106,7 +106,7 @@ export class RdbInput {
     return this.crc.value;
   }
 
-  /** Runs `parse`, perhaps several times. @throws IMPORT_DATA_DAMAGED if the data ends before. */
+  /** Runs `parse`, possibly several times. @throws IMPORT_DATA_DAMAGED if the data ends first. */
   async read<Result>(parse: (reader: PartReader) => Result): Promise<Result> {
     for (;;) {
       const found = this.attempt(parse);
@@ -116,8 +116,8 @@ export class RdbInput {
   }
 
   /**
-   * The bytes over which `pass` moves the reader, and their size without compression. Null if that
-   * is below `bytesMin` or above `bytesMax`; the position is then unchanged.
+   * The bytes that `pass` skips, and their uncompressed size. Returns null and leaves the position
+   * unchanged if that size is below `bytesMin` or above `bytesMax`.
    */
   readWhole(bytesMin: number, bytesMax: number, pass: (reader: PartReader) => void) {
     return this.read((reader): { bytes: Buffer; size: number } | null => {
@@ -136,7 +136,7 @@ export class RdbInput {
     });
   }
 
-  /** Runs `parse` at least once, and again while the bytes are there and the limits allow it. */
+  /** Runs `parse` at least once, and again as long as bytes are available and the limits allow. */
   async readMany<Result>(
     countMax: number,
     bytesMax: number,
@@ -152,7 +152,7 @@ export class RdbInput {
     return results;
   }
 
-  /** Bytes that were received after the last one that was read. */
+  /** The bytes that have been received but not read. */
   rest(): Buffer {
     const { reader } = this;
     return reader.take(reader.left) as Buffer;
@@ -177,7 +177,7 @@ export class RdbInput {
     const parts: Buffer[] = [];
     for (let left = bytes; left > 0; ) {
       const next = await this.part();
-      if (next === null) throw corrupted("it ends too early");
+      if (next === null) throw corrupted("it is truncated");
       parts.push(next);
       left -= next.length;
     }

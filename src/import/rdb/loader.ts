@@ -1,6 +1,6 @@
 /**
- * Turns RDB data into commands that create the same keys. A small value is sent as it is, with
- * RESTORE. A large one is split, and so is a hash whose fields expire.
+ * Turns RDB data into commands that create the same keys. A small value is sent unchanged with
+ * RESTORE. A large value is split, as is a hash with expiring fields.
  * @module
  */
 import type { Word } from "../../resp/requests.ts";
@@ -17,10 +17,11 @@ import { type Entry, RdbScanner, type ScanOptions } from "./scanner.ts";
 import { splitStream } from "./split-stream.ts";
 
 const wholeBytes = 256 * 1024;
-/** Payloads that arrive together share one budget of work, however well they are compressed. */
+/** Payloads that arrive together share one work budget, no matter how well they are compressed. */
 const unconfirmedBytesMax = 1 << 20;
 /**
- * A collection of this size may be empty. Redis leaves it out of a file, but RESTORE refuses it.
+ * A collection of this size may be empty. Redis skips it when loading a file, but RESTORE rejects
+ * it.
  */
 const emptyBytesMax = 13;
 
@@ -28,13 +29,16 @@ const adding = { list: "RPUSH", set: "SADD", hash: "HSET", zset: "ZADD" } as con
 
 export interface LoaderOptions extends ScanOptions {
   readonly send: Send;
-  /** Selects a database, and waits for all replies. Rejects if the target cannot get it. */
+  /**
+   * Selects a database and waits for all replies. Rejects if the target cannot provide the
+   * database.
+   */
   readonly select: (database: number) => Promise<unknown>;
   /** See times.ts. */
   readonly movesExpiries: boolean;
-  /** Larger values are split, except strings. */
+  /** Values larger than this are split, except for strings. */
   readonly wholeBytesMax?: number;
-  /** Called after each key. The next one waits for the promise. */
+  /** Called after each key. The next key waits until the promise resolves. */
   readonly loaded: (entry: Entry) => Promise<void> | null;
 }
 
@@ -47,7 +51,7 @@ export class RdbLoader {
     this.options = options;
   }
 
-  /** @throws the errors of the scanner and of `send`. */
+  /** @throws errors from the scanner and from `send`. */
   run(): Promise<RdbScanner> {
     return new RdbScanner(this.options, {
       key: (entry) => this.sendKey(entry),

@@ -1,6 +1,6 @@
 /**
- * Reads a list, set, hash or sorted set of RDB data piece by piece, so that neither this process
- * nor the target needs the whole value in memory at once.
+ * Reads a list, set, hash or sorted set from RDB data in chunks, so that neither this process nor
+ * the target has to hold the whole value in memory.
  * @module
  */
 
@@ -19,15 +19,15 @@ import {
 import { countOf } from "./extent.ts";
 import { corrupted, type PartReader, type RdbInput } from "./input.ts";
 
-/** Limits of one piece. A single element may be longer. */
+/** The limits for one chunk. A single element may exceed them. */
 const itemsMax = 1000;
 const itemBytesMax = 256 * 1024;
 
 export interface Piece {
   readonly kind: "list" | "set" | "hash" | "zset";
-  /** As RPUSH, SADD, HSET or ZADD take them. Never empty. */
+  /** In the form that RPUSH, SADD, HSET or ZADD expects. Never empty. */
   readonly words: Word[];
-  /** Of a hash whose fields expire: a time for each field; 0: none. */
+  /** For a hash with expiring fields, the expiry of each field, or 0 if it has none. */
   readonly expiries?: number[];
 }
 
@@ -39,7 +39,7 @@ interface Typed {
 
 type Decode = (bytes: Buffer) => Buffer[] | null;
 
-/** Arguments that one step of the data adds to a piece. */
+/** The arguments that one step through the data adds to a chunk. */
 type Step = (reader: PartReader) => Word[];
 
 function need<Value>(value: Value | null): Value {
@@ -66,7 +66,7 @@ function listNode(reader: PartReader): Word[] {
   return isPlain ? [bytes] : need(decodeListpack(bytes));
 }
 
-/** Members and scores in the order of ZADD. */
+/** Members and scores in the order that ZADD expects. */
 const packedScores =
   (decode: Decode): Step =>
   (reader) => {
@@ -75,7 +75,7 @@ const packedScores =
     return rows.flatMap((_, n) => (n % 2 === 0 ? [rows[n + 1], rows[n]] : []));
   };
 
-/** The kind of each type. `isCounted`: the value begins with the number of steps. */
+/** The kind of each type. If `isCounted` is true, the value starts with the number of steps. */
 const plans: Readonly<Record<number, readonly [Piece["kind"], isCounted: boolean, Step]>> = {
   [rdbType.list]: ["list", true, oneString],
   [rdbType.listZiplist]: ["list", false, packed(decodeZiplist)],

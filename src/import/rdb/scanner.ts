@@ -1,6 +1,6 @@
 /**
- * Walks through RDB data of Redis up to 8.8 and of Valkey up to 9.1 (rdb.h of both), and hands
- * over each key that the target can store. It reports the others, and passes over them.
+ * Scans RDB data from Redis up to 8.8 and Valkey up to 9.1 (see rdb.h in each), and emits every key
+ * that the target can store. It reports and skips the others.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -13,13 +13,15 @@ import { corrupted, type PartReader, type RdbInput, stringOf } from "./input.ts"
 import { isCollection, piecesOf } from "./pieces.ts";
 import { readStream } from "./stream.ts";
 
-/** From this version on, a checksum follows the end. */
+/** Starting with this version, the data ends with a checksum. */
 const versionSummed = 5;
 export const headerBytes = 9;
 
-/** Markers between the keys. Smaller numbers are types of values. */
+/** The markers between keys. Smaller numbers are value types. */
 export const marker = {
-  /** Redis: data that modules attach to the next key. Valkey: slots that are being imported. */
+  /**
+   * In Redis, data that modules attach to the next key. In Valkey, slots that are being imported.
+   */
   special: 243,
   slotSizes: 244,
   function: 245,
@@ -34,7 +36,10 @@ export const marker = {
   database: 254,
   end: 255,
 } as const;
-/** Markers before one key. Redis writes an expiry, and an idle time or a frequency. */
+/**
+ * The maximum number of markers before one key. Redis writes an expiry, and an idle time or
+ * frequency.
+ */
 const markersMax = 8;
 
 interface Head {
@@ -49,9 +54,9 @@ export interface Entry {
   readonly key: Buffer;
   readonly database: number;
   readonly type: number;
-  /** Of the RDB data. */
+  /** The version of the RDB data. */
   readonly version: number;
-  /** Milliseconds since 1970; 0: none. */
+  /** Milliseconds since 1970, or 0 if the key does not expire. */
   readonly expireAt: number;
 }
 
@@ -72,7 +77,7 @@ function headOf(reader: PartReader): Head {
   throw corrupted("a key has too many attributes");
 }
 
-/** Without knowing its end, the import cannot even skip such a part. */
+/** The import cannot even skip such an item, because it does not know where the item ends. */
 const unreadable = (detail: string) => new StrongroomError("IMPORT_FORMAT_UNKNOWN", detail);
 
 export const isRdb = (head: Buffer): boolean =>
@@ -81,11 +86,11 @@ export const isRdb = (head: Buffer): boolean =>
 export interface ScanOptions {
   readonly input: RdbInput;
   readonly findings: Findings;
-  /** Keys of higher databases are unsupported. */
+  /** Keys in databases beyond this limit are unsupported. */
   readonly databaseCount: number;
-  /** False for a key that somebody else takes care of. */
+  /** False for a key that another route imports. */
   readonly takes: (key: Buffer) => boolean;
-  /** The state at `input.position`, where an interrupted import continues. */
+  /** The state at `input.position`, where an interrupted import resumes. */
   readonly from?: { readonly database: number; readonly version: number } | undefined;
 }
 
@@ -97,7 +102,7 @@ export interface Visitor {
 
 export class RdbScanner {
   version: number;
-  /** The database that is selected in the stream of changes after the data. */
+  /** The database that is selected in the replication stream after the data. */
   streamDatabase = 0;
   private readonly options: ScanOptions;
   private readonly visitor: Visitor;
@@ -110,7 +115,7 @@ export class RdbScanner {
     this.version = options.from?.version ?? 0;
   }
 
-  /** @throws IMPORT_DATA_*, IMPORT_FORMAT_UNKNOWN, and the errors of the visitor. */
+  /** @throws IMPORT_DATA_*, IMPORT_FORMAT_UNKNOWN, and errors from the visitor. */
   async run(): Promise<this> {
     const { input } = this.options;
     const isWhole = input.position === 0;
@@ -120,20 +125,20 @@ export class RdbScanner {
       else await this.readKey(head);
       const { code, expireAt } = head;
       head = await input.read(headOf);
-      // The data of modules stands between a key and its expiry.
+      // Module data comes between a key and its expiry.
       if (code === marker.special && expireAt > 0) head = { ...head, expireAt };
     }
     if (this.version < versionSummed) return this;
     const sum = input.checksum();
     const stored = (await input.read((reader) => reader.take(8) as Buffer)).readBigUInt64LE(0);
-    // A zero stands for a source without checksums (rdbchecksum no).
+    // Zero means that the source does not write checksums (rdbchecksum no).
     if (isWhole && stored !== 0n && stored !== sum) throw corrupted("the checksum does not match");
     return this;
   }
 
   private async readHeader(): Promise<void> {
     const head = await this.options.input.read((reader) => reader.take(headerBytes) as Buffer);
-    if (!isRdb(head)) throw corrupted("it does not begin like an RDB file");
+    if (!isRdb(head)) throw corrupted("it does not have an RDB header");
     this.version = Number(head.toString("latin1").replace(/^\D+/, ""));
     if (!isKnownVersion(this.version)) throw unreadable(`RDB version ${this.version}`);
   }
@@ -158,18 +163,18 @@ export class RdbScanner {
       case marker.function: {
         const library = await input.read(stringOf);
         if (/^#!lua\s/i.test(library.toString("latin1", 0, 6))) await this.visitor.library(library);
-        else findings.unsupported("a library of functions that is not written in Lua");
+        else findings.unsupported("a function library that is not written in Lua");
         break;
       }
       case marker.moduleData:
-        // A module writes this part even if nobody uses it.
+        // A module writes this section even if the module is unused.
         findings.mention(`left out: the state of the module ${await readModule(input)}`);
         break;
       case marker.special:
         await this.readSpecial();
         break;
       default:
-        throw unreadable("functions of a test version of Redis 7.0");
+        throw unreadable("functions from a release candidate of Redis 7.0");
     }
   }
 
@@ -198,7 +203,7 @@ export class RdbScanner {
     if (isTaken) findings.unsupported(kind, entry);
   }
 
-  /** Passes over a value. @returns the reason why the target would not get it. */
+  /** Skips a value. @returns the reason why it cannot be imported. */
   private async passStored(entry: Entry): Promise<string> {
     const { input, databaseCount } = this.options;
     if (entry.type === rdbType.string) await input.read(stringOf);
@@ -213,14 +218,14 @@ export class RdbScanner {
       const name = await readModule(input);
       return name === "vectorset" ? "a vector set" : `a value of the module ${name}`;
     }
-    if (type !== arrayType) throw unreadable(`a value of the type ${type}`);
+    if (type !== arrayType) throw unreadable(`a value of type ${type}`);
     await passArray(input);
     return "an array";
   }
 }
 
-/** @param count - The most databases that the target can have. */
+/** @param count - The maximum number of databases in the target. */
 export const missingDatabase = (count: number): string =>
   count === 1
-    ? "a database other than 0, which a target with several groups lacks"
+    ? "a database other than 0, which a target with several groups does not have"
     : `a database above ${count - 1}`;

@@ -1,7 +1,8 @@
 /**
- * Turns a large stream of RDB data into commands: its entries, then its groups with their consumers
- * and pending entries. No command makes a deleted entry pending. So such an entry is added empty,
- * and deleted again. Its id follows the other entries in the data, which wait in memory until then.
+ * Turns a large stream in RDB data into commands: first its entries, then its groups with their
+ * consumers and pending entries. No command can make a deleted entry pending, so such an entry is
+ * added empty and then deleted again. Its id comes after the other entries in the data, so those
+ * are buffered in memory until then.
  * @module
  */
 import { isUnusedProduction } from "../../state/commands/rdb/stream-extras.ts";
@@ -9,11 +10,14 @@ import type { Send } from "../client.ts";
 import type { RdbInput } from "./input.ts";
 import { entriesOf, type Id, idText, readStream, type StreamState } from "./stream.ts";
 
-/** Older nodes do not wait. Deleted entries before them are no longer pending afterwards. */
+/**
+ * Older stream nodes are not buffered, so deleted entries before them are no longer pending
+ * afterwards.
+ */
 const waitingBytesMax = 2 ** 30;
 const trimmedAtOnce = 10_000;
 
-/** The ids that groups and producers refer to, from the highest to the lowest. */
+/** The ids that groups and producers refer to, in descending order. */
 function referredIds({ groups, producers, lastId }: StreamState): Id[] {
   const pending = groups.flatMap(({ consumers, released }) => [
     ...consumers.map((consumer) => consumer.pending),
@@ -28,9 +32,9 @@ function referredIds({ groups, producers, lastId }: StreamState): Id[] {
 class StreamWriter {
   private readonly key: Buffer;
   private readonly send: Send;
-  /** Ids that must exist for a while. The next one is the last. */
+  /** Ids that must exist temporarily. The next one to add is at the end. */
   private referred: Id[] = [];
-  /** Ids that were added only for this purpose: before the first real entry, and after it. */
+  /** The placeholder ids that were added before and after the first real entry. */
   private readonly leading: Id[] = [];
   private readonly inner: Id[] = [];
   private hasEntries = false;
@@ -114,7 +118,7 @@ class StreamWriter {
   }
 }
 
-/** Sends the commands that create the stream at the input's position. The key does not exist. */
+/** Sends the commands that create the stream at the input's position. The key must not exist. */
 export async function splitStream(
   input: RdbInput,
   type: number,

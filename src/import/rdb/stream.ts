@@ -1,5 +1,5 @@
 /**
- * Reads a stream of RDB data part by part, so that its entries need not be in memory at once.
+ * Reads a stream from RDB data node by node, so that its entries need not all be in memory.
  * @module
  */
 import { rdbType } from "../../state/commands/rdb/payload.ts";
@@ -12,7 +12,7 @@ import { corrupted, type PartReader, type RdbInput, stringOf } from "./input.ts"
 
 const partBytesMax = 256 * 1024;
 
-/** The time in the upper 64 bits, and the sequence number in the lower ones. */
+/** The time in the upper 64 bits, and the sequence number in the lower 64. */
 export type Id = bigint;
 
 export const idText = (id: Id): string => `${id >> 64n}-${BigInt.asUintN(64, id)}`;
@@ -34,7 +34,7 @@ export interface StreamGroup {
   /** -1: unknown. */
   readonly entriesRead: bigint;
   readonly consumers: readonly { readonly name: Buffer; readonly pending: PendingEntry[] }[];
-  /** By XNACK, in this order. */
+  /** The entries released by XNACK, in order. */
   readonly released: readonly PendingEntry[];
 }
 
@@ -64,14 +64,14 @@ const idIn = (bytes: Buffer): Id => (bytes.readBigUInt64BE(0) << 64n) | bytes.re
 const takeId = (reader: PartReader): Id => idIn(reader.take(idBytes) as Buffer);
 const readId = (reader: PartReader): Id => (numberOf(reader) << 64n) | numberOf(reader);
 
-/** The bytes of a node, still compressed. */
+/** The bytes of a stream node, still compressed. */
 function takeNode(reader: PartReader): Buffer {
   const start = reader.at;
   if (!(reader.skipString() && reader.skipString())) throw corrupted("a string is invalid");
   return reader.since(start);
 }
 
-/** @param node - As `readStream` hands it over. @throws IMPORT_DATA_DAMAGED */
+/** @param node - As emitted by `readStream`. @throws IMPORT_DATA_DAMAGED */
 export function entriesOf(node: Buffer): StreamEntry[] {
   const reader = new RdbReader(node, 0);
   const id = reader.string();
@@ -80,7 +80,7 @@ export function entriesOf(node: Buffer): StreamEntry[] {
     if (id?.length !== idBytes || pack === null) throw new Invalid();
     return readNode(id, pack).entries.map((entry) => ({ ...entry, id: idIn(entry.id) }));
   } catch (error) {
-    throw error instanceof Invalid ? corrupted("a part of a stream is invalid") : error;
+    throw error instanceof Invalid ? corrupted("a stream node is invalid") : error;
   }
 }
 
@@ -100,7 +100,7 @@ async function readGroup(input: RdbInput, type: number): Promise<StreamGroup> {
     deliveredMs: (reader.take(8) as Buffer).readBigInt64LE(),
     deliveries: BigInt.asUintN(63, numberOf(reader)),
   }));
-  // The rows are in the order of their ids.
+  // The rows are sorted by id.
   const rowOf = (id: Id): PendingEntry => {
     for (let low = 0, high = rows.length; low < high; ) {
       const middle = (low + high) >>> 1;
@@ -134,7 +134,7 @@ async function readProducers(input: RdbInput): Promise<Producers> {
   return { seconds, countMax, messages: messages.flat() };
 }
 
-/** @param take - Gets each node, for `entriesOf`. @throws IMPORT_DATA_DAMAGED */
+/** @param take - Receives each node, to pass to `entriesOf`. @throws IMPORT_DATA_DAMAGED */
 export async function readStream(
   input: RdbInput,
   type: number,
