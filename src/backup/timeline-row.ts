@@ -1,7 +1,7 @@
 /**
- * The replicated row that names the group's timeline and its newest writer epoch. The leader writes
- * it before it uses a writer epoch. So a copy of the data whose row has an older writer epoch than
- * the backup has used is an old copy. Format: docs/formats/collections.md.
+ * The replicated row that identifies the group's timeline and its newest writer epoch. The leader
+ * writes the row before it uses a writer epoch, so a copy of the data is outdated if its row has an
+ * older epoch than the backup has used. See docs/formats/collections.md for the format.
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
@@ -15,8 +15,9 @@ const originName = "origin";
 const retiredName = (keyId: number): string => `retired:${keyId}`;
 
 /**
- * `none`: the database never had a backup. `new`: it was restored, and begins its own timeline
- * beside the others. Writer epoch 0: the timeline may not have a record yet.
+ * `none` means that the database has never had a backup. `new` means that it was restored, and will
+ * start its own timeline next to the others. With writer epoch 0, the timeline may not have a
+ * record yet.
  */
 export type TimelineRow =
   | "none"
@@ -32,7 +33,7 @@ export function readTimelineRow({ databases }: Pick<Group, "databases">): Timeli
   return { timeline, writerEpoch: Number(writerEpoch) };
 }
 
-/** Where the present or the next timeline comes from; null for the first one. */
+/** The origin of the current or next timeline, or null for the first timeline. */
 export function readOrigin({ databases }: Pick<Group, "databases">): Origin | null {
   const text = databases.backup.all.get(originName);
   if (text === undefined) return null;
@@ -40,10 +41,7 @@ export function readOrigin({ databases }: Pick<Group, "databases">): Origin | nu
   return { kind: kind as Origin["kind"], timeline, index: Number(index), timeMs: Number(timeMs) };
 }
 
-/**
- * The first writer epoch of a timeline that was made after a key's retirement; null if there is
- * none.
- */
+/** The timeline's first writer epoch after a key was retired, or null if there is none. */
 export function writerEpochAfterRetirement({ databases }: Pick<Group, "databases">, keyId: number) {
   const [timeline, writerEpoch] = databases.backup.all.get(retiredName(keyId))?.split(" ") ?? [];
   return timeline === undefined ? null : { timeline, writerEpoch: Number(writerEpoch) };
@@ -51,8 +49,8 @@ export function writerEpochAfterRetirement({ databases }: Pick<Group, "databases
 
 /**
  * Resolves when the row is durable in the log. A restore writes `new`.
- * @param retired - The ids of the keys that were retired before the row's writer epoch was made.
- * @param origin - Default: it stays as it is.
+ * @param retired - The ids of the keys that were retired before the row's writer epoch started.
+ * @param origin - Unchanged by default.
  * @throws CommandError if the node does not accept writes; NODE_ENTRY_REFUSED.
  */
 export async function writeTimelineRow(
@@ -75,5 +73,5 @@ export async function writeTimelineRow(
   const known = new Set([name, originName, ...retired.map(retiredName)]);
   for (const [name, from] of rows) if (!known.has(name)) changes.push({ name, from, to: "" });
   if (!(await writeRows(group.proposer, backupRows, changes)))
-    throw new StrongroomError("NODE_ENTRY_REFUSED", "the backup's row has changed in between");
+    throw new StrongroomError("NODE_ENTRY_REFUSED", "the backup's row was changed concurrently");
 }

@@ -1,5 +1,5 @@
 /**
- * The parts of key operations that concern the backup. Hazard: the backup outlives the node's own
+ * The steps of key operations that concern the backup. Hazard: the backup outlives the node's own
  * files. It must not lose its last KEK, and it keeps a retired key alive until it is pruned.
  * @module
  */
@@ -8,26 +8,29 @@ import type { KekProvider } from "../crypto/kek/provider.ts";
 import type { Applied, Pruned } from "../replica/api/key-api.ts";
 import type { Replica } from "../replica/replica.ts";
 
-/** True if the database has written a backup, and this node does not know its destination. */
+/** True if the database has written a backup, but this node does not know its destination. */
 export function hasUnknownBackup({ backup, databases, machine }: Replica): boolean {
   if (backup !== null || machine.midEntry) return false;
   return (databases.backup.all.get("timeline") ?? "new") !== "new";
 }
 
 /**
- * Call it before a KEK leaves the keyring.
- * @param by - The KEK that takes its place.
+ * Must be called before a KEK is removed from the keyring.
+ * @param by - The KEK that replaces it.
  * @throws BACKUP_NEEDS_KEK.
  */
 export async function requireBackupOpens(replica: Replica, kekId: string, by?: KekProvider) {
   const { backup, control, node } = replica;
   if (hasUnknownBackup(replica))
-    throw new StrongroomError("BACKUP_NEEDS_KEK", "this node runs without the earlier --backup");
+    throw new StrongroomError(
+      "BACKUP_NEEDS_KEK",
+      "this node is running without the --backup that was used before",
+    );
   if (backup === null || by?.id === kekId) return;
   const wrappedKeys = control.active("storage")?.wrappedKeys ?? [];
   const stays = ({ id }: KekProvider): boolean =>
     id !== kekId && id !== by?.id && wrappedKeys.some((wrap) => wrap.kekId === id);
-  // The next change of the keyring must not fail because a spare KEK is down.
+  // The next keyring change must not fail because a spare KEK is down.
   const healthy = new Set(node.kekSet.known().flatMap(({ id, healthy }) => (healthy ? id : [])));
   const others = node.kekSet.keks.filter((kek) => stays(kek) && healthy.has(kek.id));
   try {
@@ -39,9 +42,10 @@ export async function requireBackupOpens(replica: Replica, kekId: string, by?: K
 }
 
 /**
- * Call it after a change of KEKs. After a failure the node goes on with it, and raises an alarm.
- * @param gone - The id of the KEK whose old wrapped keys must be gone when the call resolves.
- * @throws CLEARING_INCOMPLETE, only with `gone`.
+ * Must be called after the KEKs have changed. After a failure, the node keeps retrying in the
+ * background and raises an alarm.
+ * @param gone - The id of a KEK whose old wrapped keys must be gone when the call resolves.
+ * @throws CLEARING_INCOMPLETE, only if `gone` is given.
  */
 export async function rewrapBackup({ backup }: Replica, gone?: string): Promise<void> {
   try {

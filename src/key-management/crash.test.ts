@@ -1,7 +1,7 @@
-// Goal: after a crash at any moment of a key operation, the next start serves and no acknowledged
-// write is lost. The repeated request completes the operation exactly once.
+// Goal: after a crash at any point in a key operation, the node starts and no acknowledged write is
+// lost. Retrying the request completes the operation exactly once.
 // Method: an in-memory disk crashes at the n-th operation and keeps, drops or tears unsynced data.
-// The test then restarts, compares and repeats the request.
+// The test then restarts the node, compares the data and retries the request.
 
 import { expect, test, vi } from "vitest";
 import { fresh, openTestNode, type TestNode } from "../node/testing/harness.ts";

@@ -1,6 +1,6 @@
-// Goal: a node locks in time once no KEK opens its keys, and never while one does.
+// Goal: a node locks on time once no KEK can unwrap its keys, and never while one can.
 // Method: nodes on an in-memory disk, with test KEKs that fail on demand and a clock that the test
-// moves.
+// advances.
 import { expect, test } from "vitest";
 import type { StrongroomError } from "../base/errors.ts";
 import { openTestNode } from "../node/testing/harness.ts";

@@ -1,7 +1,8 @@
 /**
- * Locks a node whose KEKs were revoked. The node holds its data keys in memory, so it would serve
- * for ever. Hazard: somebody cuts the network to keep a revocation from the node. So a KEK that
- * does not answer counts like one that refuses. docs/operations/erasure.md.
+ * Locks a node whose KEKs have been revoked. The node holds its data keys in memory, so it would
+ * otherwise keep serving forever. Hazard: an attacker could cut the network to hide a revocation
+ * from the node, so an unresponsive KEK is treated like one that denies access. See
+ * docs/operations/erasure.md.
  * @module
  */
 import { formatDuration } from "../base/duration.ts";
@@ -11,7 +12,7 @@ import type { KekProvider } from "../crypto/kek/provider.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
 import type { NodeContext } from "../replica/node-context.ts";
 
-/** The node asks each KEK at this interval, and at least `asksMin` times before it locks. */
+/** The node checks each KEK at this interval, and at least `asksMin` times before it locks. */
 const intervalMsMax = 60_000;
 const asksMin = 5;
 
@@ -23,9 +24,9 @@ export function checkLockable({
 }: Pick<NodeOptions, "lockWithoutKekMs" | "encryption" | "keks">): void {
   if (lockWithoutKekMs === undefined) return;
   if (encryption !== "on")
-    throw new StrongroomError("CONFIG_INVALID", "lock-without-kek needs encryption on");
+    throw new StrongroomError("CONFIG_INVALID", "lock-without-kek requires encryption to be on");
   if (keks.some((spec) => spec.startsWith("env:"))) {
-    const detail = "lock-without-kek has no effect with an env: KEK, which nobody can revoke";
+    const detail = "lock-without-kek has no effect with an env: KEK, which cannot be revoked";
     throw new StrongroomError("CONFIG_INVALID", detail);
   }
 }
@@ -34,9 +35,9 @@ export class KekLock {
   private readonly node: () => NodeContext;
   private readonly limitMs: number;
   private readonly lock: (error: StrongroomError) => void;
-  /** On the monotonic clock: the beginning of the last question that a KEK has answered. */
+  /** The monotonic start time of the last check that a KEK passed. */
   private openedMs: number;
-  /** The beginning of the first question after that one; null if there was none. */
+  /** The start time of the first check after that one, or null if there has been none. */
   private suspectedSinceMs: number | null = null;
   private askMs = 0;
   private reason = "";
@@ -44,7 +45,7 @@ export class KekLock {
   private readonly asked = new Set<KekProvider>();
 
   /**
-   * @param node - The present parts of the node. A member of a cluster may replace its keys.
+   * @param node - Returns the node's current context, whose keys a cluster member may replace.
    * @param lock - Called once. It must stop the node.
    */
   constructor(node: () => NodeContext, limitMs: number, lock: (error: StrongroomError) => void) {
@@ -54,7 +55,7 @@ export class KekLock {
     this.openedMs = node().clock.monotonicMs();
   }
 
-  /** Call it a few times per second. */
+  /** Must be called a few times per second. */
   tick(): void {
     if (this.isLocked) return;
     const { clock, kekSet, alarm } = this.node();
@@ -65,7 +66,7 @@ export class KekLock {
       this.suspectedSinceMs ??= now;
       for (const kek of kekSet.keks) if (!this.asked.has(kek)) void this.ask(kek, now);
     }
-    // After a pause of the process, the KEKs first get time to answer.
+    // If the process was suspended, the KEKs are first given time to respond.
     const hadTime = this.suspectedSinceMs !== null && now - this.suspectedSinceMs >= intervalMs;
     if (!hadTime || now - this.openedMs < this.limitMs) return;
     this.isLocked = true;
@@ -87,7 +88,7 @@ export class KekLock {
       this.suspectedSinceMs = null;
       this.reason = "";
     } catch (error) {
-      // Any other error comes from a KEK that was closed meanwhile.
+      // Any other error comes from a KEK that has been closed in the meantime.
       if (error instanceof StrongroomError) this.refused(kek, error);
     } finally {
       this.asked.delete(kek);

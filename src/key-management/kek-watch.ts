@@ -1,7 +1,7 @@
 /**
  * Checks the KEKs of a running node. The node holds its data keys in memory, so it would not notice
- * a deleted key file or a disabled key in a service until the next start, which is too late. While
- * the node runs, `keys rewrap --add` saves the data. docs/operations/keks.md.
+ * a deleted key file or a disabled KMS key until the next start, which is too late. While the node
+ * is still running, `keys rewrap --add` can save the data. See docs/operations/keks.md.
  * @module
  */
 import type { Alarm } from "../base/alarm.ts";
@@ -16,7 +16,9 @@ import { checkLockable } from "./kek-lock.ts";
 
 /** Interval between checks of key files. */
 const localMs = 10_000;
-/** Interval between checks that include services and repeat the alarms of lasting failures. */
+/**
+ * The interval between full checks, which include remote services and repeat outstanding alarms.
+ */
 const roundMs = 600_000;
 
 const isUsable = (row: KeyRow): boolean => row.state !== "retired";
@@ -24,9 +26,9 @@ const isWrappedBy = (row: KeyRow, id: string): boolean =>
   row.wrappedKeys.some(({ kekId }) => kekId === id);
 
 /**
- * Returns why a KEK does not open a key that it wraps, or would not open it after a restart. Null
- * if it does.
- * @throws only errors that are bugs, never a StrongroomError.
+ * Returns the reason why a KEK cannot unwrap a key that it wraps, either now or after a restart.
+ * Returns null if it can.
+ * @throws only bugs, never a StrongroomError.
  */
 export async function whyNotOpen(
   { control, node: { keystore } }: Replica,
@@ -48,7 +50,7 @@ export async function whyNotOpen(
   }
 }
 
-/** Checks that each KEK can wrap, and that it opens every key that it wraps. */
+/** Checks that each KEK can wrap a key, and can unwrap every key that it has wrapped. */
 export function probeKeks(
   replica: Replica,
   which?: (kek: KekProvider) => boolean,
@@ -66,7 +68,7 @@ export function probeKeks(
   return kekSet.probe({ clock, random, examine }, which);
 }
 
-/** Raises an alarm where the configured KEKs and the wrapped copies of the keys do not match. */
+/** Raises an alarm for each mismatch between the configured KEKs and the wrapped keys. */
 export function reportMismatch(rows: Iterable<KeyRow>, keks: readonly Kek[], alarm: Alarm): void {
   const usable = [...rows].filter(isUsable);
   const named = new Set(usable.flatMap((row) => row.wrappedKeys.map((wrap) => wrap.kekId)));
@@ -84,9 +86,9 @@ export function reportMismatch(rows: Iterable<KeyRow>, keks: readonly Kek[], ala
 }
 
 /**
- * Applies the KEKs of a reloaded configuration. Later operations can use only these.
- * @throws KEK_NOT_CONFIGURED if keys are wrapped and the configuration names no KEK;
- *   KEK_SPEC_INVALID, KEK_PERMISSIONS. Nothing has then changed.
+ * Applies the KEKs from a reloaded configuration. Later operations can use only these KEKs.
+ * @throws KEK_NOT_CONFIGURED if keys are wrapped but no KEK is configured; KEK_SPEC_INVALID,
+ *   KEK_PERMISSIONS. In these cases nothing has changed.
  */
 export function configureKeks(replica: Replica, specs: readonly string[]): Promise<void> {
   return replica.node.keyTurns.run(async () => {
@@ -100,7 +102,7 @@ export function configureKeks(replica: Replica, specs: readonly string[]): Promi
   });
 }
 
-/** Maps a line about each KEK that fails to the reason. */
+/** Maps a description of each failing KEK to the reason. */
 function failing(found: readonly KekHealth[]): Map<string, string> {
   const lines = new Map<string, string>();
   for (const { id, provider, healthy, reason } of found)
@@ -119,7 +121,7 @@ export function addKekCheckJob(replica: Replica): void {
     if (isRound && roundAtMs > 0) reported = new Map();
     if (isRound) roundAtMs = clock.monotonicMs() + roundMs;
     if (kekSet.broken.length > 0) await keyTurns.run(() => kekSet.retry());
-    // A KEK that is closed meanwhile, by a stop or a reload, cannot answer.
+    // A KEK cannot respond if a shutdown or a reload closes it during the check.
     const probed = await probeKeks(replica, (kek) => isRound || isLocal(kek)).catch(() => null);
     if (probed === null || signal.aborted) return;
     const found = failing(probed);

@@ -1,5 +1,5 @@
-// Goal: an operator manages keys through their whole lifetime on a serving node. Repeated requests
-// change nothing more, also after a restart. Unsafe operations are refused with a reason.
+// Goal: an operator can manage the whole key lifecycle on a serving node. A retried request has no
+// further effect, even after a restart, and unsafe operations are refused with a reason.
 // Method: a node on an in-memory disk, with test KEKs that fail on demand.
 
 import { expect, test } from "vitest";

@@ -1,7 +1,7 @@
 /**
- * Background work on the keys after a start. It reports a mismatch of KEKs and wraps, checks the
- * KEK services, finishes interrupted purges of retired keys and removed KEKs, resumes rewrites,
- * rotates keys as configured, and erases deleted data.
+ * Background maintenance of the keys after startup. It reports mismatches between KEKs and wrapped
+ * keys, checks the KEK services, finishes interrupted purges of retired keys and removed KEKs,
+ * resumes re-encryption, rotates keys by policy, and erases deleted data.
  * @module
  */
 import type { Replica } from "../replica/replica.ts";

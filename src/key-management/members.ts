@@ -1,7 +1,7 @@
 /**
- * Conditions that every live node of a cluster must meet before a key change. Otherwise a node
- * could not open new entries or its own store, for example because its KEK service is not
- * reachable. An embedded node is the only member.
+ * Conditions that every live node in a cluster must meet before a key change. Otherwise a node
+ * might be unable to decrypt new entries or its own store, for example because its KEK service is
+ * unreachable. An embedded node is the only member of its cluster.
  * @module
  */
 
@@ -40,7 +40,7 @@ export const proofCall = definePeerCall(
   (replica: Replica, keyId: number) => proofOf(replica, keyId, "files"),
 );
 
-/** The first other node for which `problem` returns a text; null if there is none. */
+/** The first other node for which `problem` returns a string, or null if there is none. */
 async function firstProblem(
   replica: Replica,
   problem: (member: Member) => Promise<string | null>,
@@ -60,15 +60,15 @@ async function firstProblem(
 
 /**
  * Resolves once every live node has unwrapped the key.
- * @throws CRYPTO_KEY_UNKNOWN if this node does not hold the key; CONTROL_MEMBER_INCAPABLE with the
- *   node that does not hold it after a few seconds.
+ * @throws CRYPTO_KEY_UNKNOWN if this node does not hold the key; CONTROL_MEMBER_INCAPABLE if
+ *   another node still does not hold it after a few seconds.
  */
 export async function requireHeld(replica: Replica, keyId: KeyId): Promise<void> {
   const { keystore, scheduler } = replica.node;
   if (!keystore.has(keyId)) throw new StrongroomError("CRYPTO_KEY_UNKNOWN", `key ${keyId}`);
   const lacks = async (member: Member): Promise<string | null> => {
     const { cluster } = await statusAt(replica, member);
-    return cluster?.heldKeys.includes(keyId) === true ? null : `it lacks key ${keyId}`;
+    return cluster?.heldKeys.includes(keyId) === true ? null : `it does not have key ${keyId}`;
   };
   await retry({ scheduler }, memberRetries, async () => {
     const problem = await firstProblem(replica, lacks);
@@ -89,7 +89,7 @@ export async function requireCapableMembers(replica: Replica): Promise<void> {
 }
 
 /**
- * Every live node must be able to open its keys again at its next start.
+ * Every live node must be able to unwrap its keys again at its next start.
  * @param kekIds - The KEKs that wrap a key after the change.
  * @throws CONTROL_MEMBER_INCAPABLE.
  */
@@ -106,7 +106,9 @@ export async function requireKekAtMembers(
   if (problem !== null) throw incapable(problem);
 }
 
-/** @throws UPGRADE_REFUSED unless every node of the group runs and supports the feature level. */
+/**
+ * @throws UPGRADE_REFUSED unless every node in the group is running and supports the feature level.
+ */
 export async function requireLevelAtMembers(replica: Replica, level: number): Promise<void> {
   const refuse = (detail: string): never => {
     throw new StrongroomError("UPGRADE_REFUSED", detail);
@@ -116,25 +118,25 @@ export async function requireLevelAtMembers(replica: Replica, level: number): Pr
   if (build.levelMax < level) refuse(`node ${identity.id}: ${lacks(build.levelMax)}`);
   await requireAllRunning(replica).catch((error: StrongroomError) => {
     if (error.code !== "KEY_NODE_DOWN") throw error;
-    refuse(`${error.detail}, does not run`);
+    refuse(`${error.detail}, is not running`);
   });
   const ask = async (member: Member) => lacks((await statusAt(replica, member)).featureLevelMax);
   const problem = await firstProblem(replica, ask);
   if (problem !== null) refuse(`node ${problem.nodeId}: ${problem.text}`);
 }
 
-/** @throws KEY_NODE_DOWN if a node of the cluster does not run. */
+/** @throws KEY_NODE_DOWN if a node in the cluster is not running. */
 export async function requireAllRunning(replica: Replica): Promise<void> {
   const { identity, cluster } = replica.node;
   const alive = new Set([identity.id, ...others(replica).map(({ nodeId }) => nodeId)]);
   for (const { nodeId, clientAddress } of (await cluster?.root.nodes()) ?? [])
     if (!alive.has(nodeId))
-      throw new StrongroomError("KEY_NODE_DOWN", `node ${nodeId}, last at ${clientAddress}`);
+      throw new StrongroomError("KEY_NODE_DOWN", `node ${nodeId}, last seen at ${clientAddress}`);
 }
 
 /**
- * Needs a proof from every node that its files have no data under the key. A node that does not run
- * cannot give one, and its disk may still have such data.
+ * Requires a proof from every node that its files contain no data under the key. A node that is
+ * down cannot provide one, and its disk may still hold such data.
  * @throws KEY_IN_USE, KEY_NODE_DOWN.
  */
 export async function requireUnusedByMembers(replica: Replica, keyId: number): Promise<void> {
@@ -146,7 +148,7 @@ export async function requireUnusedByMembers(replica: Replica, keyId: number): P
     return clean || found === undefined ? null : `${found.count} ${found.surface}(s)`;
   };
   await requireAllRunning(replica);
-  // A follower learns a little later that the leader has deleted log entries.
+  // A follower learns with a short delay that the leader has deleted log entries.
   await retry({ scheduler }, memberRetries, async () => {
     const problem = await firstProblem(replica, left);
     if (problem === null) return;
@@ -158,9 +160,9 @@ export async function requireUnusedByMembers(replica: Replica, keyId: number): P
 }
 
 /**
- * The indexes of the last entries that other nodes have applied.
- * @param all - Every node of the cluster must run and answer; otherwise only the present answers
- *   count.
+ * The indexes of the last entries that the other nodes have applied.
+ * @param all - If true, every node must be running and respond. Otherwise missing responses are
+ *   ignored.
  * @throws KEY_NODE_DOWN, PEER_UNREACHABLE.
  */
 export async function appliedByMembers(replica: Replica, all: boolean): Promise<number[]> {
@@ -175,7 +177,7 @@ export async function appliedByMembers(replica: Replica, all: boolean): Promise<
   );
 }
 
-/** Makes everything applied durable in the stores of all live nodes. */
+/** Flushes everything that has been applied to the stores of all live nodes. */
 export async function flushMembers(replica: Replica): Promise<void> {
   const { peers } = replica.node;
   await Promise.all(others(replica).map((member) => peers.atNode(member, durableCall)));

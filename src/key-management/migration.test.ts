@@ -1,6 +1,6 @@
-// Goal: an unencrypted database becomes a sealed one while clients write. A crash at any moment
-// loses and repeats no acknowledged write. Steps cannot run out of order. At the end no file
-// contains plaintext.
+// Goal: an unencrypted database becomes encrypted while clients write. A crash at any point neither
+// loses nor duplicates an acknowledged write, the steps cannot run out of order, and no file
+// contains plaintext afterwards.
 // Method: run the steps on an in-memory disk, with a canary in every value and key name. Then
 // repeat them with a crash at each disk operation, a restart, and the remaining steps.
 

@@ -1,9 +1,9 @@
 /**
- * Encrypts an unencrypted database while clients write. The steps are: create the first keys
- * (bootstrap), seal the store, and, once no plaintext segment is left, seal the log. Each step is
- * one log entry, can be repeated, and continues after a crash. Hazard: plaintext must not remain in
- * a forgotten file, such as a free log file, a half-written keyring file, or a segment that the
- * compactor finished late. docs/operations/plaintext-to-sealed.md.
+ * Encrypts an unencrypted database while clients keep writing. It creates the first keys
+ * (bootstrap), encrypts the store, and encrypts the log once no plaintext segment is left. Each
+ * step is one log entry, is idempotent, and resumes after a crash. Hazard: plaintext must not
+ * remain in a forgotten file, such as a free log file, a half-written keyring file, or a segment
+ * that the compactor finished late. See docs/operations/plaintext-to-sealed.md.
  * @module
  */
 import { assert } from "../base/assert.ts";
@@ -21,7 +21,9 @@ function stampFor(replica: Replica, request: RequestId): Stamp {
   return { request: Buffer.from(request, "hex"), timeMs: replica.node.clock.nowMs() };
 }
 
-/** @throws CONTROL_MEMBER_INCAPABLE with the first missing condition and the member. */
+/**
+ * @throws CONTROL_MEMBER_INCAPABLE with the member and the first condition that it does not meet.
+ */
 async function requireCapable(replica: Replica): Promise<void> {
   const missing = incapacityOf(replica);
   if (missing !== null) {
@@ -33,8 +35,8 @@ async function requireCapable(replica: Replica): Promise<void> {
 
 /**
  * Creates the first keys of an unencrypted database: new storage and log DEKs, and a DEK that wraps
- * the existing index key. After this step only old log files contain the index key in plaintext.
- * @throws KEK_* of the providers; CONTROL_MEMBER_INCAPABLE.
+ * the existing index key. After this step, only old log files contain the index key in plaintext.
+ * @throws KEK_* from the providers; CONTROL_MEMBER_INCAPABLE.
  */
 export function bootstrap(replica: Replica, request: RequestId): Promise<Applied> {
   return replica.node.keyTurns.run(async () => {
@@ -43,7 +45,7 @@ export function bootstrap(replica: Replica, request: RequestId): Promise<Applied
     const { control, session, storageKeys, store } = replica;
     if (control.bootstrapped) return { appliedIndex: control.bootstrapIndex, changed: false };
     if (keks.length === 0) throw new StrongroomError("KEK_NOT_CONFIGURED");
-    // As at a first start, every configured KEK must wrap the first keys.
+    // As on a first start, every configured KEK must wrap the first keys.
     await kekSet.retry();
     const [broken] = kekSet.broken;
     if (broken !== undefined) throw broken.error;
@@ -78,9 +80,9 @@ export function bootstrap(replica: Replica, request: RequestId): Promise<Applied
 }
 
 /**
- * Seals every segment that is started from now on. The registry already holds this incarnation
- * under the storage key, since the bootstrap or the start. It is therefore durable before the first
- * envelope.
+ * Encrypts every segment that is started from now on. The bootstrap or the startup has already
+ * registered this incarnation under the storage key, so the registration is durable before the
+ * first envelope.
  * @throws CONTROL_NOT_BOOTSTRAPPED, CONTROL_MEMBER_INCAPABLE.
  */
 export function enableStorage(replica: Replica, request: RequestId): Promise<Applied> {
@@ -89,7 +91,7 @@ export function enableStorage(replica: Replica, request: RequestId): Promise<App
     if (!control.bootstrapped) throw new StrongroomError("CONTROL_NOT_BOOTSTRAPPED");
     if (control.storageCutover > 0) return { appliedIndex: control.storageCutover, changed: false };
     await requireCapable(replica);
-    // The cutover waits for the current flush. Flush now, so that this wait is short.
+    // The cutover waits for the current flush, so flushing now keeps that wait short.
     await replica.flusher.flush();
     const proposal = proposeChange({ kind: "enable-storage" }, stampFor(replica, request));
     const appliedIndex = await replica.propose(proposal, null);
@@ -98,9 +100,9 @@ export function enableStorage(replica: Replica, request: RequestId): Promise<App
 }
 
 /**
- * Seals all log entries after this one. A new session starts in a new log file. Then the plaintext
- * entries are flushed and truncated, and their files deleted.
- * @throws CONTROL_CUTOVER_ORDER while plaintext segments are left; CONTROL_NOT_BOOTSTRAPPED;
+ * Encrypts all log entries after this one. A new session starts in a new log file, after which the
+ * plaintext entries are flushed and truncated, and their files are deleted.
+ * @throws CONTROL_CUTOVER_ORDER while plaintext segments remain; CONTROL_NOT_BOOTSTRAPPED;
  *   CONTROL_MEMBER_INCAPABLE.
  */
 export function enableLog(replica: Replica, request: RequestId): Promise<Applied> {
@@ -111,7 +113,8 @@ export function enableLog(replica: Replica, request: RequestId): Promise<Applied
     if (changed) {
       requireNothingClear(replica);
       await requireCapable(replica);
-      // Delete free files first, so that clients do not wait for it during the cutover.
+      // Delete the free files first, so that clients do not have to wait for that during the
+      // cutover.
       await log.retireFiles();
       const proposal = proposeChange({ kind: "enable-log" }, stampFor(replica, request));
       await replica.propose(proposal, null);
@@ -147,7 +150,7 @@ async function beginSession(replica: Replica): Promise<void> {
   });
 }
 
-/** After a failure the next flush or the next start deletes the files. */
+/** After a failure, the next flush or restart deletes the files. */
 async function dropClearEntries(replica: Replica): Promise<void> {
   const { alarm } = replica.node;
   const { log, store } = replica;

@@ -1,6 +1,6 @@
 /**
- * Assembles the key operations of a running node into one object, for the admin service and the
- * library. Each neighbouring module implements one kind of operation.
+ * Combines the key operations of a running node into one object, for the admin service and the
+ * library. Each sibling module implements one kind of operation.
  * @module
  */
 

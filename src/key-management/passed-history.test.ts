@@ -1,7 +1,7 @@
-// Goal: an operator's word lets one entry pass, and nothing else. Whoever writes the disk cannot
-// use it to remove entries behind the passed one.
-// Method: a log of three incarnations with a corrupted entry in the first; it is passed; then
-// entries behind it are taken out of the stopped node's log.
+// Goal: an operator's approval skips one entry and nothing else. An attacker who can write to the
+// disk cannot use it to remove later entries.
+// Method: build a log with three incarnations and a corrupted entry in the first. Skip that entry,
+// then remove later entries from the stopped node's log.
 import { expect, test } from "vitest";
 import { fresh, openTestNode } from "../node/testing/harness.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";

@@ -1,5 +1,5 @@
-// Goal: the node rotates keys by itself, once, when a policy requires it. An invalid policy refuses
-// the start.
+// Goal: the node rotates keys automatically, exactly once, when a policy requires it. An invalid
+// policy prevents startup.
 
 import { expect, test } from "vitest";
 import { openTestNode, type TestNode } from "../node/testing/harness.ts";

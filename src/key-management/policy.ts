@@ -1,8 +1,8 @@
 /**
- * Decides when the node rotates a key by itself: by age or by the amount of sealed data, and always
- * long before a subkey reaches its limit of envelopes or the node runs out of epochs under the key.
- * Limits are checked once per second from counters, never while a command runs. NIST SP 800-38D,
- * section 8; SP 800-57 part 1, section 5.3.
+ * Decides when the node rotates a key automatically: by age or by the amount of data encrypted, and
+ * always long before a subkey reaches its envelope limit or the node runs out of epochs under the
+ * key. The limits are checked against counters once per second, never while a command is running.
+ * See NIST SP 800-38D, section 8, and SP 800-57 part 1, section 5.3.
  * @module
  */
 
@@ -20,13 +20,19 @@ import { Rotation } from "./rotation.ts";
 export interface Limits {
   /** Milliseconds since the key became active, by the proposer's clock. */
   readonly ageMs: number;
-  /** Bytes sealed under the key: on disk now or written since the start, whichever is more. */
+  /**
+   * The bytes encrypted under the key, either now on disk or written since startup, whichever is
+   * more.
+   */
   readonly bytes: number;
-  /** Log key: entries since it became active. Storage key: records on disk under it. */
+  /**
+   * For a log key, the entries since it became active. For a storage key, the records on disk under
+   * it.
+   */
   readonly writes: number;
 }
 
-/** Only a command rotates the peer key. */
+/** The peer key is rotated only on request. */
 type DataPurpose = "storage" | "log";
 
 export type RotationPolicy = Readonly<Record<DataPurpose, Limits>>;
@@ -50,7 +56,7 @@ const units: Readonly<Record<string, { readonly of: keyof Limits; readonly times
 };
 
 /**
- * Parses limits such as `30d`, `storage:100gb`, `log:1000000writes`. Without a purpose a limit
+ * Parses limits such as `30d`, `storage:100gb` or `log:1000000writes`. A limit without a purpose
  * applies to both keys.
  * @throws KEY_POLICY_INVALID.
  */
@@ -68,15 +74,20 @@ export function parsePolicy(limits: readonly string[]): RotationPolicy {
   return policy;
 }
 
-/** Renew at half of a subkey's limit of envelopes. This leaves time for many failed attempts. */
+/** A subkey is renewed at half its envelope limit, which leaves time for many failed attempts. */
 const renewAt = envelopesMax / 2;
 const checkMs = 1000;
-/** Pause after a failure, so that an unreachable KEK is not called constantly. */
+/** The delay after a failure, so that an unreachable KEK is not called constantly. */
 const retryMs = 60_000;
-/** Least age of a key that a start rotates, so that not every node of a cluster rotates. */
+/**
+ * Startup rotates only keys of at least this age, so that not every node in a cluster rotates them.
+ */
 const startupRotationMsMin = 3_600_000;
 
-/** Adds the jobs that rotate keys by policy. A key that cannot be rotated holds up no other. */
+/**
+ * Adds the jobs that rotate keys by policy. Each key has its own job, so one failure blocks no
+ * other.
+ */
 export function addRotationJobs(replica: Replica, policy: RotationPolicy): void {
   const { control, proposer, session, jobs, node } = replica;
   const requests = new KeyRequests(replica);
@@ -105,7 +116,7 @@ export function addRotationJobs(replica: Replica, policy: RotationPolicy): void 
   }
 }
 
-/** The limit that the key has reached; null if it has reached none. */
+/** The limit that the key has reached, or null if it has not reached any. */
 function reasonFor(replica: Replica, key: KeyRow, limits: Limits): string | null {
   const { clock, keeper } = replica.node;
   if (keeper.epochOf(key.id) >= epochRotateAt) return "epochs";
@@ -115,7 +126,7 @@ function reasonFor(replica: Replica, key: KeyRow, limits: Limits): string | null
   return writes >= limits.writes ? "writes" : null;
 }
 
-/** Data on disk under an active key, or written under it since the start. */
+/** The data on disk under an active key, or written under it since startup. */
 function sealedUnder(replica: Replica, key: KeyRow): { bytes: number; writes: number } {
   const { session, control } = replica;
   const usage = usageOf(replica, key.id);

@@ -1,6 +1,6 @@
 /**
- * Checks a proof without the node that made it. It needs a data directory of the same cluster, in
- * use or not, and a KEK that opens it. It locks and writes nothing.
+ * Verifies a proof without the node that created it. This requires a data directory from the same
+ * cluster, which may be in use, and a KEK that can open it. Nothing is locked or written.
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
@@ -36,7 +36,7 @@ function isProof(value: unknown): value is Proof {
 
 /**
  * @param text - The proof as JSON.
- * @throws KEY_PROOF_INVALID; CRYPTO_KEY_UNKNOWN if the log key that signed it is retired;
+ * @throws KEY_PROOF_INVALID; CRYPTO_KEY_UNKNOWN if the log key that signed it has been retired;
  *   SIDECAR_*, KEK_*.
  */
 export async function checkProof(

@@ -1,4 +1,4 @@
-// Goal: a proof can be checked without its node, and a change of any field is detected.
+// Goal: a proof can be verified without its node, and a change to any field is detected.
 import { expect, test } from "vitest";
 import { openTestNode } from "../node/testing/harness.ts";
 import { nodePrimitives } from "../platform/crypto/node.ts";

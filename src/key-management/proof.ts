@@ -1,9 +1,9 @@
 /**
- * Creates a proof that no data on this node is sealed under a key. It counts in the files
- * themselves: store, hints, manifest, log, keyring file, control records. A key derived from the
- * active log DEK signs the proof, so that it can be checked later without the node. The proof does
- * not cover earlier copies of the directory or disk blocks that the file system has not
- * overwritten. docs/operations.
+ * Creates a proof that no data on this node is encrypted under a key. It examines the files
+ * themselves: the store, hints, manifest, log, keyring file and control records. The proof is
+ * signed with a key derived from the active log DEK, so that it can be verified later without the
+ * node. It does not cover earlier copies of the directory, or disk blocks that the file system has
+ * not overwritten. See docs/operations.
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
@@ -20,7 +20,7 @@ import type { Replica } from "../replica/replica.ts";
 import { hasUnknownBackup } from "./backup-keys.ts";
 
 const domain = "strongroom/1/proof\0";
-/** Kind of the MAC key. */
+/** The kind of MAC key that signs a proof. */
 const macKind = "proof";
 const etcdFiles =
   "etcd's files and backups keep old wrapped copies of the key, usable until the KEK is destroyed";
@@ -81,7 +81,7 @@ function proofText(proof: Omit<Proof, "mac">): Buffer {
 }
 
 /**
- * Verifies the signature. This needs the log key that signed the proof, so a proof expires when
+ * Verifies the signature. This requires the log key that signed the proof, so a proof expires when
  * that key is retired.
  * @throws KEY_PROOF_INVALID; CRYPTO_KEY_UNKNOWN.
  */
@@ -92,7 +92,7 @@ export function verifyProof(proof: Proof, macs: MacSource): void {
     throw new StrongroomError("KEY_PROOF_INVALID", `key ${proof.keyId}`);
 }
 
-/** Counts the wrapped copies of the key in every place that may hold one. */
+/** Counts the key's wrapped copies in every location that may hold one. */
 async function wrapSurfaces(replica: Replica, keyId: number): Promise<ProofCount[]> {
   const { keeper, keystore } = replica.node;
   const { store } = replica;
@@ -139,7 +139,7 @@ async function wrappedKeysInLog({ log }: Replica, keyId: number): Promise<{ byte
   return found.map(({ bytes }) => ({ bytes: Uint8Array.from(bytes) }));
 }
 
-/** Null if the body is not a valid key change. The applier refused it, too. */
+/** Null if the body is not a valid key change, in which case the applier also rejected it. */
 function readChange(body: Buffer): ReturnType<typeof decodeKeyChange> | null {
   try {
     return decodeKeyChange(body);

@@ -1,7 +1,7 @@
 /**
- * Writes the entries that the log needs before the node serves. Each start registers its
- * incarnation, under new epochs that are durable in the keyring file first. The very first start
- * also creates the keys and turns the envelopes on. A key with few epochs left is rotated.
+ * Writes the log entries that are required before the node can serve. Every start registers its
+ * incarnation under new epochs, which are first made durable in the keyring file. The very first
+ * start also creates the keys and enables encryption. A key with few epochs left is rotated.
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
@@ -13,7 +13,7 @@ import type { Replica } from "../replica/replica.ts";
 import { KeyRequests } from "./requests.ts";
 import { Rotation } from "./rotation.ts";
 
-/** @throws the reason if the registration is refused. This node must not write then. */
+/** @throws the reason if the registration is refused, in which case this node must not write. */
 export async function register(replica: Replica, encryption: Encryption): Promise<void> {
   const purposes = await registerWriter(replica, encryption, () => true);
   await replica.role.endOldWaits();
@@ -22,8 +22,9 @@ export async function register(replica: Replica, encryption: Encryption): Promis
 }
 
 /**
- * Registers a new incarnation of this node, under new salts.
- * @param leads - False once this node has ceased to lead. Then nothing more is proposed.
+ * Registers a new incarnation of this node, with new salts.
+ * @param leads - Returns false once this node is no longer the leader, which stops further
+ *   proposals.
  * @returns the purposes of the keys that have few epochs left.
  * @throws the reason if the registration is refused; NODE_NOT_LEADER.
  */
@@ -55,10 +56,10 @@ export async function registerWriter(
 }
 
 /**
- * Rotates before the start does anything else that may fail, because each start takes an epoch. A
- * failed rotation does not stop the node, because many epochs are left. It raises an alarm, and
- * a job of `policy.ts` tries again.
- * @throws the reason of a halt, or NODE_STOPPING.
+ * Rotates keys before startup does anything else that may fail, because every start uses up an
+ * epoch. A failed rotation does not stop the node, because many epochs remain. It raises an alarm,
+ * and a job in `policy.ts` retries it.
+ * @throws the reason for a halt, or NODE_STOPPING.
  */
 export async function rotateSoon(
   replica: Replica,

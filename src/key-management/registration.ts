@@ -1,9 +1,9 @@
 /**
- * Starts a new incarnation of a serving node: new epochs and salts under the active keys, and a new
- * session, without a restart. An operator requests it if an image of the machine may have been
- * started twice. The node does it by itself before a subkey reaches its limit of envelopes. Hazard:
- * nothing may be sealed under an epoch or salt that is not durable. So the keyring file records the
- * epochs first, and a subkey is used only after its registration was applied.
+ * Starts a new incarnation of a serving node without a restart, with new epochs and salts under the
+ * active keys and a new session. An operator requests this if a machine image may have been started
+ * twice, and the node does it automatically before a subkey reaches its envelope limit. Hazard:
+ * nothing may be encrypted under an epoch or salt that is not durable. The keyring file therefore
+ * records the epochs first, and a subkey is used only after its registration has been applied. See
  * docs/formats/envelope.md.
  * @module
  */
@@ -12,7 +12,9 @@ import { proposeRegistration } from "../control/start.ts";
 import type { Applied, RequestId } from "../replica/api/key-api.ts";
 import { doneBefore, type KeyRequests } from "./requests.ts";
 
-/** KeyOperations.registerWriter. If the registration is refused, only this node stops. */
+/**
+ * Implements `KeyOperations.registerWriter`. If the registration is refused, only this node stops.
+ */
 export function registerWriter(requests: KeyRequests, request: RequestId): Promise<Applied> {
   if (requests.replica.state.notLeader !== null) return renewIncarnation(requests);
   return requests.mutate(request, doneBefore("register"), (id) => newIncarnation(requests, id));
@@ -26,7 +28,7 @@ export function renewIncarnation(requests: KeyRequests): Promise<Applied> {
 async function newIncarnation(requests: KeyRequests, request: Buffer | null): Promise<Applied> {
   const { replica } = requests;
   if (replica.state.notLeader !== null) {
-    // A node that does not lead writes only its store. The leader proposes the entry.
+    // A follower writes only to its store, so the leader proposes the entry.
     await replica.clusterRole.registerStore();
     return { appliedIndex: replica.machine.appliedIndex, changed: true };
   }

@@ -1,7 +1,7 @@
 /**
- * Removes old copies of wrapped keys. After a KEK is removed, the keyring no longer holds its
- * wrapped copies, but older control records and log entries still do. Hazard: somebody with the
- * data and the removed KEK, which may have leaked, could open every key with such a copy.
+ * Removes old copies of wrapped keys. After a KEK is removed, the keyring no longer holds the keys
+ * that it wrapped, but older control records and log entries still do. Hazard: anyone with the data
+ * and the removed KEK, which may have leaked, could unwrap every key from such a copy. See
  * docs/operations/keks.md.
  * @module
  */

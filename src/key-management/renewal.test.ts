@@ -1,6 +1,6 @@
-// Goal: the node starts a new incarnation by itself long before a log subkey reaches its limit of
-// envelopes. No write is refused, and no nonce is used twice.
-// Method: set the counter of envelopes near its limit, and read the nonces from the log.
+// Goal: the node automatically starts a new incarnation long before a log subkey reaches its
+// envelope limit. No write is refused, and no nonce is used twice.
+// Method: set the envelope counter near its limit, and read the nonces from the log.
 
 import { expect, test } from "vitest";
 import { envelopesMax } from "../crypto/envelope.ts";

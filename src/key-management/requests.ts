@@ -1,8 +1,8 @@
 /**
- * Runs key operations one at a time and with a time limit. Each log entry carries the id of its
- * request. If the history already contains the request, the operation returns the recorded result.
+ * Runs key operations one at a time, with a timeout. Each log entry carries the id of its request,
+ * and if the history already contains that request, the operation returns the recorded result.
  * Hazard: after a failure an entry may or may not be in the log, so only an applied entry counts.
- * docs/decisions/0038.
+ * See docs/decisions/0038.
  * @module
  */
 
@@ -16,7 +16,7 @@ import type { RequestKind } from "../replica/keystate/local-records.ts";
 import type { PendingRequest } from "../replica/keystate/request-log.ts";
 import type { Replica } from "../replica/replica.ts";
 
-/** Longest time that a caller waits. The work continues, or the next start completes it. */
+/** The maximum time that a caller waits. The work continues, or the next start completes it. */
 export const operationMsMax = 30_000;
 const attemptsMax = 3;
 
@@ -31,9 +31,11 @@ export function requestBytesOf(request: RequestId): Buffer {
 export interface EntryPlan {
   readonly stamp: Stamp;
   readonly make: (stamp: Stamp) => Proposal;
-  /** The session that the entry opens. Default: the entry belongs to the current session. */
+  /** The session that the entry opens. By default, the entry belongs to the current session. */
   readonly opens?: bigint;
-  /** Called once the entry was accepted, before the next proposal. Not called on a repeat. */
+  /**
+   * Called once the entry has been accepted, before the next proposal. Not called for a duplicate.
+   */
   readonly accepted?: () => void;
 }
 
@@ -53,7 +55,7 @@ export class KeyRequests {
 
   /**
    * Runs `work` after all earlier operations.
-   * @throws KEY_OPERATION_TIMEOUT while the work continues.
+   * @throws KEY_OPERATION_TIMEOUT, in which case the work continues.
    */
   exclusive<T>(work: () => Promise<T>, msMax = operationMsMax): Promise<T> {
     return this.bounded(this.replica.node.keyTurns.run(work), msMax);
@@ -67,9 +69,9 @@ export class KeyRequests {
 
   /**
    * Runs an operator's request.
-   * @param known - Makes the result of a request that was done before.
-   * @throws KEY_REQUEST_INVALID, NODE_HALTED, NODE_STOPPING, KEY_OPERATION_TIMEOUT, and the errors
-   *   of `work`.
+   * @param known - Builds the result for a request that has already been executed.
+   * @throws KEY_REQUEST_INVALID, NODE_HALTED, NODE_STOPPING, KEY_OPERATION_TIMEOUT, and errors from
+   *   `work`.
    */
   async mutate<T extends Applied>(
     request: RequestId,
@@ -109,11 +111,11 @@ export class KeyRequests {
   }
 
   /**
-   * Runs an operator's request that changes only this node's files. It makes no log entry, so the
-   * node stores the request itself. `work` stores the given request record together with the
+   * Runs an operator's request that changes only this node's files. There is no log entry, so the
+   * node records the request itself: `work` stores the given request record together with the
    * change.
-   * @param known - Makes the result of a request that was done before.
-   * @throws KEY_REQUEST_INVALID, ADMIN_REQUEST_ID_REUSED, and the errors of `work`.
+   * @param known - Builds the result for a request that has already been executed.
+   * @throws KEY_REQUEST_INVALID, ADMIN_REQUEST_ID_REUSED, and errors from `work`.
    */
   async local<T extends object>(
     ask: { readonly request: RequestId; readonly kind: RequestKind; readonly keyId: number },
@@ -130,7 +132,7 @@ export class KeyRequests {
     return { ...done, appliedIndex, changed: true };
   }
 
-  /** @throws NODE_HALTED, NODE_STOPPING if the node does not serve. */
+  /** @throws NODE_HALTED or NODE_STOPPING if the node is not serving. */
   gate(): void {
     const { haltedBy, isServing } = this.replica.state;
     if (haltedBy !== null)
@@ -138,7 +140,10 @@ export class KeyRequests {
     if (!isServing) throw new StrongroomError("NODE_STOPPING");
   }
 
-  /** The request id (null: a request of the node itself, never repeated) and the present time. */
+  /**
+   * The request id and the current time. The id is null for an internal request, which is never
+   * retried.
+   */
   stamp(request: Buffer | null): Stamp {
     const timeMs = this.replica.node.clock.nowMs();
     return { request: request ?? noStamp.request, timeMs };
@@ -151,7 +156,7 @@ export class KeyRequests {
     return sha256(Buffer.concat([text, request])).subarray(0, requestBytes);
   }
 
-  /** The id of a request that the cluster makes by itself. Every node derives the same id. */
+  /** The id of a request that the cluster makes automatically. Every node derives the same id. */
   derived(...parts: readonly (string | number)[]): Buffer {
     const { keeper } = this.replica.node;
     const { control } = this.replica;
@@ -162,10 +167,10 @@ export class KeyRequests {
   }
 
   /**
-   * Proposes one entry, and waits until it is applied and durable with its effects.
-   * @throws the applier's reason for a refusal; LOG_WRITE_FAILED if the log failed. Only the next
-   *   start then shows whether the entry is in the log, and the same request repeated returns its
-   *   result.
+   * Proposes one entry, and waits until it has been applied and its effects are durable.
+   * @throws the applier's reason for a refusal; LOG_WRITE_FAILED if the log failed. In that case
+   *   only the next start reveals whether the entry is in the log, and retrying the request returns
+   *   its result.
    */
   async entry(plan: EntryPlan): Promise<Applied> {
     const { replica } = this;
@@ -193,8 +198,8 @@ export class KeyRequests {
 }
 
 /**
- * Makes the result of a request that was done before.
- * @param keyId - The key of the request; left out: any key.
+ * Builds the result for a request that has already been executed.
+ * @param keyId - The key that the request applies to. If omitted, any key matches.
  * @throws ADMIN_REQUEST_ID_REUSED if the id belongs to another operation.
  */
 export function doneBefore(kind: EventKind, keyId?: number): (event: ControlEvent) => Applied {

@@ -1,8 +1,8 @@
 /**
- * Compares the keyring file on disk with the keyring of the serving node, lists the differences,
- * and repairs them on request. The keyring in memory wins, because each of its entries was
- * authenticated. A keyring file that is newer than the log is kept, and the repair is refused.
- * docs/formats/keyring-file.md.
+ * Compares the keyring file on disk with the serving node's keyring, lists the differences, and
+ * repairs them on request. The keyring in memory wins, because each of its entries was
+ * authenticated. If the keyring file is newer than the log, it is kept and the repair is refused.
+ * See docs/formats/keyring-file.md.
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
@@ -21,8 +21,8 @@ interface Step {
 const file = "encryption/keys.json";
 
 /**
- * @param note - The record of the request to repair; null: only list the steps.
- * @throws SIDECAR_NEWER: nothing was changed; KEK_* for a key that does not open;
+ * @param note - The record of the repair request, or null to only list the steps.
+ * @throws SIDECAR_NEWER, in which case nothing was changed; KEK_* if a key cannot be unwrapped;
  *   KEY_OPERATION_UNAVAILABLE while an entry's effects are being made durable.
  */
 export function resync(replica: Replica, note: PendingRequest | null): Promise<ResyncReport> {
@@ -36,7 +36,7 @@ export function resync(replica: Replica, note: PendingRequest | null): Promise<R
   });
 }
 
-/** Stores the request. After a failure the repeated request finds nothing to repair. */
+/** Stores the request. If that fails, a retry finds nothing to repair. */
 async function remember({ flusher, state }: Replica, note: PendingRequest): Promise<void> {
   if (state.haltedBy !== null) return;
   note.add();
@@ -64,7 +64,7 @@ function stepsOf(replica: Replica): Step[] {
   return steps;
 }
 
-/** The correct content of the file: the applied keyring with this node's epochs. */
+/** The correct content of the file, which is the applied keyring with this node's epochs. */
 function wantedDocument({ control, node }: Replica): KeyringFileDocument {
   const { keeper, identity } = node;
   const document = documentOf(control, identity.id, (id) => keeper.epochOf(id), keeper.document);
@@ -72,7 +72,7 @@ function wantedDocument({ control, node }: Replica): KeyringFileDocument {
 }
 
 /**
- * @returns the reason to write the file again; null if it is correct.
+ * @returns the reason to rewrite the file, or null if it is correct.
  * @throws SIDECAR_NEWER.
  */
 function whyReplace({ node: { keeper } }: Replica, wanted: KeyringFileDocument): string | null {

@@ -1,9 +1,9 @@
 /**
- * Retires a key: fence it, prove that it is unused, destroy it. After the retire entry every
- * wrapped copy of the key is removed from keyring file, control records and log, its rows leave the
- * registry, and the key is zeroed in memory. The entry cannot be undone, so all remaining data is
- * counted before it. If the node stops before old files are purged, the next start completes the
- * purge. docs/operations.
+ * Retires a key by fencing it, proving that it is unused, and destroying it. After the retire
+ * entry, every wrapped copy of the key is removed from the keyring file, the control records and
+ * the log, its rows are deleted from the registry, and the key is zeroed in memory. The entry
+ * cannot be undone, so any remaining data is counted first. If the node stops before the old files
+ * are purged, the next start completes the purge. See docs/operations.
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
@@ -17,10 +17,10 @@ import type { Replica } from "../replica/replica.ts";
 import { flushMembers, requireUnusedByMembers } from "./members.ts";
 import { doneBefore, type KeyRequests } from "./requests.ts";
 
-/** Long, because the operation copies old segments and empties the log. */
+/** The timeout is long, because the operation copies old segments and empties the log. */
 const retireMsMax = 600_000;
 
-/** KeyOperations.fence. No later entry and no new incarnation may use the key. */
+/** Implements `KeyOperations.fence`. No later entry or new incarnation may use the key. */
 export function fence(requests: KeyRequests, request: RequestId, keyId: number): Promise<Applied> {
   return requests.mutate(request, doneBefore("fence", keyId), (id) => {
     checkRetirable(requests.replica, keyId);
@@ -36,9 +36,10 @@ function fenceNow(requests: KeyRequests, request: Buffer, keyId: number): Promis
 }
 
 /**
- * KeyOperations.retire.
- * @throws CONTROL_KEY_UNKNOWN, CONTROL_KEY_ACTIVE; KEY_IN_USE with the data that is left under the
- *   key; CLEARING_INCOMPLETE: the key is retired, and the repeated request purges the rest.
+ * Implements `KeyOperations.retire`.
+ * @throws CONTROL_KEY_UNKNOWN, CONTROL_KEY_ACTIVE; KEY_IN_USE with the data that remains under the
+ *   key; CLEARING_INCOMPLETE if the key is retired but the request must be retried to purge the
+ *   rest.
  */
 export async function retire(
   requests: KeyRequests,
@@ -78,7 +79,7 @@ function checkRetirable({ control }: Replica, keyId: number): KeyRow {
 async function prepare(requests: KeyRequests, request: Buffer, row: KeyRow): Promise<void> {
   const { replica } = requests;
   if (row.activated === 0 && row.state === "decrypt-only")
-    throw new StrongroomError("KEY_IN_USE", `key ${row.id} belongs to a running rotation`);
+    throw new StrongroomError("KEY_IN_USE", `key ${row.id} belongs to a rotation in progress`);
   await replica.flusher.flush();
   if (row.purpose === "log") await purgeLog(clearing(replica));
   await requireNothingLeft(replica, row.id);
@@ -107,7 +108,9 @@ async function requireNothingLeft(replica: Replica, keyId: number): Promise<void
   throw new StrongroomError("KEY_IN_USE", `key ${keyId}: ${places.join("; ")}`);
 }
 
-/** Completes an interrupted purge: removes wrapped copies of retired keys from older files. */
+/**
+ * Completes an interrupted purge by removing the wrapped copies of retired keys from older files.
+ */
 export async function purgeRetiredKeys(replica: Replica): Promise<void> {
   const { control, store } = replica;
   const retired = [...control.keys.values()].filter((row) => row.state === "retired");
@@ -129,7 +132,7 @@ export function clearing(replica: Replica): ClearingDeps {
   const { store, log } = replica;
   const flush = async (): Promise<void> => {
     await replica.flusher.flush();
-    // A shared log keeps the entries that another node does not have in its store.
+    // A shared log keeps any entries that another node has not flushed yet.
     await flushMembers(replica);
   };
   return { store, log, scheduler, flush, ...replica.logClearing };

@@ -1,9 +1,9 @@
 /**
- * Adds, removes and replaces KEKs while the node serves. Data is not touched. Each key gets one log
- * entry, which names the wrapped keys that it replaces, so that a repeated request completes an
- * interrupted one. Hazard: a key whose last working wrapped key is removed is lost. So every new
- * wrapped key is opened and compared before it is proposed, and a wrapped key is removed only after
- * another KEK of this node has opened the key. docs/operations.
+ * Adds, removes and replaces KEKs while the node is serving, without touching the data. Each key
+ * gets one log entry that lists the wrapped keys it replaces, so that retrying an interrupted
+ * request completes it. Hazard: a key is lost if its last working wrapped copy is removed. Every
+ * new copy is therefore unwrapped and compared before it is proposed, and a copy is removed only
+ * after another of this node's KEKs has unwrapped the key. See docs/operations.
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
@@ -21,12 +21,15 @@ import { requireAllRunning, requireKekAtMembers } from "./members.ts";
 import { purgeRemovedWrappedKeys } from "./removed-wrapped-keys.ts";
 import { doneBefore, type KeyRequests } from "./requests.ts";
 
-/** Long, because rewrapping calls KEK services for every key, and the purge copies old segments. */
+/**
+ * The timeout is long, because rewrapping calls KEK services for every key and the purge copies
+ * segments.
+ */
 const rewrapMsMax = 600_000;
 
 type WithKek = Applied & { readonly kekId: string };
 
-/** Returns the new wrapped copies of a key; null: no change. */
+/** Returns a key's new wrapped copies, or null if they do not change. */
 type Rewrap = (row: KeyRow) => Promise<readonly WrappedKey[] | null>;
 
 export class Rewrapping {
@@ -45,9 +48,9 @@ export class Rewrapping {
   }
 
   /**
-   * KeyOperations.replaceKek. One entry per key replaces the wrapped key, so that no key ever lacks
-   * both. If both are the same KEK, its wrapped copies are renewed under the newest version of its
-   * key in the service.
+   * Implements `KeyOperations.replaceKek`. One entry per key swaps the wrapped copies, so that no
+   * key is ever without both. If the two KEKs are the same, the keys are rewrapped under its newest
+   * version in the service.
    */
   replace(
     request: RequestId,
@@ -72,7 +75,7 @@ export class Rewrapping {
   }
 
   /**
-   * KeyOperations.removeKek.
+   * Implements `KeyOperations.removeKek`.
    * @throws KEY_LAST_WRAP, KEK_NOT_IN_USE, BACKUP_NEEDS_KEK.
    */
   async remove(request: RequestId, kekId: string, ignoreBackup: boolean): Promise<Applied> {
@@ -97,8 +100,8 @@ export class Rewrapping {
   }
 
   /**
-   * Leaves each key with exactly the wrapped copies of this node's KEKs. The KEKs of a restored
-   * database may be gone, or may have leaked.
+   * Leaves each key wrapped by exactly this node's KEKs. A restored database's original KEKs may be
+   * gone, or may have leaked.
    */
   async adopt(request: Buffer): Promise<void> {
     const { replica } = this.requests;
@@ -114,8 +117,8 @@ export class Rewrapping {
   }
 
   /**
-   * Lets the backup follow. A repeated request also completes an interrupted purge.
-   * @param gone - The id of the KEK whose old wrapped keys must leave the backup.
+   * Applies the change to the backup. Retrying a request also completes an interrupted purge.
+   * @param gone - The id of the KEK whose old wrapped keys must be removed from the backup.
    */
   private async cleared<T extends Applied>(applied: T, gone: string | undefined): Promise<T> {
     const { requests } = this;
@@ -125,7 +128,7 @@ export class Rewrapping {
     return applied;
   }
 
-  /** @param goes - Id of the KEK that the new one replaces; null: none. */
+  /** @param goes - The id of the KEK that the new one replaces, or null if there is none. */
   private async withNew(
     request: RequestId,
     name: string,
@@ -172,7 +175,7 @@ export class Rewrapping {
       throw new StrongroomError("KEK_NOT_IN_USE", kekId);
   }
 
-  /** Makes all new wrapped keys before the first entry, so that a failing KEK changes nothing. */
+  /** Wraps all keys before the first entry is proposed, so that a failing KEK changes nothing. */
   private async rewrap(request: Buffer, wanted: Rewrap): Promise<Applied> {
     const { requests } = this;
     const { control } = requests.replica;
@@ -183,11 +186,10 @@ export class Rewrapping {
       if (wrappedKeys.length > wrappedKeysPerKeyMax)
         throw new StrongroomError(
           "KEY_OPERATION_UNAVAILABLE",
-          `at most ${wrappedKeysPerKeyMax} KEKs are possible`,
+          `at most ${wrappedKeysPerKeyMax} KEKs are allowed`,
         );
       const kekIds = wrappedKeys.map(({ kekId }) => kekId);
-      // A node that does not run may have only this KEK, and its keyring file keeps the old wrapped
-      // key.
+      // A node that is down may have only this KEK, and its keyring file keeps the old wrapped key.
       if (row.wrappedKeys.some(({ kekId }) => !kekIds.includes(kekId)))
         await requireAllRunning(requests.replica);
       await requireKekAtMembers(requests.replica, kekIds);
@@ -209,14 +211,14 @@ export class Rewrapping {
     return applied;
   }
 
-  /** A verified wrap of the key by this KEK; null if the key already has one that opens. */
+  /** A verified copy of the key wrapped by this KEK, or null if a working copy already exists. */
   private async wrapBy(row: KeyRow, kek: KekProvider): Promise<WrappedKey | null> {
     if (names(row, kek.id) && (await whyNotOpen(this.requests.replica, row, kek)) === null)
       return null;
     return this.freshWrap(row, kek);
   }
 
-  /** @returns a verified wrap. */
+  /** @returns a verified wrapped key. */
   private async freshWrap(row: KeyRow, kek: KekProvider): Promise<WrappedKey> {
     const { keystore } = this.requests.replica.node;
     const { control } = this.requests.replica;
@@ -228,7 +230,7 @@ export class Rewrapping {
     return wrappedKeys[0];
   }
 
-  /** @throws KEY_LAST_WRAP unless another KEK has just opened the key. */
+  /** @throws KEY_LAST_WRAP unless another KEK has just unwrapped the key. */
   private async requireAnother(row: KeyRow, kekId: string): Promise<void> {
     const { replica } = this.requests;
     for (const kek of replica.node.kekSet.keks)

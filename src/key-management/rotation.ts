@@ -1,9 +1,9 @@
 /**
- * Replaces the active DEK of a purpose by a new one. The first log entry adds the key; once every
- * live member holds it, the second entry activates it. The DEK is generated and wrapped before
+ * Replaces the active DEK for a purpose with a new one. The first log entry adds the key, and the
+ * second activates it once every live member holds it. The DEK is generated and wrapped before
  * anything is proposed, so no client waits for a KEK. If the node stops between the two entries,
- * the next rotation of the purpose uses the added key, unless it was fenced. Hazard: a spare KEK
- * that does not open the new key would be noticed only when it is the last one.
+ * the next rotation for that purpose uses the added key, unless it has been fenced. Hazard: a spare
+ * KEK that cannot unwrap the new key would go unnoticed until it is the last one left. See
  * docs/operations/keks.md.
  * @module
  */
@@ -48,8 +48,8 @@ export class Rotation {
   }
 
   /**
-   * Rotates without an operator's request, at a start or because of a policy. Every node derives
-   * the same request id from the same reason and key, so that the rotation is done once.
+   * Rotates without an operator's request, at startup or by policy. Every node derives the same
+   * request id from the same reason and key, so the rotation happens only once.
    */
   because(reason: string, purpose: RotatedPurpose): Promise<Rotated> {
     return this.requests.exclusive(async () => {
@@ -64,7 +64,10 @@ export class Rotation {
     });
   }
 
-  /** True if `because` has made the active key for this reason. False once that is forgotten. */
+  /**
+   * True if `because` created the active key for this reason, as long as the history still records
+   * it.
+   */
   wasBecause(reason: string, purpose: RotatedPurpose): boolean {
     const { keys, history } = this.requests.replica.control;
     const active = this.requests.replica.control.active(purpose);
@@ -108,7 +111,8 @@ export class Rotation {
   }
 
   /**
-   * Nobody writes under a peer key. A node that is away can get it only from the shared storage.
+   * Nothing is written under a peer key. A node that is down can get it only from the shared
+   * storage.
    */
   private async activatePeer(request: Buffer, keyId: KeyId, active: KeyRow): Promise<Applied> {
     const { requests } = this;
@@ -118,8 +122,8 @@ export class Rotation {
       stamp: requests.stamp(request),
       make: (stamp) => proposeChange({ kind: "activate", ...change }, stamp),
     });
-    // Nodes refuse older peer keys from now on, so a loss of etcd must not undo the entry. A failed
-    // flush has its own alarm.
+    // Nodes reject older peer keys from now on, so losing etcd must not undo the entry. A failed
+    // flush raises its own alarm.
     await requests.replica.flusher.flush().catch(() => {});
     return applied;
   }
@@ -133,7 +137,7 @@ export class Rotation {
     const { kekSet, random } = requests.replica.node;
     const { control } = requests.replica;
     const { executor } = requests.replica;
-    // A missing key file may have come back since the start.
+    // A missing key file may have been restored since startup.
     if (kekIds.some((id) => kekSet.of(id) === null)) await kekSet.retry();
     const keks = kekIds.map((id) => kekSet.of(id) ?? refuseMissing(id, kekSet));
     const plan = await planRotation(control, purpose, keks, random).catch(throwKekNeeded);
@@ -159,7 +163,8 @@ export class Rotation {
     const plan = planActivation(control, keeper.document, keyId, random);
     await keeper.raiseEpochs(plan.epochs);
     replica.executor.planned(plan.registration.salt);
-    // Register before the entry: once it is applied, the store uses this key.
+    // Register before proposing the entry, because the store uses this key as soon as it is
+    // applied.
     if (plan.session === null) storageKeys.registered(keyId, plan.registration.epoch);
     const applied = await requests.entry({
       stamp: requests.stamp(request),
@@ -176,10 +181,10 @@ export class Rotation {
 }
 
 /**
- * Returns the KEKs for the new key: those of the active key, so that every KEK that opens the data
- * today still opens it after the rotation. A KEK that is configured but was never added wrapped
- * keys nothing; `keys rewrap` adds it to all keys.
- * @param without - Ids of KEKs that the operator leaves out.
+ * Returns the KEKs for the new key. They are those of the active key, so that every KEK that can
+ * open the data today still can after the rotation. A KEK that is configured but was never added
+ * does not wrap anything until `keys rewrap` adds it to all keys.
+ * @param without - The ids of KEKs that the operator excludes.
  * @throws KEK_NOT_IN_USE, KEY_LAST_WRAP.
  */
 function successorKeks(active: KeyRow, without: readonly string[]): string[] {
@@ -197,7 +202,8 @@ function refuseMissing(kekId: string, { broken }: KekSet): never {
 }
 
 /**
- * Turns a permanent KEK error into KEK_NEEDED, which names the solution. Rethrows temporary errors.
+ * Turns a permanent KEK error into KEK_NEEDED, which explains the remedy. Rethrows temporary
+ * errors.
  * @throws KEK_NEEDED, or `error`.
  */
 function throwKekNeeded(error: unknown): never {

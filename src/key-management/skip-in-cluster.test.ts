@@ -1,5 +1,5 @@
-// Goal: nodes of a cluster that halted at an entry continue without losing an acknowledged write.
-// Method: an entry at the end of the shared log that no node can apply.
+// Goal: cluster nodes that halted at an entry continue without losing an acknowledged write.
+// Method: end the shared log with an entry that no node can apply.
 
 import { expect, test } from "vitest";
 import { closeAll, hashOf, inStep, leaderOf, TestCluster } from "../cluster/testing/nodes.ts";

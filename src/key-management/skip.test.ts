@@ -1,6 +1,6 @@
-// Goal: an entry that cannot be applied halts the node, also during a start. An operator can skip
+// Goal: an entry that cannot be applied halts the node, even during startup. An operator can skip
 // exactly this entry; the skip is authenticated and its reason is kept.
-// Method: the test appends entries to the log of a stopped node, and starts it.
+// Method: the test appends entries to a stopped node's log, and starts the node.
 import { expect, test, vi } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
 import { entryHeaderBytes, writeEntryHeader } from "../formats/codec/log-entry.ts";
@@ -38,7 +38,7 @@ test("skip: a bad entry halts the start, and an operator can skip it", async () 
   const skipped = await keys.skip(id, index, "the disk had rotted");
   expect(skipped).toEqual({ appliedIndex: index + 1, changed: true });
   // This start never got a session to speak in: it stays halted, and says what to do.
-  expect(node.alarms).toContain("restart-needed: the next start skips the entry");
+  expect(node.alarms).toContain("restart-needed: the next start will skip the entry");
   expect(node.node.status().state).toBe("halted");
   const same = await keys.skip(id, index, "the disk had rotted");
   expect(same).toEqual({ ...skipped, changed: false });
@@ -188,7 +188,7 @@ test("skip: a bug halts the start; a fixed version or a skip resolves it", async
     expect(await node.run("get", "k0")).toMatch(/^-ERR \[NODE_HALTED\]/);
     const unpassed = disk.fork({ kind: "kept" });
     await node.node.keys.skip(fresh(), index, "it cannot be applied");
-    expect(node.alarms).toContain("restart-needed: the next start skips the entry");
+    expect(node.alarms).toContain("restart-needed: the next start will skip the entry");
     await node.node.close();
     const next = await openTestNode(disk);
     expect(next.node.status().state).toBe("serving");

@@ -1,9 +1,10 @@
 /**
- * Skips the log entry at which the node halted. The operator's authenticated skip entry names that
- * entry by index and digest, and its reason stays in the history. A halted node proposes nothing,
- * so the skip is appended directly to the log. The node then reads up to it and continues, at once
- * if its memory is intact, otherwise after a restart. Hazard: the skipped entry's changes are lost.
- * So only an operator may skip. `skipInCluster` does it for a log that several nodes share.
+ * Skips the log entry at which the node halted. The operator's authenticated skip entry identifies
+ * that entry by index and digest, and its reason is kept in the history. A halted node cannot
+ * propose, so the skip is appended directly to the log. The node then reads up to it and continues,
+ * either immediately if its memory is intact, or after a restart. Hazard: the skipped entry's
+ * changes are lost, so only an operator may skip an entry. `skipInCluster` does the same for a
+ * shared log.
  * @module
  */
 
@@ -28,8 +29,8 @@ import { appliedByMembers } from "./members.ts";
 import { doneBefore, type KeyRequests, requestBytesOf } from "./requests.ts";
 
 /**
- * KeyOperations.skip.
- * @throws KEY_SKIP_REFUSED; LOG_* if the log cannot be written; the error of a later entry that
+ * Implements `KeyOperations.skip`.
+ * @throws KEY_SKIP_REFUSED; LOG_* if the log cannot be written; the error from a later entry that
  *   halts the node again.
  */
 export async function skip(
@@ -54,20 +55,21 @@ export async function skip(
     if (awaited?.index === index)
       throw new StrongroomError(
         "KEY_SKIP_REFUSED",
-        "this entry is already skipped: restart the node",
+        "this entry has already been skipped: restart the node",
       );
     const at = await append(replica, incarnation, index, reason, requests.stamp(id));
     if (!canGoOn(replica)) {
       requests.awaited = { request: id, index, appliedIndex: at };
-      replica.node.alarm("restart-needed", "the next start skips the entry");
+      replica.node.alarm("restart-needed", "the next start will skip the entry");
     } else await goOn(replica);
     return { appliedIndex: at, changed: true };
   });
 }
 
 /**
- * Skips the entry of `--skip-entry`, at which the start of a single node has halted. The caller
- * opens the group again. In a cluster the operator confirms with `skip`, which may delete more.
+ * Skips the entry given by `--skip-entry`, at which a single node halted during startup. The caller
+ * must reopen the group. In a cluster, the operator confirms with `skip`, which may delete more
+ * entries.
  * @throws KEY_SKIP_REFUSED, LOG_*.
  */
 export async function skipAtStart(replica: Replica): Promise<void> {
@@ -93,14 +95,14 @@ function checkSkip(replica: Replica, index: number, reason: string): Incarnation
   const { node, control } = replica;
   const bytes = Buffer.byteLength(reason, "utf8");
   if (bytes === 0 || bytes > reasonBytesMax)
-    refuse(`the reason must have 1 to ${reasonBytesMax} bytes`);
+    refuse(`the reason must be 1 to ${reasonBytesMax} bytes long`);
   requireHaltedAt(replica, index);
   const incarnation = control.current.get(node.identity.fullNodeId);
   return incarnation ?? refuse("the node is not registered as a writer");
 }
 
 /**
- * Appends the entry behind all entries of the session.
+ * Appends the entry after all other entries in the session.
  * @returns its index.
  */
 async function append(
@@ -142,7 +144,7 @@ async function append(
   });
 }
 
-/** False if the entry was applied partly, or if this start has no session of its own yet. */
+/** False if the entry was partially applied, or if this process has no session of its own yet. */
 function canGoOn({ machine, executor, session }: Replica): boolean {
   return !machine.midEntry && session.session !== 0n && !executor.effectsPending;
 }
@@ -159,13 +161,13 @@ async function goOn(replica: Replica): Promise<void> {
 }
 
 /**
- * Lets a halted node of a cluster continue without the log entry at which it halted. If another
- * node has applied the entry, only this node has a problem: it takes the data of that one, and no
- * write is lost. If no node could apply it, the entry and all later ones are deleted. No client has
- * a reply from them, because replies follow the application. Hazard: a node that does not run may
- * have applied the entry and answered clients. So all nodes of the cluster must run.
+ * Lets a halted cluster node continue without the log entry at which it halted. If another node has
+ * applied the entry, the problem is local, so this node copies that node's data and no write is
+ * lost. If no node could apply it, the entry and all later ones are deleted. No client has received
+ * a reply from them, because replies are sent only after an entry is applied. Hazard: a node that
+ * is down may have applied the entry and replied to clients, so all nodes must be running.
  * @param index - The entry at which this node halted.
- * @param reason - For the log of this node.
+ * @param reason - Written to this node's log.
  * @throws KEY_SKIP_REFUSED, KEY_NODE_DOWN, PEER_UNREACHABLE, LOG_UNREACHABLE.
  */
 async function skipInCluster(replica: Replica, index: number, reason: string): Promise<Applied> {
@@ -181,7 +183,7 @@ async function skipInCluster(replica: Replica, index: number, reason: string): P
       isAhead(await appliedByMembers(replica, true)) ||
       !(await cluster.discard(index as LogIndex))
     )
-      throw new StrongroomError("KEY_SKIP_REFUSED", "the log has changed: repeat the command");
+      throw new StrongroomError("KEY_SKIP_REFUSED", "the log has changed: run the command again");
     alarm("entry-skipped", `entry ${index} and all later ones: ${reason}`);
   }
   replica.node.skipping.index = 0;

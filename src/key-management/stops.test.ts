@@ -1,8 +1,8 @@
-// Goal: after a crash at any disk operation of a cutover, a fence or a skip, the next start serves
-// and no acknowledged write is lost. The repeated request returns the same result or completes the
+// Goal: after a crash at any disk operation of a cutover, a fence or a skip, the node starts and no
+// acknowledged write is lost. Retrying the request returns the same result or completes the
 // operation.
-// Method: prepare a directory once per operation. Crash at every disk operation of a start, the key
-// operation and a stop; unsynced data is kept, dropped or torn.
+// Method: prepare a directory once per operation. Crash at every disk operation during startup, the
+// key operation and shutdown; unsynced data is kept, dropped or torn.
 
 import { expect, test } from "vitest";
 import { fresh, openTestNode, type TestNode } from "../node/testing/harness.ts";

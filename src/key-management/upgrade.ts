@@ -1,6 +1,6 @@
 /**
- * Raises the feature level of a group. Hazard: a node that does not support the new level halts at
- * the entry, and cannot start again. So every known node must run and support it.
+ * Raises a group's feature level. Hazard: a node that does not support the new level would halt at
+ * the entry and could not start again, so every known node must be running and support it.
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
@@ -10,7 +10,7 @@ import { requireLevelAtMembers } from "./members.ts";
 import { doneBefore, type KeyRequests } from "./requests.ts";
 
 /**
- * KeyOperations.raiseLevel.
+ * Implements `KeyOperations.raiseLevel`.
  * @throws UPGRADE_REFUSED, CONTROL_FEATURE_BACKWARDS.
  */
 export function raiseLevel(

@@ -1,6 +1,6 @@
-// Goal: a serving node that verifies itself finds a log that was exchanged on the disk, though each
-// entry of it is whole.
-// Method: the last entry is changed in place, with a right checksum, to one that no key opens.
+// Goal: a serving node that verifies itself detects a log that was replaced on disk, even though
+// each entry is well-formed.
+// Method: change the last entry in place, with a correct checksum, to one that no key can decrypt.
 import { expect, test } from "vitest";
 import { entryHeaderBytes, opcode } from "../formats/codec/log-entry.ts";
 import { openTestNode } from "../node/testing/harness.ts";

@@ -1,9 +1,10 @@
 /**
- * Verifies a serving node: it opens every sealed record of the store and every log entry, and
- * checks every authenticated control entry. It works in slices of about a millisecond and at a
- * limited speed, so that clients do not wait. It does not cover data written after it started.
+ * Verifies a serving node by decrypting every encrypted record in the store and every log entry,
+ * and checking every authenticated control entry. It works in slices of about a millisecond and at
+ * a limited rate, so that clients do not have to wait. It does not cover data written after it
+ * started.
  *
- * It changes one thing: it closes the current segment first, so that the segment can be read
+ * Its only side effect is to close the current segment first, so that the segment can be read
  * completely.
  * @module
  */
@@ -21,26 +22,26 @@ import {
 import type { Replica } from "../replica/replica.ts";
 
 export interface VerifyFinding {
-  /** A code of the error table. */
+  /** A code from the error table. */
   readonly code: string;
-  /** File and offset, or index of an entry. No user data. */
+  /** A file and offset, or an entry's index. Contains no user data. */
   readonly place: string;
 }
 
 export interface VerifyProgress {
   /** `done` in the last report. */
   readonly phase: "store" | "log" | "done";
-  /** Store records that opened. */
+  /** The number of store records that were decrypted successfully. */
   readonly records: number;
-  /** Log entries that opened or have a correct MAC. */
+  /** The number of log entries that were decrypted successfully or have a correct MAC. */
   readonly entries: number;
   readonly bytes: number;
-  /** Total bytes to read, as known at the start. */
+  /** The total number of bytes to read, as known at the start. */
   readonly bytesTotal: number;
   readonly failures: number;
-  /** At most 100. */
+  /** Contains at most 100 items. */
   readonly findings: readonly VerifyFinding[];
-  /** True in phase `done` if everything opened. */
+  /** True in the phase `done` if everything was verified. */
   readonly clean: boolean;
 }
 
@@ -69,9 +70,9 @@ class Verification {
   private bytesTotal = 0;
   private failures = 0;
   private readonly findings: VerifyFinding[] = [];
-  /** Digest of the log before the next entry; null if not known yet. */
+  /** The digest of the log before the next entry, or null if it is not known yet. */
   private logDigest: Uint8Array | null = null;
-  /** Digest of the log up to an entry that this node has applied: nobody can exchange the log. */
+  /** The log digest at an entry that this node has applied, which detects a substituted log. */
   private applied = { index: 0, digest: noLogDigest };
 
   constructor(replica: VerifiedReplica, bytesPerSecond: number) {
@@ -189,8 +190,8 @@ class Verification {
       return;
     }
     const { session, control } = this.replica;
-    // The entry was applied, and its session with its salt was removed. It can no longer be opened,
-    // and no start needs it.
+    // The entry has been applied, and its session and salt have been removed. It can no longer be
+    // decrypted, and no restart needs it.
     if (!control.sessions.has(header.session)) return;
     const copy = Buffer.from(entry);
     try {
@@ -213,7 +214,7 @@ class Verification {
 }
 
 /**
- * @param bytesPerSecond - Speed of reading; 0: 64 MiB.
+ * @param bytesPerSecond - The read rate. 0 selects the default of 64 MiB.
  * @throws STORE_* if the node can no longer write.
  */
 export function verifyNode(

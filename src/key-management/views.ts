@@ -1,6 +1,6 @@
 /**
- * Returns the keyring, the capabilities and the key history of a node. It changes nothing, and the
- * results contain no secrets.
+ * Returns a node's keyring, capabilities and key history. It changes nothing, and the results
+ * contain no secrets.
  * @module
  */
 import { type KeyRow, placeOf, type WriterRow } from "../control/state.ts";
@@ -101,7 +101,9 @@ function keysOf(replica: Replica): KeyInfo[] {
   return [{ ...row, ...never }, ...sealed];
 }
 
-/** Writes left under the current subkey. Each session and each segment has its own subkey. */
+/**
+ * The number of writes left under the current subkey. Each session and segment has its own subkey.
+ */
 function writesLeft({ session }: Replica, key: KeyRow): number {
   if (key.state !== "active" || key.purpose === "index" || key.purpose === "peer") return 0;
   if (key.purpose === "storage") return envelopesMax;
@@ -115,7 +117,10 @@ function amountOf(usage: KeyUsageOf | undefined): { bytes: number; records: numb
   return { bytes: storeBytes + logBytes, records: storeRecords + logEntries };
 }
 
-/** Newest last. The proposer is a node name where that is known, otherwise the full node id. */
+/**
+ * Ordered with the newest last. The proposer is the node's name if known, otherwise its full node
+ * id.
+ */
 export function historyOf({ node: { identity }, control }: Replica): readonly KeyEvent[] {
   return [...control.history.events.values()].map((event) => ({
     index: event.index,

@@ -151,7 +151,7 @@ test("erasure: no key escapes with its slot, and a move leaves no copy", async (
     statements.push(JSON.parse(await node.node.erasure.statement(id)));
   }
   expect(certificateOf(statements).erasures).toEqual([id]);
-  expect(() => certificateOf(statements.slice(1))).toThrow(/lacks group 0/);
+  expect(() => certificateOf(statements.slice(1))).toThrow(/is missing group 0/);
   const slotsAt = ({ node }: TestNode) => node.engine.slots;
   await until(() => slotsAt(target).text === "0-9999" && !slotsAt(source).rows.has("leftover"));
   const kept = new Set((await Promise.all(nodes.map(({ run }) => markers.kept(run)))).flat());

@@ -1,17 +1,18 @@
 /**
- * Tells who writes a timeline, and whether that node still runs. Hazard: the timeline of a running
- * database looks like an old one to a copy of it, and to an operator who sees only ids.
+ * Determines which node writes a timeline, and whether it is still running. Hazard: a running
+ * database's timeline looks like an old one both to a copy of that database and to an operator who
+ * sees only ids.
  * @module
  */
 import type { Author, Content, Origin } from "../../formats/backup/content.ts";
 import { printable } from "./timeline.ts";
 
-/** An idle group writes at least this often. No restore goes beyond its last record. */
+/** An idle group writes a record at least this often. A restore cannot go past its last record. */
 export const idleMsMax = 10_000;
-/** The same with room for a failover, and for clocks that differ. */
+/** The same interval, with a margin for a failover and for clock skew. */
 const liveMsMax = 60_000;
 
-/** `live`: a node has written it within the last minute, and has not said that it stops. */
+/** `live` means that a node wrote to it within the last minute and has not announced a shutdown. */
 export type Activity = "live" | "stopped" | "silent";
 
 /** @param head - The content of the newest record. */
@@ -32,7 +33,7 @@ export function describeOrigin(origin: Origin | null): string {
   return `${how} from timeline ${origin.timeline} at entry ${origin.index} of ${time}`;
 }
 
-/** For a message: origin, author, and the time of the newest record. */
+/** Describes the origin, the author and the time of the newest record, for use in a message. */
 export function describeTimeline(head: Content, author: Author | null): string {
   const origin = author === null ? "" : `${describeOrigin(author.origin)}, `;
   const time = new Date(head.timeMs).toISOString();

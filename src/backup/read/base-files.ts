@@ -1,6 +1,7 @@
 /**
- * Writes the store of a base. Only a few parts are in memory at a time. The segments are first
- * downloaded into a folder of their own, so that a repeated restore need not fetch them again.
+ * Writes the store from a base backup, with only a few parts in memory at a time. The segments are
+ * first downloaded into a separate directory, so that a retried restore does not have to fetch them
+ * again.
  * @module
  */
 import { dirname } from "node:path";
@@ -12,12 +13,12 @@ import { manifestPath, segmentPath } from "../../storage/store/segments/format/f
 import { inOrder } from "./source.ts";
 import { partsAhead, type TimelineReader } from "./timeline.ts";
 
-/** The size of a base's store. */
+/** The size of the store in a base backup. */
 export function bytesOfBase({ segments }: Base): number {
   return segments.flatMap(({ parts }) => parts).reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
-/** The parts have random ids, so the name stands for one content, in whichever base. */
+/** Parts have random ids, so the name identifies the same content in every base backup. */
 function downloadName({ source }: TimelineReader, { parts }: BaseSegment): string {
   const ids = parts.map(({ id, bytes }) => `${id} ${bytes}`).join();
   return source.primitives.sha256(Buffer.from(ids)).toString("hex");
@@ -26,9 +27,9 @@ function downloadName({ source }: TimelineReader, { parts }: BaseSegment): strin
 const bytesOf = ({ parts }: BaseSegment): number => parts.reduce((sum, one) => sum + one.bytes, 0);
 
 /**
- * Downloads the segments of a base that an earlier attempt has not left in `folder`. A file gets
- * its name when it is complete and durable. Files of other segments are deleted.
- * @throws BACKUP_OBJECT_*, DESTINATION_*, RESTORE_INTERRUPTED, and the errors of the disk.
+ * Downloads the segments of a base backup that are not already in `folder` from an earlier attempt.
+ * A file gets its final name once it is complete and durable. Files for other segments are deleted.
+ * @throws BACKUP_OBJECT_*, DESTINATION_*, RESTORE_INTERRUPTED, and disk errors.
  */
 export async function downloadBase(
   reader: TimelineReader,
@@ -71,7 +72,7 @@ export async function downloadBase(
   }
 }
 
-/** Writes the store in `directory`. The downloads in `folder` stay, for another attempt. */
+/** Writes the store in `directory`. The downloads in `folder` are kept for another attempt. */
 export async function writeBaseFiles(
   reader: TimelineReader,
   base: Base,

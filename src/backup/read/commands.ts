@@ -1,6 +1,6 @@
 /**
- * Reads the commands in the log entries of a backup without applying them. It needs no store: each
- * record lists the sessions of its entries.
+ * Reads the commands in a backup's log entries without applying them. No store is needed, because
+ * each record lists the sessions of its entries.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -18,7 +18,7 @@ import { addKeys, type Stretch } from "./history.ts";
 /** `args` is valid only during the call. */
 export type VisitCommand = (code: number, database: number, args: Args) => void;
 
-/** The group in the files and entries of a node, whatever its number in a cluster. */
+/** The group number used in a node's files and entries, regardless of its number in a cluster. */
 const { group } = keyringGroup("");
 
 export class CommandReader implements Disposable {
@@ -36,7 +36,7 @@ export class CommandReader implements Disposable {
     this.keystore = new Keystore(primitives);
   }
 
-  /** Call it for each stretch, before its entries are read. */
+  /** Must be called for each batch before its entries are read. */
   enter({ keys, sessions }: Stretch): void {
     addKeys(this.keystore, keys);
     this.sessions = sessions;
@@ -44,7 +44,7 @@ export class CommandReader implements Disposable {
   }
 
   /**
-   * Decrypts the entry in place, and visits its commands, also those in transactions.
+   * Decrypts the entry in place and visits its commands, including those in transactions.
    * @throws CRYPTO_*, FORMAT_*.
    */
   read(entry: Buffer, visit: VisitCommand): void {

@@ -1,25 +1,29 @@
 /**
- * Makes the states of several groups fit together. Their clocks differ, so at one time the source
- * of a move may have given slots of which the target has not all keys yet. A group therefore keeps
- * a step of a move only if the other group has the steps before it:
+ * Makes the restored states of several groups consistent with each other. Their clocks differ, so
+ * at a given time the source of a slot migration may have handed over slots whose keys have not all
+ * reached the target. A group therefore keeps a migration step only if the other group has all
+ * earlier steps:
  *
  *   copying, receiving, complete, given, taken, ended
  *
- * Otherwise the group is cut before that step, which may take away another group's step, and so on.
- * The order is that of `state/keyspace/slots/steps.ts`.
+ * Otherwise the group is cut off before that step, which may invalidate another group's step, and
+ * so on. The order is defined in `state/keyspace/slots/steps.ts`.
  * @module
  */
 import { slotCount, union } from "../../base/slots.ts";
 import type { SlotState, SlotTable } from "../../state/keyspace/slots/state.ts";
 import type { SlotStep } from "./slot-history.ts";
 
-/** The steps of each group up to its cut, by the group's number. */
+/** Each group's steps up to its cut, by group number. */
 export type StepsByGroup = ReadonlyMap<number, readonly SlotStep[]>;
 
 const stateAt = (all: StepsByGroup, group: number): SlotState | undefined =>
   all.get(group)?.at(-1)?.state;
 
-/** False if the target lacks what the source relies on. An undone move relies on nothing. */
+/**
+ * False if the target is missing a step that the source relies on. A rolled-back migration needs
+ * none.
+ */
 function targetFollows(all: StepsByGroup, source: number, { outgoing }: SlotState): boolean {
   if (outgoing === null || outgoing.state === "copying" || outgoing.problem !== "") return true;
   const target = stateAt(all, outgoing.target);
@@ -29,7 +33,9 @@ function targetFollows(all: StepsByGroup, source: number, { outgoing }: SlotStat
   return number > outgoing.number || (number === outgoing.number && enough.includes(state));
 }
 
-/** False if a source has not begun a move that the target knows, or has not given its slots. */
+/**
+ * False if the source has not started a migration that the target knows of, or still has its slots.
+ */
 function sourcesLead(all: StepsByGroup, target: SlotState): boolean {
   return target.sources.every((group) => {
     const source = stateAt(all, group);
@@ -41,7 +47,7 @@ function sourcesLead(all: StepsByGroup, target: SlotState): boolean {
   });
 }
 
-/** A group with a step that comes too early, and the position of the first such step. */
+/** A group with a premature step, and the position of the first such step. */
 export function firstMisfit(all: StepsByGroup): { group: number; nth: number } | null {
   for (const [group, steps] of all) {
     const fits = ({ state }: SlotStep) =>
@@ -53,15 +59,15 @@ export function firstMisfit(all: StepsByGroup): { group: number; nth: number } |
 }
 
 export interface Ownership {
-  /** The slots whose keys count in this group, including those that it is about to take. */
+  /** The slots whose keys belong to this group, including those that it is about to take over. */
   readonly slots: SlotTable;
-  /** The sources of moves that were undone, but of which the group still holds copies. */
+  /** The sources of migrations that were rolled back, but whose copies the group still holds. */
   readonly undone: readonly number[];
 }
 
 export function ownershipOf(all: StepsByGroup, group: number): Ownership {
   const own = stateAt(all, group) as SlotState;
-  // Only the first group can be without the row: it began alone.
+  // Only the first group can lack the row, because it started alone.
   let slots = own.rows.has("owned") || group === 0 ? own.owned : new Uint8Array(slotCount);
   const undone: number[] = [];
   for (const source of own.sources) {
@@ -74,7 +80,7 @@ export function ownershipOf(all: StepsByGroup, group: number): Ownership {
   return { slots, undone };
 }
 
-/** The slots without an owner, and those with several. */
+/** The slots that have no owner, and those that have more than one. */
 export function misowned(all: StepsByGroup): { none: SlotTable; several: SlotTable } {
   const owners = new Uint8Array(slotCount);
   for (const group of all.keys())

@@ -1,15 +1,15 @@
 /**
- * The ways in which a restore or an export can differ from what was asked for. Hazard: a script
- * sees only the exit status, so a warning is not enough. Each deviation ends the command, unless
+ * The ways in which a restore or an export can differ from what was requested. Hazard: a script
+ * sees only the exit status, so a warning is not enough. Every deviation aborts the command, unless
  * the operator has accepted it with `--accept`.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
 
 /**
- * `unknown-erasures`: records that may list an erasure cannot be read, so erased keys may return.
- * `older-state`: the result lacks writes from before the requested time.
- * `no-queues`: an export leaves out the SQS queues.
+ * `unknown-erasures` means that records which may list an erasure are unreadable, so erased keys
+ * may come back. `older-state` means that writes from before the requested time are missing.
+ * `no-queues` means that an export omits the SQS queues.
  */
 export const deviations = ["unknown-erasures", "older-state", "no-queues"] as const;
 export type Deviation = (typeof deviations)[number];
@@ -17,12 +17,12 @@ export type Deviation = (typeof deviations)[number];
 export interface Tolerance {
   /** Default: none. */
   readonly accepted?: readonly Deviation[] | undefined;
-  /** Tells the operator something that does not stop the work. */
+  /** Warns the operator without stopping the work. */
   warn(text: string): void;
 }
 
-/** Warns of an accepted deviation. @throws RESTORE_DIFFERS for any other. */
+/** Warns about an accepted deviation. @throws RESTORE_DIFFERS if it was not accepted. */
 export function deviate(source: Tolerance, kind: Deviation, text: string): void {
   if (source.accepted?.includes(kind)) source.warn(text);
-  else throw new StrongroomError("RESTORE_DIFFERS", `${text}; to go on, add --accept ${kind}`);
+  else throw new StrongroomError("RESTORE_DIFFERS", `${text}; to continue, add --accept ${kind}`);
 }

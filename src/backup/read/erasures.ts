@@ -1,8 +1,8 @@
 /**
- * Collects the erasures that a restore or an export must repeat. Those of the restored timeline
- * always count. Another timeline of the database may be its successor, whose erasures must not be
- * undone, or a test copy, whose erasures must not reach the original. Only the operator can tell.
- * A removed group gets no erasures at all, so it takes those of the other groups.
+ * Collects the erasures that a restore or an export must reapply. Erasures in the restored timeline
+ * always apply. Another timeline of the database may be its successor, whose erasures must not be
+ * undone, or a test copy, whose erasures must not affect the original. Only the operator can tell
+ * which. A removed group receives no further erasures, so it uses those of the other groups.
  * @module
  */
 import { equalBytes } from "../../base/bytes.ts";
@@ -14,22 +14,24 @@ import { authorOfHead, type Overview, overviewOf, renderMs } from "./overview.ts
 import { isCorruption, timelineNamed, timelinesAt } from "./source.ts";
 import type { Timelines } from "./timeline.ts";
 
-/** The operator's decisions, as ids of timelines. Each one covers that timeline's erasures. */
+/** The operator's decisions, as timeline ids. Each one covers all erasures in that timeline. */
 export interface ErasureChoices {
   readonly apply: readonly string[];
   readonly ignore: readonly string[];
-  /** Reads no other timeline. Only for a drill, whose result nobody gets. */
+  /** Do not read other timelines. This is only for a drill, whose result is discarded. */
   readonly ignoresAll?: boolean;
 }
 
 export const noChoices: ErasureChoices = { apply: [], ignore: [] };
 
-/** An error names only so many erasures. */
+/** The maximum number of erasures listed in an error. */
 const namedMax = 5;
 
 const idOf = (listed: Uint8Array): string => readListed(listed).order.id;
 
-/** @returns the error if the newest list of erasures cannot be read; null without any record. */
+/**
+ * @returns the error if the newest list of erasures is unreadable, or null if there is no record.
+ */
 async function readOther(timelines: Timelines, name: TimelineName) {
   try {
     const overview = await overviewOf(timelines.of(name));
@@ -41,8 +43,8 @@ async function readOther(timelines: Timelines, name: TimelineName) {
 }
 
 /**
- * The named timelines, and their erasures. An erasure has the same id in all groups, and in the
- * copies that were restored after it, so one decision is enough for all of them.
+ * The given timelines and their erasures. An erasure has the same id in all groups, and in copies
+ * restored after it, so one decision covers all of them.
  */
 async function coveredBy(timelines: Timelines, all: TimelineName[], ids: readonly string[]) {
   const covered = new Set<string>();
@@ -68,7 +70,7 @@ async function undecided(other: Overview, erasures: readonly Uint8Array[]) {
 }
 
 /**
- * An erasure may be in the list twice.
+ * The result may contain an erasure twice.
  * @throws RESTORE_FOREIGN_ERASURE, CONFIG_INVALID, BACKUP_TIMELINE_UNKNOWN, DESTINATION_*,
  *   RESTORE_INTERRUPTED, KEK_*.
  */
@@ -83,9 +85,15 @@ export async function erasuresFor(
   const applied = await coveredBy(timelines, all, choices.apply);
   const ignored = await coveredBy(timelines, all, choices.ignore);
   if (all.some((one) => applied.has(one.timeline) && ignored.has(one.timeline)))
-    throw new StrongroomError("CONFIG_INVALID", "a timeline's erasures are applied and ignored");
+    throw new StrongroomError(
+      "CONFIG_INVALID",
+      "a timeline's erasures cannot be both applied and ignored",
+    );
   if (ignored.has(timeline))
-    throw new StrongroomError("CONFIG_INVALID", "a restore repeats its own timeline's erasures");
+    throw new StrongroomError(
+      "CONFIG_INVALID",
+      "a restore always reapplies the erasures of its own timeline",
+    );
   const erasures = [...(own.base?.erasures ?? [])];
   const known = new Set(erasures.map(idOf));
   for (const name of all) {
@@ -106,8 +114,8 @@ export async function erasuresFor(
 }
 
 /**
- * Those of the other groups' erasures that came after a state. They count even if they reached its
- * group, because the destination may hide that group's newest records.
+ * The other groups' erasures that are newer than a state. They apply even if they also reached this
+ * group, because the destination may be hiding its newest records.
  */
 export function erasuresMissed(listed: readonly Uint8Array[], timeMs: number): Uint8Array[] {
   return listed.filter((one) => readListed(one).order.requestedMs > timeMs);

@@ -1,6 +1,7 @@
 /**
- * A destination can hide its newest records, and what remains is a valid backup. Only a record that
- * is known from elsewhere shows it. The node writes its head to the audit log for this purpose.
+ * Detects a destination that hides its newest records. What remains is still a valid backup, so
+ * only a record known from another source reveals the loss. The node writes its head to the audit
+ * log for this purpose.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -16,13 +17,16 @@ export interface ExpectedHead {
 export function parseExpectedHead(text: string): ExpectedHead {
   const [, number, digest] = /^([1-9]\d{0,8}):([0-9a-f]{16,64})$/.exec(text) ?? [];
   if (digest === undefined)
-    throw new StrongroomError("CONFIG_INVALID", "--expect takes NUMBER:DIGEST from the audit log");
+    throw new StrongroomError(
+      "CONFIG_INVALID",
+      "--expect requires NUMBER:DIGEST from the audit log",
+    );
   return { number: Number(number), digest };
 }
 
 /**
- * Checks that one of the timelines has the record. A pruned record cannot be compared. It counts
- * only in a timeline that the operator has named, because any other one might be older.
+ * Checks that one of the timelines contains the record. A pruned record cannot be compared, so it
+ * is accepted only in a timeline that the operator has specified, because any other might be older.
  * @throws BACKUP_HEAD_HIDDEN, BACKUP_OBJECT_*.
  */
 export async function requireHead(
@@ -37,9 +41,9 @@ export async function requireHead(
       found.push(`timeline ${timeline} ends at record ${head.header.number}`);
     else if (number < (base?.bases[0].writerEpoch ?? 1)) {
       if (named.length === 1 && timeline.startsWith(named[0])) return;
-      found.push(`timeline ${timeline} has pruned it: name the timeline with --timeline`);
+      found.push(`timeline ${timeline} has pruned it: select the timeline with --timeline`);
     } else if ((await reader.record(number)).digest.toString("hex").startsWith(digest)) return;
-    else found.push(`timeline ${timeline} has another one`);
+    else found.push(`timeline ${timeline} has a different record with that number`);
   }
   throw new StrongroomError("BACKUP_HEAD_HIDDEN", `record ${number}: ${found.join(", ")}`);
 }

@@ -1,6 +1,6 @@
 /**
- * Finds a command in the log entries of a backup. The log has the commands that clients sent, so a
- * command that a script called cannot be found. Nor does it tell whether a command succeeded.
+ * Finds a command in a backup's log entries. The log contains the commands that clients sent, so it
+ * does not show commands called by a script, or whether a command succeeded.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -37,8 +37,8 @@ const queueActions = [
 ];
 
 /**
- * @param name - `FLUSHALL`, `FUNCTION`, `FUNCTION FLUSH` or `PurgeQueue`, in any case.
- * @throws CONFIG_INVALID if the log never has such a command.
+ * @param name - `FLUSHALL`, `FUNCTION`, `FUNCTION FLUSH` or `PurgeQueue`; case-insensitive.
+ * @throws CONFIG_INVALID if such a command never appears in the log.
  */
 export function loggedCommands(name: string): Map<number, CommandAccess> {
   const wanted = name.trim().toLowerCase().replace(/\s+/, "|");
@@ -50,7 +50,7 @@ export function loggedCommands(name: string): Map<number, CommandAccess> {
   if (found.length === 0)
     throw new StrongroomError(
       "CONFIG_INVALID",
-      "name a Redis command that writes data, PurgeQueue or DeleteQueue",
+      "specify a Redis command that writes data, PurgeQueue or DeleteQueue",
     );
   return new Map(found.map((spec) => [spec.code, new CommandAccess(spec.name, true, spec)]));
 }
@@ -86,7 +86,7 @@ export async function findCommands(
             found({ index, timeMs, database, command: spec.name.replace("|", " ").toUpperCase() });
           });
         } catch (error) {
-          // No node could apply it either, so an operator has skipped it.
+          // No node could apply it either, so an operator must have skipped it.
           if (!(error instanceof StrongroomError)) throw error;
           source.warn(`entry ${index} cannot be searched: ${error.message}`);
         }

@@ -1,6 +1,6 @@
 /**
- * The log entries of a timeline after one of its bases, in order, with the data keys that they
- * need.
+ * Reads the log entries that follow a base backup in a timeline, in order, together with the data
+ * keys that they need.
  * @module
  */
 import { detachBuffer } from "../../base/bytes.ts";
@@ -10,20 +10,23 @@ import type { ShippedEntry } from "../../formats/backup/entries.ts";
 import { cutFromIn } from "../../formats/codec/control.ts";
 import type { TimelineReader } from "./timeline.ts";
 
-/** The new things of one record. */
+/** The keys and entries that one record adds. */
 export interface Stretch extends Pick<Progress, "timeMs" | "sessions"> {
-  /** Number of the record. */
+  /** The record's number. */
   readonly number: number;
   /** Valid until the reader is closed. */
   readonly keys: readonly DataKey[];
-  /** Unchanged, so still encrypted under a log key. Valid until the next stretch is read. */
+  /** The entries as logged, still encrypted under a log key. Valid until the next batch is read. */
   readonly entries: readonly ShippedEntry[];
-  /** Indexes of the entries that a registration drops. It is always in the same record. */
+  /**
+   * The indexes of entries that a registration drops. The registration is always in the same
+   * record.
+   */
   readonly dropped: ReadonlySet<number>;
 }
 
 /**
- * Ends at the record `last`, or at a gap.
+ * Stops at the record `last`, or at a gap.
  * @throws BACKUP_OBJECT_*, KEK_*, DESTINATION_*.
  */
 export async function* historyAfter(
@@ -46,7 +49,7 @@ export async function* historyAfter(
   }
 }
 
-/** The record is authentic, so the MACs of its registrations need no check. */
+/** The record is authentic, so the MACs of its registrations do not need to be checked. */
 function droppedIn(entries: readonly ShippedEntry[]): Set<number> {
   const dropped = new Set<number>();
   for (const { index, entry } of entries)
@@ -54,7 +57,7 @@ function droppedIn(entries: readonly ShippedEntry[]): Set<number> {
   return dropped;
 }
 
-/** The data keys of a base's store, among others. */
+/** A set of data keys that includes all those used by a base backup's store. */
 export async function keysOfBase(reader: TimelineReader, base: BasePlace): Promise<DataKey[]> {
   const keys: DataKey[] = [];
   for (let number = base.record; number >= base.writerEpoch; number--) {
@@ -66,8 +69,8 @@ export async function keysOfBase(reader: TimelineReader, base: BasePlace): Promi
 }
 
 /**
- * Adds keys to a keystore. A later key replaces one with the same id: the entry that added the
- * earlier one was lost in a recovery.
+ * Adds keys to a keystore. A later key replaces one with the same id, because the entry that added
+ * the earlier key was lost in a recovery.
  */
 export function addKeys(keystore: Keystore, keys: readonly DataKey[]): void {
   for (const { keyId, purpose, raw } of keys) {

@@ -1,6 +1,6 @@
 /**
- * Finds timelines and records by their names, for readers and for the writer. Hazard: anybody who
- * can write to the destination can add names, and none of them may hide a record.
+ * Finds timelines and records by name, for both readers and the writer. Hazard: anyone who can
+ * write to the destination can add names, and no such name may hide a record.
  * @module
  */
 import {
@@ -19,14 +19,17 @@ export interface Lister {
   readonly signal: AbortSignal;
 }
 
-/** The groups that have any object, ascending. @throws DESTINATION_*, as all functions here. */
+/**
+ * The groups that have objects, in ascending order. @throws DESTINATION_*, as do all functions
+ * here.
+ */
 export async function groupsAt({ objects, signal }: Lister): Promise<number[]> {
   const names = await objects.folders("", { signal });
   const groups = names.filter((name) => /^(0|[1-9]\d{0,3})$/.test(name)).map(Number);
   return groups.sort((one, other) => one - other);
 }
 
-/** The timelines of a group that have any object. */
+/** A group's timelines that have at least one object. */
 export async function timelinesOf({ objects, signal }: Lister, group: number) {
   const names = await objects.folders(groupPrefix(group), { signal });
   const timelines = names.filter((name) => /^[0-9a-f]{32}$/.test(name));
@@ -47,7 +50,7 @@ export async function recordNumbers(
   });
 }
 
-/** The number of the newest record; 0 if there is none. */
+/** The number of the newest record, or 0 if there is none. */
 export async function headNumberOf(lister: Lister, place: TimelineName): Promise<number> {
   const [newest] = await recordNumbers(lister, place, headListingMax);
   return newest ?? (await recordNumbers(lister, place))[0] ?? 0;

@@ -1,7 +1,7 @@
 /**
- * Finds out which states of a timeline can be restored. The head and the newest base tell it. If
- * one of them is corrupted, the reader goes back to an older one, so that earlier times stay within
- * reach.
+ * Determines which states of a timeline can be restored, from its head and its newest base backup.
+ * If either is corrupted, the reader falls back to an older one, so that earlier times can still be
+ * restored.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -10,7 +10,7 @@ import { orCorruption } from "./source.ts";
 import type { OpenedRecord, TimelineReader } from "./timeline.ts";
 
 /**
- * The key of the newest writer epoch may be lost. A writer epoch has a record for each second of an
+ * The newest writer epoch's key may be lost, and an epoch can have one record per second for an
  * hour.
  */
 const stepsBackMax = 10_000;
@@ -19,17 +19,19 @@ export interface Overview {
   readonly reader: TimelineReader;
   /** The newest record that can be read. */
   readonly head: OpenedRecord;
-  /** The error of a newer record; null if there is none. */
+  /** The error from a newer record, or null if there is none. */
   readonly headCorruption: StrongroomError | null;
-  /** The newest base that can be read; null if the timeline has none. */
+  /** The newest readable base backup, or null if the timeline has none. */
   readonly base: Base | null;
-  /** The error of a newer base; null if there is none. */
+  /** The error from a newer base backup, or null if there is none. */
   readonly baseCorruption: StrongroomError | null;
-  /** All states from one end of a period to the other can be restored. Oldest first. */
+  /** The periods in which every state can be restored, oldest first. */
   readonly periods: readonly Gap[];
 }
 
-/** The newest record up to `number` that can be read. @throws the error of `number` if none can. */
+/**
+ * The newest readable record up to `number`. @throws the error for `number` if none is readable.
+ */
 async function newestFrom(reader: TimelineReader, number: number) {
   const corruption = await orCorruption(reader.record(number));
   if (!(corruption instanceof StrongroomError)) return { record: corruption, corruption: null };
@@ -90,8 +92,7 @@ export async function overviewOf(reader: TimelineReader): Promise<Overview | nul
 }
 
 /**
- * The node that has written the head; null if its writer epoch is corrupted. @throws as
- * `overviewOf`.
+ * The node that wrote the head, or null if its writer epoch is corrupted. @throws as `overviewOf`.
  */
 export async function authorOfHead({ reader, head }: Overview): Promise<Author | null> {
   const writerEpoch = await orCorruption(reader.record(head.header.writerEpoch));
@@ -100,7 +101,9 @@ export async function authorOfHead({ reader, head }: Overview): Promise<Author |
   return writerEpoch.content.author;
 }
 
-/** The newest state; the state at a time, in ms since 1970; or that after a log entry. */
+/**
+ * The newest state, the state at a time (milliseconds since 1970), or the state after a log entry.
+ */
 export type Target =
   | { readonly by: "newest" }
   | { readonly by: "timeMs" | "index"; readonly value: number };
@@ -108,8 +111,8 @@ export type Target =
 export const renderMs = (ms: number): string => new Date(ms).toISOString();
 
 /**
- * Finds the last base before the target.
- * @returns its position in the list of bases, and the target, which is no longer `newest`.
+ * Finds the last base backup before the target.
+ * @returns its position in the list of bases, and the target with `newest` resolved.
  * @throws BACKUP_NOT_FOUND, BACKUP_TIME_UNAVAILABLE, BACKUP_OBJECT_*.
  */
 export function locate(overview: Overview, target: Target) {

@@ -1,6 +1,6 @@
 /**
- * Decides what a restore or an export takes: one timeline of each group, and one state of each, so
- * that every slot has one owner with all its keys. It reads the backup, and writes nothing.
+ * Plans a restore or an export. It chooses one timeline and one state for each group, so that every
+ * slot has exactly one owner that holds all its keys. It only reads the backup.
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
@@ -17,20 +17,22 @@ import { type Survey, survey } from "./survey.ts";
 import type { Timelines } from "./timeline.ts";
 
 export interface PlanRequest {
-  /** For all groups, or by timeline. With a map, only its timelines are used. */
+  /**
+   * One target for all groups, or one per timeline. With a map, only the timelines in it are used.
+   */
   readonly target: Target | ReadonlyMap<string, Target>;
-  /** Ids, at most one for each group. */
+  /** Timeline ids, at most one per group. */
   readonly timelines: readonly string[];
   readonly expected: readonly ExpectedHead[];
-  /** Accepts that slots have no owner. If `timelines` names any, only they are used. */
+  /** Allows slots without an owner. If `timelines` is not empty, only those timelines are used. */
   readonly partial: boolean;
-  /** Default: an erasure of another timeline stops the restore. */
+  /** By default, an erasure in another timeline aborts the restore. */
   readonly foreignErasures?: ErasureChoices;
 }
 
 /** The state of one group. */
 export interface Cut extends Survey, Ownership, TimelineName {
-  /** All erasures that the backup lists. The state may have done some of them. */
+  /** All erasures that the backup lists. Some may already have been applied to the state. */
   readonly erasures: readonly Uint8Array[];
 }
 
@@ -44,7 +46,7 @@ function onlyOne<T>(candidates: readonly T[], nameOf: (one: T) => TimelineName):
   throw new StrongroomError("BACKUP_TIMELINE_NEEDED", `group ${names[0].group} has ${ids}`);
 }
 
-/** The only timeline among those of one group that can be restored, if there is any. */
+/** The only restorable timeline of a group, if there is one. */
 async function restorable(timelines: Timelines, names: readonly TimelineName[]) {
   const found: { name: TimelineName; reading: Promise<Overview | null> }[] = [];
   for (const name of names) {
@@ -56,8 +58,9 @@ async function restorable(timelines: Timelines, names: readonly TimelineName[]) 
 }
 
 /**
- * One timeline of each group. A named timeline brings those that the other groups were writing.
- * @param isClosed - Take only the named ones, if there are any.
+ * Selects one timeline per group. A specified timeline implies those that the other groups were
+ * writing at the time.
+ * @param isClosed - Use only the specified timelines, if there are any.
  * @throws BACKUP_NOT_FOUND, BACKUP_TIMELINE_*, and as `overviewOf`.
  */
 export async function chooseTimelines(
@@ -94,24 +97,28 @@ type Surveys = Map<number, Survey>;
 const stepsOf = (surveys: Surveys): StepsByGroup =>
   new Map([...surveys].map(([group, { steps }]) => [group, steps]));
 
-/** Drops the groups that others have removed. @throws if a group belongs to another cluster. */
+/**
+ * Drops the groups that were removed from the cluster. @throws if a group is from another cluster.
+ */
 function keepMembers(surveys: Surveys): void {
   for (const [group, { steps }] of [...surveys])
     for (const [other, listed] of readGroupList(steps[steps.length - 1].state.rows)) {
       const database = surveys.get(other)?.overview.head.header.database;
       if (listed.removed) surveys.delete(other);
       else if (database !== undefined && Buffer.from(database).toString("hex") !== listed.cluster)
-        throw incomplete(`the backups of the groups ${group} and ${other} are of two clusters`);
+        throw incomplete(
+          `the backups of groups ${group} and ${other} belong to different clusters`,
+        );
     }
 }
 
-/** Surveys a group again, from the base before. */
+/** Surveys a group again, starting from the previous base backup. */
 async function widened(one: Survey): Promise<Survey> {
   const wider = await survey(one.overview, { by: "index", value: one.index }, one.base);
   return { ...wider, timeMs: one.timeMs };
 }
 
-/** Cuts groups back until their steps fit together. */
+/** Moves groups back to earlier states until their steps are consistent. */
 async function cutBack(surveys: Surveys): Promise<void> {
   for (let misfit = firstMisfit(stepsOf(surveys)); misfit !== null; ) {
     const { group, nth } = misfit;
@@ -123,7 +130,7 @@ async function cutBack(surveys: Surveys): Promise<void> {
   }
 }
 
-/** Why the slots do not have one owner each; null if they do. */
+/** The reason why some slots do not have exactly one owner, or null if all do. */
 function ownerProblem(surveys: Surveys, partial: boolean): string | null {
   const { none, several } = misowned(stepsOf(surveys));
   if (several.includes(1)) return `several groups own the slots ${formatSlots(several)}`;
@@ -139,7 +146,7 @@ function queuesProblem(surveys: Surveys, partial: boolean): string | null {
   return isMember && !partial && !surveys.has(0) ? "no backup has group 0 and its queues" : null;
 }
 
-/** A base shows only the last move of its group. The one before it may be the step too many. */
+/** A base shows only its group's last migration, but the one before may be the premature step. */
 async function fitWithEarlierMoves(surveys: Surveys, partial: boolean): Promise<void> {
   await cutBack(surveys);
   if (surveys.size < 2 || ownerProblem(surveys, partial) === null) return;
@@ -161,17 +168,17 @@ function checkErasuresKnown({ headCorruption, baseCorruption, reader }: Overview
   deviate(reader.source, "unknown-erasures", text);
 }
 
-/** @throws RESTORE_DIFFERS if the newest state is not that of the node's last heartbeat. */
+/** @throws RESTORE_DIFFERS if the newest state is older than the node's last heartbeat. */
 function checkNewest({ head, base, reader }: Overview): void {
   const { gapFrom, timeMs } = head.content;
   if (base === null || gapFrom === null) return;
   const text =
-    `group ${reader.name.group}: the backup lacks the writes from ${renderMs(gapFrom.timeMs)} ` +
-    `on, although its node still ran at ${renderMs(timeMs)}`;
+    `group ${reader.name.group}: the backup is missing the writes since ` +
+    `${renderMs(gapFrom.timeMs)}, although its node was still running at ${renderMs(timeMs)}`;
   deviate(reader.source, "older-state", text);
 }
 
-/** A group may have been added later than the target, or removed before it. */
+/** A group may have been added after the target time, or removed before it. */
 async function surveyAll(overviews: readonly Overview[], { target }: PlanRequest) {
   const surveys: Surveys = new Map();
   const missed: StrongroomError[] = [];
@@ -192,7 +199,7 @@ async function surveyAll(overviews: readonly Overview[], { target }: PlanRequest
 }
 
 /**
- * @returns the cuts, in the order of the groups.
+ * @returns the cuts, ordered by group.
  * @throws BACKUP_*, KEK_*, DESTINATION_*, RESTORE_DIFFERS, RESTORE_INTERRUPTED.
  */
 export async function planRestore(timelines: Timelines, request: PlanRequest): Promise<Cut[]> {
@@ -219,7 +226,7 @@ export async function planRestore(timelines: Timelines, request: PlanRequest): P
     listed.set(overview, await erasuresFor(timelines, overview, foreignErasures));
   const cuts: Cut[] = [];
   for (const [group, one] of surveys) {
-    const back = `group ${group} goes back to ${renderMs(one.timeMs)}, because slots were moving`;
+    const back = `group ${group} goes back to ${renderMs(one.timeMs)} because of a slot migration`;
     if (one.index < (wanted.get(group) as Survey).index) deviate(source, "older-state", back);
     const erasures = [...listed].flatMap(([overview, own]) =>
       overview === one.overview ? own : erasuresMissed(own, one.timeMs),

@@ -1,6 +1,7 @@
 /**
  * Writes an RDB file: `"REDIS" | version, 4 digits | body | 0xff | CRC-64`. The file is plaintext.
- * It has the lowest version that its values allow, so that the most servers load it.
+ * It uses the lowest version that its values allow, so that as many servers as possible can load
+ * it.
  * @module
  */
 import type { DiskFile } from "../../base/ports.ts";
@@ -8,11 +9,11 @@ import { Crc64 } from "../../state/commands/rdb/crc64.ts";
 import { timedHashVersion } from "../../state/commands/rdb/timed-hash.ts";
 import { type RdbSink, rdbOpcode } from "./rdb.ts";
 
-/** That of Redis 7.0, the first with functions. */
+/** The version of Redis 7.0, which is the first to support functions. */
 const versionMin = 10;
 const bufferBytes = 1 << 20;
 
-/** Valkey has its own word since it has its own types. */
+/** Valkey has used its own magic string since it introduced its own types. */
 function headerOf(version: number): Buffer {
   const word = version >= timedHashVersion.valkey ? "VALKEY" : "REDIS";
   return Buffer.from(word + `${version}`.padStart(9 - word.length, "0"));
@@ -20,14 +21,14 @@ function headerOf(version: number): Buffer {
 
 export class RdbFile implements RdbSink {
   version = versionMin;
-  /** Bytes in the file. */
+  /** The size of the file in bytes. */
   bytes = 0;
   private readonly file: DiskFile;
   private readonly buffer = Buffer.alloc(bufferBytes);
   private used = 0;
   private crc = new Crc64();
 
-  /** @param file - Empty. The caller closes it. */
+  /** @param file - Must be empty. The caller closes it. */
   constructor(file: DiskFile) {
     this.file = file;
     this.write(headerOf(versionMin));
@@ -46,7 +47,7 @@ export class RdbFile implements RdbSink {
     }
   }
 
-  /** Ends the file, and makes it durable. */
+  /** Finishes the file and makes it durable. */
   finish(): void {
     this.write(Buffer.of(rdbOpcode.end));
     this.drain();
@@ -58,7 +59,7 @@ export class RdbFile implements RdbSink {
     this.buffer.fill(0);
   }
 
-  /** The checksum covers the header, so it is computed again. */
+  /** The checksum covers the header, so it has to be recomputed. */
   private raiseVersion(): void {
     this.file.write(headerOf(this.version), 0);
     this.crc = new Crc64();

@@ -1,6 +1,6 @@
 /**
- * Encodes a large collection for an RDB file piece by piece, so that it need not fit into memory.
- * Each piece opens the key again, because its pages may have been evicted since the last one.
+ * Encodes a large collection for an RDB file in chunks, so that it does not have to fit in memory.
+ * Each chunk reopens the key, because its pages may have been evicted since the previous chunk.
  * @module
  */
 import { rdbType } from "../../state/commands/rdb/payload.ts";
@@ -14,16 +14,16 @@ import { type Dialect, timedHashVersion, timedTable } from "../../state/commands
 import type { Database, ValueType } from "../../state/keyspace/api.ts";
 import { openStream, type Stream } from "../../state/keyspace/streams/stream.ts";
 
-/** A collection above this size is large. A piece has about this size. */
+/** Collections above this size count as large. It is also the approximate size of a chunk. */
 export const pieceBytes = 1 << 20;
 const pieceElementsMax = 4096;
 
 export interface RdbValue {
   readonly type: number;
-  /** The first version of RDB with this type; 0: any. */
+  /** The first RDB version that supports this type, or 0 if all do. */
   readonly version: number;
   readonly head: readonly Buffer[];
-  /** Each must run as a read of the engine. */
+  /** Each of these must run inside an engine read. */
   readonly pieces: readonly (() => Buffer[])[];
 }
 

@@ -1,6 +1,7 @@
 /**
- * Encodes the data of a replica as the body of an RDB file (rdb.h and rdb.c of Redis 7.0). A value
- * is its DUMP payload without the footer, unless it is a stream, a set or a large collection.
+ * Encodes a replica's data as the body of an RDB file (rdb.h and rdb.c in Redis 7.0). A value is
+ * encoded as its DUMP payload without the footer, unless it is a stream, a set or a large
+ * collection.
  * @module
  */
 import type { Replica } from "../../replica/replica.ts";
@@ -24,15 +25,15 @@ const scanKeys = 256;
 
 export interface RdbSink {
   write(bytes: Uint8Array): void;
-  /** The file has a value that needs this version of RDB. */
+  /** Records that the file contains a value that requires this RDB version. */
   requireVersion(version: number): void;
 }
 
 export interface ExportedState {
   readonly replica: Replica;
-  /** Keys that have expired by then are left out. */
+  /** Keys that have expired by this time are omitted. */
   readonly timeMs: number;
-  /** A group also has keys of slots that are moving, or have moved. */
+  /** A group may also hold keys in slots that are being migrated, or have been. */
   readonly slots: SlotTable;
   /** True for a key that was erased later. */
   readonly isErased: (key: Buffer) => boolean;
@@ -40,18 +41,18 @@ export interface ExportedState {
 
 export class RdbEncoder {
   keys = 0;
-  /** Each group of a cluster has the libraries, and Redis refuses a second one with one name. */
+  /** Every group in a cluster has the libraries, and Redis rejects two with the same name. */
   readonly libraries = new Set<string>();
   private readonly sink: RdbSink;
   private readonly dialect: Dialect;
 
-  /** @param dialect - It matters only for hashes whose fields expire. */
+  /** @param dialect - Matters only for hashes with expiring fields. */
   constructor(sink: RdbSink, dialect: Dialect) {
     this.sink = sink;
     this.dialect = dialect;
   }
 
-  /** Writes a group. After each step it yields the share that is done. @throws STORE_*. */
+  /** Writes a group, and yields the completed fraction after each step. @throws STORE_*. */
   *group(state: ExportedState): Generator<number> {
     const { databases, node } = state.replica;
     const { directory, databaseCount } = databases;
@@ -107,7 +108,7 @@ export class RdbEncoder {
     const type = db.typeOf(key);
     const paged = openPaged(databases.resident, databases.ids[db.number], key, db.nowMs);
     const bytes = paged?.collection.contentBytes ?? 0;
-    // Redis 7.0 does not load the payloads of streams and of small sets.
+    // Redis 7.0 cannot load the payloads of streams and small sets.
     const isOwnForm = type === "stream" || type === "set" || bytes > pieceBytes;
     if (type !== null && type !== "string" && isOwnForm)
       return largeValue({ db, key, bytes }, type, this.dialect);
@@ -120,10 +121,10 @@ export class RdbEncoder {
 
 const noArgs = new Args();
 
-/** Reads at the time of the state. The engine then evicts what was loaded. */
+/** Reads at the time of the restored state. The engine then evicts whatever was loaded. */
 function read<T>({ replica, timeMs }: ExportedState, work: () => T): T {
   let outcome = null as { value: T } | { error: unknown } | null;
-  // The engine would turn an error into a reply for clients.
+  // The engine would turn an exception into an error reply.
   const spec = look(() => {
     replica.databases.nowMs = timeMs;
     try {

@@ -1,7 +1,8 @@
 /**
- * Follows the rows of a group's slots through its commands, without a store. Only the node's own
- * commands change these rows, with one exception: deleting all keys also drops an incoming move.
- * A script can do that unseen. The next command for that row then expects the dropped move.
+ * Tracks a group's slot rows through its commands, without a store. Only the node's internal
+ * commands change these rows, with one exception: deleting all keys also drops an incoming
+ * migration. A script can do that without it showing in the log, in which case the next command for
+ * the row expects the migration to have been dropped.
  * @module
  */
 import type { Point } from "../../formats/backup/content.ts";
@@ -15,7 +16,7 @@ export interface SlotStep {
   /** The state after this entry. */
   readonly index: number;
   readonly state: SlotState;
-  /** The state of the group before the entry; null for the base. */
+  /** The group's state before the entry, or null for the base backup. */
   readonly before: Point | null;
 }
 
@@ -28,12 +29,12 @@ export class SlotHistory {
     this.steps.push({ index, state: new SlotState(new Map(rows)), before: null });
   }
 
-  /** Takes the next command, which is in the entry `index`. */
+  /** Processes the next command, which is in the entry `index`. */
   note(code: number, args: Args, index: number, before: Point): void {
     if (code === movedKeys.code)
       this.apply([{ name: args.text(0), from: args.text(1), to: args.text(2) }]);
     if (code !== slotRows.code || !this.apply(slotRows.parse(args))) return;
-    // An entry is restored whole or not at all.
+    // An entry is restored either completely or not at all.
     if (this.steps[this.steps.length - 1].index === index) this.steps.pop();
     this.steps.push({ index, state: new SlotState(new Map(this.rows)), before });
   }

@@ -1,6 +1,6 @@
 /**
- * A destination as its readers see it. A call without an answer is repeated for minutes, because a
- * restore of several hours must outlast a short outage.
+ * The readers' view of a destination. A request that gets no response is retried for minutes,
+ * because a restore that takes hours must survive a short outage.
  * @module
  */
 
@@ -21,23 +21,26 @@ export interface BackupSource extends Tolerance {
   readonly keks: readonly Kek[];
   readonly primitives: Primitives;
   readonly scheduler: Scheduler;
-  /** Default: that of the system. */
+  /** Defaults to the system clock. */
   readonly clock?: Clock;
-  /** Ends the work with RESTORE_INTERRUPTED. */
+  /** Aborts the work with RESTORE_INTERRUPTED. */
   readonly signal: AbortSignal;
-  /** The time for which one call is repeated. Default: ten minutes. */
+  /** How long one request is retried. Defaults to ten minutes. */
   readonly retryMs?: number | undefined;
-  /** @param part - The share of this step that is done, 0 to 1. */
+  /** @param part - The completed fraction of this step, from 0 to 1. */
   progress(step: string, part: number): void;
-  /** Tells of an outage at once, also if warnings are collected for the result. Default: `warn`. */
+  /**
+   * Reports an outage immediately, even if warnings are collected for the result. Defaults to
+   * `warn`.
+   */
   notify?(text: string): void;
 }
 
 export const retryMsDefault = 600_000;
 const backoff = exponentialBackoff(100, 5000);
-/** An outage is reported when it has lasted for a moment, and then at this interval. */
+/** An outage is first reported after a short delay, and then at regular intervals. */
 const noticeMs = { first: 500, every: 30_000 } as const;
-/** A week of records is too much for the time limit of one listing. */
+/** A week of records cannot be listed within the timeout of one request. */
 const pageNames = 50_000;
 
 /** @throws RESTORE_INTERRUPTED. */
@@ -45,11 +48,13 @@ export function checkSignal({ signal }: Pick<BackupSource, "signal">): void {
   if (signal.aborted) throw new StrongroomError("RESTORE_INTERRUPTED");
 }
 
-/** The call that reports the present outage of each source, so that the others are silent. */
+/**
+ * For each source, the one request that reports the current outage, so that the others stay silent.
+ */
 const reporters = new WeakMap<BackupSource, object>();
 
 /**
- * Repeats `work` while the destination or a KEK does not answer.
+ * Retries `work` while the destination or a KEK is not responding.
  * @throws its last error after `retryMs`; RESTORE_INTERRUPTED.
  */
 export async function withRetries<T>(source: BackupSource, work: () => Promise<T>): Promise<T> {
@@ -87,17 +92,17 @@ export function ask<T>(
   source: BackupSource,
   call: (objects: ObjectStore, options: CallOptions) => Promise<T>,
 ): Promise<T> {
-  // A signal of its own, because Node warns of a signal with many listeners.
+  // Each request gets its own signal, because Node warns about a signal with many listeners.
   const options = () => ({ signal: AbortSignal.any([source.signal]) });
   return withRetries(source, () => call(source.objects, options()));
 }
 
-/** Calls a function of `listing.ts`. @throws as `ask`. */
+/** Calls a function from `listing.ts`. @throws as `ask`. */
 export function listing<T>(source: BackupSource, call: (lister: Lister) => Promise<T>): Promise<T> {
   return ask(source, (objects, { signal = source.signal }) => call({ objects, signal }));
 }
 
-/** The sizes of all objects below a prefix, by name. @throws as `ask`. */
+/** The sizes of all objects under a prefix, by name. @throws as `ask`. */
 export async function sizesBelow(source: BackupSource, prefix: string) {
   const sizes = new Map<string, number>();
   for (let after = ""; ; ) {
@@ -116,12 +121,12 @@ export async function fetchObject(source: BackupSource, name: string): Promise<B
   return object;
 }
 
-/** True for an error about one object. Other objects may still be fine. */
+/** True for an error that concerns a single object. Other objects may still be intact. */
 export function isCorruption(error: unknown): error is StrongroomError {
   return isStrongroomError(error, "BACKUP_OBJECT_DAMAGED", "BACKUP_OBJECT_MISSING");
 }
 
-/** The result of `work`, or its error if that is about one object. */
+/** The result of `work`, or its error if that concerns a single object. */
 export function orCorruption<T>(work: Promise<T>): Promise<T | StrongroomError> {
   return work.catch((error: unknown) => {
     if (!isCorruption(error)) throw error;
@@ -129,7 +134,7 @@ export function orCorruption<T>(work: Promise<T>): Promise<T | StrongroomError> 
   });
 }
 
-/** All timelines that have any object, by group and id. */
+/** All timelines that have objects, sorted by group and id. */
 export async function timelinesAt(source: BackupSource): Promise<TimelineName[]> {
   const found: TimelineName[] = [];
   for (const group of await listing(source, groupsAt))
@@ -147,7 +152,7 @@ export function timelineNamed(all: readonly TimelineName[], id: string): Timelin
   return found[0];
 }
 
-/** Yields the results of `load` in the order of `items`. Up to `ahead` calls run at a time. */
+/** Yields the results of `load` in the order of `items`, with up to `ahead` calls in flight. */
 export async function* inOrder<T, U>(
   items: Iterable<T>,
   ahead: number,
@@ -157,7 +162,7 @@ export async function* inOrder<T, U>(
   try {
     for (const item of items) {
       const result = load(item);
-      // The error is thrown when its turn comes, if the caller gets that far.
+      // The error is thrown when the caller reaches this item, if it gets that far.
       result.catch(() => {});
       loading.push(result);
       if (loading.length >= ahead) yield await (loading.shift() as Promise<U>);

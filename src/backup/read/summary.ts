@@ -1,5 +1,5 @@
 /**
- * Describes the timelines of a destination, for the command line and the library.
+ * Describes the timelines at a destination, for the command line and the library.
  * @module
  */
 import { isStrongroomError, type StrongroomError } from "../../base/errors.ts";
@@ -14,7 +14,7 @@ import type { Timelines } from "./timeline.ts";
 const pointOf = ({ index, timeMs }: Point) => ({ index, time: renderMs(timeMs) });
 const rangeOf = ({ from, to }: Gap) => ({ from: pointOf(from), to: pointOf(to) });
 
-/** The head as `--expect` takes it, and its time. */
+/** The head in the format of `--expect`, and its time. */
 export function headOf({ head: { header, digest, content } }: Overview) {
   return { head: `${header.number}:${digest.toString("hex")}`, headTime: renderMs(content.timeMs) };
 }
@@ -52,7 +52,7 @@ const unread: Summary = {
   activity: "unknown",
 };
 
-/** @returns all timelines, and the errors of those that are corrupted or need another KEK. */
+/** @returns all timelines, and errors for those that are corrupted or need a different KEK. */
 export async function listTimelines(all: Timelines, nowMs: number) {
   const timelines: Listed[] = [];
   const errors: StrongroomError[] = [];

@@ -1,7 +1,8 @@
 /**
- * Reads the entries between a base and the target before anything is written. This finds corruption
- * early, the target's index, the steps of slot migrations, and the entries that an operator has
- * skipped. A skip stands behind its entry, perhaps behind the target, but before the next base.
+ * Reads the entries between a base backup and the target before anything is written. This detects
+ * corruption early, and finds the target's index, the steps of slot migrations, and the entries
+ * that an operator has skipped. A skip is logged after its entry, possibly after the target, but
+ * before the next base backup.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -16,17 +17,17 @@ import { locate, type Overview, type Target } from "./overview.ts";
 import { SlotHistory, type SlotStep } from "./slot-history.ts";
 import { checkSignal, isCorruption } from "./source.ts";
 
-/** The state of one group that a restore writes, and the way to it. */
+/** The state that a restore writes for one group, and how to reach it. */
 export interface Survey extends Point {
   readonly overview: Overview;
   readonly base: BasePlace;
-  /** The index of a skipped entry, and its skip. */
+  /** Maps the index of a skipped entry to its skip. */
   readonly skips: ReadonlyMap<number, Skip>;
-  /** The rows of the slots at the base, and after each later change. */
+  /** The slot rows at the base backup, and after each later change. */
   readonly steps: readonly SlotStep[];
 }
 
-/** Null for any other entry, and for one that no node can apply. */
+/** Null if the entry is not a key change, or if no node can apply it. */
 export function keyChangeIn(entry: Buffer): KeyChange | null {
   const isChange = entry[entryHeaderBytes] === controlOpcodes.keyChange;
   if (!isChange || entryHeaderIn(entry)?.keyId !== 0) return null;
@@ -41,10 +42,10 @@ export function keyChangeIn(entry: Buffer): KeyChange | null {
 
 type Goal = Exclude<Target, { by: "newest" }>;
 
-/** Follows the entries, and notes the last one that belongs to the goal. */
+/** Walks through the entries, and remembers the last one that is within the goal. */
 class Walk {
   point: Point;
-  /** The backup has each entry up to this time. */
+  /** The backup has every entry up to this time. */
   knownMs: number;
   isPast = false;
   lastIndex: number;
@@ -81,7 +82,7 @@ class Walk {
 }
 
 /**
- * @param before - Begin at a base before this one, to learn earlier steps of moves.
+ * @param before - Start at a base backup before this one, to find earlier migration steps.
  * @throws BACKUP_TIME_UNAVAILABLE, BACKUP_NOT_FOUND, BACKUP_OBJECT_*, KEK_*, DESTINATION_*.
  */
 export async function survey(overview: Overview, wanted: Target, before?: BasePlace) {
@@ -104,7 +105,8 @@ async function surveyFrom(
   const { source, name } = reader;
   const unavailable = (why: string) =>
     new StrongroomError("BACKUP_TIME_UNAVAILABLE", `group ${name.group}: ${why}`);
-  if (base === undefined) throw unavailable("the other groups need a state before its first base");
+  if (base === undefined)
+    throw unavailable("the other groups need a state from before its first base backup");
   const { content } = await reader.base(base.record);
   const slots = new SlotHistory(base, content.slotRows);
   using commands = new CommandReader(source.primitives, head.header.database);

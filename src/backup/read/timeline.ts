@@ -1,7 +1,7 @@
 /**
  * Reads and authenticates the objects of one timeline. The destination is not trusted, so no
- * content is returned before it is authenticated. Each error names the object.
- * Format: docs/formats/backup.md.
+ * content is returned until it has been authenticated. Every error identifies the object. See
+ * docs/formats/backup.md for the format.
  * @module
  */
 import { detachBuffer, equalBytes } from "../../base/bytes.ts";
@@ -41,7 +41,7 @@ import {
   withRetries,
 } from "./source.ts";
 
-/** Objects that are loaded at a time. */
+/** The number of objects that are loaded concurrently. */
 export const recordsAhead = 16;
 export const partsAhead = 4;
 
@@ -75,7 +75,7 @@ export class TimelineReader {
     this.name = name;
   }
 
-  /** The number of the newest record; 0 if there is none. */
+  /** The number of the newest record, or 0 if there is none. */
   headNumber(): Promise<number> {
     return listing(this.source, (lister) => headNumberOf(lister, this.name));
   }
@@ -85,7 +85,7 @@ export class TimelineReader {
     return listing(this.source, (lister) => recordNumbers(lister, this.name));
   }
 
-  /** True if there is an object with the name of this record. */
+  /** True if an object with this record's name exists. */
   async has(number: number): Promise<boolean> {
     const name = recordName(this.name, number);
     return (await ask(this.source, (objects, options) => objects.get(name, options))) !== null;
@@ -105,7 +105,7 @@ export class TimelineReader {
     let keys: WriterEpochKey[] = [];
     const load = async (): Promise<void> => {
       keys = await Promise.all(names.map((name) => this.loadKey(name)));
-      // One KEK that answers is enough.
+      // One responding KEK is enough.
       const waiting = keys.find(({ error }) => error?.code === "KEK_UNAVAILABLE");
       if (waiting !== undefined && keys.every(({ key }) => key === null)) throw waiting.error;
     };
@@ -126,7 +126,7 @@ export class TimelineReader {
     } catch (cause) {
       if (!isStrongroomError(cause) || !/^(KEK|BACKUP_OBJECT)_/.test(cause.code)) throw cause;
       const error =
-        cause.code === "KEK_WRONG" ? corrupted(name, "its KEK does not open it") : cause;
+        cause.code === "KEK_WRONG" ? corrupted(name, "its KEK cannot unwrap it") : cause;
       return { name, object, key: null, error };
     }
   }
@@ -158,17 +158,17 @@ export class TimelineReader {
     const prefix = writerEpochPrefix(this.name, "keys", writerEpoch);
     if (keys.length === 0)
       return new StrongroomError("BACKUP_OBJECT_MISSING", `${prefix}*, the key of ${name}`);
-    // The id comes from the destination.
+    // The id comes from the destination, so it is not trusted.
     const wrappedKeys = keys.map(
       (one) => `${one.name} by ${printable(one.object?.wrap.kekId ?? "")}`,
     );
     return new StrongroomError(
       "KEK_WRONG",
-      `the backup key is wrapped in ${wrappedKeys.join(", ")}`,
+      `the backup key is wrapped by ${wrappedKeys.join(", ")}`,
     );
   }
 
-  /** @throws as `record`, also if the record is no base. */
+  /** @throws as `record`, and also if the record is not a base backup. */
   async base(number: number): Promise<OpenedRecord & { readonly content: Base }> {
     const { content, ...rest } = await this.record(number);
     if (content.kind !== "base")
@@ -176,7 +176,7 @@ export class TimelineReader {
     return { ...rest, content };
   }
 
-  /** The records from `first` to `last`. @throws as `record`, also for a broken chain. */
+  /** The records from `first` to `last`. @throws as `record`, and also if the chain is broken. */
   async *records(first: number, last: number): AsyncGenerator<OpenedRecord> {
     let before: OpenedRecord | null = null;
     for await (const record of inOrder(numbers(first, last), recordsAhead, (n) => this.record(n))) {
@@ -190,7 +190,7 @@ export class TimelineReader {
   checkLink(before: OpenedRecord, { header }: OpenedRecord): void {
     if (equalBytes(before.digest, header.previous)) return;
     const [one, next] = [before.header, header].map(({ number }) => recordName(this.name, number));
-    throw corrupted(one, `${next} follows another record`);
+    throw corrupted(one, `${next} follows a different record`);
   }
 
   /** The plaintext of a part. @throws BACKUP_OBJECT_*, DESTINATION_*. */
@@ -223,7 +223,7 @@ export class TimelineReader {
   }
 }
 
-/** For a text from the destination, which must not control the terminal. */
+/** Sanitizes a string from the destination, so that it cannot control the terminal. */
 export const printable = (text: string): string => text.replace(/[^\x20-\x7e]/g, "?");
 
 /** Opens each timeline once, and closes all of them together. */

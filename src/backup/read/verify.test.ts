@@ -1,4 +1,5 @@
-// Goal: a check names added objects and missing groups. Added objects hide nothing.
+// Goal: verification reports added objects and missing groups, and added objects cannot hide
+// anything.
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { recordName, recordNumberMax, timelinePrefix } from "../../formats/backup/names.ts";

@@ -1,8 +1,8 @@
 /**
- * Checks a timeline without restoring it: the keys, the chain of records, and that each part exists
- * with its size. A full check also decrypts all parts, and follows the digest of the log. It goes
- * on after corruption, to name every object that is affected, and every object that no record
- * names.
+ * Verifies a timeline without restoring it. It checks the keys, the chain of records, and that
+ * every part exists and has the right size. A full check also decrypts all parts and follows the
+ * log digest. It continues after finding corruption, so that it can list every affected object and
+ * every object that no record refers to.
  * @module
  */
 import { detachBuffer, equalBytes } from "../../base/bytes.ts";
@@ -38,12 +38,12 @@ export interface Verified {
   readonly overview: Overview | null;
   readonly records: number;
   readonly parts: number;
-  /** The plaintext of the parts. */
+  /** The total plaintext size of the parts. */
   readonly bytes: number;
   readonly problems: readonly Problem[];
   /**
-   * Objects that no restore reads. A node leaves such objects during an upload, after a crash, and
-   * until it has pruned them. Somebody else may have added them, too.
+   * Objects that no restore would read. A node leaves such objects behind during an upload, after a
+   * crash, and until it prunes them. Someone else may also have added them.
    */
   readonly unused: readonly string[];
 }
@@ -69,7 +69,9 @@ class Verification {
     this.isFull = isFull;
   }
 
-  /** Notes the first error about each object. @throws any other error. */
+  /**
+   * Records the first error for each object. @throws errors that do not concern a single object.
+   */
   report(error: unknown): void {
     if (!isCorruption(error) && !isStrongroomError(error, "KEK_WRONG")) throw error;
     const { code, detail } = error;
@@ -82,7 +84,7 @@ class Verification {
     const { source, name } = reader;
     this.sizes = await sizesBelow(source, timelinePrefix(name));
     this.first = base?.bases[0].writerEpoch ?? 1;
-    // Only an authentic record tells how many must exist.
+    // Only an authentic record can establish how many records must exist.
     const sure = head.header.number;
     const later = sure < last ? (await reader.numbers()).filter((one) => one > sure) : [];
     const all = [...numbers(this.first, sure), ...later.reverse()];
@@ -109,7 +111,7 @@ class Verification {
     });
   }
 
-  /** Without the timelines of the other groups, a restore lacks their slots. */
+  /** Without the other groups' timelines, a restore would be missing their slots. */
   private async checkOtherGroups(base: Base | null): Promise<void> {
     const { source, name } = this.reader;
     if (base === null || base.others.length === 0) return;
@@ -123,7 +125,7 @@ class Verification {
     }
   }
 
-  /** @param kept - The record of the oldest base whose parts must exist. */
+  /** @param kept - The record of the oldest base backup whose parts must exist. */
   private async check(record: OpenedRecord, before: OpenedRecord | undefined, kept: number) {
     const { header, content } = record;
     this.writerEpochs.add(header.writerEpoch);
@@ -142,7 +144,7 @@ class Verification {
   }
 
   /**
-   * A given KEK that opens some writer epochs must open all. It may be the only one that is left.
+   * A KEK that opens some writer epochs must open all of them, because it may be the only one left.
    */
   private async checkWrappers(): Promise<void> {
     const { source, name } = this.reader;
@@ -168,7 +170,7 @@ class Verification {
     }
     const last = entries.at(-1)?.entry;
     if (last && !equalBytes(logDigestOf(last, reader.source.primitives.sha256), content.logDigest))
-      throw corrupted(recordName(reader.name, number), "its entries have another digest");
+      throw corrupted(recordName(reader.name, number), "its entries have a different digest");
   }
 
   private async checkParts(kind: "data" | "entries", parts: readonly Part[], open: boolean) {
@@ -195,7 +197,7 @@ class Verification {
   }
 }
 
-/** @throws DESTINATION_*, RESTORE_INTERRUPTED; KEK_* unless the KEK is simply another one. */
+/** @throws DESTINATION_*, RESTORE_INTERRUPTED; KEK_* unless it is simply the wrong KEK. */
 export async function verifyTimeline(reader: TimelineReader, isFull: boolean): Promise<Verified> {
   for (;;) {
     const check = new Verification(reader, isFull);
@@ -203,7 +205,7 @@ export async function verifyTimeline(reader: TimelineReader, isFull: boolean): P
     const last = await reader.headNumber();
     const overview = await read();
     if (overview !== null) await check.run(overview, last);
-    // A running node may have pruned meanwhile.
+    // A running node may have pruned objects in the meantime.
     const oldestOf = (one: Overview | null) => one?.base?.bases[0].record ?? 0;
     if (check.problems.size > 0 && oldestOf(await read()) > oldestOf(overview)) continue;
     const { records, bytes, parts, unused } = check;

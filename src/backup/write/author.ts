@@ -1,6 +1,6 @@
 /**
- * Tells who writes a timeline. Hazard: a copy of a database shares its destination, and must not
- * take the timeline of the running original for its own, or for an old one.
+ * Determines which node writes a timeline. Hazard: a copy of a database shares its destination, and
+ * must not mistake the running original's timeline for its own or for an old one.
  * @module
  */
 import { firstGeneration } from "../../control/document.ts";
@@ -17,7 +17,7 @@ import {
   readHead,
 } from "./writer-epochs.ts";
 
-/** A running writer's newest record is younger than this, with room for clocks that differ. */
+/** A running writer's newest record is younger than this, allowing for clock skew. */
 const freshMsMax = idleMsMax + 5000;
 
 export function authorOf(replica: Replica): Author {
@@ -33,13 +33,13 @@ export function authorOf(replica: Replica): Author {
   };
 }
 
-/** The head of a timeline that a node in another directory may still write. */
+/** The head of a timeline that a node in another directory may still be writing. */
 export interface OtherWriter {
   readonly head: ReadRecord;
   readonly about: string;
 }
 
-/** @returns null if this directory has written the head, or if its writer has stopped. */
+/** @returns null if this directory wrote the head, or if its writer has stopped. */
 export async function otherWriter(
   replica: Replica,
   reader: Reader,
@@ -58,9 +58,9 @@ export async function otherWriter(
 }
 
 /**
- * A recovery waits 33 s after the last leader. So a fresh record from before it shows that the
- * recovered node is a clone in another etcd, and that its original still runs.
- * @returns a description of the timeline; null if it has no such head.
+ * A recovery waits 33 s after the last leader. A recent record from before the recovery therefore
+ * shows that the recovered node is a clone in another etcd, and that its original is still running.
+ * @returns a description of the timeline, or null if it has no such head.
  */
 export async function originalOfClone(replica: Replica, reader: Reader, head: ReadRecord) {
   const { clock, keeper, options } = replica.node;
@@ -82,7 +82,7 @@ export async function originalOfClone(replica: Replica, reader: Reader, head: Re
 export async function describeOther(reader: Reader, name: TimelineName, nowMs: number) {
   try {
     const head = await readHead(reader, name);
-    if (head === null) return { text: "it has no record", isLive: false };
+    if (head === null) return { text: "it has no records", isLive: false };
     const text = describeTimeline(head.content, await readAuthor(reader, head));
     return { text, isLive: activityOf(head.content, nowMs) === "live" };
   } catch (error) {

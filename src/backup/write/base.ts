@@ -1,7 +1,7 @@
 /**
- * One attempt to take a base: writer epoch, link the store's files, upload the segments that the
- * destination lacks, and append the record. A failed attempt leaves its complete segments to the
- * next one.
+ * One attempt to take a base backup. It starts a writer epoch, hard-links the store's files,
+ * uploads the segments that the destination does not have yet, and appends the record. If it fails,
+ * the next attempt reuses the segments that were uploaded completely.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -18,22 +18,24 @@ import type { Shipper } from "./shipper.ts";
 import { segmentName } from "./timeline.ts";
 
 const partBytes = 4 << 20;
-/** While the entries are late, a part waits so long, and leaves the link to them. */
+/** While the entries lag, each part waits up to this long to leave them the bandwidth. */
 const yieldMsMax = 1000;
 
 export interface BasePlan {
-  /** False: the present writer epoch continues if no KEK answers. */
+  /** If false, the current writer epoch continues when no KEK responds. */
   readonly needsWriterEpoch: boolean;
   readonly keepMs: number;
-  /** The time before which an operator wants nothing to stay; null: nobody asked. */
+  /**
+   * The time before which an operator wants everything pruned, or null if there is no such request.
+   */
   readonly pruneBeforeMs: () => number | null;
   /** No client has changed the data after this time. */
   readonly lastWriteMs: () => number;
   readonly others: () => readonly TimelineName[];
   readonly erasures: () => readonly Uint8Array[];
-  /** True while the entries are later than usual. */
+  /** True while the entries lag more than usual. */
   readonly isBehind: () => boolean;
-  /** Called when the state of the base is chosen. */
+  /** Called once the state that the base backup will contain has been fixed. */
   readonly linked: () => void;
   /** Buffers for parts. */
   readonly free: Buffer[];
@@ -41,13 +43,13 @@ export interface BasePlan {
 
 export class BaseAttempt {
   readonly task: Task;
-  /** True while the attempt may have links. */
+  /** True while the attempt may hold hard links. */
   hasLinks = false;
   private readonly chain: Chain;
   private readonly shipper: Shipper;
   private readonly plan: BasePlan;
   private readonly links: Links;
-  /** The linked segments that are not encrypted yet. */
+  /** The linked segments that have not been encrypted yet. */
   private readonly left = new Set<ManifestSegment>();
 
   constructor(chain: Chain, shipper: Shipper, plan: BasePlan) {
@@ -63,7 +65,7 @@ export class BaseAttempt {
     return [...this.left].reduce((sum, { length }) => sum + length, 0);
   }
 
-  /** Size of the segments that the store has deleted, and that the links keep on the disk. */
+  /** The size of the segments that the store has deleted but the links keep on disk. */
   get deadBytes(): number {
     const dead = [...this.left].filter(({ number }) => this.links.isDead(number));
     return dead.reduce((sum, { length }) => sum + length, 0);
@@ -84,7 +86,7 @@ export class BaseAttempt {
       links.remove();
       this.hasLinks = false;
     }
-    // The writer epochs of these entries may have keys that the store needs.
+    // The writer epochs of these entries may hold keys that the store needs.
     if (chain.progress.lastIndex < state.index) await task.awaiting(this.shipper.drain());
     return chain.turns.run(() => this.append(state, writerEpoch));
   }
@@ -92,7 +94,7 @@ export class BaseAttempt {
   private async beginWriterEpoch(): Promise<number> {
     const { chain, plan, task } = this;
     task.signal.throwIfAborted();
-    // The writer epoch that begins a timeline or a gap has nothing before it that could be pruned.
+    // A writer epoch that starts a timeline or a gap has nothing before it that could be pruned.
     if (chain.isSkip && !plan.needsWriterEpoch) return chain.writerEpoch.number;
     try {
       await chain.newWriterEpoch(plan.needsWriterEpoch ? "needed" : "optional");
@@ -102,7 +104,7 @@ export class BaseAttempt {
     return chain.writerEpoch.number;
   }
 
-  /** A bucket's rule for expiry deletes old parts, although a new base would name them. */
+  /** A bucket's lifecycle rule may have deleted old parts that a new base backup would refer to. */
   private async forgetMissing(): Promise<void> {
     const { objects, replica } = this.task.context;
     const { place, segments } = this.chain.timeline;
@@ -154,7 +156,9 @@ export class BaseAttempt {
     await Promise.all(noted);
   }
 
-  /** Resolves once the segment is read. `noted` follows after its parts have been uploaded. */
+  /**
+   * Resolves once the segment has been read. `noted` resolves when its parts have been uploaded.
+   */
   private async upload({ number, headerMac, length }: ManifestSegment, uploads: Parts) {
     const path = this.links.pathOf(number);
     const file = this.task.context.replica.node.disk.open(path, { mode: "read" });
@@ -173,14 +177,16 @@ export class BaseAttempt {
     }
     const segment = { number, headerMac, parts: added.map(({ part }) => part) };
     const noted = Promise.all(added.map(({ stored }) => stored)).then((stored) => {
-      // After the end of the attempt, another base may have let these parts be pruned.
+      // Once the attempt is over, another base backup may have allowed these parts to be pruned.
       if (!stored.includes(false) && !this.task.signal.aborted)
         this.chain.timeline.segments.set(segmentName(headerMac, length), segment);
     });
     return { noted };
   }
 
-  /** Entries are of no use before a base that begins a timeline or ends a gap. */
+  /**
+   * Entries are useless until the base backup that starts a timeline or closes a gap is complete.
+   */
   private letEntriesPass(): Promise<void> {
     const { task, plan, chain } = this;
     const endMs = task.monotonicMs + yieldMsMax;
@@ -195,7 +201,7 @@ export class BaseAttempt {
     const { node } = task.context.replica;
     const pruneBeforeMs = plan.pruneBeforeMs();
     task.signal.throwIfAborted();
-    // The data is still that of the operator's time, so no older base is needed for that time.
+    // The data has not changed since the requested time, so no older base is needed to restore it.
     const isQuiet = pruneBeforeMs !== null && plan.lastWriteMs() <= pruneBeforeMs;
     const fromMs = Math.max(pruneBeforeMs ?? 0, timeline.bases[0]?.timeMs ?? state.timeMs);
     const to = { index: state.index, timeMs: Math.min(state.timeMs, isQuiet ? fromMs : Infinity) };

@@ -1,5 +1,5 @@
 /**
- * Decides when the leader takes a base, and answers those who wait for one.
+ * Decides when the leader takes a base backup, and responds to the callers that wait for one.
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
@@ -15,10 +15,12 @@ import { isBaseDue } from "./retention.ts";
 import type { Shipper } from "./shipper.ts";
 import { wallTimeOf } from "./wall-time.ts";
 
-/** Dead segments are uploaded first, so they may exceed log retention for a moment. */
+/** Dead segments are uploaded first, so they may briefly exceed the log retention limit. */
 const excessMsMax = 3000;
 const usualLagMsMax = 1300;
-/** A purge of the wrapped copies of a retired key that takes longer has a problem. */
+/**
+ * A purge of a retired key's wrapped copies is reported as a failure if it takes longer than this.
+ */
 const purgeMsMax = 600_000;
 
 interface Request {
@@ -31,7 +33,7 @@ interface Request {
 export class Bases {
   /** The attempt that is in progress. */
   attempt: BaseAttempt | null = null;
-  /** Number of the attempts that have chosen their state. */
+  /** The number of attempts that have linked the store's files. */
   linkings = 0;
   readonly others: OtherGroups;
   private readonly context: BackupContext;
@@ -39,10 +41,10 @@ export class Bases {
   private readonly settings: Pick<GroupBackup, "keepMs" | "erasures">;
   private readonly free: Buffer[] = [];
   private readonly requests = new Set<Request>();
-  /** True if a base is due although nobody waits for it. */
+  /** True if a base backup is due although no caller is waiting for it. */
   private isWanted = false;
   private withinRetentionMs = 0;
-  /** Number of the writes of clients, and a time after the last one. */
+  /** The number of client writes, and a time that is not earlier than the last one. */
   private writes = { count: -1, timeMs: 0 };
 
   constructor(context: BackupContext, logRetention: LogRetention, settings: Bases["settings"]) {
@@ -52,7 +54,7 @@ export class Bases {
     this.others = new OtherGroups(context.replica.node);
   }
 
-  /** Resolves with the next base that begins after the call. */
+  /** Resolves with the next base backup that starts after this call. */
   request(pruneBeforeMs: number | null): Promise<BasePlace> {
     return new Promise((resolve, reject) => {
       const sinceMs = this.context.replica.node.clock.monotonicMs();
@@ -66,7 +68,10 @@ export class Bases {
     this.context.jobs.base.tick();
   }
 
-  /** Fails the requests of this age. Their base is still taken, but deletes nothing for them. */
+  /**
+   * Rejects requests that are at least this old. Their base is still taken, but nothing is pruned
+   * for them.
+   */
   refuse(error: Error, ageMsMin = 0): void {
     const nowMs = this.context.replica.node.clock.monotonicMs();
     for (const request of this.requests) {
@@ -77,12 +82,12 @@ export class Bases {
     }
   }
 
-  /** Ends the present attempt, which removes its links. The next one follows at once. */
+  /** Aborts the current attempt, which removes its links. The next attempt starts immediately. */
   restart(): void {
-    this.attempt?.task.abort(new StrongroomError("BACKUP_BASE_WAITS", "it begins again"));
+    this.attempt?.task.abort(new StrongroomError("BACKUP_BASE_WAITS", "it is being restarted"));
   }
 
-  /** Call it a few times per second. */
+  /** Must be called a few times per second. */
   tick(): void {
     const { logRetention } = this;
     const nowMs = this.context.replica.node.clock.monotonicMs();
@@ -100,7 +105,7 @@ export class Bases {
     const { replica, counts } = this.context;
     const { proposer, machine } = replica;
     const count = proposer.written - counts.rowWrites;
-    // A write counts when it is proposed, and has its time when it is applied.
+    // A write is counted when it is proposed, but its time is known only once it is applied.
     if (count !== this.writes.count || this.writes.timeMs === Number.POSITIVE_INFINITY)
       this.writes = {
         count,
@@ -113,7 +118,7 @@ export class Bases {
     const { base, bases, bytesSinceBase } = timeline;
     const { node, control } = this.context.replica;
     if (base === null || timeline.needsBase || this.isWanted || this.requests.size > 0) return true;
-    // Another version may replay the entries differently.
+    // A different version may replay the entries differently.
     if (base.version !== node.version || base.featureLevel !== control.featureLevel) return true;
     if (base.generation !== node.keeper.document.generation) return true;
     const isListed = (one: (typeof base.others)[0]): boolean =>
@@ -124,7 +129,7 @@ export class Bases {
     return isBaseDue(task.timeMs - base.timeMs, bytesSinceBase, this.settings.keepMs);
   }
 
-  /** Takes bases while one is due. @param taken - Called after each base. */
+  /** Takes base backups for as long as one is due. @param taken - Called after each one. */
   async run(chain: Chain, shipper: Shipper, taken: (place: BasePlace) => void): Promise<void> {
     const { task } = chain;
     while (this.isDue(chain)) {

@@ -1,6 +1,6 @@
 /**
- * Keeps copies of the newest entries that this node has appended, so that the backup need not read
- * the log. An entry that does not fit is left out: the shipper then reads it from the log.
+ * Keeps copies of the newest entries that this node has appended, so that the backup does not have
+ * to read the log. If an entry does not fit, the shipper reads it from the log instead.
  * @module
  */
 import { Queue } from "../../base/queue.ts";
@@ -8,20 +8,20 @@ import type { EntryTap } from "../../replica/propose/proposer-ports.ts";
 
 const ringBytes = 16 << 20;
 const entriesMax = 32_768;
-/** From this share of either limit on, a record must not wait for its time. */
+/** Once this fraction of either limit is used, the next record is uploaded immediately. */
 const urgentShare = 1 / 4;
 
 interface Copy {
   readonly batch: object;
   readonly timeMs: number;
-  /** Offset in the ring; -1: it did not fit. */
+  /** The offset in the ring buffer, or -1 if the entry did not fit. */
   readonly at: number;
   readonly bytes: number;
   index: number;
 }
 
 export class Capture implements EntryTap {
-  /** Space that all durable entries since the start have taken in the log, in bytes. */
+  /** The log space that all durable entries have used since startup, in bytes. */
   loggedBytes = 0;
   private readonly ring = Buffer.allocUnsafeSlow(ringBytes);
   private readonly pending: Copy[] = [];
@@ -33,7 +33,7 @@ export class Capture implements EntryTap {
   private readonly wake: () => void;
 
   /**
-   * @param overheadBytes - Space that the log may need for an entry beside its bytes.
+   * @param overheadBytes - The log space that an entry may need in addition to its own bytes.
    * @param wake - Called when `isUrgent` becomes true.
    */
   constructor(overheadBytes: number, wake: () => void) {
@@ -45,7 +45,7 @@ export class Capture implements EntryTap {
     return this.bytes >= ringBytes * urgentShare || this.durable.length >= entriesMax * urgentShare;
   }
 
-  /** The space in the log of an entry with this length. */
+  /** The log space used by an entry of this length. */
   costOf(bytes: number): number {
     return bytes + this.overheadBytes;
   }

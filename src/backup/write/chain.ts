@@ -1,7 +1,7 @@
 /**
- * Appends records to a timeline, one at a time. Each name can be created once, so of two writers
- * only one continues the chain. After any failure it is unknown what the head is: the task ends,
- * and the next one reads the head and writer epochs again.
+ * Appends records to a timeline, one at a time. Each name can be created only once, so if there are
+ * two writers, only one of them continues the chain. After any failure the head is unknown, so the
+ * upload attempt is aborted, and the next one rereads the head and starts a new writer epoch.
  * @module
  */
 
@@ -22,8 +22,8 @@ import type { Timeline } from "./timeline.ts";
 import { keksOfKeyring, wrapKey } from "./wrapped-keys.ts";
 
 /**
- * Entries wait for a writer epoch. So a slow KEK gets its wrapped key later, if another one has
- * answered. The time doubles while none answers in time.
+ * Entries wait while a writer epoch starts, so a slow KEK wraps the key later if another KEK has
+ * responded. The timeout doubles each time that none responds in time.
  */
 const kekTimeoutMs = exponentialBackoff(700, 5600);
 
@@ -34,8 +34,8 @@ interface OwnWriterEpoch {
 }
 
 /**
- * `optional`: give up soon if no KEK answers. `skip`: go on after the applied entry, which begins a
- * timeline or a gap.
+ * `optional` gives up quickly if no KEK responds. `skip` continues after the last applied entry,
+ * which starts a timeline or a gap.
  */
 export type WriterEpochMode = "optional" | "needed" | "skip";
 
@@ -57,9 +57,9 @@ export function noteInRow(
 export class Chain {
   readonly task: Task;
   readonly timeline: Timeline;
-  /** Every change of the timeline runs in a turn. */
+  /** Serializes all changes to the timeline. */
   readonly turns = new TurnQueue();
-  /** Called if a writer epoch lacks the wrapped copy of a KEK. */
+  /** Called if a writer epoch's key has not been wrapped by every KEK. */
   onMissingWrap: () => void = () => {};
   /** True from a writer epoch that skips entries until the next writer epoch or base. */
   isSkip = false;
@@ -73,21 +73,21 @@ export class Chain {
     this.appendedMs = task.monotonicMs;
   }
 
-  /** The present writer epoch. Call `newWriterEpoch` first. */
+  /** The current writer epoch. `newWriterEpoch` must have been called first. */
   get writerEpoch(): Omit<OwnWriterEpoch, "key"> {
-    assert(this.own !== null, "a record without a writer epoch");
+    assert(this.own !== null, "a record requires a writer epoch");
     return this.own;
   }
 
   /** The fields that the next record repeats, unless it changes them. */
   get progress(): Progress {
-    assert(this.timeline.progress !== null, "a timeline without a record");
+    assert(this.timeline.progress !== null, "the timeline has no records yet");
     return this.timeline.progress;
   }
 
-  /** Appends entries or a base under the present writer epoch. */
+  /** Appends entries or a base backup under the current writer epoch. */
   async append(content: Content): Promise<void> {
-    assert(this.own !== null, "a record without a writer epoch");
+    assert(this.own !== null, "a record requires a writer epoch");
     const { number, key } = this.own;
     await this.orEnd(this.put({ ...content, usedWriterEpoch: number }, number, key));
     if (content.kind === "base") this.isSkip = false;
@@ -106,7 +106,7 @@ export class Chain {
     const { task, timeline } = this;
     const { primitives, random } = task.context.replica.node;
     const { place } = timeline;
-    // The key is zeroed after the end of the task.
+    // The key is zeroed once the scope is aborted.
     task.signal.throwIfAborted();
     if (task.monotonicMs - this.appendedMs > 2 * silentMsMax)
       throw new StrongroomError("BACKUP_CONFLICT", "the writer was paused");
@@ -121,8 +121,8 @@ export class Chain {
   }
 
   /**
-   * Begins a new backup key, and notes the writer epoch in the group's row.
-   * @throws KEK_*: nothing has changed. After any other error the task has ended.
+   * Starts a writer epoch with a new backup key, and records it in the group's row.
+   * @throws KEK_*, in which case nothing has changed. Any other error also aborts the scope.
    */
   async newWriterEpoch(mode: WriterEpochMode): Promise<void> {
     const { task, timeline } = this;
@@ -155,7 +155,7 @@ export class Chain {
     }
   }
 
-  /** Copies the keys that are not retired into `keys`, all in this tick. */
+  /** Copies all keys that are not retired into `keys`, synchronously. */
   private dataKeys(keys: DataKey[], retired: readonly number[]): Promise<unknown>[] {
     const { node } = this.task.context.replica;
     const held = node.keystore.list();
@@ -191,7 +191,7 @@ export class Chain {
     const made: Awaited<ReturnType<typeof wrapKey>>[] = [];
     const errors: Error[] = [];
     for (const kek of keks) {
-      // A slow KEK may still use its copy when the writer epoch is over.
+      // A slow KEK may still be using its copy after the writer epoch has ended.
       const copy = Buffer.alloc(keyBytes, key);
       void wrapKey({ ...timeline.place, writerEpoch }, copy, kek, node.random)
         .then(

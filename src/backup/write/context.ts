@@ -1,5 +1,6 @@
 /**
- * The parts that the tasks of a backup's writer share, and the means to wait and to upload.
+ * The state that all parts of the backup writer share, and the cancellation scope in which they
+ * wait and upload.
  * @module
  */
 
@@ -14,7 +15,7 @@ import type { Capture } from "./capture.ts";
 import { wallTimeOf } from "./wall-time.ts";
 import type { Reader } from "./writer-epochs.ts";
 
-/** After this long without success the writer reads the head again, because pruning frees names. */
+/** After this long without success, the writer rereads the head, because pruning frees up names. */
 export const silentMsMax = 90_000;
 const uploadBackoff = exponentialBackoff(50, 1000);
 const diskFullRetryMs = 50;
@@ -27,7 +28,7 @@ export function firstError(jobs: readonly Job[], ms = 0): Error | null {
   return jobs.map((job) => job.errorOlderThan(ms)).find((error) => error !== null) ?? null;
 }
 
-/** The parts that exist as long as the replica serves. */
+/** The parts that exist for as long as the replica is serving. */
 export interface BackupContext {
   readonly replica: Replica;
   readonly objects: ObjectStore;
@@ -38,22 +39,22 @@ export interface BackupContext {
   readonly wake: Signal;
   readonly counts: { uploadedBytes: number; gaps: number; rowWrites: number };
   readonly destination: {
-    /** True once it has shown that it creates each name only once. */
+    /** True once the destination has proved that it creates each name only once. */
     isChecked: boolean;
-    /** True for a directory on the volume of the data. */
+    /** True if the destination is a directory on the data volume. */
     sharesVolume: boolean;
-    /** When the node last left a timeline for a new one, on the monotonic clock. */
+    /** The monotonic time at which the node last abandoned a timeline for a new one. */
     leftMs: number;
-    /** Counts how often the node has begun or resumed a timeline. */
+    /** The number of times that the node has started or resumed a timeline. */
     timelines: number;
-    /** True once a single node stops. In a cluster, another node may go on. */
+    /** True once a single node is shutting down. In a cluster, another node may continue. */
     isFinal: boolean;
   };
-  /** True while the destination shares the data's volume, and that runs short. */
+  /** True while the destination shares the data volume and that volume is low on space. */
   readonly mustSpareVolume: () => boolean;
 }
 
-/** One piece of work, which ends at its next step after `abort`. */
+/** A cancellation scope. Aborting it also aborts its children, and makes all their waits throw. */
 export class Task {
   readonly context: BackupContext;
   readonly signal: AbortSignal;
@@ -80,14 +81,16 @@ export class Task {
     return this.context.replica.node.clock.monotonicMs();
   }
 
-  /** The time that an entry would get now. A clock that the node does not trust is not used. */
+  /**
+   * The time that a new entry would get now. The system clock is ignored unless the node trusts it.
+   */
   get timeMs(): number {
     const { replica } = this.context;
     const { guard, machine } = replica;
     return wallTimeOf(replica, Math.max(machine.timeMs, guard.sound ? guard.nowMs() : 0));
   }
 
-  /** @throws the reason of `abort`, as all waits do. */
+  /** @throws the abort reason, as do all waits. */
   async until(isDone: () => boolean): Promise<void> {
     for (this.signal.throwIfAborted(); !isDone(); this.signal.throwIfAborted())
       await this.context.wake.wait(Number.POSITIVE_INFINITY);
@@ -105,15 +108,16 @@ export class Task {
     this.signal.throwIfAborted();
   }
 
-  /** Waits for work that cannot be ended, such as an append to the log. */
+  /** Waits for work that cannot be cancelled, such as an append to the log. */
   awaiting<T>(work: Promise<T>): Promise<T> {
     return abortable(work, this.signal);
   }
 
   /**
-   * Creates an object. Without an answer it sends the same bytes again.
+   * Creates an object. If there is no response, it sends the same bytes again.
    * @param job - The job that reports the failed attempts.
-   * @throws BACKUP_CONFLICT if the name has other bytes; DESTINATION_* after a long time.
+   * @throws BACKUP_CONFLICT if the name exists with different content; DESTINATION_* after the
+   *   retry deadline.
    */
   async upload(job: Job, name: string, bytes: Buffer): Promise<void> {
     const { replica, counts } = this.context;
@@ -132,7 +136,10 @@ export class Task {
     job.clearFailure();
   }
 
-  /** A backup that has entries which a crash removes from the log would refuse the next start. */
+  /**
+   * If the backup had entries that a crash then removed from the log, the next start would be
+   * refused.
+   */
   private async untilLogged(): Promise<void> {
     const { log } = this.context.replica;
     const retryIf = (error: Error): boolean => isStrongroomError(error, "LOG_DISK_FULL");

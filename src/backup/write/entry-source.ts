@@ -1,7 +1,7 @@
 /**
- * Gives the shipper the applied entries in order: the captured copies, and otherwise those of the
- * log. Hazard: shared storage can return other bytes than the node has applied. So an entry from
- * the log must be authentic, and must continue the one before.
+ * Supplies the shipper with the applied entries in order, from the captured copies if possible and
+ * otherwise from the log. Hazard: shared storage can return different bytes from those that the
+ * node applied. An entry from the log must therefore be authentic and must follow the previous one.
  * @module
  */
 import type { LogIndex } from "../../base/brand.ts";
@@ -12,12 +12,12 @@ import type { LogEntry } from "../../storage/log/log.ts";
 import type { Task } from "./context.ts";
 import type { Sessions } from "./sessions.ts";
 
-/** A full batch of the proposer fits. */
+/** Large enough for a full batch from the proposer. */
 const copyBytes = 1 << 20;
 
 export interface SourceEntry {
   readonly header: EntryHeader;
-  /** Null for a control entry from the log, which has no time of its own. */
+  /** Null for a control entry read from the log, which has no timestamp of its own. */
   readonly timeMs: number | null;
   /** Valid until the next call. */
   readonly entry: Buffer;
@@ -25,7 +25,10 @@ export interface SourceEntry {
 
 export class EntrySource {
   private readonly task: Task;
-  /** It stays open between records, because each one reads its first file from the beginning. */
+  /**
+   * The iterator stays open between records, because a new one rereads its first file from the
+   * start.
+   */
   private open: { readonly entries: AsyncGenerator<LogEntry>; next: number; to: number } | null =
     null;
   private copy: Buffer | null = null;
@@ -35,8 +38,8 @@ export class EntrySource {
   }
 
   /**
-   * @param previous - Digest of the log before the entry.
-   * @returns null if the entry is lost for the backup.
+   * @param previous - The digest of the log before the entry.
+   * @returns null if the entry is no longer available to the backup.
    */
   async read(index: number, previous: Uint8Array, sessions: Sessions): Promise<SourceEntry | null> {
     const { capture, replica } = this.task.context;
@@ -61,7 +64,7 @@ export class EntrySource {
     const { task } = this;
     const { log } = task.context.replica;
     try {
-      // `close` may end the iteration while it reads.
+      // `close` may end the iteration during a read.
       for (let attempt = 0; attempt < 2; attempt++) {
         if (this.open?.next !== index) {
           this.close();
@@ -79,7 +82,7 @@ export class EntrySource {
     return null;
   }
 
-  /** Ends the iteration over the log, which keeps the log from deleting entries. */
+  /** Closes the log iterator, which would otherwise keep the log from deleting entries. */
   close(): void {
     void this.open?.entries.return(null).catch(() => {});
     this.open = null;

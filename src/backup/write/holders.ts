@@ -1,8 +1,8 @@
 /**
- * Finds the places at the destination that still hold a data key, for a proof. A writer epoch has
- * the keys of all data under it, and a base waits until the store has no wrapped copy of a retired
- * key. So a key that no writer epoch lists is not in the backup. Whatever cannot be examined counts
- * as a holder.
+ * Finds the objects at the destination that still hold a data key, for a proof. A writer epoch
+ * contains the keys for all its data, and a base backup waits until the store has no wrapped copy
+ * of a retired key. A key that no writer epoch lists is therefore not in the backup. Anything that
+ * cannot be examined is assumed to hold the key.
  * @module
  */
 
@@ -19,16 +19,16 @@ const namesMax = 100;
 interface Sought {
   readonly database: Uint8Array;
   readonly group: number;
-  /** True if a writer epoch of this timeline, with these data keys, is a holder. */
+  /** True if a writer epoch in this timeline with these data keys counts as holding the key. */
   readonly isHolder: (keyIds: readonly number[], timeline: string) => boolean;
-  /** A writer epoch that was made after the key's retirement. It may be pruned by now. */
+  /** A writer epoch that started after the key was retired. It may have been pruned since. */
   readonly after: { readonly timeline: string; readonly writerEpoch: number } | null;
 }
 
 interface Examined {
-  /** The writer epochs that hold the key, ascending. */
+  /** The writer epochs that hold the key, in ascending order. */
   readonly holding: number[];
-  /** No writer epoch from this number on holds the key, also if it was deleted. */
+  /** No writer epoch from this number on holds the key, including deleted epochs. */
   readonly freeFrom: number;
 }
 
@@ -50,7 +50,7 @@ async function examine(reader: Reader, place: TimelineName, sought: Sought): Pro
     else if (holds === false) freeFrom = Math.min(freeFrom, writerEpoch);
   });
   holding.sort((one, other) => one - other);
-  // Writer epochs from before the key was made do not list it either.
+  // Writer epochs from before the key was created do not list it either.
   return { holding, freeFrom: Math.max(freeFrom, (holding.at(-1) ?? 0) + 1) };
 }
 
@@ -71,7 +71,7 @@ export async function leftoversOf(reader: Reader, sought: Sought): Promise<Lefto
     freeFrom.set(timeline, Math.min(found.freeFrom, after));
     writerEpochs.push(...found.holding.map((writerEpoch) => ({ ...place, writerEpoch })));
   }
-  // Without a key object, the old versions of other objects cannot be read.
+  // Without a key object, old versions of the other objects cannot be decrypted.
   for (const { name } of await objects.oldVersions(groupPrefix(sought.group), { signal })) {
     const parsed = parseObjectName(name);
     if (parsed?.kind === "keys" && parsed.writerEpoch < (freeFrom.get(parsed.timeline) ?? Infinity))
@@ -81,9 +81,10 @@ export async function leftoversOf(reader: Reader, sought: Sought): Promise<Lefto
 }
 
 /**
- * The backups of groups that are no members: they were removed, or added after the time of a
- * restore. Nobody prunes them, and they have the keys of slots that other groups own now.
- * @param groups - Whether each group that the cluster lists is a member.
+ * Finds the backups of groups that are not members, because they were removed, or were added after
+ * the restored time. Nothing prunes these backups, and they contain keys in slots that other groups
+ * now own.
+ * @param groups - For each group that the cluster lists, whether it is a member.
  * @throws DESTINATION_*.
  */
 export async function leftoversOfFormer(
@@ -104,7 +105,7 @@ export async function leftoversOfFormer(
   return { writerEpochs, versions };
 }
 
-/** The surfaces "backup" and "old version in the backup". It does not throw DESTINATION_*. */
+/** Counts the surfaces "backup" and "old version in the backup". Does not throw DESTINATION_*. */
 export async function holdersOf(reader: Reader, sought: Sought): Promise<ProofCount[]> {
   const surfaces = (writerEpochs: readonly string[], versions: readonly string[]): ProofCount[] => [
     surfaceOf("backup", writerEpochs),

@@ -1,6 +1,7 @@
 /**
- * Writes the backup during one leadership. A session reads the head, writer epochs, and then ships
- * entries and takes bases. It ends at a conflict or after a long failure, and the next one begins.
+ * Writes the backup for the duration of one leadership. An upload attempt reads the head, starts a
+ * writer epoch, and then ships entries and takes base backups. It ends after a conflict or a long
+ * outage, and the next attempt follows.
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
@@ -24,12 +25,14 @@ import { Timeline } from "./timeline.ts";
 import { lost, matchTimeline, type TimelineMatch } from "./timeline-match.ts";
 import { isUnreadable, type ReadRecord, readRecord } from "./writer-epochs.ts";
 
-/** A destination that loses everything must not get a full copy of the store each time. */
+/**
+ * A destination that keeps losing its data must not receive a full copy of the store every time.
+ */
 const newTimelineMsMin = 3_600_000;
 const checkMs = 10_000;
-/** The audit log gets the head after so many checks. */
+/** The head is written to the audit log after this many checks. */
 const checksPerNote = 60;
-/** The size of an entry of which nothing is known. */
+/** The assumed size of an entry whose real size is unknown. */
 const entryBytesGuess = 256;
 
 /** The parts of an upload attempt that has started a writer epoch. */
@@ -60,7 +63,7 @@ export class LeaderBackup {
     this.bases = new Bases(context, this.logRetention, settings);
   }
 
-  /** One run of the job `backup-entries`. It ends only by throwing the reason for its end. */
+  /** One run of the job `backup-entries`. It never returns, and throws the reason why it ended. */
   async runUploadAttempt(): Promise<never> {
     const task = new Task(this.context, this.task);
     await this.attemptUpload(task).catch((error: Error) => task.abort(error));
@@ -82,7 +85,8 @@ export class LeaderBackup {
     const { replica, objects, destination, jobs } = this.context;
     const { node } = replica;
     const timeline = await this.findTimeline(task);
-    // Without its row a writer epoch is useless, and each attempt would leave one.
+    // A writer epoch is useless if its row cannot be written, and each attempt would leave one
+    // behind.
     const refusal = replica.proposer.refusing ?? replica.guard.refusal;
     if (refusal !== null) throw refusal;
     if (!destination.isChecked) {
@@ -109,7 +113,10 @@ export class LeaderBackup {
     }
   }
 
-  /** Records the head. Nothing else shows a restore that the destination hides newer records. */
+  /**
+   * Writes the head to the audit log. Only this lets a restore detect that newer records are
+   * hidden.
+   */
   note(what: string): void {
     const { timeline } = this.known ?? {};
     if (timeline === undefined) return;
@@ -119,7 +126,7 @@ export class LeaderBackup {
     this.context.replica.node.audit.note({ event: "backup", what, detail });
   }
 
-  /** An emptied destination accepts further records, but they restore nothing. */
+  /** Detects an emptied destination, which would accept further records that cannot be restored. */
   private async watch({ task, timeline }: Chain): Promise<void> {
     const { objects } = this.context;
     const newestWriterEpoch = (): number => timeline.bases.at(-1)?.writerEpoch ?? 1;
@@ -127,7 +134,7 @@ export class LeaderBackup {
       await task.delay(checkMs);
       if (checks % checksPerNote === 0) this.note("head");
       const name = recordName(timeline.place, newestWriterEpoch());
-      // The uploads report a destination that fails.
+      // A failing destination is already reported by the uploads.
       const floor = await this.firstWriterEpoch(task, timeline.place).catch(() => 0);
       const found = await objects.get(name, task).catch(() => true);
       const isGone = found === null && name === recordName(timeline.place, newestWriterEpoch());
@@ -137,7 +144,7 @@ export class LeaderBackup {
     }
   }
 
-  /** Gives up the bases whose keys are deleted, so that the next base does not list them. */
+  /** Discards the bases whose keys have been deleted, so that the next base does not list them. */
   private noteFloor(timeline: Timeline, floor: number): void {
     const [oldest] = timeline.bases;
     if (oldest === undefined || floor <= oldest.writerEpoch) return;
@@ -149,7 +156,7 @@ export class LeaderBackup {
     this.context.replica.node.alarm("backup-damaged", error, error.explain());
   }
 
-  /** @throws BACKUP_AHEAD or BACKUP_TIMELINE_LOST if it is too early for another timeline. */
+  /** @throws BACKUP_AHEAD or BACKUP_TIMELINE_LOST if it is too early to start another timeline. */
   private async findTimeline(task: Task): Promise<Timeline> {
     const { replica, group, destination } = this.context;
     const { node, place } = replica;
@@ -177,7 +184,7 @@ export class LeaderBackup {
     return timeline;
   }
 
-  /** The origin of a timeline that replaces the group's present one, if it has one. */
+  /** The origin for a timeline that replaces the group's current one, if there is one. */
   private branching(): Origin | undefined {
     const { replica } = this.context;
     const row = readTimelineRow(replica);
@@ -194,7 +201,7 @@ export class LeaderBackup {
     return timeline;
   }
 
-  /** @throws the errors of `isUnreadable` if the newest base is not whole. */
+  /** @throws the errors of `isUnreadable` if the newest base backup is incomplete. */
   private async resume(task: Task, { header, digest, content }: ReadRecord): Promise<Timeline> {
     const { database, group, timeline: id, number } = header;
     const base = content.base === 0 ? null : await this.readBase(task, header, content.base);
@@ -207,7 +214,7 @@ export class LeaderBackup {
       );
     task.signal.throwIfAborted();
     const before = this.known?.timeline;
-    // Another leader may have pruned the segments that only this node knows.
+    // Another leader may have pruned segments that only this node knows about.
     const isSame = before?.place.timeline === id && (before.base?.base ?? 0) === content.base;
     const timeline = isSame ? before : this.use(new Timeline({ database, group, timeline: id }));
     timeline.useRecord(number, digest, content);
@@ -235,7 +242,7 @@ export class LeaderBackup {
     return parsed?.kind === "keys" ? parsed.writerEpoch : 0;
   }
 
-  /** True if the destination has refused the last upload for lack of space. */
+  /** True if the destination rejected the last upload for lack of space. */
   get isFull(): boolean {
     const { entries, base } = this.context.jobs;
     return isStrongroomError(firstError([entries, base]), "DESTINATION_FULL");

@@ -1,6 +1,6 @@
 /**
- * Hard links to the files of the store after a flush. They keep the segments of a base while the
- * node goes on writing and compacting.
+ * Hard links to the store's files after a flush. They preserve the segments of a base backup while
+ * the node continues to write and compact.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -17,7 +17,7 @@ import { wallTimeOf } from "./wall-time.ts";
 
 type SlotRows = readonly (readonly [string, string])[];
 
-/** The state that the links hold. */
+/** The state that the links preserve. */
 export interface LinkedState extends Point {
   readonly logDigest: Uint8Array;
   readonly slotRows: SlotRows;
@@ -26,7 +26,10 @@ export interface LinkedState extends Point {
   readonly segments: readonly ManifestSegment[];
 }
 
-/** Notes the values that a base repeats after each entry. The flush chooses one of the entries. */
+/**
+ * After each entry, records the values that a base backup stores. The flush determines which are
+ * used.
+ */
 function watchRows(replica: Replica) {
   const { engine, machine, control } = replica;
   const seen: { index: number; text: string; slotRows: SlotRows; featureLevel: number }[] = [];
@@ -42,7 +45,7 @@ function watchRows(replica: Replica) {
   };
 }
 
-/** True while older control records still have the wrapped copies of a retired key. */
+/** True while old control records still contain wrapped copies of a retired key. */
 export function holdsRetiredWrappedKeys({ control, store }: Replica): boolean {
   const retired = [...control.keys.values()].filter(({ state }) => state === "retired");
   const rows = retired.map(({ id }) => ({ table: controlTables.keyring, key: keyringKey(id) }));
@@ -71,14 +74,14 @@ export class Links {
     const rows = watchRows(replica);
     try {
       await task.awaiting(flusher.flush());
-      // No writer epoch would show that the base has the key.
+      // No writer epoch would reveal that the base backup contains the key.
       if (holdsRetiredWrappedKeys(replica)) throw new StrongroomError("BACKUP_BASE_WAITS");
       for (const path of [this.parent, directory])
         if (disk.status(path) === null) disk.makeDirectory(path);
       const { appliedIndex: index, logDigest, commitTs } = await store.linkFiles(directory);
       task.signal.throwIfAborted();
       const read = readState(primitives, storageKeys, disk, directory, place);
-      assert(read !== null, "links without a manifest");
+      assert(read !== null, "the linked files have no manifest");
       const { slotRows, featureLevel } = rows.at(index);
       const timeMs = Math.max(beganMs, wallTimeOf(replica, Number(commitTs >> 16n)));
       const files = {
@@ -97,7 +100,7 @@ export class Links {
     return segmentPath(this.directory, segment);
   }
 
-  /** True if only the link keeps the segment on the disk. */
+  /** True if only the link keeps the segment on disk. */
   isDead(segment: number): boolean {
     return !this.replica.store.hasSegment(segment);
   }

@@ -1,8 +1,8 @@
 /**
- * Keeps the entries in the log that the backup still needs. Hazard: a destination that is down
- * would fill the disk or etcd, and stop the writes. So log retention ends at its limit, and when
- * space runs short. The backup has a gap only if the log then deletes an entry that the shipper
- * lacks.
+ * Retains the log entries that the backup still needs. Hazard: an outage of the destination would
+ * fill the disk or etcd and stop all writes. Log retention therefore ends at its limit, or when
+ * space runs low. The backup has a gap only if the log then deletes an entry that the shipper has
+ * not uploaded.
  * @module
  */
 import type { LogIndex } from "../../base/brand.ts";
@@ -11,14 +11,14 @@ import type { Replica } from "../../replica/replica.ts";
 import type { Capture } from "./capture.ts";
 
 const retentionBytesDefault = 2 ** 30;
-/** A backup that is not farther behind works: the copies in memory have what it needs. */
+/** A backup that lags by no more than this is healthy, because the in-memory copies cover it. */
 const workingLagMsMax = 2000;
-/** From a quarter on, etcd's leader leaves slow nodes behind. */
+/** Once a quarter of etcd's quota is used, the leader leaves slow nodes behind. */
 const etcdShareMax = 0.2;
-/** Multiples of the disk's reserve, which ordinary writes must not use. */
+/** The minimum free space, in multiples of the disk reserve that ordinary writes must not use. */
 const freeReservesMin = 2;
 
-/** A moment of the log. */
+/** A point in time, and how much had been logged by then. */
 export interface Mark {
   readonly atMs: number;
   readonly loggedBytes: number;
@@ -28,12 +28,12 @@ export class LogRetention {
   readonly bytesMax: number;
   private readonly replica: Replica;
   private readonly capture: Capture;
-  /** Everything before this moment is at the destination. */
+  /** Everything before this point has been uploaded. */
   private shippedTo: Mark;
-  /** The reason why log retention has ended; null while it lasts. */
+  /** The reason why log retention was suspended, or null while it is in effect. */
   private dropped: string | null = null;
   private isReported = false;
-  /** The log may delete the entries up to this one, whatever the backup needs. */
+  /** The log may delete entries up to this one, even if the backup needs them. */
   private releasedTo = 0;
   private keptFrom = 0;
 
@@ -43,7 +43,7 @@ export class LogRetention {
     this.capture = capture;
     this.bytesMax = node.options.backupHold ?? retentionBytesDefault;
     const { atMs, loggedBytes } = this.mark();
-    // The whole log may be from the time when the destination was down.
+    // The whole log may date from an outage of the destination.
     this.shippedTo = { atMs, loggedBytes: loggedBytes - (cluster === null ? log.bytes : 0) };
   }
 
@@ -51,33 +51,33 @@ export class LogRetention {
     return { atMs: this.replica.node.clock.monotonicMs(), loggedBytes: this.capture.loggedBytes };
   }
 
-  /** The backup needs no entry from before this moment. */
+  /** Records that the backup needs no entry from before this point. */
   caughtUp({ atMs, loggedBytes }: Mark): void {
     this.shippedTo = { atMs, loggedBytes };
     this.dropped = null;
     this.isReported = false;
   }
 
-  /** Some of the entries that the backup lacked are at the destination. */
+  /** Records that some of the missing entries have been uploaded. */
   shipped(bytes: number, count: number): void {
     const { capture, shippedTo } = this;
     const loggedBytes = shippedTo.loggedBytes + bytes + count * capture.costOf(0);
     this.shippedTo = { ...shippedTo, loggedBytes: Math.min(loggedBytes, capture.loggedBytes) };
   }
 
-  /** Age of the oldest entry that is not at the destination, in milliseconds. */
+  /** The age in milliseconds of the oldest entry that has not been uploaded. */
   get lagMs(): number {
     return this.mark().atMs - this.shippedTo.atMs;
   }
 
-  /** An upper bound of the space that these entries take in the log. */
+  /** An upper bound on the log space that these entries use. */
   get bytes(): number {
     const { cluster, log } = this.replica;
     const bytes = this.capture.loggedBytes - this.shippedTo.loggedBytes;
     return this.dropped !== null ? 0 : Math.min(bytes, cluster === null ? log.bytes : bytes);
   }
 
-  /** True if the data's volume has no room for files that only the backup needs. */
+  /** True if the data volume has no space for files that only the backup needs. */
   get isDiskShort(): boolean {
     const { usage, isShort, backpressure } = this.replica.space;
     return isShort || backpressure || usage.freeBytes < freeReservesMin * usage.reserveBytes;
@@ -87,17 +87,17 @@ export class LogRetention {
     return this.lagMs <= workingLagMsMax;
   }
 
-  /** The reason to end log retention; null if there is none. */
+  /** The reason to suspend log retention, or null if there is none. */
   private excess(): string | null {
     const { cluster } = this.replica;
     if (this.bytes > this.bytesMax && !this.works) return "the log has outgrown --backup-hold";
-    if (cluster === null) return this.isDiskShort ? "the disk runs short" : null;
-    return cluster.space.usedShare >= etcdShareMax ? "etcd runs short" : null;
+    if (cluster === null) return this.isDiskShort ? "the disk is low on space" : null;
+    return cluster.space.usedShare >= etcdShareMax ? "etcd is low on space" : null;
   }
 
   /**
-   * Call it a few times per second while the node leads.
-   * @param shippedIndex - The last entry at the destination; null if that is not known.
+   * Must be called a few times per second while the node is the leader.
+   * @param shippedIndex - The last uploaded entry, or null if it is not known.
    * @returns true if the log may delete entries that the backup needs.
    */
   tick(shippedIndex: number | null): boolean {
@@ -116,7 +116,7 @@ export class LogRetention {
     return from > needed;
   }
 
-  /** Lets the log delete all present entries, from the next `tick` on. */
+  /** Lets the log delete all current entries, starting with the next `tick`. */
   release(): void {
     this.releasedTo = this.replica.log.last;
   }
@@ -127,7 +127,8 @@ export class LogRetention {
     const wasHeld = from > this.keptFrom && this.keptFrom <= flushed;
     this.keptFrom = from;
     log.keep(from);
-    // The next flush may be far away. The leader of a shared log truncates each second.
+    // The next flush may be a long way off. The leader of a shared log truncates it every second
+    // anyway.
     if (!wasHeld || cluster !== null) return;
     log.truncate((flushed + 1) as LogIndex).catch((error) => node.alarm("log-truncate", error));
   }

@@ -1,6 +1,7 @@
 /**
- * The work on the old objects of a timeline: pruning, and the wrapped copies of backup keys. One
- * piece runs at a time, so that no wrapped key is added to a writer epoch that is being deleted.
+ * Maintains the old objects of a timeline: it prunes them, and updates the wrapped copies of backup
+ * keys. These operations run one at a time, so that no wrapped key is added to a writer epoch that
+ * is being deleted.
  * @module
  */
 import { withTimeout } from "../../base/timeout.ts";
@@ -13,7 +14,7 @@ import { keptFrom } from "./retention.ts";
 import type { Timeline } from "./timeline.ts";
 import { changeWrappedKeys, keksOfKeyring, requireOthersOpen, wasRemoved } from "./wrapped-keys.ts";
 
-/** An operator waits this long for the objects that no key opens any more. */
+/** How long an operator waits for the deletion of objects that no key can decrypt any longer. */
 const restMsMax = 15_000;
 
 export class Maintenance {
@@ -21,17 +22,17 @@ export class Maintenance {
   private readonly timeline: Timeline;
   private readonly keyTurns = new TurnQueue();
   private readonly restTurns = new TurnQueue();
-  /** Everything before this writer epoch is deleted. */
+  /** Everything before this writer epoch has been deleted. */
   private prunedTo = 0;
   private wrappedKeysAreDue = true;
 
-  /** @param task - Ends with the leadership, or with the timeline. */
+  /** @param task - Aborted when the leadership or the timeline ends. */
   constructor(task: Task, timeline: Timeline) {
     this.task = task;
     this.timeline = timeline;
   }
 
-  /** Compares the wrapped keys with the keyring soon. */
+  /** Schedules a comparison of the wrapped keys with the keyring. */
   checkWrappedKeys(): void {
     this.wrappedKeysAreDue = true;
   }
@@ -50,7 +51,7 @@ export class Maintenance {
     if (this.wrappedKeysAreDue) await this.followKeyring();
   }
 
-  /** Resolves once the keys are deleted. */
+  /** Resolves once the keys have been deleted. */
   private async startPruning() {
     const [oldest] = this.timeline.bases;
     if (oldest === undefined) return null;
@@ -64,7 +65,7 @@ export class Maintenance {
     return { rest };
   }
 
-  /** Deletes what the newest base does not list. */
+  /** Deletes everything that the newest base backup does not list. */
   async prune(): Promise<Pruned> {
     const { scheduler } = this.task.context.replica.node;
     const rest = (await this.startPruning())?.rest ?? Promise.resolve();
@@ -74,8 +75,8 @@ export class Maintenance {
   }
 
   /**
-   * Gives up old bases without a new one, for which a full destination has no room. The newest base
-   * then lists bases that are gone, until the next one.
+   * Discards old base backups without taking a new one, for which a full destination has no space.
+   * Until the next base is taken, the newest one lists bases that no longer exist.
    */
   shed(beforeMs: number, basesMin: number): void {
     const { timeline } = this;
@@ -83,7 +84,7 @@ export class Maintenance {
     timeline.floor = Math.max(timeline.floor, oldest?.writerEpoch ?? 0);
   }
 
-  /** @param renewed - The id of a KEK whose present wraps are replaced. */
+  /** @param renewed - The id of a KEK whose current wrapped keys are to be replaced. */
   async followKeyring(renewed?: string): Promise<void> {
     const { task, timeline } = this;
     const { control, node } = task.context.replica;

@@ -1,4 +1,4 @@
-// Goal: a timeline is deleted, or loses a KEK, only if no node writes it.
+// Goal: a timeline can be deleted, or lose a KEK, only if no node is writing it.
 import { expect, test } from "vitest";
 import { loadPrimitives } from "../../platform/crypto/primitives.ts";
 import { systemRandom } from "../../platform/crypto/random.ts";

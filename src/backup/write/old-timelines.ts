@@ -1,6 +1,6 @@
 /**
- * Deletes a timeline that no node writes any more, or changes the KEKs that open it. Both can be
- * repeated after an interruption.
+ * Deletes a timeline that is no longer being written, or changes the KEKs that can open it. Both
+ * operations can be retried after an interruption.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -26,7 +26,7 @@ async function requireQuiet(reader: TimelineReader): Promise<void> {
     await source.scheduler.delay(lookMs);
     if ((await reader.headNumber()) > head)
       throw new StrongroomError("BACKUP_TIMELINE_IN_USE", name.timeline);
-    source.progress("checking that no node writes the timeline", ms / watchMs);
+    source.progress("checking that no node is writing the timeline", ms / watchMs);
   }
 }
 
@@ -37,32 +37,35 @@ async function deleteAll(source: BackupSource, names: readonly string[], step: s
     source.progress(step, ++done / names.length);
 }
 
-/** A timeline without keys restores nothing, so anybody may delete it. @throws KEK_*. */
+/** A timeline without keys cannot be restored, so anyone may delete it. @throws KEK_*. */
 async function requireKek({ source, name }: TimelineReader): Promise<void> {
   const keys = [...(await ask(source, () => keysOf(source, name))).values()].flat();
   if (keys.length === 0) return;
   for (const key of keys)
     for (const kek of source.keks) if ((await unwrapWith(kek, key))?.fill(0)) return;
-  throw new StrongroomError("KEK_WRONG", `no given KEK opens timeline ${name.timeline}`);
+  throw new StrongroomError(
+    "KEK_WRONG",
+    `none of the given KEKs can open timeline ${name.timeline}`,
+  );
 }
 
 /**
- * Says whose timeline it is, for the confirmation of a deletion.
- * @throws KEK_* unless a KEK opens it; DESTINATION_*.
+ * Describes the timeline's owner, so that the operator can confirm a deletion.
+ * @throws KEK_* unless a KEK can open it; DESTINATION_*.
  */
 export async function describeOwn(reader: TimelineReader, nowMs: number) {
   await requireKek(reader);
   const overview = await orCorruption(overviewOf(reader));
   if (overview === null || overview instanceof StrongroomError)
-    return { text: "it has no readable record", isLive: false };
+    return { text: "it has no readable records", isLive: false };
   const { content } = overview.head;
   const text = describeTimeline(content, await authorOfHead(overview));
   return { text, isLive: activityOf(content, nowMs) === "live" };
 }
 
 /**
- * The keys go first, so that the rest cannot pass for an older backup.
- * @returns the number of deleted objects, and of those that a bucket keeps as old versions.
+ * The keys are deleted first, so that the rest cannot be mistaken for an older backup.
+ * @returns the number of deleted objects, and how many of them a bucket keeps as old versions.
  * @throws BACKUP_TIMELINE_IN_USE, KEK_*, DESTINATION_*.
  */
 export async function deleteTimeline(reader: TimelineReader) {
@@ -81,9 +84,10 @@ export async function deleteTimeline(reader: TimelineReader) {
 }
 
 /**
- * Lets each KEK of the source open the timeline, and removes the wrapped copies of others.
- * @param going - Ids of the KEKs that must no longer open it.
- * @returns also `unknown`: those of `going` that no wrapped key has had, which may be mistyped.
+ * Makes the timeline readable with each of the source's KEKs, and removes the keys wrapped by
+ * others.
+ * @param going - The ids of the KEKs that must no longer be able to open it.
+ * @returns `unknown` lists the ids in `going` that wrapped no key, and so may be mistyped.
  * @throws KEY_LAST_WRAP, KEK_*, BACKUP_*, DESTINATION_*. Each writer epoch still has a working
  *   wrapped key.
  */
@@ -95,7 +99,7 @@ export async function rewrapTimeline(
   const { source, name } = reader;
   const keks = source.keks.filter(({ id }) => !going.includes(id));
   if (keks.length === 0)
-    throw new StrongroomError("KEY_LAST_WRAP", "give --kek for one that stays");
+    throw new StrongroomError("KEY_LAST_WRAP", "specify a KEK to keep with --kek");
   if (going.length > 0) await requireQuiet(reader);
   const wrappedKeys = async () =>
     [...(await ask(source, () => keysOf(source, name))).values()].flat();

@@ -1,6 +1,6 @@
 /**
- * Asks the leaders of the other groups for their timelines. A base lists them, so that a restore
- * of the cluster does not mix timelines of different clusters.
+ * Asks the leaders of the other groups for their timelines. A base backup lists them, so that a
+ * cluster restore does not mix timelines from different clusters.
  * @module
  */
 import { exponentialBackoff } from "../../base/retry.ts";
@@ -9,7 +9,7 @@ import type { TimelineName } from "../../formats/backup/names.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
 import { statusCall } from "../../replica/status.ts";
 
-/** The interval between two rounds. It starts again when the number of groups changes. */
+/** The interval between two rounds. It is reset when the number of groups changes. */
 const intervalMs = exponentialBackoff(500, 60_000);
 /** A round waits this long for a slow leader. Its answer is still used when it arrives. */
 const roundMsMax = 500;
@@ -25,7 +25,9 @@ export class OtherGroups {
     this.node = node;
   }
 
-  /** @param listed - Those of the newest base, for groups that have not answered yet. */
+  /**
+   * @param listed - The timelines in the newest base, used for groups that have not responded yet.
+   */
   list(listed: readonly TimelineName[]): TimelineName[] {
     const { groups } = this.node.cluster ?? {};
     // The node has not read the groups yet.

@@ -1,6 +1,6 @@
 /**
- * Encrypts parts in small steps, and uploads a few at a time. Their buffers are used again, so the
- * memory does not depend on the amount of data.
+ * Encrypts parts in small steps, and uploads a few at a time. Their buffers are reused, so memory
+ * use does not depend on the amount of data.
  * @module
  */
 import { objectIdBytes, objectName, type TimelineName } from "../../formats/backup/names.ts";
@@ -14,9 +14,9 @@ export interface PartsPlan {
   readonly place: TimelineName;
   readonly kind: "data" | "entries";
   readonly writerEpoch: number;
-  /** The plaintext of a full part. */
+  /** The plaintext size of a full part. */
   readonly partBytes: number;
-  /** The buffers that are not in use, all for this size. */
+  /** Unused buffers, all of this size. */
   readonly free: Buffer[];
 }
 
@@ -25,7 +25,7 @@ export class Parts {
   private readonly plan: PartsPlan;
   private readonly running = new Set<Promise<void>>();
 
-  /** A failed upload aborts the task. */
+  /** A failed upload aborts the scope. */
   constructor(task: Task, plan: PartsPlan) {
     this.task = task;
     this.plan = plan;
@@ -33,8 +33,8 @@ export class Parts {
 
   /**
    * Resolves once the part is encrypted.
-   * @param fill - Writes the plaintext from the offset `from` on, until `target` is full.
-   * @returns the part, and a promise that resolves with true when it is at the destination.
+   * @param fill - Fills `target` with the plaintext that starts at the offset `from`.
+   * @returns the part, and a promise that resolves with true once it has been uploaded.
    */
   async add(bytes: number, fill: (target: Buffer, from: number) => void) {
     const { task, running } = this;
@@ -60,7 +60,7 @@ export class Parts {
     return { part, stored };
   }
 
-  /** Resolves when all parts are at the destination. */
+  /** Resolves when all parts have been uploaded. */
   async done(): Promise<void> {
     await Promise.all(this.running);
     this.task.signal.throwIfAborted();

@@ -1,7 +1,7 @@
 /**
- * Deletes the objects that the oldest kept base and everything after it do not need. It touches no
- * other timeline, and may be repeated after a failure. The keys go first: without them the rest
- * cannot be read, and no longer holds a data key.
+ * Deletes the objects that are not needed by the oldest retained base backup or anything after it.
+ * It does not touch other timelines, and can be retried after a failure. The keys are deleted
+ * first, because without them the rest is unreadable and no longer exposes a data key.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -47,13 +47,13 @@ export class Pruning {
     await this.deleteEpochObjects("data", await this.partsOfOldest());
   }
 
-  /** A base takes older parts only from the base before it, so later bases need no others. */
+  /** A base reuses parts only from the previous base, so later bases need no other old parts. */
   private async partsOfOldest(): Promise<Set<string>> {
     const { reader, place, oldest } = this;
     const { base } = this.timeline;
     const isNewest = base?.base === oldest.record;
     const content = isNewest ? base : (await readRecord(reader, place, oldest.record)).content;
-    assert(content.kind === "base", "a listed base is another record");
+    assert(content.kind === "base", "a listed record is not a base backup");
     const parts = content.segments.flatMap((segment) => segment.parts);
     return new Set(parts.map((part) => objectName(place, "data", part)));
   }

@@ -1,6 +1,6 @@
 /**
- * Reads a base back from the destination. Hazard: an erasure deletes all older bases at once. If
- * the new one were corrupted, nothing could be restored.
+ * Reads a base backup back from the destination. Hazard: an erasure can delete all older bases
+ * immediately, so if the new one were corrupted, nothing could be restored.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";

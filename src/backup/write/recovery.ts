@@ -1,7 +1,7 @@
 /**
- * Compares the node that a recovery has chosen with the backup. Hazard: if the newest
- * nodes are lost together with etcd, the backup has the only copy of acknowledged writes, and the
- * cluster would go on without them. docs/decisions/0104-recovery.md.
+ * Compares the node chosen for a recovery with the backup. Hazard: if the most up-to-date nodes are
+ * lost together with etcd, the backup has the only copy of some acknowledged writes, and the
+ * cluster would continue without them. See docs/decisions/0104-recovery.md.
  * @module
  */
 import { equalBytes } from "../../base/bytes.ts";
@@ -19,7 +19,7 @@ import { isUnreadable, type Reader, readAuthor, readHead } from "./writer-epochs
 
 const unchecked = (why: string) => new StrongroomError("RECOVERY_BACKUP_UNCHECKED", why);
 
-/** True if the node has applied the last entry of a record, and so all entries before it. */
+/** True if the node has applied the last entry of a record, and therefore all earlier entries. */
 function hasApplied(replica: Replica, { lastIndex, logDigest, sessions }: Progress): boolean {
   const { machine, control } = replica;
   if (lastIndex === machine.appliedIndex) return equalBytes(logDigest, control.logDigest);
@@ -28,8 +28,8 @@ function hasApplied(replica: Replica, { lastIndex, logDigest, sessions }: Progre
 }
 
 /**
- * The group may have begun a timeline while this node was away, so the others count, too. Those of
- * copies do not, nor those that an earlier recovery has given up.
+ * The group may have started a timeline while this node was down, so other timelines count too. The
+ * exceptions are timelines of copies, and those that an earlier recovery abandoned.
  */
 async function compare(replica: Replica, reader: Reader, name: TimelineName, isOwn: boolean) {
   const head = await readHead(reader, name);
@@ -46,13 +46,13 @@ async function compare(replica: Replica, reader: Reader, name: TimelineName, isO
   throw new StrongroomError("RECOVERY_BACKUP_AHEAD", detail);
 }
 
-/** @param own - The timeline that the node's data has written last. */
+/** @param own - The last timeline that was written from this node's data. */
 async function compareAll(replica: Replica, reader: Reader, own: string | null): Promise<void> {
   const names = await timelinesOf(reader, groupOf(replica.node));
   for (const name of names) {
     const isOwn = name.timeline === own;
     await compare(replica, reader, name, isOwn).catch((error) => {
-      // A copy may have other KEKs.
+      // A copy may use different KEKs.
       if (isOwn || !isUnreadable(error)) throw error;
     });
   }
@@ -66,7 +66,7 @@ export async function requireNoNewerBackup(replica: Replica): Promise<void> {
   const row = readTimelineRow(replica);
   const own = typeof row === "object" && row.writerEpoch > 0 ? row.timeline : null;
   if (objects === null) {
-    if (own !== null) throw unchecked(`node ${identity.id} runs without --backup`);
+    if (own !== null) throw unchecked(`node ${identity.id} is running without --backup`);
     return;
   }
   try {

@@ -1,19 +1,20 @@
 /**
- * Decides when a base is due, and which bases are still needed.
+ * Decides when a base backup is due, and which base backups are still needed.
  * @module
  */
 import type { BasePlace, Gap } from "../../formats/backup/content.ts";
 
 export const keepMsDefault = 7 * 86_400_000;
-/** A restore replays at most about this much of the log. */
+/** The approximate maximum amount of log that a restore replays. */
 const replayBytesMax = 2 ** 30;
-/** The entries of the backup itself, and those that only note the time, stay below this. */
+/** The backup's own entries, and entries that only record the time, stay below this size. */
 const idleBytesMax = 16 << 10;
 const intervalMs = { min: 1000, busy: 3_600_000, idle: 86_400_000 } as const;
 
 /**
- * Only a new base lets old ones go. So a short `keepMs` also shortens the time between bases.
- * @param bytes - Size of the entries after the newest base.
+ * Old bases can be deleted only after a new one, so a short `keepMs` also makes bases more
+ * frequent.
+ * @param bytes - The size of the entries after the newest base.
  */
 export function isBaseDue(ageMs: number, bytes: number, keepMs: number): boolean {
   const usualMs = bytes > idleBytesMax ? intervalMs.busy : intervalMs.idle;
@@ -27,8 +28,8 @@ export interface Kept {
 }
 
 /**
- * Leaves out the oldest bases that no restore to `fromMs` or a later time needs.
- * @param basesMin - So many stay in any case, at least 1.
+ * Omits the oldest bases that are not needed to restore `fromMs` or any later time.
+ * @param basesMin - The number of bases that are always kept, at least 1.
  */
 export function keptFrom({ bases, gaps }: Kept, fromMs: number, basesMin: number): Kept {
   const isOver = (next: BasePlace): boolean =>

@@ -1,7 +1,7 @@
 /**
- * Follows the log sessions along the shipped entries. Each record lists the sessions that it needs,
- * so a reader can decrypt its entries, and a later leader can decrypt those after it. The control
- * state cannot do that: it forgets a session when its node registers again.
+ * Tracks the log sessions of the shipped entries. Each record lists the sessions that it needs, so
+ * that a reader can decrypt its entries and a later leader can decrypt the following ones. The
+ * control state cannot provide this, because it forgets a session when its node registers again.
  * @module
  */
 import { isStrongroomError } from "../../base/errors.ts";
@@ -14,12 +14,12 @@ import { logPrefix } from "../../formats/sealed/place.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { wallTimeOf } from "./wall-time.ts";
 
-/** Most sessions that a record passes on to the next one. */
+/** The maximum number of sessions that a record passes on to the next one. */
 const carriedMax = 64;
 
-/** What the backup needs to know about an entry that is not encrypted. */
+/** The facts that the backup needs about an unencrypted entry. */
 export interface ControlFacts {
-  /** The key whose wraps it contains; 0: none. */
+  /** The key whose wrapped copies the entry contains, or 0 if there is none. */
   readonly wrappedKey: number;
   readonly registrations: readonly Registration[];
 }
@@ -36,7 +36,7 @@ export function factsOf(entry: Buffer): ControlFacts {
     if ("wrappedKeys" in change) return { ...none, wrappedKey: change.keyId };
     return "registrations" in change ? { ...none, registrations: change.registrations } : none;
   } catch (error) {
-    // An operator has skipped such an entry.
+    // Such an entry was skipped by an operator.
     if (!isStrongroomError(error)) throw error;
     return none;
   }
@@ -49,7 +49,7 @@ function registrationOf({ control }: Replica, session: bigint): Registration | u
   return { dek: found.dek, fullNodeId: writer.fullNodeId, epoch: found.epoch, salt: found.salt };
 }
 
-/** The sessions in which the entry after the applied one may be. */
+/** The sessions that the next entry after the applied one may belong to. */
 export function openSessions(group: Replica): Registration[] {
   const open = [...group.control.current.values()].slice(-carriedMax);
   return open.flatMap(({ session }) => registrationOf(group, session) ?? []);
@@ -59,12 +59,12 @@ export function openSessions(group: Replica): Registration[] {
 export class Sessions {
   private readonly group: Replica;
   private readonly listed = new Map<bigint, Registration>();
-  /** Those that later entries may use. */
+  /** The sessions that later entries may use. */
   private later: bigint[] = [];
   private used = 0n;
   private opener: { readonly session: bigint; readonly opener: LogOpener } | null = null;
 
-  /** @param known - The sessions of the record before. */
+  /** @param known - The sessions of the previous record. */
   constructor(group: Replica, known: readonly Registration[]) {
     this.group = group;
     this.open(known);
@@ -84,7 +84,7 @@ export class Sessions {
     return this.listed.get(session) ?? registrationOf(this.group, session);
   }
 
-  /** Notes the session of an encrypted entry. */
+  /** Records the session of an encrypted entry. */
   use(session: bigint): void {
     if (session === this.used) return;
     const registration = this.find(session);
@@ -99,14 +99,14 @@ export class Sessions {
     return [...this.listed.values()];
   }
 
-  /** Those that the next record may need. */
+  /** The sessions that the next record may need. */
   get carried(): Registration[] {
     return this.later.flatMap((session) => this.listed.get(session) ?? []);
   }
 
   /**
    * Decrypts an entry in place.
-   * @returns its time in milliseconds; null if it is not authentic, or its key is gone.
+   * @returns its time in milliseconds, or null if it is not authentic or its key is gone.
    */
   timeOf({ session }: EntryHeader, entry: Buffer): number | null {
     const { node, place } = this.group;
@@ -131,7 +131,7 @@ export class Sessions {
     }
   }
 
-  /** Zeroes the subkey of `timeOf`. */
+  /** Zeroes the subkey used by `timeOf`. */
   close(): void {
     this.opener?.opener.dispose();
     this.opener = null;

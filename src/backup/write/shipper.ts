@@ -1,6 +1,6 @@
 /**
- * Uploads the applied entries in records, more than once a second. An idle group writes empty
- * records, ever more seldom, which tell a restore that nothing is missing.
+ * Uploads the applied entries in records, more than once per second. An idle group writes empty
+ * records at growing intervals, which prove to a restore that nothing is missing.
  * @module
  */
 
@@ -16,21 +16,23 @@ import type { LogRetention } from "./log-retention.ts";
 import { Parts } from "./parts.ts";
 import { factsOf, Sessions } from "./sessions.ts";
 
-/** With the time of a timer's tick and of the upload, a write is at most 2 s old. */
+/** Including the timer's tick and the upload, a write reaches the destination within 2 s. */
 const intervalMsDefault = 700;
 const inlineBytesMax = 1 << 20;
 const partBytes = 2 << 20;
-/** A reader holds the entries of one record in memory. One entry may be larger. */
+/** A reader holds one record's entries in memory. A single entry may exceed this limit. */
 const recordBytesMax = 32 << 20;
-/** The work between two turns of the event loop, in bytes. Each entry counts at least `entry`. */
+/**
+ * The work done per event loop iteration, in bytes. Each entry counts as at least `entry` bytes.
+ */
 const slice = { bytes: 256 << 10, entry: 1 << 10 } as const;
 
 /**
- * `writerEpoch`: the present writer epoch lacks a key of the next entry. `gap`: that entry is lost.
+ * The next entry needs a key that the current writer epoch lacks, or it is lost and leaves a gap.
  */
 type Obstacle = "writer-epoch" | "gap";
 
-/** Collects the text of one record, and uploads its parts meanwhile. */
+/** Collects the plaintext of one record, and uploads its parts as they fill up. */
 class RecordText {
   bytes = 0;
   private readonly buffer: Buffer;
@@ -72,7 +74,7 @@ class RecordText {
 
 export class Shipper {
   readonly source: EntrySource;
-  /** Called after entries were lost. */
+  /** Called when entries have been lost. */
   onGap: () => void = () => {};
   private readonly chain: Chain;
   private readonly logRetention: LogRetention;
@@ -82,9 +84,9 @@ export class Shipper {
   /** The interval between two empty records, by the number of records since the last entry. */
   private readonly idleBackoff: Backoff;
   private idleRecords = 1;
-  /** The beginning of the last record that had all applied entries. */
+  /** The start time of the last record that included all applied entries. */
   private completeMs = Number.NEGATIVE_INFINITY;
-  /** Number of the calls of `drain`, and of those before that record. */
+  /** The number of calls to `drain`, and how many of them preceded that record. */
   private asked = 0;
   private answered = 0;
 
@@ -97,7 +99,7 @@ export class Shipper {
     this.idleBackoff = exponentialBackoff(this.intervalMs, idleMsMax);
   }
 
-  /** Runs until the task ends. */
+  /** Runs until the scope is aborted. */
   async run(): Promise<void> {
     const { task, turns } = this.chain;
     try {
@@ -110,7 +112,7 @@ export class Shipper {
     }
   }
 
-  /** Resolves when a record has the present time, and all entries that are applied now. */
+  /** Resolves once a record covers the current time and all entries applied so far. */
   drain(): Promise<void> {
     const { task } = this.chain;
     const asked = ++this.asked;
@@ -178,7 +180,7 @@ export class Shipper {
     let { lastIndex, logDigest, timeMs } = progress;
     let obstacle: Obstacle | null = null;
     const lateMs = task.monotonicMs + intervalMsDefault;
-    // A restore that had a dropped entry without its verdict would run that entry.
+    // If a restore had a dropped entry but not its verdict, it would execute that entry.
     const mayEnd = (): boolean => !replica.control.history.mayBeDropped(lastIndex);
     for (let work = 0; lastIndex < to && (text.bytes < recordBytesMax || !mayEnd()); ) {
       const next = await this.source.read(lastIndex + 1, logDigest, sessions);
@@ -199,8 +201,8 @@ export class Shipper {
   }
 
   /**
-   * A restore gets the data keys only from writer epochs. So a writer epoch must precede each use
-   * of a key.
+   * A restore gets its data keys only from writer epochs, so an epoch must list a key before it is
+   * used.
    */
   private async admit({ header, entry }: SourceEntry, sessions: Sessions) {
     const { task, writerEpoch } = this.chain;
@@ -217,7 +219,7 @@ export class Shipper {
     return null;
   }
 
-  /** Goes on after the applied entry. The next base ends the gap. */
+  /** Skips ahead to the last applied entry. The next base backup closes the gap. */
   async skip(): Promise<void> {
     const { chain, logRetention } = this;
     const { task, timeline } = chain;

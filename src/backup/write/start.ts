@@ -1,7 +1,7 @@
 /**
- * The checks of a start with `--backup`. They refuse an old copy of the data directory, and a new
- * database in the place of a lost one. A destination that does not answer refuses nothing, unless
- * the operator requires it.
+ * The startup checks for `--backup`. They reject an outdated copy of the data directory, and a new
+ * database in place of a lost one. An unreachable destination does not prevent startup, unless the
+ * operator has made it required.
  * @module
  */
 import { isAbsolute, relative } from "node:path";
@@ -18,21 +18,21 @@ import { matchTimeline, otherTimelines } from "./timeline-match.ts";
 
 export const answerMsMax = 5000;
 
-/** The number of the node's group in the names at the destination. */
+/** The node's group number, as used in object names at the destination. */
 export const groupOf = ({ cluster }: NodeSystem): number => cluster?.root.place.group ?? 0;
 
 /**
- * Contacts nothing.
+ * Does not contact the destination.
  * @returns null without `--backup`.
  * @throws CONFIG_INVALID, DESTINATION_INVALID.
  */
 export function openDestination(options: NodeOptions, disk: NodeSystem["disk"]) {
   const invalid = (text: string) => new StrongroomError("CONFIG_INVALID", text);
   if (options.backup === undefined) {
-    if (options.backupRequired === true) throw invalid("backup-required needs backup");
+    if (options.backupRequired === true) throw invalid("backup-required requires backup to be set");
     return null;
   }
-  if (options.encryption !== "on") throw invalid("backup needs encryption on");
+  if (options.encryption !== "on") throw invalid("backup requires encryption to be on");
   const objects = openObjectStore(options.backup, { endpoint: options.backupEndpoint });
   if (!isAbsolute(objects.url)) return objects;
   const below = relative(disk.realPath(options.dataDir), disk.realPath(objects.url));
@@ -45,7 +45,7 @@ export function probe(system: NodeSystem, objects: ObjectStore, signal: AbortSig
   return checkCreateOnce(objects, `probe-${system.random.bytes(8).toString("hex")}`, { signal });
 }
 
-/** @returns true if the destination has answered. */
+/** @returns true if the destination responded. */
 async function check(
   system: NodeSystem,
   work: (objects: ObjectStore, signal: AbortSignal) => Promise<void>,
@@ -57,7 +57,7 @@ async function check(
     return true;
   } catch (error) {
     const final = ["BACKUP_AHEAD", "DESTINATION_DRIVER_MISSING", "DESTINATION_UNSUITABLE"] as const;
-    // The writer meets any other problem again, and raises the alarm.
+    // The writer will run into any other problem again, and raise the alarm then.
     if (!isStrongroomError(error) || options.backupRequired === true) throw error;
     if (isStrongroomError(error, ...final)) throw error;
     return false;
@@ -65,8 +65,8 @@ async function check(
 }
 
 /**
- * Call it before a database is created.
- * @returns true if the destination has answered.
+ * Must be called before a database is created.
+ * @returns true if the destination responded.
  * @throws BACKUP_AHEAD, DESTINATION_*.
  */
 export function requireNoTimeline(system: NodeSystem): Promise<boolean> {
@@ -79,8 +79,8 @@ export function requireNoTimeline(system: NodeSystem): Promise<boolean> {
 }
 
 /**
- * A snapshot of an idle node has all entries of the timeline, so only the next record shows that
- * the original still runs.
+ * A snapshot of an idle node has all entries in the timeline, so only the next record reveals that
+ * the original is still running.
  * @throws BACKUP_OF_ORIGINAL.
  */
 async function requireSilence(node: NodeSystem, { head, about }: OtherWriter): Promise<void> {
@@ -99,7 +99,9 @@ async function requireSilence(node: NodeSystem, { head, about }: OtherWriter): P
   if (number > header.number) throw new StrongroomError("BACKUP_OF_ORIGINAL", about);
 }
 
-/** Call it after the replay of a single node, before it writes. Else as `requireNoTimeline`. */
+/**
+ * Like `requireNoTimeline`, but for a single node that has replayed its log and not written yet.
+ */
 export async function requireOwnHead(replica: Replica): Promise<boolean> {
   const { node } = replica;
   let other: OtherWriter | null = null;
@@ -115,7 +117,7 @@ export async function requireOwnHead(replica: Replica): Promise<boolean> {
   return answers;
 }
 
-/** For a member of a cluster, which may have to write at any time. @throws DESTINATION_*. */
+/** For a cluster member, which may become the writer at any time. @throws DESTINATION_*. */
 export async function requireRequiredDestination(system: NodeSystem): Promise<void> {
   if (system.options.backupRequired === true)
     await check(system, (objects, signal) => probe(system, objects, signal));

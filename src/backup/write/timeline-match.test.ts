@@ -1,4 +1,5 @@
-// Goal: a timeline has one history. An old copy is refused, a failover never, and clones part.
+// Goal: a timeline has one history. An outdated copy is rejected, a failover never is, and clones
+// diverge onto separate timelines.
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { LogIndex } from "../../base/brand.ts";

@@ -1,6 +1,6 @@
 /**
- * Compares a group with the head of its timeline. Hazard: an old copy of the data, or a clone,
- * would continue the timeline with another history. docs/decisions/0107-backup.md.
+ * Compares a group with the head of its timeline. Hazard: an outdated copy of the data, or a clone,
+ * would continue the timeline with a different history. See docs/decisions/0107-backup.md.
  * @module
  */
 import type { LogIndex } from "../../base/brand.ts";
@@ -15,7 +15,7 @@ import { isUnreadable, type Reader, type ReadRecord, readHead } from "./writer-e
 
 export type TimelineMatch =
   | { readonly kind: "continue"; readonly head: ReadRecord }
-  /** @param timeline - Null: the row names none yet. */
+  /** @param timeline - Null if the row does not specify one yet. */
   | { readonly kind: "begin"; readonly timeline: string | null }
   /** BACKUP_AHEAD or BACKUP_TIMELINE_LOST. Only a new timeline is possible. */
   | { readonly kind: "apart"; readonly reason: StrongroomError };
@@ -28,17 +28,17 @@ export const lost = (detail: string): TimelineMatch => {
   return { kind: "apart", reason: new StrongroomError("BACKUP_TIMELINE_LOST", detail) };
 };
 
-/** The reason why a database without a timeline must not use the destination; else null. */
+/** The reason why a database without a timeline must not use the destination, or null if it may. */
 export async function otherTimelines(
   reader: Pick<Reader, "objects" | "signal">,
   group: number,
 ): Promise<string | null> {
   const [first] = await timelinesOf(reader, group);
   if (first === undefined) return null;
-  return `${reader.objects.url} has the timeline ${first.timeline}, which is not this data's`;
+  return `${reader.objects.url} has the timeline ${first.timeline}, which belongs to other data`;
 }
 
-/** The digest of the log up to an entry; null if the log no longer tells it. */
+/** The digest of the log up to an entry, or null if the log has been truncated past it. */
 async function digestAt({ machine, control, log }: Replica, index: number) {
   if (index === machine.appliedIndex) return control.logDigest;
   const next = (index + 1) as LogIndex;
@@ -61,11 +61,11 @@ async function compare(replica: Replica, head: ReadRecord): Promise<TimelineMatc
   if (!equalBytes(header.database, replica.place.cluster))
     return ahead(`${name} belongs to another database`);
   if (lastIndex > replica.log.last)
-    return ahead(`${name} has entry ${lastIndex}, and the log ends at ${replica.log.last}`);
+    return ahead(`${name} has entry ${lastIndex}, but the log ends at ${replica.log.last}`);
   if (usedWriterEpoch > writerEpoch) return ahead(`another copy of the data has continued ${name}`);
   const digest = await digestAt(replica, lastIndex);
   if (digest !== null && !equalBytes(digest, logDigest))
-    return ahead(`${name} has other entries up to ${lastIndex}`);
+    return ahead(`${name} has different entries up to ${lastIndex}`);
   if (header.writerEpoch < writerEpoch)
     return lost(`${name} ends before its record ${writerEpoch}`);
   return { kind: "continue", head };
@@ -82,7 +82,7 @@ export async function matchTimeline(replica: Replica, reader: Reader, group: num
     if (!isUnreadable(error)) throw error;
     return lost(error.message);
   }
-  // The head may be that of a later leader, whose entries this node has not applied yet.
+  // The head may come from a later leader, whose entries this node has not applied yet.
   await replica.log.barrier();
   const { cluster, options } = replica.node;
   if (head !== null && cluster === null && options.backupNewTimeline === true) {

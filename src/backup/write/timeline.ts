@@ -1,31 +1,31 @@
 /**
- * The leader keeps this state of its timeline. It outlasts a failure of the destination.
+ * The leader's view of its timeline, which is kept across outages of the destination.
  * @module
  */
 import type { Base, BasePlace, BaseSegment, Gap, Progress } from "../../formats/backup/content.ts";
 import type { TimelinePlace } from "../../formats/backup/place.ts";
 import { noRecordDigest } from "../../formats/backup/record.ts";
 
-/** Identifies the content of a segment. Nodes of a cluster use the same numbers for other ones. */
+/** Identifies a segment by its content, because different nodes reuse the same segment numbers. */
 export function segmentName(headerMac: Uint8Array, bytes: number): string {
   return `${Buffer.from(headerMac).toString("hex")}:${bytes}`;
 }
 
 export class Timeline {
   readonly place: TimelinePlace;
-  /** Number and digest of the head; 0: there is no record. */
+  /** The number and digest of the head. The number is 0 if there are no records. */
   number = 0;
   digest: Uint8Array = noRecordDigest;
   /** Null before the first record. */
   progress: Progress | null = null;
-  /** The record of the newest base. */
+  /** The record of the newest base backup. */
   base: Base | null = null;
-  /** The segments that are at the destination: those of that base, and of attempts after it. */
+  /** The segments at the destination, from that base backup and from later attempts. */
   readonly segments = new Map<string, BaseSegment>();
-  /** Bytes of the entries after that base. After a start it is an estimate. */
+  /** The size of the entries after that base backup. After a restart, this is an estimate. */
   bytesSinceBase = 0;
   /**
-   * The writer epochs before this one are deleted, although the newest base may still list them.
+   * Writer epochs before this one have been deleted, although the newest base may still list them.
    */
   floor = 0;
 
@@ -33,7 +33,7 @@ export class Timeline {
     this.place = place;
   }
 
-  /** Notes the new head. It keeps nothing of the record's entries or keys. */
+  /** Records the new head, without keeping any of the record's entries or keys. */
   useRecord(number: number, digest: Uint8Array, content: Progress): void {
     const { timeMs, lastIndex, logDigest, base, usedWriterEpoch, gapFrom, sessions } = content;
     this.number = number;
@@ -59,7 +59,7 @@ export class Timeline {
     return this.base?.gaps ?? [];
   }
 
-  /** True if the newest entries cannot be restored before the next base. */
+  /** True if the newest entries cannot be restored until the next base backup. */
   get needsBase(): boolean {
     return this.base === null || this.progress?.gapFrom !== null;
   }

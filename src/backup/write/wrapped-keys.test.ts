@@ -1,4 +1,4 @@
-// Goal: the backup follows the KEKs, and a proof is not clean while the backup holds the key.
+// Goal: the backup tracks KEK changes, and a proof is not clean while the backup holds the key.
 
 import { expect, test } from "vitest";
 import { decodeKeyObject, encodeKeyObject } from "../../formats/backup/key.ts";

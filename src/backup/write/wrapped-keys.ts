@@ -1,7 +1,7 @@
 /**
- * Keeps the wrapped copies of a timeline's backup keys in step with the keyring. Hazard: a writer
- * epoch whose last working wrapped key is deleted is lost, with every base that needs it. So a
- * wrapped key is deleted only after another one has opened the same key.
+ * Keeps the wrapped copies of a timeline's backup keys in sync with the keyring. Hazard: deleting a
+ * writer epoch's last working wrapped key loses that epoch and every base backup that needs it. A
+ * wrapped key is therefore deleted only after another copy has been unwrapped to the same key.
  * @module
  */
 
@@ -29,8 +29,8 @@ type WriterEpochPlace = TimelinePlace & { readonly writerEpoch: number };
 const kekIdsOf = (keys: readonly KeyObject[]): string[] => keys.map(({ wrap }) => wrap.kekId);
 
 /**
- * The KEKs for backup keys: those that wrap the active keys of store and log. A backup key opens
- * these, so a KEK that a rotation has left out must not get it.
+ * The KEKs for backup keys, which are those that wrap the active storage and log keys. A backup key
+ * gives access to these keys, so a KEK that a rotation has excluded must not wrap it.
  */
 export function keksOfKeyring<T extends Kek>(control: ControlState, keks: readonly T[]): T[] {
   const wrappedKeys = (purpose: "storage" | "log") => (kek: T) =>
@@ -40,7 +40,7 @@ export function keksOfKeyring<T extends Kek>(control: ControlState, keks: readon
   return ofBoth.length > 0 ? ofBoth : ofStore;
 }
 
-/** True for a KEK that has wrapped data keys, and wraps none now. */
+/** True for a KEK that used to wrap data keys but no longer does. */
 export function wasRemoved({ keys, history }: ControlState, kekId: string): boolean {
   if (
     [...keys.values()].some(({ wrappedKeys }) => wrappedKeys.some((wrap) => wrap.kekId === kekId))
@@ -49,10 +49,7 @@ export function wasRemoved({ keys, history }: ControlState, kekId: string): bool
   return [...history.events.values()].some(({ detail }) => detail.split(/[,;]? /).includes(kekId));
 }
 
-/**
- * Makes a key object, with a wrapped key that has been opened once. @throws KEK_*,
- * KEY_WRAP_DAMAGED.
- */
+/** Creates a key object, and checks that it can be unwrapped. @throws KEK_*, KEY_WRAP_DAMAGED. */
 export async function wrapKey(place: WriterEpochPlace, key: Buffer, kek: Kek, random: Random) {
   const { database, group, timeline, writerEpoch } = place;
   const bytes = await kek.wrap(key, backupKeyBinding(database, writerEpoch));
@@ -73,14 +70,16 @@ async function opens(kek: Kek, object: KeyObject, key: Buffer): Promise<boolean>
 export interface WrappedKeyChange {
   /** The KEKs that must wrap each backup key. */
   readonly keks: readonly Kek[];
-  /** True for a KEK whose present wraps are deleted. If it is in `keks`, it makes new ones. */
+  /**
+   * True for a KEK whose current wrapped keys are deleted. If it is in `keks`, it creates new ones.
+   */
   readonly goes: (kekId: string) => boolean;
-  /** Open the present wrapped copies of `keks`, instead of trusting their names. */
+  /** True to unwrap the existing copies for `keks` instead of trusting their names. */
   readonly verifies: boolean;
 }
 
 /**
- * Adds and deletes key objects. It may be repeated after a failure.
+ * Adds and deletes key objects. Safe to retry after a failure.
  * @throws DESTINATION_*, KEK_*, BACKUP_OBJECT_DAMAGED; KEY_LAST_WRAP.
  */
 export async function changeWrappedKeys(
@@ -95,7 +94,7 @@ export async function changeWrappedKeys(
     const staying = keys.filter((key) => !going.includes(key));
     const isComplete = keks.every(({ id }) => kekIdsOf(staying).includes(id));
     if (isComplete && going.length === 0 && !verifies) return;
-    if (keks.length === 0) throw new StrongroomError("KEY_LAST_WRAP", "a key of the backup");
+    if (keks.length === 0) throw new StrongroomError("KEY_LAST_WRAP", "a backup key");
     const hasWriterEpoch = await withWriterEpoch(reader, keys, async (_, key) => {
       for (const kek of keks) {
         if (await anyOpens(kek, staying, key)) continue;
@@ -104,7 +103,7 @@ export async function changeWrappedKeys(
       }
       return true;
     });
-    // The writer epoch may be on its way. Otherwise its keys open nothing, and pruning deletes
+    // The writer epoch may still be uploading. If not, its keys are useless, and pruning deletes
     // them.
     if (hasWriterEpoch === null) return;
     for (const { name } of going) await objects.delete(name, { signal });
@@ -118,8 +117,9 @@ async function anyOpens(kek: Kek, keys: readonly StoredKey[], key: Buffer): Prom
 
 /**
  * A node changes only its own timeline.
- * @param stay - Ids of the KEKs that remain.
- * @throws BACKUP_NEEDS_KEK if another timeline has a writer epoch that only the KEK `goes` opens.
+ * @param stay - The ids of the remaining KEKs.
+ * @throws BACKUP_NEEDS_KEK if another timeline has a writer epoch that only the KEK `goes` can
+ *   open.
  */
 export async function requireOthersOpen(
   reader: Reader,
@@ -137,7 +137,7 @@ export async function requireOthersOpen(
         return true;
       });
       if (hasWriterEpoch === null) continue;
-      const detail = `timeline ${other.timeline} opens only with ${goes}`;
+      const detail = `timeline ${other.timeline} can only be opened with ${goes}`;
       throw new StrongroomError("BACKUP_NEEDS_KEK", detail);
     }
   }

@@ -1,7 +1,8 @@
 /**
  * Reads the head of a timeline, and the writer epochs with their backup keys. A writer never
- * encrypts under a key that it has read here: the destination could offer an old one, or its own.
- * Unlike `TimelineReader`, it repeats no call, keeps no key, and stops at the first KEK that works.
+ * encrypts under a key that it has read here, because the destination could supply an old key or
+ * one of its own. Unlike `TimelineReader`, this module does not retry requests or cache keys, and
+ * stops at the first KEK that works.
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
@@ -36,11 +37,11 @@ export type StoredKey = KeyObject & { readonly name: string };
 export interface ReadRecord {
   readonly header: RecordHeader;
   readonly digest: Buffer;
-  /** The data keys of a writer epoch are zeroed. */
+  /** If the record starts a writer epoch, its data keys have been zeroed. */
   readonly content: Content;
 }
 
-/** Runs `work` for all items, a few at a time. After a failure it begins no more. */
+/** Runs `work` for all items, a few at a time. No further work starts after a failure. */
 export async function forAll<T>(items: Iterable<T>, work: (item: T) => Promise<void>) {
   const left = [...items].reverse();
   const lane = async (): Promise<void> => {
@@ -54,7 +55,7 @@ export async function forAll<T>(items: Iterable<T>, work: (item: T) => Promise<v
   for (const one of ended) if (one.status === "rejected") throw one.reason;
 }
 
-/** The key objects of a timeline, or of one writer epoch. Corrupted ones are left out. */
+/** The key objects of a timeline, or of one writer epoch. Corrupted objects are omitted. */
 export async function keysOf(reader: Reader, place: TimelineName, writerEpoch?: number) {
   const { objects, signal } = reader;
   const prefix =
@@ -75,7 +76,7 @@ export async function keysOf(reader: Reader, place: TimelineName, writerEpoch?: 
   return byWriterEpoch;
 }
 
-/** @returns null if the KEK did not make this wrapped key. @throws the other errors of the KEK. */
+/** @returns null if this KEK did not wrap the key. @throws any other KEK error. */
 export async function unwrapWith(kek: Kek, key: KeyObject): Promise<Buffer | null> {
   if (kek.id !== key.wrap.kekId) return null;
   try {
@@ -126,10 +127,10 @@ async function withKey<T>(
   const kekIds = keys.map(({ wrap }) => wrap.kekId);
   if (keks.some(({ id }) => kekIds.includes(id)))
     throw new StrongroomError("BACKUP_OBJECT_DAMAGED", name);
-  throw new StrongroomError("KEK_WRONG", `${name} opens only with ${kekIds.join(", ")}`);
+  throw new StrongroomError("KEK_WRONG", `${name} can only be opened with ${kekIds.join(", ")}`);
 }
 
-/** True if a record cannot be opened, and a later attempt would not help. */
+/** True if a record cannot be opened, and retrying would not help. */
 export const isUnreadable = (error: unknown): error is StrongroomError =>
   isStrongroomError(error, "BACKUP_OBJECT_MISSING", "BACKUP_OBJECT_DAMAGED", "KEK_WRONG");
 
@@ -148,13 +149,13 @@ export async function readRecord(
   return { header, digest: recordDigest(reader.primitives, bytes), content };
 }
 
-/** @returns null if the timeline has no record. @throws as `readRecord`. */
+/** @returns null if the timeline has no records. @throws as `readRecord`. */
 export async function readHead(reader: Reader, place: TimelineName): Promise<ReadRecord | null> {
   const number = await headNumberOf(reader, place);
   return number === 0 ? null : readRecord(reader, place, number);
 }
 
-/** The node that has written a record. @throws as `readRecord`. */
+/** The node that wrote a record. @throws as `readRecord`. */
 export async function readAuthor(reader: Reader, record: ReadRecord): Promise<Author> {
   const { header } = record;
   const isWriterEpoch = header.writerEpoch === header.number;
@@ -164,9 +165,10 @@ export async function readAuthor(reader: Reader, record: ReadRecord): Promise<Au
 }
 
 /**
- * Opens the writer epoch to which these key objects belong.
- * @param use - Gets the ids of its data keys, and its backup key until it ends.
- * @returns null if there is no such writer epoch: its writer has failed, or is still at work.
+ * Opens the writer epoch that these key objects belong to.
+ * @param use - Receives the ids of its data keys, and its backup key for the duration of the call.
+ * @returns null if there is no such writer epoch, because its writer failed or has not finished
+ *   yet.
  * @throws as `readRecord`.
  */
 export async function withWriterEpoch<T>(

@@ -1,5 +1,7 @@
-// Goal: the backup has every write, stays whole at each step, and never stops or fills the node.
-// Method: nodes in memory write to a destination with faults. `examine` reads what is there.
+// Goal: the backup contains every write, is consistent at each step, and never stalls the node or
+// fills its disk.
+// Method: in-memory nodes write to a destination with injected faults, and `examine` reads the
+// result.
 
 import { expect, test } from "vitest";
 import { objectName, parseObjectName, recordName } from "../../formats/backup/names.ts";

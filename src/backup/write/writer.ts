@@ -27,24 +27,24 @@ import { keepMsDefault } from "./retention.ts";
 import { groupOf } from "./start.ts";
 import { wallTimeOf } from "./wall-time.ts";
 
-/** The longest waits, in milliseconds. */
+/** The maximum time that each caller waits, in milliseconds. */
 const waitsMs = {
-  /** A start, for the first base of a timeline to begin. */
+  /** Startup waits for a timeline's first base backup to begin. */
   start: 2000,
-  /** A stop, for the last uploads. */
+  /** Shutdown waits for the last uploads. */
   stop: 8000,
-  /** A leader that hands over and refuses writes, for the last uploads. */
+  /** A leader that is handing over, and already refuses writes, waits for the last uploads. */
   handOver: 1000,
-  /** A key operation, for uploads or for a writer epoch. */
+  /** A key operation waits for uploads or for a writer epoch. */
   keys: 10_000,
-  /** Any caller, for a destination that fails. */
+  /** Any caller waits this long for a failing destination. */
   failure: 3000,
-  /** The same if it has failed for so long already: the time for one more attempt. */
+  /** If the destination has already been failing that long, a caller waits for one more attempt. */
   retry: 1200,
 } as const;
-/** Multiples of the disk's reserve that a destination on the data's volume leaves free. */
+/** A destination on the data volume leaves this many multiples of the disk reserve free. */
 const freeReservesMin = 3;
-/** INFO asks for the status, too, so the file of the last drill is not read each time. */
+/** INFO also requests the status, so the drill file is cached instead of being read every time. */
 const drillAgeMsMax = 100;
 
 export class BackupWriter implements GroupBackup {
@@ -54,9 +54,9 @@ export class BackupWriter implements GroupBackup {
   private readonly context: BackupContext;
   private leaderBackup: LeaderBackup | null = null;
   private isStopped = false;
-  /** The first call of `finish`, on the monotonic clock. All calls share one time limit. */
+  /** The monotonic time of the first call to `finish`. All calls share one deadline. */
   private finishBeganMs: number | null = null;
-  /** The last drill, and the time on the monotonic clock at which it was looked up. */
+  /** The time of the last drill, and the monotonic time at which it was read. */
   private drill = { timeMs: 0, readMs: Number.NEGATIVE_INFINITY };
 
   /** The node calls `tick` from now on, until `stop` has resolved. */
@@ -104,7 +104,7 @@ export class BackupWriter implements GroupBackup {
     return !this.isStopped && state.notLeader === null && (cluster === null || cluster.leads);
   }
 
-  /** Call it a few times per second. */
+  /** Must be called a few times per second. */
   tick(): void {
     const { context, leads } = this;
     if (!leads) this.endTerm();
@@ -134,7 +134,7 @@ export class BackupWriter implements GroupBackup {
     leaderBackup.bases.refuse(error);
     this.leaderBackup = null;
     context.capture.dropBefore(Number.POSITIVE_INFINITY);
-    // The next leadership keeps all entries until it knows the head.
+    // The next leadership retains all entries until it knows the head.
     if (replica.cluster !== null) replica.log.keep(0);
   }
 
@@ -145,7 +145,9 @@ export class BackupWriter implements GroupBackup {
     throw new StrongroomError(this.isStopped ? "NODE_STOPPING" : "NODE_NOT_LEADER");
   }
 
-  /** Waits for `work`, but only briefly while uploads fail. @returns true if it has succeeded. */
+  /**
+   * Waits for `work`, but only briefly while uploads are failing. @returns true if it succeeded.
+   */
   private async within(
     leaderBackup: LeaderBackup,
     ms: number,
@@ -167,7 +169,7 @@ export class BackupWriter implements GroupBackup {
     return outcome === true;
   }
 
-  /** Uploads the entries that are applied now, also if a session ends meanwhile. */
+  /** Uploads the entries applied so far, even if that takes several upload attempts. */
   private async drain(leaderBackup: LeaderBackup): Promise<void> {
     for (;;) {
       await leaderBackup.task.until(() => leaderBackup.upload?.chain.task.signal.aborted === false);
@@ -175,7 +177,7 @@ export class BackupWriter implements GroupBackup {
     }
   }
 
-  /** Resolves once the present state will be restorable, or after a moment. */
+  /** Resolves once the current state is certain to become restorable, or after a short timeout. */
   async begun(): Promise<void> {
     const { leaderBackup } = this;
     if (leaderBackup === null) return;
@@ -186,7 +188,7 @@ export class BackupWriter implements GroupBackup {
     await this.within(leaderBackup, waitsMs.start, () => leaderBackup.task.until(isBegun));
   }
 
-  /** Resolves when a restore has all entries that are applied now. */
+  /** Resolves once a restore would include all entries applied so far. */
   private async complete(leaderBackup: LeaderBackup): Promise<void> {
     await leaderBackup.task.until(() => leaderBackup.known?.timeline.needsBase === false);
     await this.drain(leaderBackup);
@@ -202,7 +204,7 @@ export class BackupWriter implements GroupBackup {
   }
 
   async finish(): Promise<void> {
-    // The node may have begun to lead in this moment.
+    // The node may have just become the leader.
     this.tick();
     const { leaderBackup, replica, context } = this;
     if (leaderBackup === null) return;
@@ -211,10 +213,10 @@ export class BackupWriter implements GroupBackup {
     this.finishBeganMs ??= nowMs;
     const leftMs = Math.max(waitsMs.handOver, this.finishBeganMs + waitsMs.stop - nowMs);
     const isComplete = await this.within(leaderBackup, leftMs, async () => {
-      // Clients of a cluster go on writing during the slow part.
+      // In a cluster, clients keep writing during the slow part.
       if (isMember) await this.complete(leaderBackup);
       if (isMember && this.leaderBackup === leaderBackup)
-        replica.role.handOver(new StrongroomError("NODE_NOT_LEADER", "this node stops"));
+        replica.role.handOver(new StrongroomError("NODE_NOT_LEADER", "this node is shutting down"));
       if (replica.state.haltedBy === null) await replica.proposer.drained();
       context.destination.isFinal = !isMember;
       await this.complete(leaderBackup);
@@ -227,7 +229,7 @@ export class BackupWriter implements GroupBackup {
   async stop(): Promise<void> {
     const { replica } = this;
     await this.finish();
-    // The last flush truncates the log up to log retention.
+    // The final flush truncates the log as far as log retention allows.
     this.tick();
     this.isStopped = true;
     this.endTerm();
@@ -283,7 +285,7 @@ export class BackupWriter implements GroupBackup {
     const error = Object.values(this.context.jobs).find((job) => job.reported)?.reported?.error;
     if (error === undefined) return "";
     if (isStrongroomError(error)) return error.explain();
-    return new StrongroomError("BACKUP_BEHIND", "the node's log has the cause").explain();
+    return new StrongroomError("BACKUP_BEHIND", "see the node's log for the cause").explain();
   }
 
   private drillMs(timeline: string): number {
@@ -362,7 +364,7 @@ export class BackupWriter implements GroupBackup {
   }
 
   async releaseFiles(): Promise<void> {
-    // The node may have begun to lead in this moment.
+    // The node may have just become the leader.
     this.tick();
     const { leaderBackup } = this;
     if (leaderBackup === null) return;
@@ -380,7 +382,7 @@ export class BackupWriter implements GroupBackup {
     await this.within(leaderBackup, waitsMs.keys, () => leaderBackup.task.until(isOver));
   }
 
-  /** @throws the reason why the writer has no writer epoch after a while. */
+  /** @throws the reason if the writer still has no writer epoch after a timeout. */
   private async started(leaderBackup: LeaderBackup) {
     const hasWriterEpoch = (): boolean => leaderBackup.upload !== null;
     await this.within(leaderBackup, waitsMs.keys, () => leaderBackup.task.until(hasWriterEpoch));
@@ -402,14 +404,14 @@ export class BackupWriter implements GroupBackup {
     const leaderBackup = this.requireLeaderBackup();
     const { chain, maintenance } = await this.started(leaderBackup);
     maintenance.checkWrappedKeys();
-    // A removed KEK may have leaked, and it has wrapped the present backup key.
+    // A removed KEK may have leaked, and it has wrapped the current backup key.
     const writerEpoch = () => chain.turns.run(() => chain.newWriterEpoch("needed"));
     if (!(await this.within(leaderBackup, waitsMs.keys, writerEpoch))) throw this.failure();
     await maintenance.followKeyring(renewed);
   }
 }
 
-/** During a gap, and before the first base, a restore also lacks the entries that are uploaded. */
+/** During a gap, and before the first base backup, even the uploaded entries cannot be restored. */
 function lagOf(
   { task, logRetention, beganMs }: LeaderBackup,
   state: BackupStatus["state"],

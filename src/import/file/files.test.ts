@@ -1,4 +1,4 @@
-// Goal: whoever can write the source of an import cannot make it read another file.
+// Goal: someone who can write to an import's source cannot make it read a different file.
 import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,6 +1,6 @@
 // Goal: the target gets exactly the effects that the source had, and the position after each part
-// is that of the source.
-// Method: commands as redis-server 7.0 and older versions send them to replicas.
+// matches the source's.
+// Method: feed in commands as redis-server 7.0 and older versions send them to replicas.
 import { expect, test } from "vitest";
 import { encodeRequest } from "../../resp/requests.ts";
 import { slotOf } from "../../state/commands/slot.ts";

@@ -1,4 +1,4 @@
-// Goal: an import that lasts for weeks leaves no connections behind at the source.
+// Goal: an import that runs for weeks does not leak connections to the source.
 
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";

@@ -1,6 +1,6 @@
-// Goal: at the end every key has the expiry that it had in the source, also if the application
-// changes keys meanwhile or the values are large.
-// Method: a target in memory that refuses some transactions.
+// Goal: every key ends up with the expiry that it had in the source, even if the application
+// changes keys concurrently or the values are large.
+// Method: use an in-memory target that rejects some transactions.
 import { expect, test } from "vitest";
 import type { Word } from "../../resp/requests.ts";
 import { ReplyError, type Value } from "../../resp/values.ts";

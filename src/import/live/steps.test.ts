@@ -1,5 +1,6 @@
-// Goal: the steps of a command have the result of the command, for every size of a step.
-// Method: two keyspaces with the real commands. One runs the command, and the other one its steps.
+// Goal: the steps of a command have the same result as the command, for every step size.
+// Method: use two keyspaces with the real commands. One runs the command, and the other runs its
+// steps.
 import { expect, test } from "vitest";
 import type { Word } from "../../resp/requests.ts";
 import { ReplyError, type Value, ValueReply } from "../../resp/values.ts";

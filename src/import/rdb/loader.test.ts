@@ -1,6 +1,6 @@
-// Goal: an RDB file gives the same keys however it arrives, whether values are sent whole or split,
-// and a corrupted file is refused.
-// Method: values of every type from DUMP, whose encoders are compared with redis-server elsewhere.
+// Goal: an RDB file produces the same keys however it arrives and whether or not values are split,
+// and a corrupted file is rejected.
+// Method: use DUMP values of every type, whose encoders are compared with redis-server elsewhere.
 import { expect, test } from "vitest";
 import { listpackOf } from "../../state/commands/rdb/listpack.ts";
 import { encodeLength, encodeString } from "../../state/commands/rdb/strings.ts";

@@ -1,5 +1,5 @@
 /**
- * For tests: a database in memory that writes and reads RDB files.
+ * Test helper: an in-memory database that writes and reads RDB files.
  * @module
  */
 

@@ -1,6 +1,6 @@
-// Goal: no certificate is issued while the backup has deleted data, old backups go exactly when
-// they expire or on request, and an erasure succeeds only once the backup lists it.
-// Method: nodes with a destination in memory, and clocks that the tests move.
+// Goal: no certificate is issued while the backup contains deleted data, old backups are deleted
+// exactly when they expire or on request, and an erasure succeeds only once the backup lists it.
+// Method: nodes with an in-memory destination, and clocks that the tests advance.
 import { expect, test } from "vitest";
 import {
   backupOf,

@@ -1,7 +1,7 @@
 /**
- * The parts of an erasure that concern the backup. Hazards: a restore would bring erased keys back,
- * so every base lists the erasures until the older bases are gone. And a certificate must wait for
- * all older data at the destination, also for that of other timelines.
+ * The steps of an erasure that concern the backup. Hazard: a restore would bring erased keys back,
+ * so every base backup lists the erasures until the older bases are gone. A certificate must also
+ * wait until all older data has left the destination, including data in other timelines.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -15,10 +15,10 @@ import type {
 } from "../../replica/shared/erasure-rows.ts";
 import { requireLeader } from "./peers.ts";
 
-/** An erasure as it is sent to other groups, and as a base lists it. */
+/** An erasure in the form that is sent to other groups and listed in a base backup. */
 export interface MarkedOrder {
   readonly order: ErasureOrder;
-  /** Null if it has no prefix, or if its marks were deleted. */
+  /** Null if it has no prefixes, or if its marks have been deleted. */
   readonly marks: Marks | null;
 }
 
@@ -30,7 +30,7 @@ export function markedOrderOf({ erasures }: Replica, row: ErasureRow): MarkedOrd
   };
 }
 
-/** The list for a base: all erasures that still have their marks. */
+/** The erasures that a base backup lists, which are all those that still have their marks. */
 export function listedErasures(replica: Replica): Buffer[] {
   const marked = replica.erasures.list("erasure").map((row) => markedOrderOf(replica, row));
   return marked
@@ -38,25 +38,32 @@ export function listedErasures(replica: Replica): Buffer[] {
     .map((one) => Buffer.from(JSON.stringify(one)));
 }
 
-/** The backup has authenticated the list. */
+/** The backup has already authenticated the list. */
 export const readListed = (bytes: Uint8Array): MarkedOrder =>
   JSON.parse(Buffer.from(bytes).toString());
 
 /**
- * The next steps delete log entries. While uploads fail, that would tear a gap into the backup.
+ * The next steps delete log entries, which would leave a gap in the backup while uploads are
+ * failing.
  * @throws ERASE_BLOCKED.
  */
 export function requireUploads({ backup }: Replica): void {
   const problem = backup?.status().problem ?? "";
-  if (problem !== "") throw new StrongroomError("ERASE_BLOCKED", `the backup fails: ${problem}`);
+  if (problem !== "")
+    throw new StrongroomError("ERASE_BLOCKED", `the backup is failing: ${problem}`);
 }
 
-/** True if an operator has asked to delete the backups from before this cycle at once. */
+/**
+ * True if an operator has requested the immediate deletion of the backups from before this cycle.
+ */
 function endsRestores({ erasures }: Replica, { number }: CycleRow): boolean {
   return erasures.list("erasure").some(({ cycle, now }) => now && cycle === number);
 }
 
-/** Takes the first base without the data that a cycle has erased. @returns its time; 0: none. */
+/**
+ * Takes the first base backup without the erased data. @returns its time, or 0 if there is no
+ * backup.
+ */
 export async function takeCleanBase(replica: Replica, cycle: CycleRow): Promise<number> {
   const { backup } = replica;
   if (backup === null) return 0;
@@ -65,7 +72,7 @@ export async function takeCleanBase(replica: Replica, cycle: CycleRow): Promise<
   return base.timeMs;
 }
 
-/** The time from which the backups before a cycle's base may be deleted. */
+/** The earliest time at which the backups before a cycle's base may be deleted. */
 export function expiryMs(replica: Replica, cycle: CycleRow): number {
   const later = replica.erasures.list("ended").filter(({ number }) => number >= cycle.number);
   if (later.some((one) => endsRestores(replica, one))) return cycle.baseMs;
@@ -77,10 +84,10 @@ const examineMs = 600_000;
 
 const blocked = (detail: string): StrongroomError => new StrongroomError("ERASE_BLOCKED", detail);
 
-/** Decides whether the destination is free of the data that a cycle has erased. */
+/** Decides whether the data that a cycle has erased is gone from the destination. */
 export class OldBackups {
   private readonly replica: Replica;
-  /** On the monotonic clock. */
+  /** The monotonic time of the next examination. */
   private examineAtMs = 0;
 
   constructor(replica: Replica) {
@@ -90,7 +97,7 @@ export class OldBackups {
   /**
    * Deletes the backups from before a cycle once they have expired.
    * @returns false until then.
-   * @throws ERASE_BLOCKED if something else has the data, also before that time; DESTINATION_*.
+   * @throws ERASE_BLOCKED if anything else holds the data, even before that time; DESTINATION_*.
    */
   async areGone(cycle: CycleRow): Promise<boolean> {
     const { backup, node } = this.replica;
@@ -102,11 +109,11 @@ export class OldBackups {
       this.examineAtMs = node.clock.monotonicMs() + examineMs;
       return false;
     }
-    // The next regular base may be a day away.
+    // The next regular base backup may be a day away.
     if (hasOlder) await backup.prune(cycle.baseMs);
     const { writerEpochs, versions } = await this.examine(backup, cycle.keys);
     if (writerEpochs.length > 0)
-      throw blocked(`${writerEpochs.length} writer epoch(s) of the backup have old keys`);
+      throw blocked(`${writerEpochs.length} writer epoch(s) in the backup still contain old keys`);
     if (versions.length > 0)
       throw blocked(
         `the bucket has old versions of ${versions.length} object(s), such as ${versions[0]}`,
@@ -123,8 +130,8 @@ export class OldBackups {
     if (other === undefined) return found;
     const { text, isLive } = await backup.describe(other);
     const advice = isLive
-      ? "a running database writes it, so it must stay, and the data is not erased there"
-      : `only if that database is gone for good, run \`backup delete\` for ${other.timeline}`;
+      ? "a running database writes it, so it must be kept, and the data is not erased there"
+      : `only if that database is permanently gone, run \`backup delete\` for ${other.timeline}`;
     throw blocked(`the backup has another timeline, ${other.timeline} (${text}): ${advice}`);
   }
 }

@@ -1,4 +1,4 @@
-// Goal: a certificate is valid only if its groups together answer for every slot.
+// Goal: a certificate is valid only if its groups together cover every slot.
 import { expect, test } from "vitest";
 import { certificateOf, type SignedStatement } from "./certificate.ts";
 

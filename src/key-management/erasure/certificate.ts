@@ -1,7 +1,8 @@
 /**
- * The certificate of an erasure: one signed statement for each group. It can be checked with the
- * public keys alone. Hazard: a reader of the file could see text that no signature covers. So the
- * check refuses every other field, and every repeated one. docs/formats/erasure.md.
+ * The certificate of an erasure, which consists of one signed statement per group and can be
+ * verified with the public keys alone. Hazard: someone reading the file could see text that no
+ * signature covers, so verification rejects unknown and duplicate fields. See
+ * docs/formats/erasure.md.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -14,11 +15,13 @@ const format = "strongroom-erasure-certificate/1";
 /** Times are in ISO 8601, UTC. */
 export interface Statement {
   readonly group: number;
-  /** All groups of the cluster. */
+  /** All groups in the cluster. */
   readonly groups: readonly number[];
   readonly databaseId: string;
   readonly cycle: number;
-  /** Whatever was deleted or overwritten, or expired, before this time and index is erased. */
+  /**
+   * Everything that was deleted, overwritten or expired before this time and index has been erased.
+   */
   readonly deletedBefore: string;
   readonly logIndex: number;
   readonly issued: string;
@@ -28,19 +31,22 @@ export interface Statement {
     readonly keys: number;
     /** The groups that had to delete keys. */
     readonly groups: readonly number[];
-    /** The slots for which this group answers, such as `0-8191`. */
+    /** The slots that this group is responsible for, such as `0-8191`. */
     readonly slots: string;
   }[];
   readonly retiredKeys: readonly number[];
   readonly nodes: readonly NodeCounts[];
-  /** Nodes that have had data, and whose disks nobody has checked. */
+  /** Nodes that once held data, and whose disks have not been checked. */
   readonly removedNodes: readonly string[];
-  /** The earliest time that can be restored; null without a backup. */
+  /** The earliest time that can be restored, or null without a backup. */
   readonly oldestBackup: string | null;
-  /** These KEKs open the retired keys in the places of `unchecked`. */
+  /** These KEKs can unwrap the retired keys in the locations listed in `unchecked`. */
   readonly keksToDestroy: readonly string[];
   readonly unchecked: readonly string[];
-  /** SHA-256 of `signedBytes` of the group's last statement; null in the first one. */
+  /**
+   * The SHA-256 of `signedBytes` for the group's previous statement, or null in the first
+   * statement.
+   */
   readonly previous: string | null;
   readonly publicKey: string;
 }
@@ -49,12 +55,12 @@ export type SignedStatement = Statement & { readonly signature: string };
 
 export interface Certificate {
   readonly format: typeof format;
-  /** The ids of the erasures that are complete in all their groups, and in all slots. */
+  /** The ids of the erasures that are complete in all their groups and all slots. */
   readonly erasures: readonly string[];
   readonly groups: readonly SignedStatement[];
 }
 
-/** JSON without white space, with the fields of each object in the order of their names. */
+/** JSON without whitespace, with the fields of each object sorted by name. */
 function canonical(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(canonical).join(",")}]`;
   if (typeof value !== "object" || value === null) return JSON.stringify(value);
@@ -79,13 +85,13 @@ function invalid(detail: string): never {
   throw new StrongroomError("ERASE_CERTIFICATE_INVALID", detail);
 }
 
-/** @throws ERASE_CERTIFICATE_INVALID if the statement of a group is missing or repeated. */
+/** @throws ERASE_CERTIFICATE_INVALID if a group's statement is missing or duplicated. */
 export function certificateOf(statements: readonly SignedStatement[]): Certificate {
   const groups = statements.toSorted((one, other) => one.group - other.group);
   const erased = new Map(
     groups.map((one) => [one.group, new Set(one.erasures.map(({ id }) => id))]),
   );
-  if (erased.size < groups.length) invalid("it has a group twice");
+  if (erased.size < groups.length) invalid("it contains a group twice");
   const all = groups.flatMap((one) => one.erasures);
   const parts = Map.groupBy(all, ({ id }) => id);
   const uncoveredOf = (id: string) =>
@@ -97,8 +103,8 @@ export function certificateOf(statements: readonly SignedStatement[]): Certifica
   if (complete.length === 0 && inAllGroups.length > 0)
     invalid(`it does not cover the slots ${uncoveredOf(inAllGroups[0].id)}`);
   const missing = groups.flatMap((one) => one.groups).find((group) => !erased.has(group));
-  // A group that came after an erasure has no part in it.
-  if (complete.length === 0 && missing !== undefined) invalid(`it lacks group ${missing}`);
+  // A group that was added after an erasure is not involved in it.
+  if (complete.length === 0 && missing !== undefined) invalid(`it is missing group ${missing}`);
   return { format, erasures: [...new Set(complete.map(({ id }) => id))], groups };
 }
 
@@ -114,7 +120,7 @@ function parse(text: string): { readonly groups?: unknown } | null {
 }
 
 /**
- * @param publicKeys - Those of all groups, in any order.
+ * @param publicKeys - The public keys of all groups, in any order.
  * @throws ERASE_CERTIFICATE_INVALID.
  */
 export function checkCertificate(text: string, publicKeys: readonly string[]): Certificate {
@@ -125,7 +131,7 @@ export function checkCertificate(text: string, publicKeys: readonly string[]): C
   for (const one of statements as (Partial<SignedStatement> | null)[]) {
     const { publicKey, signature } = one ?? {};
     if (typeof publicKey !== "string" || !publicKeys.includes(publicKey))
-      invalid("a part of it is not signed with one of these public keys");
+      invalid("part of it is not signed with any of these public keys");
     if (
       typeof signature !== "string" ||
       !isSigned(signedBytes(one as Statement), signature, publicKey)
@@ -133,7 +139,7 @@ export function checkCertificate(text: string, publicKeys: readonly string[]): C
       invalid("it was changed after it was signed");
   }
   const certificate = certificateOf(statements);
-  // The parser keeps only the last value of a repeated field.
+  // The parser keeps only the last value of a duplicate field.
   const names = (json: string): number => json.split('"').length;
   if (canonical(file) !== canonical(certificate) || names(text) !== names(JSON.stringify(file)))
     invalid("it has parts that are not signed");

@@ -1,8 +1,8 @@
 /**
- * Issues the certificates of a group, in the order of their cycles. Each statement has the hash of
- * the one before it. The signing key is derived from the active peer key, which no cycle changes.
- * So `keys rotate peer` and `keys lockout` replace it, and the hashes link the certificates under
- * the new key to those under the old one.
+ * Issues a group's certificates in the order of their cycles. Each statement contains the hash of
+ * the previous one. The signing key is derived from the active peer key, which cycles do not
+ * change. When `keys rotate peer` or `keys lockout` replaces it, the hashes link the certificates
+ * under the new key to those under the old one.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -16,9 +16,9 @@ import { allGroups, ownGroup } from "./peers.ts";
 import { joinSlots, servedSlots } from "./slots.ts";
 import { changeRows } from "./writes.ts";
 
-/** Older certificates are deleted, with their erasures. */
+/** Certificates beyond this number are deleted, together with their erasures. */
 const certificatesMax = 1000;
-/** Rows that one write deletes. */
+/** The maximum number of rows that one write deletes. */
 const deletedRowsMax = 200;
 
 const timeOf = (ms: number): string => new Date(ms).toISOString();
@@ -73,7 +73,7 @@ function factsOf(replica: Replica, cycle: CycleRow): Omit<Statement, "publicKey"
     logIndex: cycle.index,
     issued: timeOf(node.clock.nowMs()),
     erasures: covered.map(({ id, requestedMs, keys, groups, slots }) => {
-      // Slots that came later were searched by their former group, or were lost with it.
+      // Slots that arrived later were searched by their former group, or were lost with it.
       const all = joinSlots([slots, servedSlots(replica)]);
       return { id, requested: timeOf(requestedMs), keys, groups, slots: all };
     }),
@@ -111,7 +111,7 @@ async function forgetOld(replica: Replica, newest: number): Promise<void> {
   while (steps.length > 0) await changeRows(replica, ...steps.splice(0, deletedRowsMax));
 }
 
-/** Certifies each cycle that has ended, once no backup has its deleted data. */
+/** Certifies each finished cycle, once no backup contains its deleted data. */
 export async function certify(replica: Replica, backups: OldBackups): Promise<void> {
   const { erasures, node } = replica;
   for (const cycle of erasures.list("ended").sort((one, other) => one.number - other.number)) {

@@ -1,10 +1,11 @@
 /**
- * The cycle that removes deleted data from all files of a group: it copies the live data to new
- * keys, and destroys the old ones. The leader runs it. Its step is a replicated row, and each step
- * may be repeated, so a new leader continues. docs/decisions/0108-erasure.md.
+ * The cycle that removes deleted data from all of a group's files, by re-encrypting the live data
+ * under new keys and destroying the old ones. The leader runs it. The current step is a replicated
+ * row and every step is idempotent, so a new leader can resume it. See
+ * docs/decisions/0108-erasure.md.
  *
- * Hazard: a record that is deleted, but still live in the store of some node, would be copied to
- * the new key. So the keys rotate only after every node has flushed its deletions.
+ * Hazard: a record that has been deleted, but is still live in some node's store, would be copied
+ * to the new key. The keys are therefore rotated only after every node has flushed its deletions.
  * @module
  */
 
@@ -34,12 +35,14 @@ import { changeRows, write } from "./writes.ts";
 const pollMs = 20;
 /** A small store is re-encrypted quickly, so polling starts fast and slows down. */
 const pollBackoff = exponentialBackoff(pollMs, 1000, 1.25);
-/** A slot migration that takes longer is reported, and so is a rewrite without progress. */
+/** A slot migration, or a re-encryption without progress, is reported after this long. */
 const stallMsMax = 60_000;
 
 const fullIdOf = (id: bigint): string => id.toString(16).padStart(16, "0");
 
-/** Adds the nodes that etcd lists, and all that have written under a key that is not retired. */
+/**
+ * Adds the nodes that etcd lists, and all nodes that have written under a key that is not retired.
+ */
 async function withHolders(
   replica: Replica,
   known: CycleRow["holders"],
@@ -54,7 +57,7 @@ async function withHolders(
   return holders;
 }
 
-/** Records the beginning of the next cycle. The last one must be done. */
+/** Records the start of the next cycle. The previous cycle must be done. */
 export async function beginCycle(replica: Replica): Promise<void> {
   const { erasures, node } = replica;
   requireEncryption(replica);
@@ -73,9 +76,7 @@ export async function beginCycle(replica: Replica): Promise<void> {
     node.audit.note({ event: "erasure", what: "cycle", detail: { cycle: number } });
 }
 
-/**
- * A move that is in progress may have copies of deleted keys, and leaves its keys at the source.
- */
+/** A migration in progress may hold copies of deleted keys, and leaves its keys at the source. */
 async function awaitMoves(replica: Replica): Promise<void> {
   const { node, engine } = replica;
   const moves = (): string[] => {
@@ -90,20 +91,20 @@ async function awaitMoves(replica: Replica): Promise<void> {
   const endMs = node.clock.monotonicMs() + stallMsMax;
   while (engine.slots.rows.has(leftoverRow) || moves().some((move) => begun.includes(move))) {
     if (node.clock.monotonicMs() > endMs)
-      throw new StrongroomError("ERASE_BLOCKED", "a slot migration has not ended");
+      throw new StrongroomError("ERASE_BLOCKED", "a slot migration has not finished");
     await node.scheduler.delay(pollMs);
     requireLeader(replica);
   }
 }
 
-/** Does one step. @returns what the next steps must know. */
+/** Performs one step. @returns the results that later steps need. */
 type Step = (
   replica: Replica,
   cycle: CycleRow,
   progressed: () => void,
 ) => Promise<Partial<CycleRow>>;
 
-/** Deletes the data that clients cannot read any more, but that is still live. */
+/** Deletes the data that clients can no longer read, but that is still live. */
 const prepare: Step = async (replica) => {
   const index = replica.machine.appliedIndex;
   await awaitMoves(replica);
@@ -117,8 +118,9 @@ export const lastCommitTs = ({ machine }: Replica): bigint =>
   (BigInt(machine.timeMs) << 16n) | BigInt(machine.timeLogical);
 
 /**
- * The storage and log keys that have encrypted data.
- * @param sinceIndex - Retired keys count if they became active later: a backup may still hold them.
+ * The storage and log keys that have been used to encrypt data.
+ * @param sinceIndex - Retired keys that became active after this are included, because a backup may
+ *   still hold them.
  */
 export function oldKeys({ control }: Replica, sinceIndex: number): KeyRow[] {
   return [...control.keys.values()].filter(
@@ -132,7 +134,7 @@ const flush: Step = async (replica, cycle) => {
   const { machine, cluster } = replica;
   await requireAllRunning(replica);
   requireUploads(replica);
-  // A node that joins from now on gets a store, and cannot apply the old entries again.
+  // A node that joins from now on receives a snapshot, and cannot replay the old entries.
   if (cluster !== null) await purgeLog(clearing(replica));
   await atEveryNode(replica, flushCall, machine.appliedIndex);
   const holders = await withHolders(replica, cycle.holders);
@@ -165,7 +167,7 @@ const rewrite: Step = async (replica, { keys, commitTs }, progressed) => {
     if (now.sum !== last.sum && last.sum >= 0) progressed();
     if (now.sum !== last.sum) last = now;
     if (now.atMs - last.atMs > stallMsMax)
-      throw new StrongroomError("ERASE_BLOCKED", "the rewrite stands still: is a disk full?");
+      throw new StrongroomError("ERASE_BLOCKED", "re-encryption has stalled: is a disk full?");
     await node.scheduler.delay(pollBackoff(polls));
     requireLeader(replica);
   }
@@ -175,7 +177,7 @@ const retireKeys: Step = async (replica, cycle, progressed) => {
   const { control, machine, node } = replica;
   const { keys, commitTs } = cycle;
   const requests = new KeyRequests(replica);
-  // A node may have taken an older store since the last step.
+  // A node may have received an older store since the last step.
   await rewrite(replica, cycle, progressed);
   requireUploads(replica);
   for (const keyId of keys) {
@@ -183,7 +185,7 @@ const retireKeys: Step = async (replica, cycle, progressed) => {
     await retire(requests, requests.derived("erasure", "retire", keyId).toString("hex"), keyId);
     node.audit.note({ event: "keys", what: "retire", detail: { keyId, reason: "erasure" } });
   }
-  // An earlier leader may have stopped before it removed the entries with wrapped keys.
+  // A previous leader may have stopped before it removed the entries with wrapped keys.
   await purgeLog(clearing(replica));
   await replica.clusterRole.shareKeyring();
   const index = machine.appliedIndex;
@@ -209,9 +211,9 @@ const steps: Record<Exclude<CycleStep, "done">, Step> = {
 };
 
 /**
- * Runs the remaining steps of the cycle that has begun.
- * @param progressed - Called after each step, and while a long one advances.
- * @throws as `requireLeader`, and whatever blocks a step.
+ * Runs the remaining steps of the current cycle.
+ * @param progressed - Called after each step, and whenever a long step makes progress.
+ * @throws as `requireLeader`, and any error that blocks a step.
  */
 export async function continueCycle(replica: Replica, progressed: () => void): Promise<void> {
   const { erasures } = replica;

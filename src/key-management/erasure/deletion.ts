@@ -1,9 +1,9 @@
 /**
  * Takes an erasure from its request to the state `deleted`, in all groups.
  *
- * Hazard: a key could escape with its slot, from a group that has not deleted it to one that has
- * finished. So a group searches only once all groups have recorded the erasure, and gives no slots
- * away until it has finished (`cluster/slots/migration.ts`).
+ * Hazard: a slot migration could carry a key from a group that has not deleted it yet to one that
+ * has already finished. A group therefore starts its search only once all groups have recorded the
+ * erasure, and does not hand over slots until it has finished (`cluster/slots/migration.ts`).
  * @module
  */
 
@@ -22,10 +22,10 @@ import { servedSlots, uncoveredSlots } from "./slots.ts";
 import { summaryOf } from "./summary.ts";
 import { changeRows } from "./writes.ts";
 
-/** Erasures without a certificate. */
+/** The maximum number of erasures without a certificate. */
 const openMax = 10_000;
 
-/** Records an erasure, unless the group knows it. */
+/** Records an erasure, unless the group already knows it. */
 export async function record(replica: Replica, { order, marks }: MarkedOrder): Promise<boolean> {
   const { erasures } = replica;
   const { id } = order;
@@ -43,7 +43,7 @@ export const readyCall = definePeerCall("erasure.ready", erasureStep, async (rep
   return servedSlots(replica);
 });
 
-/** @throws ERASE_REFUSED unless all groups are ready, and every slot is in one of them. */
+/** @throws ERASE_REFUSED unless all groups are ready, and every slot belongs to one of them. */
 async function requireAllSlots(replica: Replica): Promise<void> {
   for (let attempt = 1; ; attempt++) {
     const others = await atOtherGroups(replica, readyCall, null).catch((error) => {
@@ -52,13 +52,13 @@ async function requireAllSlots(replica: Replica): Promise<void> {
     });
     const uncovered = uncoveredSlots([servedSlots(replica), ...others]);
     if (uncovered === null) return;
-    // Slots may have moved between the answers of two groups.
+    // Slots may have been migrated between the responses of two groups.
     if (attempt === 3)
       throw new StrongroomError("ERASE_REFUSED", `no running group has the slots ${uncovered}`);
   }
 }
 
-/** Records an erasure of another group. @returns true if this group has deleted its keys. */
+/** Records an erasure from another group. @returns true if this group has deleted its keys. */
 export const shareCall = definePeerCall(
   "erasure.share",
   erasureStep,
@@ -73,7 +73,7 @@ export interface EraseRequest {
   readonly marks: Marks | null;
 }
 
-/** The request of an operator. The leader then shares it with the other groups. */
+/** Handles an operator's request. The leader then shares it with the other groups. */
 export const eraseCall = definePeerCall(
   "erasure.erase",
   erasureStep,
@@ -88,7 +88,10 @@ export const eraseCall = definePeerCall(
       return { appliedIndex: machine.appliedIndex, changed: false };
     }
     if (summaryOf(replica).open >= openMax && !asked.urgent)
-      throw new StrongroomError("ERASE_REFUSED", `${openMax} erasures wait for their certificate`);
+      throw new StrongroomError(
+        "ERASE_REFUSED",
+        `${openMax} erasures are waiting for their certificate`,
+      );
     await requireAllSlots(replica);
     const order = { ...asked, requestedMs: node.clock.nowMs(), groups: allGroups(replica) };
     const changed = await record(replica, { order, marks });
@@ -121,7 +124,7 @@ export async function deleteKeys(replica: Replica, progressed: () => void): Prom
   }
 }
 
-/** Gives each erasure to the next cycle, once no group and no restore can bring its keys back. */
+/** Assigns each erasure to the next cycle, once no group or restore can bring its keys back. */
 export async function confirmDeletions(replica: Replica): Promise<void> {
   const { erasures, node, backup } = replica;
   const deleted: ErasureRow[] = [];

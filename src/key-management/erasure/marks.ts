@@ -1,15 +1,15 @@
 /**
- * Recognizes the prefixes of erasures by their MACs, so that no file names a prefix. The key of the
- * MACs is derived from an index key, and travels with them to other groups and into backups.
- * Hazard: whoever can decrypt the marks can confirm a guessed prefix. So they are deleted as soon
- * as no restore needs them.
+ * Recognizes erased prefixes by their MACs, called marks, so that no file contains a prefix. The
+ * MAC key is derived from an index key, and travels with the marks to other groups and into
+ * backups. Hazard: anyone who can decrypt the marks can confirm a guessed prefix, so they are
+ * deleted as soon as no restore needs them.
  * @module
  */
 import { assert } from "../../base/assert.ts";
 import type { MacKey, Primitives } from "../../platform/crypto/primitives.ts";
 import type { Marks } from "../../replica/shared/erasure-rows.ts";
 
-/** With 128 bits, no other name has the MAC of a prefix. */
+/** With 128 bits, no other name will collide with a prefix's MAC. */
 const macBytes = 16;
 const tag = Buffer.alloc(macBytes);
 
@@ -18,7 +18,7 @@ function macOf(key: MacKey, name: Uint8Array, length: number): string {
   return tag.toString("base64");
 }
 
-/** @param secret - 32 bytes. The function zeroes them. */
+/** @param secret - 32 bytes, which this function zeroes. */
 export function marksOf(
   primitives: Primitives,
   secret: Buffer,
@@ -43,11 +43,13 @@ interface Prefixes {
   readonly ids: Map<string, string[]>;
 }
 
-/** Costs one MAC per name for each length of a prefix, however many prefixes there are. */
+/**
+ * Matching a name costs one MAC per distinct prefix length, regardless of the number of prefixes.
+ */
 export class PrefixMatcher {
   private readonly byKey = new Map<string, Prefixes>();
 
-  /** @param marks - By the id of the erasure. */
+  /** @param marks - The marks of each erasure, by its id. */
   constructor(primitives: Primitives, marks: Iterable<readonly [string, Marks]>) {
     for (const [id, { key, macs }] of marks) {
       const prefixes = this.byKey.get(key) ?? {
@@ -63,7 +65,7 @@ export class PrefixMatcher {
     }
   }
 
-  /** The ids of the erasures with a prefix of this name; null if there is none. */
+  /** The ids of the erasures whose prefixes match this name, or null if there are none. */
   match(name: Buffer): Set<string> | null {
     let found: Set<string> | null = null;
     for (const { key, lengths, ids } of this.byKey.values())

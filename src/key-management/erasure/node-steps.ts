@@ -1,7 +1,7 @@
 /**
- * The work of a cycle on the files of one node. The leader calls each step on every node until it
- * is done. A step looks only at the files, so it may be repeated, also after a restart or after the
- * node has taken the store of another one.
+ * The steps of a cycle that work on one node's files. The leader calls each step on every node
+ * until it is done. A step depends only on the files, so it is safe to repeat, even after a restart
+ * or after the node has received another node's store.
  * @module
  */
 
@@ -19,7 +19,7 @@ import { rewriteBytesPerSecond } from "./schedule.ts";
 const behindMsMax = 5000;
 const pollMs = 10;
 
-/** Resolves once the node has applied an entry, and can write its store. @throws PEER_BEHIND. */
+/** Resolves once the node has applied an entry and can write to its store. @throws PEER_BEHIND. */
 async function reach(replica: Replica, index: number): Promise<void> {
   const { machine, storageKeys, executor, node } = replica;
   for (let waitedMs = 0; ; waitedMs += pollMs) {
@@ -32,7 +32,7 @@ async function reach(replica: Replica, index: number): Promise<void> {
   }
 }
 
-/** Brings all deletions up to an entry into the store. */
+/** Flushes all deletions up to an entry to the store. */
 export const flushCall = definePeerCall(
   "erasure.flush",
   erasureStep,
@@ -44,7 +44,10 @@ export const flushCall = definePeerCall(
   },
 );
 
-/** Starts the rewrite of a key, unless it runs. @returns its remaining bytes; 0 only at its end. */
+/**
+ * Starts re-encrypting a key's data if necessary. @returns the bytes left, which is 0 only when
+ * done.
+ */
 async function rewriteKey(replica: Replica, keyId: number): Promise<number> {
   const { store, rewrites, node } = replica;
   const { bytesLeft, segmentsLeft, corrupted } = store.compactor.rewriteProgress(keyId);
@@ -56,7 +59,7 @@ async function rewriteKey(replica: Replica, keyId: number): Promise<number> {
     );
   if (segmentsLeft === 0) return state === "running" ? 1 : 0;
   if (state === "paused")
-    throw new StrongroomError("ERASE_BLOCKED", `the rewrite of key ${keyId} is paused`);
+    throw new StrongroomError("ERASE_BLOCKED", `the re-encryption of key ${keyId} is paused`);
   if (state !== "running") {
     const request = node.random.bytes(16).toString("hex");
     await keyOperations(replica).startRewrite(request, keyId, rewriteBytesPerSecond);
@@ -70,8 +73,8 @@ export interface OldData extends Pick<CycleRow, "keys" | "commitTs"> {
 }
 
 /**
- * Copies the live records of old keys to the new one, and then removes the old tombstones.
- * @returns the bytes that are left; 0 only at the end.
+ * Re-encrypts the live records under old keys, and then removes the old tombstones.
+ * @returns the bytes left, which is 0 only when the step is done.
  */
 export const rewriteCall = definePeerCall(
   "erasure.rewrite",
@@ -91,7 +94,7 @@ export const rewriteCall = definePeerCall(
   },
 );
 
-/** Counts what the files still have of the retired keys. @throws ERASE_BLOCKED unless nothing. */
+/** Counts what remains of the retired keys in the files. @throws ERASE_BLOCKED if anything does. */
 export const countCall = definePeerCall(
   "erasure.count",
   erasureStep,

@@ -1,6 +1,6 @@
 /**
- * The calls of operators and of other nodes that concern erasure. A prefix never leaves the node
- * that was asked: it is turned into a mark at once.
+ * The erasure calls for operators and other nodes. A prefix never leaves the node that received the
+ * request, because it is turned into a mark immediately.
  * @module
  */
 
@@ -100,7 +100,7 @@ export const erasureCalls = [
   countCall,
 ];
 
-/** @param present - The group of the node. A member of a cluster may replace it. */
+/** @param present - Returns the node's current replica, which a cluster member may replace. */
 export function erasureOperations(present: () => Replica): ErasureOperations {
   return {
     async erase(request, { prefixes, urgent, now }) {
@@ -110,7 +110,7 @@ export function erasureOperations(present: () => Replica): ErasureOperations {
       if (prefixes.length > prefixesMax || prefixes.some(({ length }) => length === 0))
         throw new StrongroomError(
           "ERASE_REFUSED",
-          `it takes up to ${prefixesMax} prefixes, and no empty one`,
+          `at most ${prefixesMax} prefixes are allowed, and none may be empty`,
         );
       requireEncryption(replica);
       const secret = () => keystore.macKey(replica.control.active("index")?.id ?? 0, "erasure");

@@ -1,6 +1,6 @@
 /**
- * The calls of an erasure to the nodes of its group, and to the leaders of the other groups. A
- * single node is the only member of the only group.
+ * The calls that an erasure makes to the nodes in its group, and to the leaders of the other
+ * groups. A single node is the only member of the only group.
  * @module
  */
 
@@ -13,7 +13,7 @@ import { requireAllRunning } from "../members.ts";
 /** Each step of an erasure looks only at rows and files, so it is safe to repeat. */
 export const erasureStep = { idempotent: true, timeoutMs: longCallMsMax };
 
-/** @throws NODE_STOPPING, or the reason why the node does not apply the log. */
+/** @throws NODE_STOPPING, or the reason why the node is not applying the log. */
 export function requireServing(replica: Replica): void {
   replica.state.requireHealthy();
 }
@@ -25,7 +25,7 @@ export function requireLeader(replica: Replica): void {
 
 export const ownGroup = ({ node }: Replica): number => node.cluster?.groups?.own ?? 0;
 
-/** The numbers of all groups, in order. A group that the log lists counts even if etcd hides it. */
+/** All group numbers, in order. A group that the log lists is included even if etcd hides it. */
 export function allGroups(replica: Replica): number[] {
   const shown = replica.node.cluster?.groups?.all.map(({ group }) => group);
   if (shown === undefined) return [ownGroup(replica)];
@@ -42,8 +42,8 @@ function blockedAt(place: string, error: unknown): never {
 }
 
 /**
- * Runs a call on every node of this group, none of which may be stopped.
- * @throws KEY_NODE_DOWN; ERASE_BLOCKED with the node that has failed.
+ * Runs a call on every node in this group, all of which must be running.
+ * @throws KEY_NODE_DOWN; ERASE_BLOCKED with the node that failed.
  */
 export async function atEveryNode<Request, Result>(
   replica: Replica,
@@ -67,7 +67,7 @@ export async function atOtherGroups<Request, Result>(
   const groups = cluster?.groups;
   if (groups === undefined) return [];
   await groups.refresh();
-  // The list has this group, too, as soon as the node has met the groups.
+  // The list also contains this group, as soon as the node has discovered the groups.
   if (groups.all.length === 0) throw new StrongroomError("CLUSTER_NOT_JOINED");
   const ask = (group: number): Promise<Result> =>
     peers

@@ -1,7 +1,7 @@
 /**
- * Repeats erasures in a state that was restored from a backup. An erasure is repeated unless that
- * state has already deleted its keys, so keys that use the prefix again later are kept. Hazard: the
- * deleted records would reach the next backup. So the restore also destroys the old keys.
+ * Reapplies erasures to a state that was restored from a backup. An erasure is skipped if that
+ * state has already deleted its keys, so keys that reuse the prefix later are kept. Hazard: the
+ * deleted records would end up in the next backup, so the restore also destroys the old keys.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -20,20 +20,20 @@ import { PrefixMatcher } from "./marks.ts";
 import { searchedShare } from "./search.ts";
 import { changeRows, write } from "./writes.ts";
 
-/** Shows the progress of a step, from 0 to 1. It throws to end the work. */
+/** Reports the progress of a step, from 0 to 1. It throws to abort the work. */
 type Progress = (step: string, part: number) => void;
-/** Repeats `work` while a KEK does not answer. */
+/** Retries `work` while a KEK is not responding. */
 type Retry = (work: () => Promise<unknown>) => Promise<unknown>;
 
 const pollMs = 10;
 
-/** The listed erasures that the state does not know. */
+/** The listed erasures that the state does not know about. */
 function unknownTo({ erasures }: Replica, listed: readonly Uint8Array[]): MarkedOrder[] {
   return listed.map(readListed).filter(({ order }) => erasures.get("erasure", order.id) === null);
 }
 
 /**
- * Recognizes the keys of a restored state that were erased later.
+ * Matches the keys in a restored state that were erased later.
  * @param listed - The erasures that the backup lists.
  */
 export function erasedLater(replica: Replica, listed: readonly Uint8Array[]): PrefixMatcher {
@@ -48,7 +48,7 @@ export function erasedLater(replica: Replica, listed: readonly Uint8Array[]): Pr
   ]);
 }
 
-/** Copies all records of a key without a limit on the speed, because no client waits. */
+/** Re-encrypts all records under a key without throttling, because no client is waiting. */
 async function rewrite(replica: Replica, keyId: number, progress: Progress): Promise<void> {
   const { store, node } = replica;
   const { compactor } = store;
@@ -66,7 +66,7 @@ async function rewrite(replica: Replica, keyId: number, progress: Progress): Pro
   compactor.withdraw(keyId);
 }
 
-/** The work of a cycle on the files, for a node that is alone and does not serve. */
+/** Does a cycle's work on the files, for a standalone node that is not serving. */
 async function eraseFiles(replica: Replica, progress: Progress, retry: Retry): Promise<void> {
   const { store, machine, node } = replica;
   const requests = new KeyRequests(replica);
@@ -82,17 +82,17 @@ async function eraseFiles(replica: Replica, progress: Progress, retry: Retry): P
   for (let left = 1, before = 0; left > 0; before = left) {
     left = await store.compactor.clearTombstones(commitTs);
     if (left > 0 && left === before) throw new StrongroomError("STORE_DISK_FULL");
-    progress("erasing the hashes of names", left === 0 ? 1 : 0);
+    progress("erasing the hashes of key names", left === 0 ? 1 : 0);
   }
   await store.removed();
   for (const { id } of old) await retire(requests, node.random.bytes(16).toString("hex"), id);
 }
 
 /**
- * Call it on a restored state that leads. The node confirms the erasures and certifies them after
- * its start, like any others.
+ * The restored replica must be the leader. After its start, the node confirms and certifies these
+ * erasures like any others.
  * @param listed - The erasures that the backup lists.
- * @returns the number of the erasures whose keys it has deleted.
+ * @returns the number of erasures whose keys it deleted.
  */
 export async function repeatErasures(
   replica: Replica,
@@ -102,10 +102,10 @@ export async function repeatErasures(
 ): Promise<number> {
   const { erasures } = replica;
   const cycle = erasures.get("cycle");
-  // The finished steps of that cycle were done in the files of other nodes.
+  // That cycle's finished steps were done on other nodes' files.
   if (cycle !== null && cycle.step !== "done")
     await changeRows(replica, erasures.step("cycle", "", cycle, { ...cycle, step: "prepare" }));
-  // The request to delete older backups concerned the timeline of that time.
+  // The request to delete older backups applied to the original timeline.
   for (const { order, marks } of unknownTo(replica, listed))
     await record(replica, { order: { ...order, now: false }, marks });
   const count = erasures.list("erasure").filter(({ state }) => state === "deleting").length;

@@ -1,7 +1,7 @@
 /**
- * Decides when a cycle begins. Data that is deleted just after the beginning of a cycle waits one
- * period for the next, which has one period to finish. Then the older backups must expire. So the
- * period is half of the time that the deadline leaves after `--backup-keep`.
+ * Decides when a cycle starts. Data that is deleted just after a cycle starts waits one period for
+ * the next cycle, which has another period to finish. After that, the older backups must expire.
+ * The period is therefore half of what remains of the deadline after subtracting `--backup-keep`.
  * @module
  */
 import { formatDuration } from "../../base/duration.ts";
@@ -9,27 +9,27 @@ import { StrongroomError } from "../../base/errors.ts";
 import type { NodeOptions } from "../../replica/api/api.ts";
 import type { Replica } from "../../replica/replica.ts";
 
-/** The speed of a cycle's rewrite, which leaves most of the disk's bandwidth to clients. */
+/** The re-encryption rate of a cycle, which leaves most of the disk bandwidth to clients. */
 export const rewriteBytesPerSecond = 16 * 2 ** 20;
-/** A cycle copies the store twice at most: to the new key, and to remove tombstones. */
+/** A cycle copies the store at most twice: once to re-encrypt it, and once to remove tombstones. */
 const copiesMax = 2;
-/** Time for the other steps. */
+/** The time allowed for the other steps. */
 const stepsMs = 1000;
 
-/** Milliseconds between the beginnings of two cycles; Infinity without a deadline. */
+/** The milliseconds between the starts of two cycles, or Infinity without a deadline. */
 export function periodMs({ node, backup }: Replica): number {
   return ((node.options.eraseWithinMs ?? Number.POSITIVE_INFINITY) - (backup?.keepMs ?? 0)) / 2;
 }
 
 /**
- * @param keepMs - The period of the backup; 0 without one.
- * @throws CONFIG_INVALID, ERASE_DEADLINE_SHORT if a node cannot keep its deadline.
+ * @param keepMs - The backup's retention period, or 0 without a backup.
+ * @throws CONFIG_INVALID, ERASE_DEADLINE_SHORT if the node cannot meet its deadline.
  */
 export function checkDeadline(options: NodeOptions, keepMs: number, storeBytes: number): void {
   const { eraseWithinMs, encryption } = options;
   if (eraseWithinMs === undefined) return;
   if (encryption === "off")
-    throw new StrongroomError("CONFIG_INVALID", "erase-within needs an encrypted database");
+    throw new StrongroomError("CONFIG_INVALID", "erase-within requires an encrypted database");
   const cycleMs = stepsMs + (copiesMax * storeBytes * 1000) / rewriteBytesPerSecond;
   if (eraseWithinMs >= keepMs + 2 * cycleMs) return;
   const least = formatDuration(Math.ceil((2 * cycleMs) / 1000) * 1000);
@@ -38,29 +38,29 @@ export function checkDeadline(options: NodeOptions, keepMs: number, storeBytes: 
   throw new StrongroomError("ERASE_DEADLINE_SHORT", detail);
 }
 
-/** @throws ERASE_REFUSED: data that was never encrypted cannot be erased by destroying keys. */
+/** @throws ERASE_REFUSED, because destroying keys cannot erase data that was never encrypted. */
 export function requireEncryption({ control }: Replica): void {
   if (control.logCutover === 0)
     throw new StrongroomError("ERASE_REFUSED", "the database is not fully encrypted");
 }
 
-/** No file has data from before this time, because no key is older. 0 if that is unknown. */
+/** No file has data from before this time, because no key is older. Returns 0 if it is unknown. */
 function oldestKeyMs({ control }: Replica): number {
   const keys = [...control.keys.values()];
   const used = keys.filter(({ purpose, state }) => purpose === "storage" && state !== "retired");
   return used.length === 0 ? 0 : Math.min(...used.map(({ createdMs }) => createdMs));
 }
 
-/** The time at which the deadline needs the next cycle; Infinity without a deadline. */
+/** The time at which the deadline requires the next cycle, or Infinity without a deadline. */
 export function nextCycleMs(replica: Replica): number {
   const { erasures, node } = replica;
   const period = periodMs(replica);
   const lastMs = erasures.get("cycle")?.beganMs ?? oldestKeyMs(replica);
-  // A clock that was far ahead must not put off all later cycles.
+  // A clock that was once far ahead must not postpone all later cycles.
   return lastMs > node.clock.nowMs() + period ? 0 : lastMs + period;
 }
 
-/** True if the next cycle should begin now. */
+/** True if the next cycle should start now. */
 export function isCycleDue(replica: Replica): boolean {
   const { erasures, node } = replica;
   if (erasures.get("due") !== null || nextCycleMs(replica) <= node.clock.nowMs()) return true;

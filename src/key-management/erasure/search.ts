@@ -1,8 +1,8 @@
 /**
- * Finds and deletes the keys with the prefixes of erasures. The store knows keys only by their
- * hashes, so the leader reads every name, in short parts between which clients are served. Each
- * write has a bounded number of keys and the cursor. All replicas keep keys in the same order, so a
- * new leader continues there.
+ * Finds and deletes the keys that match the prefixes of erasures. The store indexes keys only by
+ * hash, so the leader reads every name, in short slices between which it serves clients. Each write
+ * contains a bounded number of keys and the cursor. All replicas keep keys in the same order, so a
+ * new leader can resume at the cursor.
  * @module
  */
 
@@ -23,15 +23,15 @@ import { requireLeader } from "./peers.ts";
 import { heldSlots } from "./slots.ts";
 import { changeRows, write } from "./writes.ts";
 
-/** Erasures that one search serves. Each write repeats their ids. */
+/** The maximum number of erasures in one search. Each write repeats their ids. */
 export const searchedMax = 100;
-/** One step reads whole records, and also passes all keys that are not flushed. */
+/** One step reads whole records, and also visits all unflushed keys. */
 const stepBytes = 1 << 20;
 const stepKeysMax = 512;
-/** Time after which clients are served again, and the time that they get. */
+/** The maximum duration of a slice, and the time that clients get between two slices. */
 const partMsMax = 4;
 const pauseMs = 1;
-/** Limits at which the found keys and the cursor are written. */
+/** The keys found so far and the cursor are written when one of these limits is reached. */
 const writeKeysMax = 500;
 const writeBytesMax = 256 << 10;
 const writeMsMax = 2000;
@@ -44,7 +44,7 @@ export function beginSearch(replica: Replica, ids: readonly string[]): Promise<b
   return changeRows(replica, replica.erasures.step("search", "", null, search));
 }
 
-/** The part of the names that a search has read, from 0 to 1. Databases count by their size. */
+/** The fraction of names that a search has read, from 0 to 1. Databases are weighted by size. */
 export function searchedShare({ store, databases }: Replica, search: SearchRow): number {
   const [first, ...later] = search.keyspaces.map((id) => store.count(id));
   const sum = (counts: readonly number[]): number => counts.reduce((all, one) => all + one, 0);
@@ -77,7 +77,7 @@ class Findings {
   }
 }
 
-/** @throws STORE_RECORD_DAMAGED: a corrupted record may belong to any key. */
+/** @throws STORE_RECORD_DAMAGED, because a corrupted record may belong to any key. */
 function readPart(
   replica: Replica,
   matcher: PrefixMatcher,
@@ -92,7 +92,7 @@ function readPart(
   let failure: unknown = null;
   const read = look(({ keyspace }) => {
     const number = keyspace.numberOf(keyspaceId);
-    // The engine would turn an error into a reply for clients.
+    // The engine would turn an exception into an error reply.
     try {
       if (number < 0 || (to.cursor === 0n && keyspace.directory.count(number) === 0))
         to.cursor = null;
@@ -114,7 +114,7 @@ function readPart(
   if (failure !== null) throw failure;
 }
 
-/** Reads on until a write is due. @returns the keys, and the row after their deletion. */
+/** Keeps reading until a write is due. @returns the keys, and the row after their deletion. */
 async function findKeys(replica: Replica, matcher: PrefixMatcher, search: SearchRow) {
   const { clock, scheduler } = replica.node;
   const findings = new Findings(search);
@@ -129,7 +129,7 @@ async function findKeys(replica: Replica, matcher: PrefixMatcher, search: Search
   return { keys, next: { found, keyspaces, cursor: String(cursor ?? 0) } };
 }
 
-/** Deletes the queues whose key has a prefix. @returns `found`, with these queues. */
+/** Deletes the queues whose key matches a prefix. @returns `found` with these queues added. */
 async function dropQueues(replica: Replica, matcher: PrefixMatcher, before: SearchRow["found"]) {
   const found = { ...before };
   for (let after = ""; replica.hasQueues; await replica.node.scheduler.delay(pauseMs)) {
@@ -149,9 +149,9 @@ async function dropQueues(replica: Replica, matcher: PrefixMatcher, before: Sear
 }
 
 /**
- * Continues the recorded search until its end, or until another leader has continued it.
+ * Resumes the recorded search until it finishes, or until another leader has taken it over.
  * @param progressed - Called after each write.
- * @throws as `requireLeader`; STORE_RECORD_DAMAGED; the refusal of a write.
+ * @throws as `requireLeader`; STORE_RECORD_DAMAGED; the error for a refused write.
  */
 export async function continueSearch(
   replica: Replica,

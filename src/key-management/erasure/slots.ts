@@ -1,13 +1,13 @@
 /**
- * The slots that an erasure covers. Hazard: the list of groups comes from etcd, where a group can
- * be hidden, so the groups that took part prove nothing unless together they had every slot.
+ * The slots that an erasure covers. Hazard: the list of groups comes from etcd, which can hide a
+ * group. The participating groups therefore prove nothing unless together they held every slot.
  * @module
  */
 import { allSlots, difference, formatSlots, parseSlots, union } from "../../base/slots.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { SlotState } from "../../state/keyspace/slots/state.ts";
 
-/** The slots of which the group has all keys: its own, and those that it is about to take. */
+/** The slots for which the group has all keys: its own, and those that it is about to take over. */
 export function heldSlots({ engine }: Replica): string {
   const state = new SlotState(engine.slots.rows);
   const moves = state.sources.flatMap((source) => state.incoming(source) ?? []);
@@ -15,7 +15,7 @@ export function heldSlots({ engine }: Replica): string {
   return formatSlots(complete.reduce(union, state.owned));
 }
 
-/** As `heldSlots`, but a node without a cluster has all keys that there are. */
+/** Like `heldSlots`, but a standalone node holds every slot. */
 export function servedSlots(replica: Replica): string {
   return replica.node.cluster?.groups === undefined ? allSlots : heldSlots(replica);
 }
@@ -23,7 +23,7 @@ export function servedSlots(replica: Replica): string {
 export const joinSlots = (sets: readonly string[]): string =>
   formatSlots(sets.map(parseSlots).reduce(union));
 
-/** The slots that none of the sets has; null if there are none. */
+/** The slots that are in none of the sets, or null if all are covered. */
 export function uncoveredSlots(sets: readonly string[]): string | null {
   const left = sets.map(parseSlots).reduce(difference, parseSlots(allSlots));
   return left.includes(1) ? formatSlots(left) : null;

@@ -8,10 +8,10 @@ import type { Replica } from "../../replica/replica.ts";
 import { lastCertificate } from "./certify.ts";
 import { nextCycleMs, periodMs } from "./schedule.ts";
 
-/** Even a very short period allows for a start or a change of the leader. */
+/** Even a very short period leaves time for a restart or a failover. */
 const delayMsMin = 5000;
 
-/** A cycle has a whole period. After half of it, an operator still has time to help. */
+/** A cycle may take a whole period. After half of it, an operator still has time to intervene. */
 function isLate(replica: Replica): boolean {
   const { erasures, node } = replica;
   const { clock, startedMs } = node;
@@ -31,7 +31,7 @@ export const jobOf = {
   expiring: "erasure-certificate",
 } as const;
 
-/** The reason why this node cannot make progress; empty if there is none. */
+/** The reason why this node cannot make progress, or an empty string if there is none. */
 function problemOf({ jobs }: Replica): string {
   const names = [...Object.values(jobOf), "erasure-reminder"];
   return names.map((name) => jobs.problemOf(name)).find((text) => text !== "") ?? "";

@@ -25,10 +25,10 @@ const blocking: JobOptions = {
   graceMs: 5000,
   backoff: exponentialBackoff(100, 60_000, 1.2),
 };
-/** A follower gives the leader this much time to begin a cycle by itself. */
+/** A follower gives the leader this much time to start a cycle on its own. */
 const remindMs = 2000;
 
-/** Asks the leader to begin the cycle after this one. */
+/** Asks the leader to start the cycle that follows the given one. */
 export const remindCall = definePeerCall(
   "erasure.remind",
   erasureStep,

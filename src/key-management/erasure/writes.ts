@@ -1,5 +1,5 @@
 /**
- * The writes of an erasure, with the errors of a key operation instead of error replies.
+ * Performs an erasure's writes, and throws coded errors instead of returning error replies.
  * @module
  */
 import { parseError, StrongroomError } from "../../base/errors.ts";
@@ -19,7 +19,7 @@ function refusalOf(replica: Replica, reply: string): StrongroomError {
   );
 }
 
-/** @returns false if a row had another content. Nothing has changed then. */
+/** @returns false if a row had different content, in which case nothing has changed. */
 export async function changeRows(replica: Replica, ...changes: RowChange[]): Promise<boolean> {
   requireLeader(replica);
   try {
@@ -29,7 +29,7 @@ export async function changeRows(replica: Replica, ...changes: RowChange[]): Pro
   }
 }
 
-/** Like a client, it waits while too much data is not flushed. @returns as `changeRows`. */
+/** Waits for backpressure, like a client. @returns as `changeRows`. */
 export async function write<Parsed>(
   replica: Replica,
   spec: CommandSpec<Parsed>,

@@ -1,5 +1,5 @@
 /**
- * Asks nodes of a test for erasures, and waits for them.
+ * Test helper: requests erasures from test nodes, and waits for them.
  * @module
  */
 import { fresh, type TestNode } from "../../node/testing/harness.ts";

@@ -1,5 +1,6 @@
 /**
- * Disks whose log ends with an entry that cannot be applied, so that a start halts there.
+ * Test helper: disks whose log ends with an entry that cannot be applied, so that startup halts
+ * there.
  * @module
  */
 import type { GroupId } from "../../base/brand.ts";

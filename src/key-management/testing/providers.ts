@@ -1,5 +1,5 @@
 /**
- * Test KEKs in memory that fail on demand.
+ * Test helper: in-memory KEKs that fail on demand.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";

@@ -1,5 +1,5 @@
 /**
- * Test helper: nodes on disks in memory that write their backup to objects in memory.
+ * Test helper: nodes with in-memory disks that write their backup to an in-memory object store.
  * @module
  */
 import { expect, onTestFinished } from "vitest";

@@ -151,6 +151,6 @@ export async function movingSlotsTest(open: () => ObjectStore): Promise<void> {
     const known = new Map<string, Content>();
     for (let timeMs = firstMs; timeMs < lastMs; timeMs += stepMs)
       await rig.planned({ target: atTime(timeMs) }, (cuts, deps) => checkCuts(cuts, deps, known));
-    if (Math.abs(skew) > 2) expect(rig.warnings.join()).toContain("because slots were moving");
+    if (Math.abs(skew) > 2) expect(rig.warnings.join()).toContain("because of a slot migration");
   }
 }
