@@ -95,7 +95,7 @@ export class RedisClient {
   /** The size of each chunk written, with the sequence number of its last command. */
   private readonly parts: { readonly last: number; readonly bytes: number }[] = [];
   private pendingBytes = 0;
-  private room: { resolve: () => void; reject: (error: Error) => void } | null = null;
+  private capacity: { resolve: () => void; reject: (error: Error) => void } | null = null;
   private isScheduled = false;
   private failure: StrongroomError | null = null;
 
@@ -123,10 +123,10 @@ export class RedisClient {
     if (this.failure !== null) throw this.failure;
     this.add(words);
     if (this.pendingBytes + this.requests.length < pendingBytesMax) return null;
-    assert(this.room === null, "a caller of send has not waited for the pipeline to drain");
+    assert(this.capacity === null, "a caller of send has not waited for the pipeline to drain");
     this.flush();
     return new Promise((resolve, reject) => {
-      this.room = { resolve, reject };
+      this.capacity = { resolve, reject };
     });
   };
 
@@ -207,9 +207,9 @@ export class RedisClient {
     while (this.parts[0] !== undefined && this.parts[0].last <= this.confirmed)
       this.pendingBytes -= this.parts.shift()?.bytes ?? 0;
     assert(this.parts.length > 0 || this.pendingBytes === 0, "pending bytes without a request");
-    if (this.room === null || this.pendingBytes > pendingBytesMax / 2) return;
-    this.room.resolve();
-    this.room = null;
+    if (this.capacity === null || this.pendingBytes > pendingBytesMax / 2) return;
+    this.capacity.resolve();
+    this.capacity = null;
   }
 
   /** The name of the most recently answered command. */
@@ -226,7 +226,7 @@ export class RedisClient {
     this.failure ??= error;
     this.connection.close();
     for (const { reject } of this.waiting.splice(0)) reject(this.failure);
-    this.room?.reject(this.failure);
-    this.room = null;
+    this.capacity?.reject(this.failure);
+    this.capacity = null;
   }
 }

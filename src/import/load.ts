@@ -11,13 +11,14 @@ import type { RdbScanner } from "./rdb/scanner.ts";
 import { type ImportRecord, recordText } from "./record.ts";
 import { type Report, stoppable } from "./report.ts";
 import { owns } from "./shards.ts";
-import { type Lane, requireDatabase } from "./target.ts";
+import { type Route, requireDatabase } from "./target.ts";
 
 const recordMs = 1000;
 
-export interface Load extends Pick<LoaderOptions, "input" | "findings" | "from" | "movesExpiries"> {
+export interface Load
+  extends Pick<LoaderOptions, "input" | "findings" | "from" | "shiftsExpiries"> {
   readonly client: RedisClient;
-  readonly lane: Lane;
+  readonly route: Route;
   readonly record: ImportRecord;
   readonly report: Report;
   /** Called after each key. */
@@ -27,24 +28,24 @@ export interface Load extends Pick<LoaderOptions, "input" | "findings" | "from" 
 
 /** The connection has database 0 selected before and after the call. */
 export async function loadKeys(load: Load): Promise<RdbScanner> {
-  const { client, lane, record, input, report } = load;
+  const { client, route, record, input, report } = load;
   assert(record.phase === "loading", "keys are loaded over changes that were already applied");
   let savedMs = Date.now();
   const save = async (database: number): Promise<void> => {
     const { position } = input;
     // The reply confirms all earlier commands.
     await client.call("SELECT", "0");
-    await client.send("SET", lane.recordKey, recordText({ ...record, position, database }));
+    await client.send("SET", route.recordKey, recordText({ ...record, position, database }));
     await client.send("SELECT", String(database));
     report.progress(load.progress());
     savedMs = Date.now();
   };
-  await client.call("SET", lane.recordKey, recordText(record));
+  await client.call("SET", route.recordKey, recordText(record));
   const scanner = await new RdbLoader({
     ...load,
-    databaseCount: lane.databaseCount,
+    databaseCount: route.databaseCount,
     // A master may still have keys in slots that it no longer owns.
-    takes: (key) => owns(lane.group, key) && owns(lane.source, key),
+    takes: (key) => owns(route.group, key) && owns(route.source, key),
     send: stoppable(client.send, report),
     select: async (database) => {
       await requireDatabase(client, database);

@@ -10,7 +10,7 @@ import { Findings } from "./findings.ts";
 import { type ImportRecord, readRecord } from "./record.ts";
 import { type ImportRequest, mebibytes } from "./report.ts";
 import type { Survey } from "./survey.ts";
-import { keyCounts, type Lane, type Target, takenOver } from "./target.ts";
+import { keyCounts, type Route, type Target, takenOver } from "./target.ts";
 
 /** An import that is loading keys updates its record about once per second. */
 const quietMs = 2500;
@@ -21,7 +21,7 @@ export type Records = readonly (ImportRecord | null)[];
 export interface Plan {
   readonly request: ImportRequest;
   readonly target: Target;
-  readonly lanes: readonly Lane[];
+  readonly routes: readonly Route[];
   readonly findings: Findings;
   /** True if the import can resume from these records, at least one of which exists. */
   continues(records: Records): boolean;
@@ -55,11 +55,11 @@ async function stateOf(client: RedisClient): Promise<GroupState> {
   };
 }
 
-async function recordsOf({ target, lanes }: Plan): Promise<Records> {
-  const records: (ImportRecord | null)[] = lanes.map(() => null);
+async function recordsOf({ target, routes }: Plan): Promise<Records> {
+  const records: (ImportRecord | null)[] = routes.map(() => null);
   await target.each(async (client, group) => {
-    for (const [n, lane] of lanes.entries())
-      if (lane.group === group) records[n] = await readRecord(client, lane.recordKey);
+    for (const [n, route] of routes.entries())
+      if (route.group === group) records[n] = await readRecord(client, route.recordKey);
   });
   return records;
 }

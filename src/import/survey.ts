@@ -67,7 +67,7 @@ export class Survey {
       input,
       findings,
       databaseCount: target.databaseCount,
-      movesExpiries: false,
+      shiftsExpiries: false,
       takes: (key) => owns(source, key),
       select: async (database) => this.use(database),
       send: (...words) => {

@@ -16,12 +16,12 @@ import { checkStop, type ImportRequest, type Report } from "./report.ts";
 import { clusterShards, locate, owns, type Shard, wholeShard, withClient } from "./shards.ts";
 
 /** The target may be unreachable for this long, for example during a restart or a failover. */
-export const lostMsMax = 300_000;
+export const retryDeadlineMs = 300_000;
 const retryMs = 1000;
 /** After an attempt that has lasted this long, a failure counts as a new outage. */
 const steadyMs = 30_000;
 
-export interface Lane {
+export interface Route {
   readonly group: Shard;
   /** The slots of its source, if other sources also write to the target. */
   readonly source: Pick<Shard, "slots">;
@@ -111,13 +111,13 @@ export class Target {
       retryIf: (error, { failingMs }) =>
         isStrongroomError(error, "IMPORT_TARGET_FAILED") &&
         client?.isLost !== false &&
-        failingMs <= lostMsMax,
+        failingMs <= retryDeadlineMs,
       onRetry: (error, { count }) => {
         client?.close();
         client = undefined;
         isRepeated = true;
         if (count === 1)
-          report.note(`${error.message}: trying again for ${lostMsMax / 60_000} minutes`);
+          report.note(`${error.message}: trying again for ${retryDeadlineMs / 60_000} minutes`);
       },
     };
     await retry(keepAliveTime, policy, async (progressed) => {
@@ -140,7 +140,7 @@ export class Target {
   }
 
   /** Creates one route per group. @param nth - The index of the source among all sources. */
-  lanesOf(source: Lane["source"], nth = 0): Lane[] {
+  lanesOf(source: Route["source"], nth = 0): Route[] {
     const name = nth === 0 ? recordKey : `${recordKey}:${nth}`;
     return this.groups.map((group) => {
       let key = name;
@@ -155,9 +155,10 @@ export class Target {
     });
   }
 
-  async deleteRecords(lanes: readonly Lane[], report: Report): Promise<void> {
+  async deleteRecords(routes: readonly Route[], report: Report): Promise<void> {
     await this.resumingEach(report, async (client, group) => {
-      for (const lane of lanes) if (lane.group === group) await client.call("DEL", lane.recordKey);
+      for (const route of routes)
+        if (route.group === group) await client.call("DEL", route.recordKey);
     });
   }
 }

@@ -16,13 +16,14 @@ export const expiryShiftMs = 50_500_000_000_000;
 const nearMs = 2 ** 43;
 
 /** All times are milliseconds since 1970. */
-export const isMoved = (at: number): boolean => at >= expiryShiftMs && at < expiryShiftMs + nearMs;
+export const isShifted = (at: number): boolean =>
+  at >= expiryShiftMs && at < expiryShiftMs + nearMs;
 
 /** The final time in the target, which is at most `max` and outside the window. */
 export function keptTime(at: number, max: number): number {
   // A time before 1970 is treated like any other time in the past.
-  return isMoved(at) ? expiryShiftMs - 1 : Math.min(Math.max(1, at), max);
+  return isShifted(at) ? expiryShiftMs - 1 : Math.min(Math.max(1, at), max);
 }
 
 /** @param kept - A result of `keptTime`. */
-export const movedTime = (kept: number): number => (kept < nearMs ? kept + expiryShiftMs : kept);
+export const shiftedTime = (kept: number): number => (kept < nearMs ? kept + expiryShiftMs : kept);

@@ -12,9 +12,9 @@ import type { KekProvider } from "../crypto/kek/provider.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
 import type { NodeContext } from "../replica/node-context.ts";
 
-/** The node checks each KEK at this interval, and at least `asksMin` times before it locks. */
+/** The node checks each KEK at this interval, and at least `checksMin` times before it locks. */
 const intervalMsMax = 60_000;
-const asksMin = 5;
+const checksMin = 5;
 
 /** @throws CONFIG_INVALID if the node would never lock with these options. */
 export function checkLockable({
@@ -39,7 +39,7 @@ export class KekLock {
   private openedMs: number;
   /** The start time of the first check after that one, or null if there has been none. */
   private suspectedSinceMs: number | null = null;
-  private askMs = 0;
+  private nextCheckMs = 0;
   private reason = "";
   private isLocked = false;
   private readonly asked = new Set<KekProvider>();
@@ -60,9 +60,9 @@ export class KekLock {
     if (this.isLocked) return;
     const { clock, kekSet, alarm } = this.node();
     const now = clock.monotonicMs();
-    const intervalMs = Math.min(intervalMsMax, this.limitMs / asksMin);
-    if (now >= this.askMs) {
-      this.askMs = now + intervalMs;
+    const intervalMs = Math.min(intervalMsMax, this.limitMs / checksMin);
+    if (now >= this.nextCheckMs) {
+      this.nextCheckMs = now + intervalMs;
       this.suspectedSinceMs ??= now;
       for (const kek of kekSet.keks) if (!this.asked.has(kek)) void this.ask(kek, now);
     }
@@ -97,7 +97,7 @@ export class KekLock {
 
   private refused(kek: KekProvider, error: StrongroomError): void {
     const { alarm, clock } = this.node();
-    const isLate = clock.monotonicMs() - this.openedMs >= (this.limitMs * 2) / asksMin;
+    const isLate = clock.monotonicMs() - this.openedMs >= (this.limitMs * 2) / checksMin;
     if (!isLate || this.isLocked) return;
     if (this.reason === "") alarm("lock-soon", error, `${kek.id}: ${error.message}`);
     this.reason = error.message;

@@ -30,7 +30,7 @@ const isWrappedBy = (row: KeyRow, id: string): boolean =>
  * Returns null if it can.
  * @throws only bugs, never a StrongroomError.
  */
-export async function whyNotOpen(
+export async function unwrapFailureOf(
   { control, node: { keystore } }: Replica,
   { id, purpose, wrappedKeys }: KeyRow,
   kek: KekProvider,
@@ -60,7 +60,7 @@ export function probeKeks(
   const examine = async (kek: KekProvider): Promise<StrongroomError | null> => {
     for (const row of [...control.keys.values()].filter(isUsable)) {
       if (!isWrappedBy(row, kek.id)) continue;
-      const error = await whyNotOpen(replica, row, kek);
+      const error = await unwrapFailureOf(replica, row, kek);
       if (error !== null) return error;
     }
     return null;

@@ -15,7 +15,7 @@ import type { Replica } from "../replica/replica.ts";
 
 interface Step {
   readonly text: string;
-  readonly mend: () => void | Promise<void>;
+  readonly repair: () => void | Promise<void>;
 }
 
 const file = "encryption/keys.json";
@@ -30,7 +30,7 @@ export function resync(replica: Replica, note: PendingRequest | null): Promise<R
     if (replica.executor.effectsPending)
       throw new StrongroomError("KEY_OPERATION_UNAVAILABLE", "another key change is running");
     const steps = stepsOf(replica);
-    if (note !== null) for (const { mend } of steps) await mend();
+    if (note !== null) for (const { repair } of steps) await repair();
     if (note !== null && steps.length > 0) await remember(replica, note);
     return { steps: steps.map(({ text }) => text), done: note !== null };
   });
@@ -50,17 +50,17 @@ function stepsOf(replica: Replica): Step[] {
   const steps: Step[] = [];
   for (const { id, state: of } of control.keys.values()) {
     if (of !== "retired" && !keystore.has(id))
-      steps.push({ text: `open key ${id} with a KEK`, mend: () => executor.unwrapMissing() });
+      steps.push({ text: `open key ${id} with a KEK`, repair: () => executor.unwrapMissing() });
     if (of === "retired" && keystore.has(id))
       steps.push({
         text: `remove retired key ${id} from memory`,
-        mend: () => void keystore.drop(id),
+        repair: () => void keystore.drop(id),
       });
   }
   const wanted = wantedDocument(replica);
   const why = whyReplace(replica, wanted);
   if (why !== null)
-    steps.push({ text: `rebuild ${file}: ${why}`, mend: () => keeper.write(wanted) });
+    steps.push({ text: `rebuild ${file}: ${why}`, repair: () => keeper.write(wanted) });
   return steps;
 }
 

@@ -16,7 +16,7 @@ import { wrappedKeysDigest } from "../formats/codec/key-change.ts";
 import { type WrappedKey, wrappedKeysPerKeyMax } from "../formats/codec/wrapped-keys.ts";
 import type { Applied, RequestId } from "../replica/api/key-api.ts";
 import { requireBackupOpens, rewrapBackup } from "./backup-keys.ts";
-import { whyNotOpen } from "./kek-watch.ts";
+import { unwrapFailureOf } from "./kek-watch.ts";
 import { requireAllRunning, requireKekAtMembers } from "./members.ts";
 import { purgeRemovedWrappedKeys } from "./removed-wrapped-keys.ts";
 import { doneBefore, type KeyRequests } from "./requests.ts";
@@ -128,12 +128,12 @@ export class Rewrapping {
     return applied;
   }
 
-  /** @param goes - The id of the KEK that the new one replaces, or null if there is none. */
+  /** @param replacedId - The id of the KEK that the new one replaces, or null if there is none. */
   private async withNew(
     request: RequestId,
     name: string,
     wanted: (kek: KekProvider) => Rewrap,
-    goes: string | null = null,
+    replacedId: string | null = null,
     ignoreBackup = true,
   ): Promise<WithKek> {
     const { kekSet } = this.requests.replica.node;
@@ -143,14 +143,14 @@ export class Rewrapping {
       async (id) => {
         const opened = await kekSet.openNamed(name);
         // A newly opened KEK may use a newer version of its key.
-        const kek = opened.id === goes ? opened : (kekSet.of(opened.id) ?? opened);
+        const kek = opened.id === replacedId ? opened : (kekSet.of(opened.id) ?? opened);
         if (kek !== opened) opened.close();
         try {
           const change = wanted(kek);
-          if (goes !== null && !ignoreBackup)
-            await requireBackupOpens(this.requests.replica, goes, kek);
+          if (replacedId !== null && !ignoreBackup)
+            await requireBackupOpens(this.requests.replica, replacedId, kek);
           const done = await this.rewrap(id, change);
-          if (goes !== null && goes !== kek.id) kekSet.remove(goes);
+          if (replacedId !== null && replacedId !== kek.id) kekSet.remove(replacedId);
           kekSet.put(kek);
           await purgeRemovedWrappedKeys(this.requests.replica);
           return { ...done, kekId: kek.id };
@@ -161,7 +161,7 @@ export class Rewrapping {
       },
       rewrapMsMax,
     );
-    return this.cleared(applied, goes === null || ignoreBackup ? undefined : goes);
+    return this.cleared(applied, replacedId === null || ignoreBackup ? undefined : replacedId);
   }
 
   private rows(): KeyRow[] {
@@ -213,7 +213,7 @@ export class Rewrapping {
 
   /** A verified copy of the key wrapped by this KEK, or null if a working copy already exists. */
   private async wrapBy(row: KeyRow, kek: KekProvider): Promise<WrappedKey | null> {
-    if (names(row, kek.id) && (await whyNotOpen(this.requests.replica, row, kek)) === null)
+    if (names(row, kek.id) && (await unwrapFailureOf(this.requests.replica, row, kek)) === null)
       return null;
     return this.freshWrap(row, kek);
   }
@@ -234,7 +234,7 @@ export class Rewrapping {
   private async requireAnother(row: KeyRow, kekId: string): Promise<void> {
     const { replica } = this.requests;
     for (const kek of replica.node.kekSet.keks)
-      if (kek.id !== kekId && (await whyNotOpen(replica, row, kek)) === null) return;
+      if (kek.id !== kekId && (await unwrapFailureOf(replica, row, kek)) === null) return;
     throw new StrongroomError("KEY_LAST_WRAP", `key ${row.id}, kek ${kekId}`);
   }
 }

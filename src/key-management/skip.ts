@@ -58,7 +58,7 @@ export async function skip(
         "this entry has already been skipped: restart the node",
       );
     const at = await append(replica, incarnation, index, reason, requests.stamp(id));
-    if (!canGoOn(replica)) {
+    if (!canContinue(replica)) {
       requests.awaited = { request: id, index, appliedIndex: at };
       replica.node.alarm("restart-needed", "the next start will skip the entry");
     } else await goOn(replica);
@@ -145,7 +145,7 @@ async function append(
 }
 
 /** False if the entry was partially applied, or if this process has no session of its own yet. */
-function canGoOn({ machine, executor, session }: Replica): boolean {
+function canContinue({ machine, executor, session }: Replica): boolean {
   return !machine.midEntry && session.session !== 0n && !executor.effectsPending;
 }
 

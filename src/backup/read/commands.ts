@@ -13,7 +13,7 @@ import { logPrefix } from "../../formats/sealed/place.ts";
 import type { Primitives } from "../../platform/crypto/primitives.ts";
 import { keyringGroup } from "../../replica/api/data-directory.ts";
 import { Args } from "../../state/commands/args.ts";
-import { addKeys, type Stretch } from "./history.ts";
+import { addKeys, type EntryBatch } from "./history.ts";
 
 /** `args` is valid only during the call. */
 export type VisitCommand = (code: number, database: number, args: Args) => void;
@@ -37,7 +37,7 @@ export class CommandReader implements Disposable {
   }
 
   /** Must be called for each batch before its entries are read. */
-  enter({ keys, sessions }: Stretch): void {
+  enter({ keys, sessions }: EntryBatch): void {
     addKeys(this.keystore, keys);
     this.sessions = sessions;
     if (keys.length > 0) this.dropOpeners();

@@ -48,7 +48,7 @@ function sourcesLead(all: StepsByGroup, target: SlotState): boolean {
 }
 
 /** A group with a premature step, and the position of the first such step. */
-export function firstMisfit(all: StepsByGroup): { group: number; nth: number } | null {
+export function firstPrematureStep(all: StepsByGroup): { group: number; nth: number } | null {
   for (const [group, steps] of all) {
     const fits = ({ state }: SlotStep) =>
       targetFollows(all, group, state) && sourcesLead(all, state);
@@ -81,7 +81,7 @@ export function ownershipOf(all: StepsByGroup, group: number): Ownership {
 }
 
 /** The slots that have no owner, and those that have more than one. */
-export function misowned(all: StepsByGroup): { none: SlotTable; several: SlotTable } {
+export function ownershipErrors(all: StepsByGroup): { none: SlotTable; several: SlotTable } {
   const owners = new Uint8Array(slotCount);
   for (const group of all.keys())
     ownershipOf(all, group).slots.forEach((isOwned, slot) => {

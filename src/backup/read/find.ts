@@ -73,12 +73,12 @@ export async function findCommands(
     if (to.timeMs < sinceMs || from.timeMs > untilMs) continue;
     const own = bases.filter(({ index }) => index >= from.index && index <= to.index);
     const start = own.findLast(({ timeMs }) => timeMs < sinceMs) ?? own[0];
-    for await (const stretch of historyAfter(reader, start, head.header.number)) {
+    for await (const entryBatch of historyAfter(reader, start, head.header.number)) {
       checkSignal(source);
-      entries.enter(stretch);
-      for (const { index, timeMs, entry } of stretch.entries) {
+      entries.enter(entryBatch);
+      for (const { index, timeMs, entry } of entryBatch.entries) {
         if (timeMs > untilMs) return;
-        if (timeMs < sinceMs || stretch.dropped.has(index)) continue;
+        if (timeMs < sinceMs || entryBatch.dropped.has(index)) continue;
         try {
           entries.read(entry, (code, database, args) => {
             const spec = specs.get(code);
@@ -92,7 +92,7 @@ export async function findCommands(
         }
       }
       const part =
-        (stretch.number - start.writerEpoch + 1) / (head.header.number - start.writerEpoch + 1);
+        (entryBatch.number - start.writerEpoch + 1) / (head.header.number - start.writerEpoch + 1);
       source.progress(`group ${name.group}: searching`, part);
     }
   }

@@ -11,7 +11,7 @@ import { cutFromIn } from "../../formats/codec/control.ts";
 import type { TimelineReader } from "./timeline.ts";
 
 /** The keys and entries that one record adds. */
-export interface Stretch extends Pick<Progress, "timeMs" | "sessions"> {
+export interface EntryBatch extends Pick<Progress, "timeMs" | "sessions"> {
   /** The record's number. */
   readonly number: number;
   /** Valid until the reader is closed. */
@@ -33,7 +33,7 @@ export async function* historyAfter(
   reader: TimelineReader,
   base: BasePlace,
   last: number,
-): AsyncGenerator<Stretch> {
+): AsyncGenerator<EntryBatch> {
   let applied = base.index;
   for await (const { header, content } of reader.records(base.writerEpoch, last)) {
     const { timeMs, sessions, lastIndex } = content;

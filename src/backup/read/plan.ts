@@ -7,7 +7,13 @@ import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { formatSlots } from "../../base/slots.ts";
 import type { TimelineName } from "../../formats/backup/names.ts";
 import { readGroupList } from "../../state/keyspace/slots/group-list.ts";
-import { firstMisfit, misowned, type Ownership, ownershipOf, type StepsByGroup } from "./cuts.ts";
+import {
+  firstPrematureStep,
+  type Ownership,
+  ownershipErrors,
+  ownershipOf,
+  type StepsByGroup,
+} from "./cuts.ts";
 import { deviate } from "./deviations.ts";
 import { type ErasureChoices, erasuresFor, erasuresMissed, noChoices } from "./erasures.ts";
 import { type ExpectedHead, requireHead } from "./expected-head.ts";
@@ -120,19 +126,19 @@ async function widened(one: Survey): Promise<Survey> {
 
 /** Moves groups back to earlier states until their steps are consistent. */
 async function cutBack(surveys: Surveys): Promise<void> {
-  for (let misfit = firstMisfit(stepsOf(surveys)); misfit !== null; ) {
-    const { group, nth } = misfit;
+  for (let premature = firstPrematureStep(stepsOf(surveys)); premature !== null; ) {
+    const { group, nth } = premature;
     const one = surveys.get(group) as Survey;
     const { before } = one.steps[nth];
     const steps = one.steps.slice(0, nth);
     surveys.set(group, before === null ? await widened(one) : { ...one, ...before, steps });
-    misfit = firstMisfit(stepsOf(surveys));
+    premature = firstPrematureStep(stepsOf(surveys));
   }
 }
 
 /** The reason why some slots do not have exactly one owner, or null if all do. */
 function ownerProblem(surveys: Surveys, partial: boolean): string | null {
-  const { none, several } = misowned(stepsOf(surveys));
+  const { none, several } = ownershipErrors(stepsOf(surveys));
   if (several.includes(1)) return `several groups own the slots ${formatSlots(several)}`;
   return none.includes(1) && !partial ? `no backup has the slots ${formatSlots(none)}` : null;
 }

@@ -18,7 +18,7 @@ import type { Database } from "../../state/keyspace/api.ts";
 import { openPaged } from "../../state/keyspace/slots/collection-copy.ts";
 import type { SlotTable } from "../../state/keyspace/slots/state.ts";
 import { discardReply } from "../../state/machine/discard.ts";
-import { largeValue, pieceBytes } from "./rdb-pieces.ts";
+import { chunkBytes, largeValue } from "./rdb-chunks.ts";
 
 export const rdbOpcode = { expiryMs: 252, database: 254, end: 255 } as const;
 const scanKeys = 256;
@@ -97,8 +97,8 @@ export class RdbEncoder {
       this.put([expiry]);
     }
     this.put([Buffer.of(value.type), encodeString(key), ...value.head]);
-    for (const piece of value.pieces) {
-      this.put(read(state, piece));
+    for (const chunk of value.chunks) {
+      this.put(read(state, chunk));
       yield;
     }
   }
@@ -109,13 +109,13 @@ export class RdbEncoder {
     const paged = openPaged(databases.resident, databases.ids[db.number], key, db.nowMs);
     const bytes = paged?.collection.contentBytes ?? 0;
     // Redis 7.0 cannot load the payloads of streams and small sets.
-    const isOwnForm = type === "stream" || type === "set" || bytes > pieceBytes;
+    const isOwnForm = type === "stream" || type === "set" || bytes > chunkBytes;
     if (type !== null && type !== "string" && isOwnForm)
       return largeValue({ db, key, bytes }, type, this.dialect);
     const payload = payloadOf(db, key, type, this.dialect);
     if (payload === null) return null;
     const version = payload.readUInt16LE(payload.length - footerBytes);
-    return { type: payload[0], version, head: [payload.subarray(1, -footerBytes)], pieces: [] };
+    return { type: payload[0], version, head: [payload.subarray(1, -footerBytes)], chunks: [] };
   }
 }
 

@@ -12,7 +12,7 @@ import { controlOpcodes, splitTrailer } from "../../formats/codec/control.ts";
 import { decodeKeyChange, type KeyChange, type Skip } from "../../formats/codec/key-change.ts";
 import { entryHeaderBytes, entryHeaderIn } from "../../formats/codec/log-entry.ts";
 import { CommandReader } from "./commands.ts";
-import { historyAfter, type Stretch } from "./history.ts";
+import { type EntryBatch, historyAfter } from "./history.ts";
 import { locate, type Overview, type Target } from "./overview.ts";
 import { SlotHistory, type SlotStep } from "./slot-history.ts";
 import { checkSignal, isCorruption } from "./source.ts";
@@ -66,7 +66,7 @@ class Walk {
     return this.isPast || (by === "index" ? this.point.index : this.knownMs) >= value;
   }
 
-  take({ entries, dropped, timeMs }: Stretch): void {
+  take({ entries, dropped, timeMs }: EntryBatch): void {
     const { by, value } = this.goal;
     for (const shipped of entries) {
       const change = keyChangeIn(shipped.entry);
@@ -116,10 +116,10 @@ async function surveyFrom(
   });
   const step = `group ${name.group}: checking the log`;
   try {
-    for await (const stretch of historyAfter(reader, base, head.header.number)) {
+    for await (const entryBatch of historyAfter(reader, base, head.header.number)) {
       checkSignal(source);
-      commands.enter(stretch);
-      walk.take(stretch);
+      commands.enter(entryBatch);
+      walk.take(entryBatch);
       source.progress(step, (walk.lastIndex - base.index) / Math.max(1, endIndex - base.index));
       if (walk.isPast && walk.lastIndex >= endIndex) break;
     }

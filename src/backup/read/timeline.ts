@@ -206,9 +206,9 @@ export class TimelineReader {
     if (parts.length > 0) {
       text = Buffer.allocUnsafeSlow(parts.reduce((sum, { bytes }) => sum + bytes, inline.length));
       let at = inline.copy(text);
-      for await (const piece of inOrder(parts, partsAhead, (part) => this.part("entries", part))) {
-        at += piece.copy(text, at);
-        detachBuffer(piece);
+      for await (const chunk of inOrder(parts, partsAhead, (part) => this.part("entries", part))) {
+        at += chunk.copy(text, at);
+        detachBuffer(chunk);
       }
     }
     return decodeObject(recordName(this.name, number), () => decodeEntries(content, text));

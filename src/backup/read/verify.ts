@@ -85,9 +85,10 @@ class Verification {
     this.sizes = await sizesBelow(source, timelinePrefix(name));
     this.first = base?.bases[0].writerEpoch ?? 1;
     // Only an authentic record can establish how many records must exist.
-    const sure = head.header.number;
-    const later = sure < last ? (await reader.numbers()).filter((one) => one > sure) : [];
-    const all = [...numbers(this.first, sure), ...later.reverse()];
+    const authenticated = head.header.number;
+    const later =
+      authenticated < last ? (await reader.numbers()).filter((one) => one > authenticated) : [];
+    const all = [...numbers(this.first, authenticated), ...later.reverse()];
     const kept = base?.bases[0].record ?? 0;
     const load = (number: number) => reader.record(number).catch((error) => this.report(error));
     let before: OpenedRecord | undefined;

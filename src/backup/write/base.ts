@@ -10,7 +10,7 @@ import { objectName, type TimelineName, timelinePrefix } from "../../formats/bac
 import { type Part, sealedPartBytes } from "../../formats/backup/part.ts";
 import type { ManifestSegment } from "../../storage/store/segments/format/manifest.ts";
 import type { Chain } from "./chain.ts";
-import { Task } from "./context.ts";
+import { Scope } from "./context.ts";
 import { type LinkedState, Links } from "./links.ts";
 import { Parts } from "./parts.ts";
 import { keptFrom } from "./retention.ts";
@@ -42,7 +42,7 @@ export interface BasePlan {
 }
 
 export class BaseAttempt {
-  readonly task: Task;
+  readonly scope: Scope;
   /** True while the attempt may hold hard links. */
   hasLinks = false;
   private readonly chain: Chain;
@@ -53,8 +53,8 @@ export class BaseAttempt {
   private readonly left = new Set<ManifestSegment>();
 
   constructor(chain: Chain, shipper: Shipper, plan: BasePlan) {
-    const { context } = chain.task;
-    this.task = new Task(context, chain.task);
+    const { context } = chain.scope;
+    this.scope = new Scope(context, chain.scope);
     this.chain = chain;
     this.shipper = shipper;
     this.plan = plan;
@@ -72,13 +72,13 @@ export class BaseAttempt {
   }
 
   async run(): Promise<BasePlace> {
-    const { task, chain, links } = this;
+    const { scope, chain, links } = this;
     await this.forgetMissing();
-    const writerEpoch = await task.awaiting(chain.turns.run(() => this.beginWriterEpoch()));
+    const writerEpoch = await scope.abortable(chain.turns.run(() => this.beginWriterEpoch()));
     let state: LinkedState;
     try {
       this.hasLinks = true;
-      state = await links.make(task);
+      state = await links.make(scope);
       this.plan.linked();
       await this.uploadAll(state.segments, writerEpoch);
     } finally {
@@ -87,29 +87,29 @@ export class BaseAttempt {
       this.hasLinks = false;
     }
     // The writer epochs of these entries may hold keys that the store needs.
-    if (chain.progress.lastIndex < state.index) await task.awaiting(this.shipper.drain());
+    if (chain.progress.lastIndex < state.index) await scope.abortable(this.shipper.drain());
     return chain.turns.run(() => this.append(state, writerEpoch));
   }
 
   private async beginWriterEpoch(): Promise<number> {
-    const { chain, plan, task } = this;
-    task.signal.throwIfAborted();
+    const { chain, plan, scope } = this;
+    scope.signal.throwIfAborted();
     // A writer epoch that starts a timeline or a gap has nothing before it that could be pruned.
     if (chain.isSkip && !plan.needsWriterEpoch) return chain.writerEpoch.number;
     try {
       await chain.newWriterEpoch(plan.needsWriterEpoch ? "needed" : "optional");
     } catch (error) {
-      if (plan.needsWriterEpoch || chain.task.signal.aborted) throw error;
+      if (plan.needsWriterEpoch || chain.scope.signal.aborted) throw error;
     }
     return chain.writerEpoch.number;
   }
 
   /** A bucket's lifecycle rule may have deleted old parts that a new base backup would refer to. */
   private async forgetMissing(): Promise<void> {
-    const { objects, replica } = this.task.context;
+    const { objects, replica } = this.scope.context;
     const { place, segments } = this.chain.timeline;
     if (segments.size === 0) return;
-    const listed = await objects.list(timelinePrefix(place, "data"), { signal: this.task.signal });
+    const listed = await objects.list(timelinePrefix(place, "data"), { signal: this.scope.signal });
     const sizes = new Map(listed.map(({ name, bytes }) => [name, bytes]));
     const nameOf = (part: Part): string => objectName(place, "data", part);
     const isMissing = (part: Part) => sizes.get(nameOf(part)) !== sealedPartBytes(part.bytes);
@@ -128,10 +128,10 @@ export class BaseAttempt {
     segments: readonly ManifestSegment[],
     writerEpoch: number,
   ): Promise<void> {
-    const { task, left, links } = this;
+    const { scope, left, links } = this;
     const { timeline } = this.chain;
     const { place } = timeline;
-    const parts = new Parts(task, {
+    const parts = new Parts(scope, {
       place,
       kind: "data",
       writerEpoch,
@@ -161,7 +161,7 @@ export class BaseAttempt {
    */
   private async upload({ number, headerMac, length }: ManifestSegment, uploads: Parts) {
     const path = this.links.pathOf(number);
-    const file = this.task.context.replica.node.disk.open(path, { mode: "read" });
+    const file = this.scope.context.replica.node.disk.open(path, { mode: "read" });
     const added: Awaited<ReturnType<Parts["add"]>>[] = [];
     try {
       for (let at = 0; at < length; at += partBytes) {
@@ -169,7 +169,7 @@ export class BaseAttempt {
           if (file.read(target, at + from) < target.length)
             throw new StrongroomError("STORE_READ_FAILED", `${path} is too short`);
         };
-        await this.letEntriesPass();
+        await this.yieldToEntries();
         added.push(await uploads.add(Math.min(partBytes, length - at), fill));
       }
     } finally {
@@ -178,7 +178,7 @@ export class BaseAttempt {
     const segment = { number, headerMac, parts: added.map(({ part }) => part) };
     const noted = Promise.all(added.map(({ stored }) => stored)).then((stored) => {
       // Once the attempt is over, another base backup may have allowed these parts to be pruned.
-      if (!stored.includes(false) && !this.task.signal.aborted)
+      if (!stored.includes(false) && !this.scope.signal.aborted)
         this.chain.timeline.segments.set(segmentName(headerMac, length), segment);
     });
     return { noted };
@@ -187,20 +187,20 @@ export class BaseAttempt {
   /**
    * Entries are useless until the base backup that starts a timeline or closes a gap is complete.
    */
-  private letEntriesPass(): Promise<void> {
-    const { task, plan, chain } = this;
-    const endMs = task.monotonicMs + yieldMsMax;
-    return task.until(
-      () => chain.timeline.needsBase || !plan.isBehind() || task.monotonicMs >= endMs,
+  private yieldToEntries(): Promise<void> {
+    const { scope, plan, chain } = this;
+    const endMs = scope.monotonicMs + yieldMsMax;
+    return scope.until(
+      () => chain.timeline.needsBase || !plan.isBehind() || scope.monotonicMs >= endMs,
     );
   }
 
   private async append(state: LinkedState, writerEpoch: number): Promise<BasePlace> {
-    const { chain, plan, task } = this;
+    const { chain, plan, scope } = this;
     const { timeline, progress } = chain;
-    const { node } = task.context.replica;
+    const { node } = scope.context.replica;
     const pruneBeforeMs = plan.pruneBeforeMs();
-    task.signal.throwIfAborted();
+    scope.signal.throwIfAborted();
     // The data has not changed since the requested time, so no older base is needed to restore it.
     const isQuiet = pruneBeforeMs !== null && plan.lastWriteMs() <= pruneBeforeMs;
     const fromMs = Math.max(pruneBeforeMs ?? 0, timeline.bases[0]?.timeMs ?? state.timeMs);

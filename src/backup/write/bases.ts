@@ -7,7 +7,7 @@ import type { BasePlace } from "../../formats/backup/content.ts";
 import type { GroupBackup } from "../../replica/api/backup-api.ts";
 import { BaseAttempt } from "./base.ts";
 import type { Chain } from "./chain.ts";
-import type { BackupContext, Task } from "./context.ts";
+import type { BackupContext, Scope } from "./context.ts";
 import { holdsRetiredWrappedKeys } from "./links.ts";
 import type { LogRetention } from "./log-retention.ts";
 import { OtherGroups } from "./other-groups.ts";
@@ -34,7 +34,7 @@ export class Bases {
   /** The attempt that is in progress. */
   attempt: BaseAttempt | null = null;
   /** The number of attempts that have linked the store's files. */
-  linkings = 0;
+  linkCount = 0;
   readonly others: OtherGroups;
   private readonly context: BackupContext;
   private readonly logRetention: LogRetention;
@@ -84,7 +84,7 @@ export class Bases {
 
   /** Aborts the current attempt, which removes its links. The next attempt starts immediately. */
   restart(): void {
-    this.attempt?.task.abort(new StrongroomError("BACKUP_BASE_WAITS", "it is being restarted"));
+    this.attempt?.scope.abort(new StrongroomError("BACKUP_BASE_WAITS", "it is being restarted"));
   }
 
   /** Must be called a few times per second. */
@@ -114,7 +114,7 @@ export class Bases {
     return this.writes.timeMs;
   }
 
-  isDue({ timeline, task }: Chain): boolean {
+  isDue({ timeline, scope }: Chain): boolean {
     const { base, bases, bytesSinceBase } = timeline;
     const { node, control } = this.context.replica;
     if (base === null || timeline.needsBase || this.isWanted || this.requests.size > 0) return true;
@@ -126,35 +126,35 @@ export class Bases {
     const others = this.others.list(base.others);
     if (others.length < base.others.length || !others.every(isListed)) return true;
     if (bases.length < base.bases.length) return true;
-    return isBaseDue(task.timeMs - base.timeMs, bytesSinceBase, this.settings.keepMs);
+    return isBaseDue(scope.timeMs - base.timeMs, bytesSinceBase, this.settings.keepMs);
   }
 
   /** Takes base backups for as long as one is due. @param taken - Called after each one. */
   async run(chain: Chain, shipper: Shipper, taken: (place: BasePlace) => void): Promise<void> {
-    const { task } = chain;
+    const { scope } = chain;
     while (this.isDue(chain)) {
-      await this.untilPurged(task);
+      await this.untilPurged(scope);
       try {
         await this.take(chain, shipper, taken);
         this.context.jobs.base.progressed();
       } catch (error) {
-        task.signal.throwIfAborted();
+        scope.signal.throwIfAborted();
         if (!isStrongroomError(error, "BACKUP_BASE_WAITS")) {
           this.refuse(error as Error);
           throw error;
         }
-        await task.delay(1);
+        await scope.delay(1);
       }
     }
   }
 
   /** A base must not contain the wrapped copies of a retired key. */
-  private untilPurged(task: Task): Promise<void> {
+  private untilPurged(scope: Scope): Promise<void> {
     const { jobs, replica } = this.context;
-    const lateMs = task.monotonicMs + purgeMsMax;
-    return task.until(() => {
+    const lateMs = scope.monotonicMs + purgeMsMax;
+    return scope.until(() => {
       if (!holdsRetiredWrappedKeys(replica)) return true;
-      if (task.monotonicMs > lateMs)
+      if (scope.monotonicMs > lateMs)
         jobs.base.noteFailure(new StrongroomError("BACKUP_BASE_WAITS"));
       return false;
     });
@@ -177,7 +177,7 @@ export class Bases {
       erasures: () => settings.erasures(),
       isBehind: () => this.logRetention.lagMs > usualLagMsMax,
       linked: () => {
-        this.linkings++;
+        this.linkCount++;
         this.context.wake.notify();
       },
       free,
@@ -190,10 +190,10 @@ export class Bases {
       for (const request of requests) if (this.requests.delete(request)) request.resolve(place);
     } catch (error) {
       this.isWanted ||= isWanted;
-      const { signal } = attempt.task;
+      const { signal } = attempt.scope;
       throw signal.aborted ? signal.reason : error;
     } finally {
-      attempt.task.abort(new StrongroomError("BACKUP_BASE_WAITS"));
+      attempt.scope.abort(new StrongroomError("BACKUP_BASE_WAITS"));
       this.attempt = null;
     }
   }

@@ -16,7 +16,7 @@ import { keyBytes } from "../../platform/crypto/primitives.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
 import { writeTimelineRow } from "../timeline-row.ts";
 import { authorOf } from "./author.ts";
-import { silentMsMax, type Task } from "./context.ts";
+import { type Scope, uploadDeadlineMs } from "./context.ts";
 import { openSessions } from "./sessions.ts";
 import type { Timeline } from "./timeline.ts";
 import { keksOfKeyring, wrapKey } from "./wrapped-keys.ts";
@@ -41,21 +41,21 @@ export type WriterEpochMode = "optional" | "needed" | "skip";
 
 /** Resolves when the group's row is durable. */
 export function noteInRow(
-  task: Task,
+  scope: Scope,
   row: { timeline: string; writerEpoch: number },
   retired: readonly number[] = [],
   origin?: Origin,
 ): Promise<void> {
-  const { replica, counts } = task.context;
-  task.signal.throwIfAborted();
+  const { replica, counts } = scope.context;
+  scope.signal.throwIfAborted();
   counts.rowWrites++;
-  return task.awaiting(writeTimelineRow(replica, row, retired, origin)).catch((error) => {
+  return scope.abortable(writeTimelineRow(replica, row, retired, origin)).catch((error) => {
     throw error instanceof CommandError ? (parseError(error.message) ?? error) : error;
   });
 }
 
 export class Chain {
-  readonly task: Task;
+  readonly scope: Scope;
   readonly timeline: Timeline;
   /** Serializes all changes to the timeline. */
   readonly turns = new TurnQueue();
@@ -67,10 +67,10 @@ export class Chain {
   private appendedMs: number;
   private kekTimeouts = 0;
 
-  constructor(task: Task, timeline: Timeline) {
-    this.task = task;
+  constructor(scope: Scope, timeline: Timeline) {
+    this.scope = scope;
     this.timeline = timeline;
-    this.appendedMs = task.monotonicMs;
+    this.appendedMs = scope.monotonicMs;
   }
 
   /** The current writer epoch. `newWriterEpoch` must have been called first. */
@@ -97,26 +97,26 @@ export class Chain {
     try {
       await work;
     } catch (error) {
-      this.task.abort(error as Error);
+      this.scope.abort(error as Error);
       throw error;
     }
   }
 
   private async put(content: Content, writerEpoch: number, key: Buffer): Promise<void> {
-    const { task, timeline } = this;
-    const { primitives, random } = task.context.replica.node;
+    const { scope, timeline } = this;
+    const { primitives, random } = scope.context.replica.node;
     const { place } = timeline;
     // The key is zeroed once the scope is aborted.
-    task.signal.throwIfAborted();
-    if (task.monotonicMs - this.appendedMs > 2 * silentMsMax)
+    scope.signal.throwIfAborted();
+    if (scope.monotonicMs - this.appendedMs > 2 * uploadDeadlineMs)
       throw new StrongroomError("BACKUP_CONFLICT", "the writer was paused");
     const number = timeline.number + 1;
     const salt = random.bytes(recordSaltBytes);
     const header = { ...place, number, previous: timeline.digest, writerEpoch, salt };
     const record = sealRecord(primitives, key, header, content);
-    await task.upload(task.context.jobs.entries, recordName(place, number), record);
-    task.signal.throwIfAborted();
-    this.appendedMs = task.monotonicMs;
+    await scope.upload(scope.context.jobs.entries, recordName(place, number), record);
+    scope.signal.throwIfAborted();
+    this.appendedMs = scope.monotonicMs;
     timeline.useRecord(number, recordDigest(primitives, record), content);
   }
 
@@ -125,15 +125,15 @@ export class Chain {
    * @throws KEK_*, in which case nothing has changed. Any other error also aborts the scope.
    */
   async newWriterEpoch(mode: WriterEpochMode): Promise<void> {
-    const { task, timeline } = this;
-    const { replica } = task.context;
+    const { scope, timeline } = this;
+    const { replica } = scope.context;
     const number = timeline.number + 1;
     const key = replica.node.random.bytes(keyBytes);
     const keys: DataKey[] = [];
     try {
       const { made: wrappedKeys, isComplete } = await this.wrappedKeys(number, key, mode);
       const upload = ({ name, bytes }: (typeof wrappedKeys)[0]) =>
-        task.upload(task.context.jobs.entries, name, bytes);
+        scope.upload(scope.context.jobs.entries, name, bytes);
       const write = async (): Promise<void> => {
         await Promise.all(wrappedKeys.map(upload));
         const progress = mode === "skip" ? this.skipped() : this.progress;
@@ -142,7 +142,7 @@ export class Chain {
         await Promise.all(this.dataKeys(keys, retired));
         const author = authorOf(replica);
         await this.put({ ...progress, kind: "writer-epoch", author, keys }, number, key);
-        await noteInRow(task, { timeline: timeline.place.timeline, writerEpoch: number }, retired);
+        await noteInRow(scope, { timeline: timeline.place.timeline, writerEpoch: number }, retired);
       };
       await this.orEnd(write());
       this.close();
@@ -157,7 +157,7 @@ export class Chain {
 
   /** Copies all keys that are not retired into `keys`, synchronously. */
   private dataKeys(keys: DataKey[], retired: readonly number[]): Promise<unknown>[] {
-    const { node } = this.task.context.replica;
+    const { node } = this.scope.context.replica;
     const held = node.keystore.list();
     return held
       .filter(({ keyId }) => !retired.includes(keyId))
@@ -169,12 +169,12 @@ export class Chain {
   }
 
   private skipped(): Progress {
-    const { task, timeline } = this;
-    const { replica } = task.context;
+    const { scope, timeline } = this;
+    const { replica } = scope.context;
     const before = timeline.progress;
     const end = before?.base ? { index: before.lastIndex, timeMs: before.timeMs } : null;
     return {
-      timeMs: Math.max(task.timeMs, before?.timeMs ?? 0),
+      timeMs: Math.max(scope.timeMs, before?.timeMs ?? 0),
       lastIndex: replica.machine.appliedIndex,
       logDigest: replica.control.logDigest,
       base: before?.base ?? 0,
@@ -185,8 +185,8 @@ export class Chain {
   }
 
   private async wrappedKeys(writerEpoch: number, key: Buffer, mode: WriterEpochMode) {
-    const { task, timeline } = this;
-    const { node, control } = task.context.replica;
+    const { scope, timeline } = this;
+    const { node, control } = scope.context.replica;
     const keks = keksOfKeyring(control, node.kekSet.keks);
     const made: Awaited<ReturnType<typeof wrapKey>>[] = [];
     const errors: Error[] = [];
@@ -200,13 +200,13 @@ export class Chain {
         )
         .then(() => {
           copy.fill(0);
-          task.context.wake.notify();
+          scope.context.wake.notify();
         });
     }
-    const lateMs = task.monotonicMs + kekTimeoutMs(this.kekTimeouts + 1);
+    const lateMs = scope.monotonicMs + kekTimeoutMs(this.kekTimeouts + 1);
     const isLate = (): boolean =>
-      task.monotonicMs > lateMs && (made.length > 0 || mode === "optional");
-    await task.until(() => made.length + errors.length === keks.length || isLate());
+      scope.monotonicMs > lateMs && (made.length > 0 || mode === "optional");
+    await scope.until(() => made.length + errors.length === keks.length || isLate());
     if (made.length + errors.length === 0) this.kekTimeouts++;
     const none = keks.length === 0 ? "KEK_NOT_CONFIGURED" : "KEK_UNAVAILABLE";
     if (made.length === 0) throw errors[0] ?? new StrongroomError(none, "for a backup key");

@@ -16,7 +16,7 @@ import { wallTimeOf } from "./wall-time.ts";
 import type { Reader } from "./writer-epochs.ts";
 
 /** After this long without success, the writer rereads the head, because pruning frees up names. */
-export const silentMsMax = 90_000;
+export const uploadDeadlineMs = 90_000;
 const uploadBackoff = exponentialBackoff(50, 1000);
 const diskFullRetryMs = 50;
 
@@ -55,12 +55,12 @@ export interface BackupContext {
 }
 
 /** A cancellation scope. Aborting it also aborts its children, and makes all their waits throw. */
-export class Task {
+export class Scope {
   readonly context: BackupContext;
   readonly signal: AbortSignal;
   private readonly ending = new AbortController();
 
-  constructor(context: BackupContext, parent?: Task) {
+  constructor(context: BackupContext, parent?: Scope) {
     const { signal } = this.ending;
     this.context = context;
     this.signal = parent === undefined ? signal : AbortSignal.any([signal, parent.signal]);
@@ -109,7 +109,7 @@ export class Task {
   }
 
   /** Waits for work that cannot be cancelled, such as an append to the log. */
-  awaiting<T>(work: Promise<T>): Promise<T> {
+  abortable<T>(work: Promise<T>): Promise<T> {
     return abortable(work, this.signal);
   }
 
@@ -124,7 +124,7 @@ export class Task {
     await this.untilLogged();
     const policy: RetryPolicy = {
       backoff: uploadBackoff,
-      deadlineMs: silentMsMax,
+      deadlineMs: uploadDeadlineMs,
       signal: this.signal,
       retryIf: (error) => isStrongroomError(error) && error.code.startsWith("DESTINATION_"),
       onRetry: (error) => job.noteFailure(error),
@@ -144,7 +144,7 @@ export class Task {
     const { log } = this.context.replica;
     const retryIf = (error: Error): boolean => isStrongroomError(error, "LOG_DISK_FULL");
     await retry({ scheduler: this }, { backoff: diskFullRetryMs, retryIf }, async () => {
-      if (log.isDurable === false) await this.awaiting(log.untilDurable?.() ?? Promise.resolve());
+      if (log.isDurable === false) await this.abortable(log.untilDurable?.() ?? Promise.resolve());
     });
   }
 

@@ -9,7 +9,7 @@ import { equalBytes } from "../../base/bytes.ts";
 import { isStrongroomError } from "../../base/errors.ts";
 import { type EntryHeader, entryHeaderIn } from "../../formats/codec/log-entry.ts";
 import type { LogEntry } from "../../storage/log/log.ts";
-import type { Task } from "./context.ts";
+import type { Scope } from "./context.ts";
 import type { Sessions } from "./sessions.ts";
 
 /** Large enough for a full batch from the proposer. */
@@ -24,7 +24,7 @@ export interface SourceEntry {
 }
 
 export class EntrySource {
-  private readonly task: Task;
+  private readonly scope: Scope;
   /**
    * The iterator stays open between records, because a new one rereads its first file from the
    * start.
@@ -33,8 +33,8 @@ export class EntrySource {
     null;
   private copy: Buffer | null = null;
 
-  constructor(task: Task) {
-    this.task = task;
+  constructor(scope: Scope) {
+    this.scope = scope;
   }
 
   /**
@@ -42,7 +42,7 @@ export class EntrySource {
    * @returns null if the entry is no longer available to the backup.
    */
   async read(index: number, previous: Uint8Array, sessions: Sessions): Promise<SourceEntry | null> {
-    const { capture, replica } = this.task.context;
+    const { capture, replica } = this.scope.context;
     const captured = capture.dropBefore(index);
     const isCaptured = captured === index;
     const to = Math.min(captured - 1, replica.machine.appliedIndex);
@@ -61,8 +61,8 @@ export class EntrySource {
   }
 
   private async fromLog(index: number, to: number): Promise<Buffer | null> {
-    const { task } = this;
-    const { log } = task.context.replica;
+    const { scope } = this;
+    const { log } = scope.context.replica;
     try {
       // `close` may end the iteration during a read.
       for (let attempt = 0; attempt < 2; attempt++) {
@@ -71,7 +71,7 @@ export class EntrySource {
           this.open = { entries: log.follow(index as LogIndex, to as LogIndex), next: index, to };
         }
         this.open.next++;
-        const { done, value } = await task.awaiting(this.open.entries.next());
+        const { done, value } = await scope.abortable(this.open.entries.next());
         if (done !== true) return value.entry;
       }
     } catch (error) {

@@ -16,7 +16,7 @@ import { forAll, keysOf, type Reader, withWriterEpoch } from "./writer-epochs.ts
 
 const namesMax = 100;
 
-interface Sought {
+interface Query {
   readonly database: Uint8Array;
   readonly group: number;
   /** True if a writer epoch in this timeline with these data keys counts as holding the key. */
@@ -32,16 +32,16 @@ interface Examined {
   readonly freeFrom: number;
 }
 
-async function examine(reader: Reader, place: TimelineName, sought: Sought): Promise<Examined> {
+async function examine(reader: Reader, place: TimelineName, query: Query): Promise<Examined> {
   const all = [...(await keysOf(reader, place)).values()];
-  const own = all.filter((keys) => keys.some((key) => equalBytes(key.database, sought.database)));
+  const own = all.filter((keys) => keys.some((key) => equalBytes(key.database, query.database)));
   if (own.length === 0) return { holding: [], freeFrom: all.length > 0 ? 0 : Infinity };
   const holding: number[] = [];
   let freeFrom = Number.POSITIVE_INFINITY;
   await forAll(own, async (keys) => {
     const [{ writerEpoch }] = keys;
     const holds = await withWriterEpoch(reader, keys, (ids) =>
-      sought.isHolder(ids, place.timeline),
+      query.isHolder(ids, place.timeline),
     ).catch((error) => {
       if (!isStrongroomError(error) || error.code.startsWith("DESTINATION_")) throw error;
       return true;
@@ -59,20 +59,20 @@ function surfaceOf(surface: string, names: readonly string[]): ProofCount {
 }
 
 /** @throws DESTINATION_*. */
-export async function leftoversOf(reader: Reader, sought: Sought): Promise<Leftovers> {
+export async function leftoversOf(reader: Reader, query: Query): Promise<Leftovers> {
   const { objects, signal } = reader;
   const writerEpochs: Leftovers["writerEpochs"][number][] = [];
   const versions: string[] = [];
   const freeFrom = new Map<string, number>();
-  for (const place of await timelinesOf(reader, sought.group)) {
+  for (const place of await timelinesOf(reader, query.group)) {
     const { timeline } = place;
-    const found = await examine(reader, place, sought);
-    const after = sought.after?.timeline === timeline ? sought.after.writerEpoch : Infinity;
+    const found = await examine(reader, place, query);
+    const after = query.after?.timeline === timeline ? query.after.writerEpoch : Infinity;
     freeFrom.set(timeline, Math.min(found.freeFrom, after));
     writerEpochs.push(...found.holding.map((writerEpoch) => ({ ...place, writerEpoch })));
   }
   // Without a key object, old versions of the other objects cannot be decrypted.
-  for (const { name } of await objects.oldVersions(groupPrefix(sought.group), { signal })) {
+  for (const { name } of await objects.oldVersions(groupPrefix(query.group), { signal })) {
     const parsed = parseObjectName(name);
     if (parsed?.kind === "keys" && parsed.writerEpoch < (freeFrom.get(parsed.timeline) ?? Infinity))
       versions.push(name);
@@ -106,13 +106,13 @@ export async function leftoversOfFormer(
 }
 
 /** Counts the surfaces "backup" and "old version in the backup". Does not throw DESTINATION_*. */
-export async function holdersOf(reader: Reader, sought: Sought): Promise<ProofCount[]> {
+export async function holdersOf(reader: Reader, query: Query): Promise<ProofCount[]> {
   const surfaces = (writerEpochs: readonly string[], versions: readonly string[]): ProofCount[] => [
     surfaceOf("backup", writerEpochs),
     surfaceOf("old version in the backup", versions),
   ];
   try {
-    const { writerEpochs, versions } = await leftoversOf(reader, sought);
+    const { writerEpochs, versions } = await leftoversOf(reader, query);
     return surfaces(
       writerEpochs.map(
         ({ timeline, writerEpoch }) => `timeline ${timeline}, writer epoch ${writerEpoch}`,

@@ -25,9 +25,9 @@ export function addBackupJobs(
   random: Random,
   leader: () => LeaderBackup | null,
 ): BackupJobs {
-  const leadership = () => leader()?.task.signal ?? null;
-  const upload = () => leader()?.upload?.chain.task.signal ?? null;
-  const timeline = () => leader()?.known?.task.signal ?? null;
+  const leadership = () => leader()?.scope.signal ?? null;
+  const upload = () => leader()?.upload?.chain.scope.signal ?? null;
+  const timeline = () => leader()?.known?.scope.signal ?? null;
   // The jitter keeps two clones from taking the writer epoch from each other forever.
   const backoff = (count: number) => attemptBackoff(count) * (1 + random.bytes(1)[0] / 256);
   const entries = runner.add("backup-entries", leadership, { ...reporting, backoff }, async () =>

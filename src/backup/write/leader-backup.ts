@@ -16,7 +16,7 @@ import type { GroupBackup } from "../../replica/api/backup-api.ts";
 import { readTimelineRow } from "../timeline-row.ts";
 import { Bases } from "./bases.ts";
 import { Chain, noteInRow } from "./chain.ts";
-import { type BackupContext, firstError, Task } from "./context.ts";
+import { type BackupContext, firstError, Scope } from "./context.ts";
 import { LogRetention } from "./log-retention.ts";
 import { Maintenance } from "./maintenance.ts";
 import { Shipper } from "./shipper.ts";
@@ -42,14 +42,14 @@ export interface UploadAttempt {
 }
 
 export class LeaderBackup {
-  readonly task: Task;
+  readonly scope: Scope;
   readonly logRetention: LogRetention;
   readonly bases: Bases;
   /** Null until the head is known. */
   known: {
     readonly timeline: Timeline;
     readonly maintenance: Maintenance;
-    readonly task: Task;
+    readonly scope: Scope;
   } | null = null;
   upload: UploadAttempt | null = null;
   readonly beganMs: number;
@@ -57,18 +57,18 @@ export class LeaderBackup {
 
   constructor(context: BackupContext, settings: Pick<GroupBackup, "keepMs" | "erasures">) {
     this.context = context;
-    this.task = new Task(context);
-    this.beganMs = this.task.monotonicMs;
+    this.scope = new Scope(context);
+    this.beganMs = this.scope.monotonicMs;
     this.logRetention = new LogRetention(context.replica, context.capture);
     this.bases = new Bases(context, this.logRetention, settings);
   }
 
   /** One run of the job `backup-entries`. It never returns, and throws the reason why it ended. */
   async runUploadAttempt(): Promise<never> {
-    const task = new Task(this.context, this.task);
-    await this.attemptUpload(task).catch((error: Error) => task.abort(error));
+    const scope = new Scope(this.context, this.scope);
+    await this.attemptUpload(scope).catch((error: Error) => scope.abort(error));
     this.upload = null;
-    throw task.signal.reason;
+    throw scope.signal.reason;
   }
 
   get isBaseDue(): boolean {
@@ -81,21 +81,21 @@ export class LeaderBackup {
     await this.bases.run(this.upload.chain, this.upload.shipper, () => this.note("base"));
   }
 
-  private async attemptUpload(task: Task): Promise<void> {
+  private async attemptUpload(scope: Scope): Promise<void> {
     const { replica, objects, destination, jobs } = this.context;
     const { node } = replica;
-    const timeline = await this.findTimeline(task);
+    const timeline = await this.findTimeline(scope);
     // A writer epoch is useless if its row cannot be written, and each attempt would leave one
     // behind.
     const refusal = replica.proposer.refusing ?? replica.guard.refusal;
     if (refusal !== null) throw refusal;
     if (!destination.isChecked) {
-      const space = await objects.space(node.options.dataDir, task);
+      const space = await objects.space(node.options.dataDir, scope);
       destination.sharesVolume = space?.sameVolume === true;
-      await probe(node, objects, task.signal);
+      await probe(node, objects, scope.signal);
       destination.isChecked = true;
     }
-    const chain = new Chain(task, timeline);
+    const chain = new Chain(scope, timeline);
     const shipper = new Shipper(chain, this.logRetention);
     chain.onMissingWrap = () => this.known?.maintenance.checkWrappedKeys();
     shipper.onGap = () => this.bases.restart();
@@ -106,7 +106,7 @@ export class LeaderBackup {
       jobs.entries.progressed();
       jobs.base.tick();
       const loops = [shipper.run(), this.watch(chain)];
-      await Promise.all(loops.map((loop) => loop.catch((error) => task.abort(error))));
+      await Promise.all(loops.map((loop) => loop.catch((error) => scope.abort(error))));
       await jobs.base.idle();
     } finally {
       chain.close();
@@ -127,16 +127,16 @@ export class LeaderBackup {
   }
 
   /** Detects an emptied destination, which would accept further records that cannot be restored. */
-  private async watch({ task, timeline }: Chain): Promise<void> {
+  private async watch({ scope, timeline }: Chain): Promise<void> {
     const { objects } = this.context;
     const newestWriterEpoch = (): number => timeline.bases.at(-1)?.writerEpoch ?? 1;
     for (let checks = 1; ; checks++) {
-      await task.delay(checkMs);
+      await scope.delay(checkMs);
       if (checks % checksPerNote === 0) this.note("head");
       const name = recordName(timeline.place, newestWriterEpoch());
       // A failing destination is already reported by the uploads.
-      const floor = await this.firstWriterEpoch(task, timeline.place).catch(() => 0);
-      const found = await objects.get(name, task).catch(() => true);
+      const floor = await this.firstWriterEpoch(scope, timeline.place).catch(() => 0);
+      const found = await objects.get(name, scope).catch(() => true);
       const isGone = found === null && name === recordName(timeline.place, newestWriterEpoch());
       if (isGone || floor > newestWriterEpoch())
         throw new StrongroomError("BACKUP_OBJECT_MISSING", name);
@@ -157,28 +157,28 @@ export class LeaderBackup {
   }
 
   /** @throws BACKUP_AHEAD or BACKUP_TIMELINE_LOST if it is too early to start another timeline. */
-  private async findTimeline(task: Task): Promise<Timeline> {
+  private async findTimeline(scope: Scope): Promise<Timeline> {
     const { replica, group, destination } = this.context;
     const { node, place } = replica;
-    let match: TimelineMatch = await task.awaiting(matchTimeline(replica, task.reader, group));
+    let match: TimelineMatch = await scope.abortable(matchTimeline(replica, scope.reader, group));
     if (match.kind === "continue")
       try {
-        return await this.resume(task, match.head);
+        return await this.resume(scope, match.head);
       } catch (error) {
         if (!isUnreadable(error)) throw error;
         match = lost(error.message);
       }
-    const reason = match.kind === "apart" ? match.reason : null;
-    if (reason !== null && task.monotonicMs - destination.leftMs < newTimelineMsMin) throw reason;
+    const reason = match.kind === "diverged" ? match.reason : null;
+    if (reason !== null && scope.monotonicMs - destination.leftMs < newTimelineMsMin) throw reason;
     const named = match.kind === "begin" ? match.timeline : null;
     const id = named ?? node.random.bytes(timelineBytes).toString("hex");
     // After a crash, the node must know that the timeline at the destination is its own.
     if (named === null)
-      await noteInRow(task, { timeline: id, writerEpoch: 0 }, [], this.branching());
+      await noteInRow(scope, { timeline: id, writerEpoch: 0 }, [], this.branching());
     const timeline = this.use(new Timeline({ database: place.cluster, group, timeline: id }));
     this.note("timeline");
     if (reason === null) return timeline;
-    destination.leftMs = task.monotonicMs;
+    destination.leftMs = scope.monotonicMs;
     const isAsked = node.options.backupNewTimeline === true && destination.timelines === 1;
     if (!isAsked) node.alarm("backup-new-timeline", reason);
     return timeline;
@@ -189,30 +189,30 @@ export class LeaderBackup {
     const { replica } = this.context;
     const row = readTimelineRow(replica);
     if (typeof row === "string") return undefined;
-    const { timeMs } = this.task;
+    const { timeMs } = this.scope;
     return { kind: "branch", timeline: row.timeline, index: replica.machine.appliedIndex, timeMs };
   }
 
   private use(timeline: Timeline): Timeline {
-    const task = new Task(this.context, this.task);
-    this.known?.task.abort(new StrongroomError("BACKUP_TIMELINE_LOST"));
-    this.known = { timeline, maintenance: new Maintenance(task, timeline), task };
+    const scope = new Scope(this.context, this.scope);
+    this.known?.scope.abort(new StrongroomError("BACKUP_TIMELINE_LOST"));
+    this.known = { timeline, maintenance: new Maintenance(scope, timeline), scope };
     this.context.destination.timelines++;
     return timeline;
   }
 
   /** @throws the errors of `isUnreadable` if the newest base backup is incomplete. */
-  private async resume(task: Task, { header, digest, content }: ReadRecord): Promise<Timeline> {
+  private async resume(scope: Scope, { header, digest, content }: ReadRecord): Promise<Timeline> {
     const { database, group, timeline: id, number } = header;
-    const base = content.base === 0 ? null : await this.readBase(task, header, content.base);
-    const floor = await this.firstWriterEpoch(task, header);
+    const base = content.base === 0 ? null : await this.readBase(scope, header, content.base);
+    const floor = await this.firstWriterEpoch(scope, header);
     const newest = base?.bases.at(-1);
     if (newest !== undefined && newest.writerEpoch < floor)
       throw new StrongroomError(
         "BACKUP_OBJECT_MISSING",
         `the key of writer epoch ${newest.writerEpoch}`,
       );
-    task.signal.throwIfAborted();
+    scope.signal.throwIfAborted();
     const before = this.known?.timeline;
     // Another leader may have pruned segments that only this node knows about.
     const isSame = before?.place.timeline === id && (before.base?.base ?? 0) === content.base;
@@ -225,18 +225,18 @@ export class LeaderBackup {
     return timeline;
   }
 
-  private async readBase(task: Task, place: Timeline["place"], number: number): Promise<Base> {
-    const { content } = await readRecord(task.reader, place, number);
+  private async readBase(scope: Scope, place: Timeline["place"], number: number): Promise<Base> {
+    const { content } = await readRecord(scope.reader, place, number);
     const newest = content.kind === "base" ? content.bases.at(-1) : undefined;
     if (content.kind !== "base" || newest === undefined)
       throw new StrongroomError("BACKUP_OBJECT_DAMAGED", recordName(place, number));
-    await readRecord(task.reader, place, newest.writerEpoch);
+    await readRecord(scope.reader, place, newest.writerEpoch);
     return content;
   }
 
   /** The oldest writer epoch that still has a key. */
-  private async firstWriterEpoch(task: Task, place: Timeline["place"]): Promise<number> {
-    const options = { signal: task.signal, limit: 1 };
+  private async firstWriterEpoch(scope: Scope, place: Timeline["place"]): Promise<number> {
+    const options = { signal: scope.signal, limit: 1 };
     const [first] = await this.context.objects.list(timelinePrefix(place, "keys"), options);
     const parsed = parseObjectName(first?.name ?? "");
     return parsed?.kind === "keys" ? parsed.writerEpoch : 0;

@@ -12,7 +12,7 @@ import { folders } from "../../replica/api/data-directory.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { manifestPath, segmentPath } from "../../storage/store/segments/format/file-names.ts";
 import { type ManifestSegment, readState } from "../../storage/store/segments/format/manifest.ts";
-import type { Task } from "./context.ts";
+import type { Scope } from "./context.ts";
 import { wallTimeOf } from "./wall-time.ts";
 
 type SlotRows = readonly (readonly [string, string])[];
@@ -66,20 +66,20 @@ export class Links {
   }
 
   /** @throws BACKUP_BASE_WAITS, NODE_HALTED, STORE_*. */
-  async make(task: Task): Promise<LinkedState> {
+  async make(scope: Scope): Promise<LinkedState> {
     const { replica, directory } = this;
     const { node, flusher, store, storageKeys, place } = replica;
     const { disk, primitives } = node;
-    const beganMs = task.timeMs;
+    const beganMs = scope.timeMs;
     const rows = watchRows(replica);
     try {
-      await task.awaiting(flusher.flush());
+      await scope.abortable(flusher.flush());
       // No writer epoch would reveal that the base backup contains the key.
       if (holdsRetiredWrappedKeys(replica)) throw new StrongroomError("BACKUP_BASE_WAITS");
       for (const path of [this.parent, directory])
         if (disk.status(path) === null) disk.makeDirectory(path);
       const { appliedIndex: index, logDigest, commitTs } = await store.linkFiles(directory);
-      task.signal.throwIfAborted();
+      scope.signal.throwIfAborted();
       const read = readState(primitives, storageKeys, disk, directory, place);
       assert(read !== null, "the linked files have no manifest");
       const { slotRows, featureLevel } = rows.at(index);

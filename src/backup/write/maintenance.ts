@@ -8,7 +8,7 @@ import { withTimeout } from "../../base/timeout.ts";
 import { TurnQueue } from "../../base/turn-queue.ts";
 import type { Kek } from "../../control/deks.ts";
 import type { Pruned } from "../../replica/api/key-api.ts";
-import type { Task } from "./context.ts";
+import type { Scope } from "./context.ts";
 import { Pruning } from "./prune.ts";
 import { keptFrom } from "./retention.ts";
 import type { Timeline } from "./timeline.ts";
@@ -18,7 +18,7 @@ import { changeWrappedKeys, keksOfKeyring, requireOthersOpen, wasRemoved } from 
 const restMsMax = 15_000;
 
 export class Maintenance {
-  private readonly task: Task;
+  private readonly scope: Scope;
   private readonly timeline: Timeline;
   private readonly keyTurns = new TurnQueue();
   private readonly restTurns = new TurnQueue();
@@ -26,9 +26,9 @@ export class Maintenance {
   private prunedTo = 0;
   private wrappedKeysAreDue = true;
 
-  /** @param task - Aborted when the leadership or the timeline ends. */
-  constructor(task: Task, timeline: Timeline) {
-    this.task = task;
+  /** @param scope - Aborted when the leadership or the timeline ends. */
+  constructor(scope: Scope, timeline: Timeline) {
+    this.scope = scope;
     this.timeline = timeline;
   }
 
@@ -55,7 +55,7 @@ export class Maintenance {
   private async startPruning() {
     const [oldest] = this.timeline.bases;
     if (oldest === undefined) return null;
-    const pruning = new Pruning(this.task.reader, this.timeline, oldest);
+    const pruning = new Pruning(this.scope.reader, this.timeline, oldest);
     await this.keyTurns.run(() => pruning.deleteKeys());
     const rest = this.restTurns.run(async () => {
       // A later pruning may have deleted the record of this base.
@@ -67,7 +67,7 @@ export class Maintenance {
 
   /** Deletes everything that the newest base backup does not list. */
   async prune(): Promise<Pruned> {
-    const { scheduler } = this.task.context.replica.node;
+    const { scheduler } = this.scope.context.replica.node;
     const rest = (await this.startPruning())?.rest ?? Promise.resolve();
     const isComplete = (await withTimeout(scheduler, restMsMax, rest, () => "late")) !== "late";
     const { bases } = this.timeline;
@@ -78,7 +78,7 @@ export class Maintenance {
    * Discards old base backups without taking a new one, for which a full destination has no space.
    * Until the next base is taken, the newest one lists bases that no longer exist.
    */
-  shed(beforeMs: number, basesMin: number): void {
+  discardOldBases(beforeMs: number, basesMin: number): void {
     const { timeline } = this;
     const [oldest] = keptFrom(timeline, beforeMs, basesMin).bases;
     timeline.floor = Math.max(timeline.floor, oldest?.writerEpoch ?? 0);
@@ -86,19 +86,19 @@ export class Maintenance {
 
   /** @param renewed - The id of a KEK whose current wrapped keys are to be replaced. */
   async followKeyring(renewed?: string): Promise<void> {
-    const { task, timeline } = this;
-    const { control, node } = task.context.replica;
+    const { scope, timeline } = this;
+    const { control, node } = scope.context.replica;
     this.wrappedKeysAreDue = false;
     try {
       await this.keyTurns.run(() => {
         const removed = new Map<string, boolean>();
-        const goes = (kekId: string): boolean => {
+        const isRemoved = (kekId: string): boolean => {
           if (!removed.has(kekId)) removed.set(kekId, wasRemoved(control, kekId));
           return kekId === renewed || removed.get(kekId) === true;
         };
         const keks = keksOfKeyring(control, node.kekSet.keks);
-        const change = { keks, goes, verifies: false };
-        return changeWrappedKeys(task.reader, node.random, timeline.place, change);
+        const change = { keks, isRemoved, verifies: false };
+        return changeWrappedKeys(scope.reader, node.random, timeline.place, change);
       });
     } catch (error) {
       this.wrappedKeysAreDue = true;
@@ -108,13 +108,13 @@ export class Maintenance {
 
   /** `GroupBackup.prepareRemoval`. */
   prepareRemoval(kekId: string, keks: readonly Kek[]): Promise<void> {
-    const { task, timeline } = this;
-    const { random } = task.context.replica.node;
-    const reader = { ...task.reader, keks: [...new Set([...task.reader.keks, ...keks])] };
+    const { scope, timeline } = this;
+    const { random } = scope.context.replica.node;
+    const reader = { ...scope.reader, keks: [...new Set([...scope.reader.keks, ...keks])] };
     return this.keyTurns.run(async () => {
-      const stay = keks.map(({ id }) => id);
-      await requireOthersOpen(reader, timeline.place, kekId, stay);
-      const change = { keks, goes: () => false, verifies: true };
+      const remaining = keks.map(({ id }) => id);
+      await requireOthersOpen(reader, timeline.place, kekId, remaining);
+      const change = { keks, isRemoved: () => false, verifies: true };
       await changeWrappedKeys(reader, random, timeline.place, change);
     });
   }

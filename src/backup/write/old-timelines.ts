@@ -15,15 +15,15 @@ import { keysOf, unwrapWith } from "./writer-epochs.ts";
 
 /** Even an idle node adds a record within this time. */
 export const watchMs = idleMsMax + 2000;
-export const lookMs = 500;
+export const pollMs = 500;
 const deletionsAhead = 16;
 
 /** @throws BACKUP_TIMELINE_IN_USE. */
 async function requireQuiet(reader: TimelineReader): Promise<void> {
   const { source, name } = reader;
   const head = await reader.headNumber();
-  for (let ms = lookMs; ms <= watchMs; ms += lookMs) {
-    await source.scheduler.delay(lookMs);
+  for (let ms = pollMs; ms <= watchMs; ms += pollMs) {
+    await source.scheduler.delay(pollMs);
     if ((await reader.headNumber()) > head)
       throw new StrongroomError("BACKUP_TIMELINE_IN_USE", name.timeline);
     source.progress("checking that no node is writing the timeline", ms / watchMs);
@@ -86,27 +86,27 @@ export async function deleteTimeline(reader: TimelineReader) {
 /**
  * Makes the timeline readable with each of the source's KEKs, and removes the keys wrapped by
  * others.
- * @param going - The ids of the KEKs that must no longer be able to open it.
- * @returns `unknown` lists the ids in `going` that wrapped no key, and so may be mistyped.
+ * @param removed - The ids of the KEKs that must no longer be able to open it.
+ * @returns `unknown` lists the ids in `removed` that wrapped no key, and so may be mistyped.
  * @throws KEY_LAST_WRAP, KEK_*, BACKUP_*, DESTINATION_*. Each writer epoch still has a working
  *   wrapped key.
  */
 export async function rewrapTimeline(
   reader: TimelineReader,
-  going: readonly string[],
+  removed: readonly string[],
   random: Random,
 ) {
   const { source, name } = reader;
-  const keks = source.keks.filter(({ id }) => !going.includes(id));
+  const keks = source.keks.filter(({ id }) => !removed.includes(id));
   if (keks.length === 0)
     throw new StrongroomError("KEY_LAST_WRAP", "specify a KEK to keep with --kek");
-  if (going.length > 0) await requireQuiet(reader);
+  if (removed.length > 0) await requireQuiet(reader);
   const wrappedKeys = async () =>
     [...(await ask(source, () => keysOf(source, name))).values()].flat();
   const former = await wrappedKeys();
   const before = new Set(former.map((key) => key.name));
-  const unknown = going.filter((id) => !former.some(({ wrap }) => wrap.kekId === id));
-  const change = { keks, goes: (id: string) => going.includes(id), verifies: true };
+  const unknown = removed.filter((id) => !former.some(({ wrap }) => wrap.kekId === id));
+  const change = { keks, isRemoved: (id: string) => removed.includes(id), verifies: true };
   source.progress("wrapping the keys", 0);
   await ask(source, () => changeWrappedKeys(source, random, name, change));
   source.progress("wrapping the keys", 1);

@@ -6,7 +6,7 @@
 import { objectIdBytes, objectName, type TimelineName } from "../../formats/backup/names.ts";
 import { type Part, sealedPartBytes, sealPart } from "../../formats/backup/part.ts";
 import { keyBytes } from "../../platform/crypto/primitives.ts";
-import type { Task } from "./context.ts";
+import type { Scope } from "./context.ts";
 
 const uploadsMax = 3;
 
@@ -21,13 +21,13 @@ export interface PartsPlan {
 }
 
 export class Parts {
-  private readonly task: Task;
+  private readonly scope: Scope;
   private readonly plan: PartsPlan;
   private readonly running = new Set<Promise<void>>();
 
   /** A failed upload aborts the scope. */
-  constructor(task: Task, plan: PartsPlan) {
-    this.task = task;
+  constructor(scope: Scope, plan: PartsPlan) {
+    this.scope = scope;
     this.plan = plan;
   }
 
@@ -37,21 +37,21 @@ export class Parts {
    * @returns the part, and a promise that resolves with true once it has been uploaded.
    */
   async add(bytes: number, fill: (target: Buffer, from: number) => void) {
-    const { task, running } = this;
+    const { scope, running } = this;
     const { place, kind, writerEpoch, partBytes, free } = this.plan;
-    const { random, primitives } = task.context.replica.node;
+    const { random, primitives } = scope.context.replica.node;
     while (running.size >= uploadsMax) await Promise.race(running);
-    task.signal.throwIfAborted();
+    scope.signal.throwIfAborted();
     const id = random.bytes(objectIdBytes).toString("hex");
     const part: Part = { writerEpoch, id, bytes, key: random.bytes(keyBytes) };
     const buffer = free.pop() ?? Buffer.allocUnsafeSlow(sealedPartBytes(partBytes));
     const object = buffer.subarray(0, sealedPartBytes(bytes));
-    for (const _ of sealPart(primitives, part, object, fill)) await task.yieldNow();
-    const job = task.context.jobs[kind === "data" ? "base" : "entries"];
-    const stored = task.upload(job, objectName(place, kind, part), object).then(
+    for (const _ of sealPart(primitives, part, object, fill)) await scope.yieldNow();
+    const job = scope.context.jobs[kind === "data" ? "base" : "entries"];
+    const stored = scope.upload(job, objectName(place, kind, part), object).then(
       () => free.push(buffer) > 0,
       (error: Error) => {
-        task.abort(error);
+        scope.abort(error);
         return false;
       },
     );
@@ -63,6 +63,6 @@ export class Parts {
   /** Resolves when all parts have been uploaded. */
   async done(): Promise<void> {
     await Promise.all(this.running);
-    this.task.signal.throwIfAborted();
+    this.scope.signal.throwIfAborted();
   }
 }

@@ -42,7 +42,7 @@ export class Pruning {
     await this.deleteWhile(
       timelinePrefix(place, "log"),
       recordName(place, oldest.writerEpoch),
-      (name) => (parseObjectName(name) === null ? "stays" : "goes"),
+      (name) => (parseObjectName(name) === null ? "keep" : "delete"),
     );
     await this.deleteEpochObjects("data", await this.partsOfOldest());
   }
@@ -61,24 +61,24 @@ export class Pruning {
   private deleteEpochObjects(kind: EpochObjectKind, needed: ReadonlySet<string>): Promise<void> {
     return this.deleteWhile(timelinePrefix(this.place, kind), "", (name) => {
       const parsed = parseObjectName(name);
-      if (parsed === null || parsed.kind === "log" || needed.has(name)) return "stays";
-      return parsed.writerEpoch < this.oldest.writerEpoch ? "goes" : "ends";
+      if (parsed === null || parsed.kind === "log" || needed.has(name)) return "keep";
+      return parsed.writerEpoch < this.oldest.writerEpoch ? "delete" : "stop";
     });
   }
 
   private async deleteWhile(
     prefix: string,
     from: string,
-    judge: (name: string) => "goes" | "stays" | "ends",
+    classify: (name: string) => "delete" | "keep" | "stop",
   ): Promise<void> {
     const { objects, signal } = this.reader;
     for (let after = from; ; ) {
       const page = await objects.list(prefix, { after, limit: pageNames, signal });
       const names = page.map(({ name }) => name);
-      const going = names.filter((name) => judge(name) === "goes");
-      await forAll(going, (name) => objects.delete(name, { signal }));
+      const removed = names.filter((name) => classify(name) === "delete");
+      await forAll(removed, (name) => objects.delete(name, { signal }));
       after = names[pageNames - 1];
-      if (names.length < pageNames || judge(after) === "ends") return;
+      if (names.length < pageNames || classify(after) === "stop") return;
     }
   }
 }

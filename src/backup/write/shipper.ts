@@ -91,20 +91,20 @@ export class Shipper {
   private answered = 0;
 
   constructor(chain: Chain, logRetention: LogRetention) {
-    const { task } = chain;
+    const { scope } = chain;
     this.chain = chain;
     this.logRetention = logRetention;
-    this.source = new EntrySource(task);
-    this.intervalMs = task.context.replica.node.options.backupIntervalMs ?? intervalMsDefault;
+    this.source = new EntrySource(scope);
+    this.intervalMs = scope.context.replica.node.options.backupIntervalMs ?? intervalMsDefault;
     this.idleBackoff = exponentialBackoff(this.intervalMs, idleMsMax);
   }
 
   /** Runs until the scope is aborted. */
   async run(): Promise<void> {
-    const { task, turns } = this.chain;
+    const { scope, turns } = this.chain;
     try {
       for (;;) {
-        await task.until(() => this.isDue);
+        await scope.until(() => this.isDue);
         await turns.run(() => this.ship());
       }
     } finally {
@@ -114,16 +114,16 @@ export class Shipper {
 
   /** Resolves once a record covers the current time and all entries applied so far. */
   drain(): Promise<void> {
-    const { task } = this.chain;
+    const { scope } = this.chain;
     const asked = ++this.asked;
-    task.context.wake.notify();
-    return task.until(() => this.answered >= asked);
+    scope.context.wake.notify();
+    return scope.until(() => this.answered >= asked);
   }
 
   private get isDue(): boolean {
-    const { task, progress } = this.chain;
-    const { replica, capture } = task.context;
-    const waitedMs = task.monotonicMs - this.completeMs;
+    const { scope, progress } = this.chain;
+    const { replica, capture } = scope.context;
+    const waitedMs = scope.monotonicMs - this.completeMs;
     if (this.asked > this.answered) return true;
     if (replica.machine.appliedIndex <= progress.lastIndex)
       return waitedMs >= this.idleBackoff(this.idleRecords);
@@ -132,22 +132,22 @@ export class Shipper {
 
   private async ship(): Promise<void> {
     const { chain, logRetention, asked } = this;
-    const { task, timeline, progress } = chain;
-    const { replica, wake } = task.context;
+    const { scope, timeline, progress } = chain;
+    const { replica, wake } = scope.context;
     const { place } = timeline;
     const goal = {
       index: replica.machine.appliedIndex,
-      timeMs: task.timeMs,
+      timeMs: scope.timeMs,
       ...logRetention.mark(),
     };
-    const { isFinal } = task.context.destination;
+    const { isFinal } = scope.context.destination;
     const plan = {
       place,
       kind: "entries",
       writerEpoch: chain.writerEpoch.number,
       partBytes,
     } as const;
-    const text = new RecordText(this.buffer, new Parts(task, { ...plan, free: this.free }));
+    const text = new RecordText(this.buffer, new Parts(scope, { ...plan, free: this.free }));
     const sessions = new Sessions(replica, progress.sessions);
     const { obstacle, ...end } = await this.collect(goal.index, text, sessions).finally(() =>
       sessions.close(),
@@ -175,11 +175,11 @@ export class Shipper {
 
   /** Adds entries up to `to`, until the record is large enough or an entry cannot be added. */
   private async collect(to: number, text: RecordText, sessions: Sessions) {
-    const { task, progress } = this.chain;
-    const { replica, capture } = task.context;
+    const { scope, progress } = this.chain;
+    const { replica, capture } = scope.context;
     let { lastIndex, logDigest, timeMs } = progress;
     let obstacle: Obstacle | null = null;
-    const lateMs = task.monotonicMs + intervalMsDefault;
+    const lateMs = scope.monotonicMs + intervalMsDefault;
     // If a restore had a dropped entry but not its verdict, it would execute that entry.
     const mayEnd = (): boolean => !replica.control.history.mayBeDropped(lastIndex);
     for (let work = 0; lastIndex < to && (text.bytes < recordBytesMax || !mayEnd()); ) {
@@ -193,8 +193,8 @@ export class Shipper {
       work += Math.max(next.entry.length, slice.entry);
       if (work < slice.bytes) continue;
       work = 0;
-      await task.yieldNow();
-      if (task.monotonicMs > lateMs && mayEnd()) break;
+      await scope.yieldNow();
+      if (scope.monotonicMs > lateMs && mayEnd()) break;
     }
     capture.dropBefore(lastIndex + 1);
     return { lastIndex, logDigest, timeMs, obstacle };
@@ -205,13 +205,13 @@ export class Shipper {
    * used.
    */
   private async admit({ header, entry }: SourceEntry, sessions: Sessions) {
-    const { task, writerEpoch } = this.chain;
-    const { control, node } = task.context.replica;
+    const { scope, writerEpoch } = this.chain;
+    const { control, node } = scope.context.replica;
     const facts = header.keyId === 0 ? factsOf(entry) : null;
     const keyId = facts?.wrappedKey ?? header.keyId;
     const row = writerEpoch.keyIds.has(keyId) ? undefined : control.keys.get(keyId);
     if (row !== undefined) {
-      await task.until(() => node.keystore.has(keyId) || row.state === "retired");
+      await scope.until(() => node.keystore.has(keyId) || row.state === "retired");
       return row.state === "retired" ? "gap" : "writer-epoch";
     }
     if (facts === null) sessions.use(header.session);
@@ -222,8 +222,8 @@ export class Shipper {
   /** Skips ahead to the last applied entry. The next base backup closes the gap. */
   async skip(): Promise<void> {
     const { chain, logRetention } = this;
-    const { task, timeline } = chain;
-    const { replica, counts } = task.context;
+    const { scope, timeline } = chain;
+    const { replica, counts } = scope.context;
     const { needsBase, progress } = timeline;
     const mark = logRetention.mark();
     this.source.close();

@@ -13,7 +13,7 @@ import type { NodeSystem } from "../../replica/node-context.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { headNumberOf } from "../read/listing.ts";
 import { type OtherWriter, otherWriter } from "./author.ts";
-import { lookMs, watchMs } from "./old-timelines.ts";
+import { pollMs, watchMs } from "./old-timelines.ts";
 import { matchTimeline, otherTimelines } from "./timeline-match.ts";
 
 export const answerMsMax = 5000;
@@ -88,13 +88,13 @@ async function requireSilence(node: NodeSystem, { head, about }: OtherWriter): P
   const { header } = head;
   const endMs = clock.monotonicMs() + watchMs;
   let number = header.number;
-  const look = async (objects: ObjectStore, signal: AbortSignal): Promise<void> => {
+  const poll = async (objects: ObjectStore, signal: AbortSignal): Promise<void> => {
     number = await headNumberOf({ objects, signal }, header);
   };
   while (number <= header.number && clock.monotonicMs() < endMs) {
     if (node.stopping()) throw new StrongroomError("NODE_STOPPING");
-    await scheduler.delay(lookMs);
-    await check(node, look);
+    await scheduler.delay(pollMs);
+    await check(node, poll);
   }
   if (number > header.number) throw new StrongroomError("BACKUP_OF_ORIGINAL", about);
 }
@@ -108,7 +108,7 @@ export async function requireOwnHead(replica: Replica): Promise<boolean> {
   const answers = await check(node, async (objects, signal) => {
     const reader = { objects, signal, primitives: node.primitives, keks: node.kekSet.keks };
     const match = await matchTimeline(replica, reader, groupOf(node));
-    const isAhead = match.kind === "apart" && match.reason.code === "BACKUP_AHEAD";
+    const isAhead = match.kind === "diverged" && match.reason.code === "BACKUP_AHEAD";
     if (isAhead && node.options.backupNewTimeline !== true) throw match.reason;
     if (match.kind === "continue") other = await otherWriter(replica, reader, match.head);
     await probe(node, objects, signal);

@@ -18,14 +18,14 @@ export type TimelineMatch =
   /** @param timeline - Null if the row does not specify one yet. */
   | { readonly kind: "begin"; readonly timeline: string | null }
   /** BACKUP_AHEAD or BACKUP_TIMELINE_LOST. Only a new timeline is possible. */
-  | { readonly kind: "apart"; readonly reason: StrongroomError };
+  | { readonly kind: "diverged"; readonly reason: StrongroomError };
 
 const ahead = (detail: string): TimelineMatch => {
-  return { kind: "apart", reason: new StrongroomError("BACKUP_AHEAD", detail) };
+  return { kind: "diverged", reason: new StrongroomError("BACKUP_AHEAD", detail) };
 };
 
 export const lost = (detail: string): TimelineMatch => {
-  return { kind: "apart", reason: new StrongroomError("BACKUP_TIMELINE_LOST", detail) };
+  return { kind: "diverged", reason: new StrongroomError("BACKUP_TIMELINE_LOST", detail) };
 };
 
 /** The reason why a database without a timeline must not use the destination, or null if it may. */

@@ -73,7 +73,7 @@ export interface WrappedKeyChange {
   /**
    * True for a KEK whose current wrapped keys are deleted. If it is in `keks`, it creates new ones.
    */
-  readonly goes: (kekId: string) => boolean;
+  readonly isRemoved: (kekId: string) => boolean;
   /** True to unwrap the existing copies for `keks` instead of trusting their names. */
   readonly verifies: boolean;
 }
@@ -86,18 +86,18 @@ export async function changeWrappedKeys(
   reader: Reader,
   random: Random,
   place: TimelineName,
-  { keks, goes, verifies }: WrappedKeyChange,
+  { keks, isRemoved, verifies }: WrappedKeyChange,
 ): Promise<void> {
   const { objects, signal } = reader;
   await forAll((await keysOf(reader, place)).values(), async (keys) => {
-    const going = keys.filter(({ wrap }) => goes(wrap.kekId));
-    const staying = keys.filter((key) => !going.includes(key));
-    const isComplete = keks.every(({ id }) => kekIdsOf(staying).includes(id));
-    if (isComplete && going.length === 0 && !verifies) return;
+    const removed = keys.filter(({ wrap }) => isRemoved(wrap.kekId));
+    const kept = keys.filter((key) => !removed.includes(key));
+    const isComplete = keks.every(({ id }) => kekIdsOf(kept).includes(id));
+    if (isComplete && removed.length === 0 && !verifies) return;
     if (keks.length === 0) throw new StrongroomError("KEY_LAST_WRAP", "a backup key");
     const hasWriterEpoch = await withWriterEpoch(reader, keys, async (_, key) => {
       for (const kek of keks) {
-        if (await anyOpens(kek, staying, key)) continue;
+        if (await anyOpens(kek, kept, key)) continue;
         const { name, bytes } = await wrapKey(keys[0], key, kek, random);
         await objects.create(name, bytes, { signal });
       }
@@ -106,7 +106,7 @@ export async function changeWrappedKeys(
     // The writer epoch may still be uploading. If not, its keys are useless, and pruning deletes
     // them.
     if (hasWriterEpoch === null) return;
-    for (const { name } of going) await objects.delete(name, { signal });
+    for (const { name } of removed) await objects.delete(name, { signal });
   });
 }
 
@@ -117,27 +117,27 @@ async function anyOpens(kek: Kek, keys: readonly StoredKey[], key: Buffer): Prom
 
 /**
  * A node changes only its own timeline.
- * @param stay - The ids of the remaining KEKs.
- * @throws BACKUP_NEEDS_KEK if another timeline has a writer epoch that only the KEK `goes` can
+ * @param remaining - The ids of the remaining KEKs.
+ * @throws BACKUP_NEEDS_KEK if another timeline has a writer epoch that only the KEK `removedId` can
  *   open.
  */
 export async function requireOthersOpen(
   reader: Reader,
   own: TimelineName,
-  goes: string,
-  stay: readonly string[],
+  removedId: string,
+  remaining: readonly string[],
 ): Promise<void> {
   for (const other of await timelinesOf(reader, own.group)) {
     if (other.timeline === own.timeline) continue;
     for (const keys of (await keysOf(reader, other)).values()) {
       const kekIds = kekIdsOf(keys);
-      if (!kekIds.includes(goes) || stay.some((id) => kekIds.includes(id))) continue;
+      if (!kekIds.includes(removedId) || remaining.some((id) => kekIds.includes(id))) continue;
       const hasWriterEpoch = await withWriterEpoch(reader, keys, () => true).catch((error) => {
         if (!isUnreadable(error)) throw error;
         return true;
       });
       if (hasWriterEpoch === null) continue;
-      const detail = `timeline ${other.timeline} can only be opened with ${goes}`;
+      const detail = `timeline ${other.timeline} can only be opened with ${removedId}`;
       throw new StrongroomError("BACKUP_NEEDS_KEK", detail);
     }
   }

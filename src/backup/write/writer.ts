@@ -1,6 +1,27 @@
 /**
- * The continuous backup of a group. Only the leader writes it, and the writes of clients never wait
- * for it. docs/operations/backup.md.
+ * Writes a group's continuous backup, which makes point-in-time recovery possible. It consists of
+ * base backups of the store and the log entries that follow them. This file is the entry point of
+ * the folder. See docs/operations/backup.md and docs/formats/backup.md.
+ *
+ * The parts, from the longest lifetime to the shortest:
+ * - While the replica serves: `BackupWriter`, its `BackupContext`, the jobs in `jobs.ts`, and
+ *   `Capture`, which copies each entry as it is appended.
+ * - One leadership: `LeaderBackup`, with `LogRetention`, which keeps entries in the log until they
+ *   are uploaded, and `Bases`, which decides when a base backup is due.
+ * - One timeline: `Timeline`, the known head, and `Maintenance`, which prunes old objects and
+ *   rewraps backup keys. Both survive an outage of the destination.
+ * - One upload attempt: `Chain`, which starts writer epochs and appends records, and `Shipper`,
+ *   which fills the records with entries. A conflict or a long outage ends the attempt.
+ * - One base backup: `BaseAttempt`, with `Links` to the store's segments.
+ * Each lifetime after the first has a `Scope`. Aborting it also aborts the work within it.
+ *
+ * Invariants:
+ * - Client writes never wait for the backup. If space runs low, the backup gets a gap instead.
+ * - Only entries that are applied and durable are uploaded, in log order.
+ * - Each object name is created once, so only one writer can extend a timeline.
+ * - A writer encrypts only under a backup key that it generated itself. The writer epoch is in the
+ *   group's replicated row before it is used, which exposes an outdated copy of the data.
+ * - A record is uploaded after all the parts that it refers to, and pruning deletes keys first.
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
@@ -18,7 +39,7 @@ import { lastDrillMs } from "../drills.ts";
 import { readTimelineRow, writerEpochAfterRetirement } from "../timeline-row.ts";
 import { describeOther } from "./author.ts";
 import { Capture } from "./capture.ts";
-import { type BackupContext, firstError, Task } from "./context.ts";
+import { type BackupContext, firstError, Scope } from "./context.ts";
 import { holdersOf, leftoversOf, leftoversOfFormer } from "./holders.ts";
 import { addBackupJobs } from "./jobs.ts";
 import { LeaderBackup } from "./leader-backup.ts";
@@ -107,30 +128,31 @@ export class BackupWriter implements GroupBackup {
   /** Must be called a few times per second. */
   tick(): void {
     const { context, leads } = this;
-    if (!leads) this.endTerm();
+    if (!leads) this.endLeadership();
     else this.leaderBackup ??= new LeaderBackup(context, this);
-    if (this.leaderBackup !== null) this.tend(this.leaderBackup);
+    if (this.leaderBackup !== null) this.maintain(this.leaderBackup);
     context.wake.notify();
   }
 
-  private tend(leaderBackup: LeaderBackup): void {
+  private maintain(leaderBackup: LeaderBackup): void {
     const { entries, base } = this.context.jobs;
     entries.tick();
     const { logRetention, bases, known, upload } = leaderBackup;
     if (logRetention.tick(known?.timeline.progress?.lastIndex ?? null))
       upload?.shipper.source.close();
     bases.tick();
-    if (leaderBackup.isFull) known?.maintenance.shed(leaderBackup.task.timeMs - this.keepMs, 2);
+    if (leaderBackup.isFull)
+      known?.maintenance.discardOldBases(leaderBackup.scope.timeMs - this.keepMs, 2);
     const error = firstError([entries, base], waitsMs.failure);
     if (error !== null) bases.refuse(error, waitsMs.failure);
   }
 
-  private endTerm(): void {
+  private endLeadership(): void {
     const { leaderBackup, replica, context } = this;
     if (leaderBackup === null) return;
     const error = new StrongroomError(this.isStopped ? "NODE_STOPPING" : "NODE_NOT_LEADER");
     leaderBackup.note("head");
-    leaderBackup.task.abort(error);
+    leaderBackup.scope.abort(error);
     leaderBackup.bases.refuse(error);
     this.leaderBackup = null;
     context.capture.dropBefore(Number.POSITIVE_INFINITY);
@@ -148,14 +170,14 @@ export class BackupWriter implements GroupBackup {
   /**
    * Waits for `work`, but only briefly while uploads are failing. @returns true if it succeeded.
    */
-  private async within(
+  private async waitFor(
     leaderBackup: LeaderBackup,
     ms: number,
     work: () => Promise<unknown>,
   ): Promise<boolean> {
-    const { task } = leaderBackup;
+    const { scope } = leaderBackup;
     const { jobs, wake } = this.context;
-    const beganMs = task.monotonicMs;
+    const beganMs = scope.monotonicMs;
     let outcome: boolean | null = null;
     const end = (succeeded: boolean) => (): void => {
       outcome = succeeded;
@@ -164,15 +186,17 @@ export class BackupWriter implements GroupBackup {
     work().then(end(true), end(false));
     const limitMs = (): number =>
       jobs.entries.errorOlderThan(waitsMs.failure) === null ? ms : Math.min(ms, waitsMs.retry);
-    const isOver = (): boolean => outcome !== null || task.monotonicMs - beganMs > limitMs();
-    await task.until(isOver).catch(() => {});
+    const isOver = (): boolean => outcome !== null || scope.monotonicMs - beganMs > limitMs();
+    await scope.until(isOver).catch(() => {});
     return outcome === true;
   }
 
   /** Uploads the entries applied so far, even if that takes several upload attempts. */
   private async drain(leaderBackup: LeaderBackup): Promise<void> {
     for (;;) {
-      await leaderBackup.task.until(() => leaderBackup.upload?.chain.task.signal.aborted === false);
+      await leaderBackup.scope.until(
+        () => leaderBackup.upload?.chain.scope.signal.aborted === false,
+      );
       if ((await leaderBackup.upload?.shipper.drain().catch(() => false)) !== false) return;
     }
   }
@@ -184,13 +208,13 @@ export class BackupWriter implements GroupBackup {
     const isBegun = (): boolean =>
       this.failures > 0 ||
       leaderBackup.known?.timeline.needsBase === false ||
-      leaderBackup.bases.linkings > 0;
-    await this.within(leaderBackup, waitsMs.start, () => leaderBackup.task.until(isBegun));
+      leaderBackup.bases.linkCount > 0;
+    await this.waitFor(leaderBackup, waitsMs.start, () => leaderBackup.scope.until(isBegun));
   }
 
   /** Resolves once a restore would include all entries applied so far. */
   private async complete(leaderBackup: LeaderBackup): Promise<void> {
-    await leaderBackup.task.until(() => leaderBackup.known?.timeline.needsBase === false);
+    await leaderBackup.scope.until(() => leaderBackup.known?.timeline.needsBase === false);
     await this.drain(leaderBackup);
   }
 
@@ -200,7 +224,7 @@ export class BackupWriter implements GroupBackup {
     if (leaderBackup === null || this.context.jobs.entries.errorOlderThan(0) !== null) return;
     if (leaderBackup.known?.timeline.progress?.lastIndex === this.replica.machine.appliedIndex)
       return;
-    await this.within(leaderBackup, waitsMs.handOver, () => this.drain(leaderBackup));
+    await this.waitFor(leaderBackup, waitsMs.handOver, () => this.drain(leaderBackup));
   }
 
   async finish(): Promise<void> {
@@ -209,10 +233,10 @@ export class BackupWriter implements GroupBackup {
     const { leaderBackup, replica, context } = this;
     if (leaderBackup === null) return;
     const isMember = replica.cluster !== null;
-    const nowMs = leaderBackup.task.monotonicMs;
+    const nowMs = leaderBackup.scope.monotonicMs;
     this.finishBeganMs ??= nowMs;
     const leftMs = Math.max(waitsMs.handOver, this.finishBeganMs + waitsMs.stop - nowMs);
-    const isComplete = await this.within(leaderBackup, leftMs, async () => {
+    const isComplete = await this.waitFor(leaderBackup, leftMs, async () => {
       // In a cluster, clients keep writing during the slow part.
       if (isMember) await this.complete(leaderBackup);
       if (isMember && this.leaderBackup === leaderBackup)
@@ -232,7 +256,7 @@ export class BackupWriter implements GroupBackup {
     // The final flush truncates the log as far as log retention allows.
     this.tick();
     this.isStopped = true;
-    this.endTerm();
+    this.endLeadership();
     replica.proposer.tap = null;
     // The last base may still have links.
     await this.context.jobs.entries.idle();
@@ -305,17 +329,19 @@ export class BackupWriter implements GroupBackup {
   async requestBase(): Promise<void> {
     const { leaderBackup } = this;
     if (leaderBackup === null) return;
-    const { bases, task } = leaderBackup;
-    const before = bases.linkings;
+    const { bases, scope } = leaderBackup;
+    const before = bases.linkCount;
     bases.want();
     if (bases.attempt !== null || this.error !== null) return;
-    await this.within(leaderBackup, waitsMs.start, () => task.until(() => bases.linkings > before));
+    await this.waitFor(leaderBackup, waitsMs.start, () =>
+      scope.until(() => bases.linkCount > before),
+    );
   }
 
   async prune(beforeMs: number): Promise<Pruned> {
     const leaderBackup = this.requireLeaderBackup();
     if (leaderBackup.isFull) {
-      leaderBackup.known?.maintenance.shed(beforeMs, 1);
+      leaderBackup.known?.maintenance.discardOldBases(beforeMs, 1);
       await leaderBackup.known?.maintenance.prune();
     }
     await leaderBackup.bases.request(beforeMs);
@@ -327,8 +353,8 @@ export class BackupWriter implements GroupBackup {
     const { context, replica } = this;
     const after = replica.machine.midEntry ? null : writerEpochAfterRetirement(replica, keyId);
     const isHolder = (held: readonly number[]): boolean => held.includes(keyId);
-    const sought = { database: replica.place.cluster, group: context.group, isHolder, after };
-    return holdersOf(new Task(context).reader, sought);
+    const query = { database: replica.place.cluster, group: context.group, isHolder, after };
+    return holdersOf(new Scope(context).reader, query);
   }
 
   async leftovers(keyIds: readonly number[]): Promise<Leftovers> {
@@ -341,11 +367,11 @@ export class BackupWriter implements GroupBackup {
       return after?.timeline === own ? after.writerEpoch : Number.POSITIVE_INFINITY;
     });
     const after = { timeline: own, writerEpoch: Math.max(0, ...writerEpochs) };
-    const sought = { database: replica.place.cluster, group: context.group, isHolder, after };
-    const { reader } = this.requireLeaderBackup().task;
+    const query = { database: replica.place.cluster, group: context.group, isHolder, after };
+    const { reader } = this.requireLeaderBackup().scope;
     const listed = [...readGroupList(replica.engine.slots.rows)];
     const groups = new Map(listed.map(([group, { removed }]) => [group, removed !== true]));
-    const found = await leftoversOf(reader, sought);
+    const found = await leftoversOf(reader, query);
     const former = await leftoversOfFormer(reader, groups.set(context.group, true));
     return {
       writerEpochs: [...found.writerEpochs, ...former.writerEpochs],
@@ -354,13 +380,13 @@ export class BackupWriter implements GroupBackup {
   }
 
   describe(name: TimelineName) {
-    const { task } = this.requireLeaderBackup();
-    return describeOther(task.reader, name, task.timeMs);
+    const { scope } = this.requireLeaderBackup();
+    return describeOther(scope.reader, name, scope.timeMs);
   }
 
   readBack(base: BasePlace): Promise<void> {
     const timeline = { group: this.context.group, timeline: this.status().timeline };
-    return readBack(this.requireLeaderBackup().task.reader, timeline, base);
+    return readBack(this.requireLeaderBackup().scope.reader, timeline, base);
   }
 
   async releaseFiles(): Promise<void> {
@@ -368,7 +394,7 @@ export class BackupWriter implements GroupBackup {
     this.tick();
     const { leaderBackup } = this;
     if (leaderBackup === null) return;
-    await this.within(leaderBackup, waitsMs.keys, () => this.drain(leaderBackup));
+    await this.waitFor(leaderBackup, waitsMs.keys, () => this.drain(leaderBackup));
     leaderBackup.logRetention.release();
     this.tick();
   }
@@ -379,14 +405,14 @@ export class BackupWriter implements GroupBackup {
     if (leaderBackup == null || attempt == null) return;
     leaderBackup.bases.restart();
     const isOver = (): boolean => leaderBackup.bases.attempt !== attempt || !attempt.hasLinks;
-    await this.within(leaderBackup, waitsMs.keys, () => leaderBackup.task.until(isOver));
+    await this.waitFor(leaderBackup, waitsMs.keys, () => leaderBackup.scope.until(isOver));
   }
 
   /** @throws the reason if the writer still has no writer epoch after a timeout. */
   private async started(leaderBackup: LeaderBackup) {
     const hasWriterEpoch = (): boolean => leaderBackup.upload !== null;
-    await this.within(leaderBackup, waitsMs.keys, () => leaderBackup.task.until(hasWriterEpoch));
-    leaderBackup.task.signal.throwIfAborted();
+    await this.waitFor(leaderBackup, waitsMs.keys, () => leaderBackup.scope.until(hasWriterEpoch));
+    leaderBackup.scope.signal.throwIfAborted();
     const { upload, known } = leaderBackup;
     if (upload === null || known === null) throw this.failure();
     return { chain: upload.chain, maintenance: known.maintenance };
@@ -406,17 +432,17 @@ export class BackupWriter implements GroupBackup {
     maintenance.checkWrappedKeys();
     // A removed KEK may have leaked, and it has wrapped the current backup key.
     const writerEpoch = () => chain.turns.run(() => chain.newWriterEpoch("needed"));
-    if (!(await this.within(leaderBackup, waitsMs.keys, writerEpoch))) throw this.failure();
+    if (!(await this.waitFor(leaderBackup, waitsMs.keys, writerEpoch))) throw this.failure();
     await maintenance.followKeyring(renewed);
   }
 }
 
 /** During a gap, and before the first base backup, even the uploaded entries cannot be restored. */
 function lagOf(
-  { task, logRetention, beganMs }: LeaderBackup,
+  { scope, logRetention, beganMs }: LeaderBackup,
   state: BackupStatus["state"],
   newestMs: number,
 ) {
-  if (state === "starting") return task.monotonicMs - beganMs;
-  return state === "gap" ? Math.max(0, task.timeMs - newestMs) : logRetention.lagMs;
+  if (state === "starting") return scope.monotonicMs - beganMs;
+  return state === "gap" ? Math.max(0, scope.timeMs - newestMs) : logRetention.lagMs;
 }

@@ -9,11 +9,11 @@ import { doubleOf } from "../../state/commands/doubles.ts";
 import { expireAtMax } from "../../state/commands/expiry.ts";
 import { rdbType, streamTypes } from "../../state/commands/rdb/payload.ts";
 import { fieldExpireAtMax } from "../../state/keyspace/pages/field-value.ts";
+import { type Chunk, chunksOf } from "../rdb/chunks.ts";
 import { type RdbInput, stringOf } from "../rdb/input.ts";
-import { type Piece, piecesOf } from "../rdb/pieces.ts";
 import type { Entry } from "../rdb/scanner.ts";
 import { entriesOf, idText, readStream, type StreamGroup } from "../rdb/stream.ts";
-import { expiryShiftMs, isMoved, keptTime, movedTime } from "../times.ts";
+import { expiryShiftMs, isShifted, keptTime, shiftedTime } from "../times.ts";
 
 /** The tolerated clock skew between the target and this machine. */
 const skewMs = 1000;
@@ -58,11 +58,11 @@ const equal = (part: string, words: readonly Word[], expected: Expected): Check 
 function isSameTime(found: Value, at: number, max: number): boolean {
   if (at === 0) return found === -1;
   const kept = keptTime(at, max);
-  return found === Math.min(at, max) || found === kept || found === movedTime(kept);
+  return found === Math.min(at, max) || found === kept || found === shiftedTime(kept);
 }
 
 function isDelayedTime(found: number, { version, expireAt }: Entry): boolean {
-  const delayMs = (isMoved(found) ? found - expiryShiftMs : found) - expireAt;
+  const delayMs = (isShifted(found) ? found - expiryShiftMs : found) - expireAt;
   return version <= relativeVersionMax && expireAt > 0 && delayMs > -skewMs && delayMs < delayMsMax;
 }
 
@@ -81,7 +81,7 @@ const everySecond = (words: Word[], first: number): Word[] =>
   words.filter((_, n) => n % 2 === first);
 
 /** @param done - The number of elements before this chunk. */
-function checksOf(key: Buffer, { kind, words, expiries }: Piece, done: number): Check[] {
+function checksOf(key: Buffer, { kind, words, expiries }: Chunk, done: number): Check[] {
   if (kind === "list")
     return [equal("elements", ["LRANGE", key, `${done}`, `${done + words.length - 1}`], words)];
   if (kind === "set") return [each("members", ["SMISMEMBER", key, ...words], (has) => has === 1)];
@@ -111,9 +111,9 @@ async function askCollection(input: RdbInput, entry: Entry, ask: Ask): Promise<n
   const times: number[] = [];
   let count = 0;
   let command = "EXISTS";
-  for await (const piece of piecesOf(input, entry)) {
-    const { kind, words, expiries = [] } = piece;
-    for (const check of checksOf(key, piece, count)) await ask(check);
+  for await (const chunk of chunksOf(input, entry)) {
+    const { kind, words, expiries = [] } = chunk;
+    for (const check of checksOf(key, chunk, count)) await ask(check);
     count += kind === "list" || kind === "set" ? words.length : words.length / 2;
     command = lengthCommands[kind];
     times.push(...expiries.filter((at) => at > 0));

@@ -69,9 +69,9 @@ export interface Reading {
 /** @returns the number of trailing bytes that do not form a complete command or transaction. */
 async function surveyLog({ file, from }: Log, reading: Reading): Promise<number> {
   const { target, survey, findings, report } = reading;
-  const lanes = target.lanesOf({ slots: null });
-  const readers = lanes.map(
-    (lane) => new ChangeReader({ position: from, database: 0 }, lane, findings),
+  const routes = target.lanesOf({ slots: null });
+  const readers = routes.map(
+    (route) => new ChangeReader({ position: from, database: 0 }, route, findings),
   );
   const next = partsOf(file, from);
   let end = from;

@@ -19,7 +19,7 @@ import { type ImportRecord, readRecord, recordText } from "../record.ts";
 import { checkStop, type ImportRequest, mebibytes, SharedReport } from "../report.ts";
 import { layoutOf } from "../shards.ts";
 import { Survey } from "../survey.ts";
-import { type Lane, Target, takenOver, together } from "../target.ts";
+import { type Route, Target, takenOver, together } from "../target.ts";
 import { beginsWithRdb, type Contents, type Log, logsOf, readContents } from "./contents.ts";
 import { partsOf, type SourceFile, withFiles } from "./files.ts";
 
@@ -50,23 +50,23 @@ class FileImport {
 
   async run(): Promise<number> {
     const { plan, report } = this;
-    const { target, lanes } = plan;
+    const { target, routes } = plan;
     const records = await prepareTarget(plan);
     if (!records.some((record) => record?.phase === "finishing")) {
-      const tasks = lanes.map((lane, n) =>
-        target.resuming(lane.group, report, async (client, isRepeated) => {
+      const tasks = routes.map((route, n) =>
+        target.resuming(route.group, report, async (client, isRepeated) => {
           const record = isRepeated
-            ? await this.recordAfterOutage(client, lane, records[n])
+            ? await this.recordAfterOutage(client, route, records[n])
             : records[n];
-          await this.runLane(client, lane, record);
+          await this.runRoute(client, route, record);
         }),
       );
       await together(tasks, () => report.stop());
-      await beginFinishing(target, lanes, plan.request);
+      await beginFinishing(target, routes, plan.request);
     }
     if (this.contents.logs.length > 0)
       await target.resumingEach(report, (client) => restoreExpiries(client, report));
-    await target.deleteRecords(lanes, report);
+    await target.deleteRecords(routes, report);
     return this.contents.logs.length > 0 || this.hasResumed ? 0 : this.keys;
   }
 
@@ -74,15 +74,15 @@ class FileImport {
    * @param first - The record that this process started from.
    * @throws IMPORT_TAKEN_OVER if another process has changed or deleted the record since.
    */
-  private async recordAfterOutage(client: RedisClient, lane: Lane, first: ImportRecord | null) {
+  private async recordAfterOutage(client: RedisClient, route: Route, first: ImportRecord | null) {
     this.hasResumed = true;
-    const record = await readRecord(client, lane.recordKey);
+    const record = await readRecord(client, route.recordKey);
     const isOwn = record?.owner === this.plan.request.owner;
     if (!isOwn && record?.owner !== first?.owner) throw takenOver();
     return record;
   }
 
-  private async runLane(client: RedisClient, lane: Lane, found: ImportRecord | null) {
+  private async runRoute(client: RedisClient, route: Route, found: ImportRecord | null) {
     const { source, version, logs } = this.contents;
     const { owner } = this.plan.request;
     const start = {
@@ -96,14 +96,14 @@ class FileImport {
     const record = { ...(found ?? start), owner };
     if (record.position > 0) this.report.note(`continuing at ${mebibytes(record.position)}`);
     if (record.phase === "loading") {
-      if (version !== null) await this.load(client, lane, record, version);
-      await client.call("SET", lane.recordKey, recordText({ ...start, phase: "following" }));
+      if (version !== null) await this.load(client, route, record, version);
+      await client.call("SET", route.recordKey, recordText({ ...start, phase: "following" }));
     }
-    const changes = await ChangesTarget.claim(client, lane, (present) => ({ ...present, owner }));
+    const changes = await ChangesTarget.claim(client, route, (present) => ({ ...present, owner }));
     for (const suspectKey of changes.record.unconfirmed ?? [])
       this.plan.findings.alters(`unconfirmed: ${keyText(placeOf(suspectKey))}: ${unseenReply}`);
     try {
-      for (const log of logs) await this.replay(changes, lane, log);
+      for (const log of logs) await this.replay(changes, route, log);
     } finally {
       if (this.report.stopping && !client.isLost) await changes.save();
     }
@@ -123,30 +123,30 @@ class FileImport {
       await changes.settle(suspectKey, [["UNLINK", Buffer.from(placeOf(suspectKey).key)]]);
   }
 
-  private async load(client: RedisClient, lane: Lane, record: ImportRecord, version: number) {
+  private async load(client: RedisClient, route: Route, record: ImportRecord, version: number) {
     const { file, report, plan } = this;
     const input = new RdbInput(partsOf(file, record.position), record.position);
     await loadKeys({
       client,
-      lane,
+      route,
       record,
       input,
       report,
       findings: plan.findings,
       from: { database: record.database, version },
-      movesExpiries: this.contents.logs.length > 0,
+      shiftsExpiries: this.contents.logs.length > 0,
       counted: () => this.keys++,
       progress: () => `${this.keys} keys, ${mebibytes(input.position)} of ${mebibytes(file.size)}`,
     });
   }
 
-  private async replay(changes: ChangesTarget, lane: Lane, { file, from, offset }: Log) {
+  private async replay(changes: ChangesTarget, route: Route, { file, from, offset }: Log) {
     const { report, plan } = this;
     if (changes.record.position >= offset + file.size) return;
     // Each file starts in database 0.
     if (changes.record.position <= offset + from)
       changes.record = { ...changes.record, position: offset + from, database: 0 };
-    const reader = new ChangeReader(changes.record, lane, plan.findings);
+    const reader = new ChangeReader(changes.record, route, plan.findings);
     const next = partsOf(file, changes.record.position - offset);
     for (let bytes = await next(); bytes !== null; bytes = await next()) {
       checkStop(report);
@@ -179,7 +179,7 @@ export function importFile(request: FileRequest): Promise<number> {
       request,
       target,
       findings,
-      lanes: target.lanesOf({ slots: null }),
+      routes: target.lanesOf({ slots: null }),
       continues: (records) =>
         records.every((one) => one === null || one.source === contents.source),
       survey: async () => survey,

@@ -15,7 +15,7 @@ import { type RedisClient, replyText, sideError } from "../client.ts";
 import { type ImportRecord, parseRecord, recordKey, recordText } from "../record.ts";
 import type { ImportRequest } from "../report.ts";
 import { owns } from "../shards.ts";
-import { keyCounts, type Lane, requireDatabase, type Target } from "../target.ts";
+import { keyCounts, type Route, requireDatabase, type Target } from "../target.ts";
 import { type Changes, databasesIn, nameOf } from "./changes.ts";
 import { keysOf } from "./routing.ts";
 import { nextStep } from "./steps.ts";
@@ -32,7 +32,7 @@ import {
 const stepElementsMax = 50_000;
 /** Errors for a transaction that had no effect, because it was too large or others came first. */
 const tooLarge = /^EXECABORT .*\[(COMMAND_CHANGES_TOO_MUCH|REQUEST_TOO_LONG)\]/;
-const crowded = /^EXECABORT .*\[(ENTRY_CHANGES_TOO_MUCH|ENTRY_TOO_LONG)\]/;
+const overloadReply = /^EXECABORT .*\[(ENTRY_CHANGES_TOO_MUCH|ENTRY_TOO_LONG)\]/;
 /**
  * Matches a command that was rejected for its arguments. Coded errors describe the target's state.
  */
@@ -58,7 +58,7 @@ const unsavedBytesMax = 16 * 1024;
 
 const isSelect = (words: readonly Word[]): boolean => nameOf(words) === "select";
 
-const watching = ({ recordKey: key }: Lane): Commands => [
+const watching = ({ recordKey: key }: Route): Commands => [
   ["WATCH", key],
   ["GET", key],
 ];
@@ -78,14 +78,14 @@ export class ChangesTarget {
   record: ImportRecord;
   /** True if the stored record would make another process read keys from the source again. */
   storesSuspectKeys = false;
-  readonly lane: Lane;
+  readonly route: Route;
   private readonly target: RedisClient;
   /** The target has at least this many databases. */
   private databaseCount = 1;
   private savedPosition: number;
 
-  private constructor(target: RedisClient, lane: Lane, record: ImportRecord) {
-    this.lane = lane;
+  private constructor(target: RedisClient, route: Route, record: ImportRecord) {
+    this.route = route;
     this.target = target;
     this.record = record;
     this.savedPosition = record.position;
@@ -99,22 +99,22 @@ export class ChangesTarget {
    */
   static async claim(
     target: RedisClient,
-    lane: Lane,
+    route: Route,
     change: (present: ImportRecord) => ImportRecord,
   ): Promise<ChangesTarget> {
     for (;;) {
-      const [, value] = await target.exchange(watching(lane));
+      const [, value] = await target.exchange(watching(route));
       if (value instanceof ReplyError) throw sideError("target", `GET: ${replyText(value)}`);
       const present = parseRecord(value);
       if (present === null) throw new StrongroomError("IMPORT_TAKEN_OVER");
-      const claimed = new ChangesTarget(target, lane, change(present));
+      const claimed = new ChangesTarget(target, route, change(present));
       if (Array.isArray((await claimed.attempt([], claimed.record)).outcome)) return claimed;
     }
   }
 
   /** @throws IMPORT_TAKEN_OVER if another process has resumed or finished the import. */
   async checkOwner(): Promise<void> {
-    const owner = parseRecord(await this.target.call("GET", this.lane.recordKey))?.owner;
+    const owner = parseRecord(await this.target.call("GET", this.route.recordKey))?.owner;
     if (owner !== this.record.owner) throw new StrongroomError("IMPORT_TAKEN_OVER");
   }
 
@@ -168,12 +168,12 @@ export class ChangesTarget {
 
   /** A cluster master flushes only its own slots. */
   private readonly isSharedFlush = (words: readonly Word[]): boolean =>
-    this.lane.source.slots !== null && /^flush(all|db)$/.test(nameOf(words));
+    this.route.source.slots !== null && /^flush(all|db)$/.test(nameOf(words));
 
   /** Deletes the keys that belong to this route's master. Safe to repeat. */
   private async flushOwn(words: readonly Word[], selected: number): Promise<void> {
     const isAll = nameOf(words) === "flushall";
-    const isOwn = (key: Buffer) => owns(this.lane.source, key) && !`${key}`.startsWith(recordKey);
+    const isOwn = (key: Buffer) => owns(this.route.source, key) && !`${key}`.startsWith(recordKey);
     for (const database of isAll ? (await keyCounts(this.target)).keys() : [selected]) {
       let cursor = "0";
       do {
@@ -271,7 +271,7 @@ export class ChangesTarget {
     const outcome = await this.transact(sent, next);
     if (outcome instanceof ReplyError) return outcome;
     const hasFailed = (at: number): boolean =>
-      outcome[at] instanceof ReplyError && !isHarmless(sent[at], outcome[at], this.lane.skips);
+      outcome[at] instanceof ReplyError && !isHarmless(sent[at], outcome[at], this.route.skips);
     const failed = [...sent.keys()].filter(hasFailed);
     const suspectKeys =
       failed.length === 0
@@ -289,7 +289,7 @@ export class ChangesTarget {
 
   /** The two sides now differ, so no process may resume the import. */
   private async abandon({ detail }: StrongroomError): Promise<never> {
-    await this.target.call("DEL", this.lane.recordKey);
+    await this.target.call("DEL", this.route.recordKey);
     throw new StrongroomError("IMPORT_TARGET_FAILED", `${detail}; start again with --flush`);
   }
 
@@ -308,7 +308,7 @@ export class ChangesTarget {
 
   /** Commands for a database that the target cannot have were skipped. */
   private selecting(database: number): Word[] {
-    return ["SELECT", String(database < this.lane.databaseCount ? database : 0)];
+    return ["SELECT", String(database < this.route.databaseCount ? database : 0)];
   }
 
   /** Runs a transaction that also writes the next record. */
@@ -328,14 +328,14 @@ export class ChangesTarget {
     commands: Commands,
     next: ImportRecord,
   ): Promise<{ outcome: Outcome | null; owner: string | undefined }> {
-    const { recordKey: key } = this.lane;
+    const { recordKey: key } = this.route;
     // A SWAPDB from the source would move the record, so it is deleted while the commands run.
     const ending = [
       ["SELECT", "0"],
       ["SET", key, recordText(next)],
     ];
     const inner = [["DEL", key], ...commands, ...ending];
-    const again = watching(this.lane);
+    const again = watching(this.route);
     const replies = await this.target.exchange([["MULTI"], ...inner, ["EXEC"], ...again]);
     const [result, , after] = replies.slice(-3) as [Value, Value, Value];
     const refused = replies.findIndex((reply) => reply instanceof ReplyError);
@@ -346,7 +346,7 @@ export class ChangesTarget {
       const reply = replies[refused] as ReplyError;
       if (commands.includes(inner[refused - 1]) && invalid.test(reply.message))
         return { outcome: reply, owner };
-      if (!crowded.test(result.message)) throw this.refused(inner[refused - 1], reply);
+      if (!overloadReply.test(result.message)) throw this.refused(inner[refused - 1], reply);
     }
     if (!Array.isArray(result)) return { outcome: null, owner };
     this.storesSuspectKeys = Boolean(next.suspectKeys?.length || next.unconfirmed?.length);
@@ -365,11 +365,11 @@ export class ChangesTarget {
 /** Records that the source is no longer needed. All routes must have applied all their changes. */
 export async function beginFinishing(
   target: Target,
-  lanes: readonly Lane[],
+  routes: readonly Route[],
   { owner, report }: ImportRequest,
 ) {
-  for (const lane of lanes)
-    await target.resuming(lane.group, report, (client) =>
-      ChangesTarget.claim(client, lane, (present) => ({ ...present, owner, phase: "finishing" })),
+  for (const route of routes)
+    await target.resuming(route.group, report, (client) =>
+      ChangesTarget.claim(client, route, (present) => ({ ...present, owner, phase: "finishing" })),
     );
 }

@@ -6,7 +6,7 @@ import { encodeRequest } from "../../resp/requests.ts";
 import { slotOf } from "../../state/commands/slot.ts";
 import { Findings } from "../findings.ts";
 import { wholeShard } from "../shards.ts";
-import type { Lane } from "../target.ts";
+import type { Route } from "../target.ts";
 import { silent } from "../testing/rdb.ts";
 import { expiryShiftMs } from "../times.ts";
 import { ChangeReader } from "./changes.ts";
@@ -15,13 +15,13 @@ const nowMs = 1_000_000;
 const at = (ms: number): string => String(ms + expiryShiftMs);
 const encode = (line: string): Buffer => encodeRequest(...line.split(" "));
 const group = wholeShard({ host: "", port: 0, tls: null, login: [] });
-const whole: Lane = { group, source: group, recordKey: "", databaseCount: 256, skips: false };
+const whole: Route = { group, source: group, recordKey: "", databaseCount: 256, skips: false };
 
-const readerOf = (lane = whole, position = 0): ChangeReader =>
-  new ChangeReader({ position, database: 0 }, lane, new Findings(silent, lane.skips));
+const readerOf = (route = whole, position = 0): ChangeReader =>
+  new ChangeReader({ position, database: 0 }, route, new Findings(silent, route.skips));
 
-function changesIn(lane: Lane, ...lines: string[]): string[] {
-  const parts = readerOf(lane).add(Buffer.concat(lines.map(encode)), nowMs);
+function changesIn(route: Route, ...lines: string[]): string[] {
+  const parts = readerOf(route).add(Buffer.concat(lines.map(encode)), nowMs);
   return parts.flatMap(({ commands }) => commands.map((words) => words.join(" ")));
 }
 

@@ -13,20 +13,20 @@ import { isForeignPayload } from "../rdb/foreign.ts";
 import { corrupted } from "../rdb/input.ts";
 import { missingDatabase } from "../rdb/scanner.ts";
 import { owns } from "../shards.ts";
-import type { Lane } from "../target.ts";
+import type { Route } from "../target.ts";
 import { CommandReader } from "./command-reader.ts";
-import { withMovedExpiry } from "./moved-expiry.ts";
 import { checkOwnSlots, routed } from "./routing.ts";
+import { withShiftedExpiry } from "./shifted-expiry.ts";
 import { forClients } from "./stream-commands.ts";
 
 /** A position in the replication stream, and the database that is selected there. */
-export interface ChangePlace {
+export interface ChangePosition {
   readonly position: number;
   readonly database: number;
 }
 
 /** The position is the one after the commands. */
-export interface Changes extends ChangePlace {
+export interface Changes extends ChangePosition {
   /** The commands, including SELECT. Empty for control messages between the servers. */
   readonly commands: readonly (readonly Word[])[];
 }
@@ -72,7 +72,7 @@ const shown = (name: string): string =>
 
 export class ChangeReader {
   private readonly reader = new CommandReader();
-  private readonly lane: Lane;
+  private readonly route: Route;
   private readonly findings: Findings;
   private position: number;
   private database: number;
@@ -80,10 +80,10 @@ export class ChangeReader {
   /** The commands of a transaction whose EXEC has not arrived yet. */
   private commands: (readonly Word[])[] = [];
 
-  constructor({ position, database }: ChangePlace, lane: Lane, findings: Findings) {
+  constructor({ position, database }: ChangePosition, route: Route, findings: Findings) {
     this.position = position;
     this.database = database;
-    this.lane = lane;
+    this.route = route;
     this.findings = findings;
   }
 
@@ -111,40 +111,40 @@ export class ChangeReader {
       if (!/^(0|[1-9]\d*)$/.test(words.slice(1).join(" ")))
         throw corrupted("SELECT has no valid database number");
       this.database = Number(String(words[1]));
-      if (this.database < this.lane.databaseCount) this.commands.push(words);
+      if (this.database < this.route.databaseCount) this.commands.push(words);
     } else if (!connectionCommands.has(name)) {
       if (words.length < Math.abs(commandNamed(name)?.arity ?? 0))
         throw corrupted(`${shown(name)} lacks arguments`);
-      checkOwnSlots(this.lane, name, words);
+      checkOwnSlots(this.route, name, words);
       if (!this.isSupported(name, words)) return;
-      const own = routed(this.lane, name, words);
-      if (own === null) this.leaveOut(`${shown(name)} with keys in different hash slots`, words[1]);
+      const own = routed(this.route, name, words);
+      if (own === null) this.omit(`${shown(name)} with keys in different hash slots`, words[1]);
       for (const each of own ?? []) this.commands.push(...this.translated(each, nowMs));
     }
   }
 
-  private leaveOut(kind: string, key: Buffer | undefined): void {
+  private omit(kind: string, key: Buffer | undefined): void {
     if (key === undefined) this.findings.unsupported(kind);
-    else if (owns(this.lane.group, key))
+    else if (owns(this.route.group, key))
       this.findings.unsupported(kind, { key, database: this.database });
   }
 
   /** Reports an unsupported command, and deletes the key that it replaces or removes. */
   private isSupported(name: string, words: readonly Buffer[]): boolean {
-    const { databaseCount, group } = this.lane;
+    const { databaseCount, group } = this.route;
     const isHere = this.database < databaseCount;
     const hasKey = !global.has(name) && name !== "flushdb";
     const key = hasKey ? words[name === "xgroup" || name === "bitop" ? 2 : 1] : undefined;
     if (!isChange(name, words)) {
       // Only commands for unsupported data types are known to start with a key.
-      this.leaveOut(shown(name), findListed(name) === undefined ? key : undefined);
+      this.omit(shown(name), findListed(name) === undefined ? key : undefined);
       return false;
     }
     if (name === "flushdb" && !isHere) return false;
     const isForeign = name.startsWith("restore") && isForeignPayload(words[3]);
     const isOutside = databasesIn(words).some((database) => database >= databaseCount);
     if (!isForeign && !isOutside && (isHere || global.has(name))) return true;
-    this.leaveOut(isForeign ? "an array or a module value" : missingDatabase(databaseCount), key);
+    this.omit(isForeign ? "an array or a module value" : missingDatabase(databaseCount), key);
     if (isHere && (isForeign || name === "move") && key !== undefined && owns(group, key))
       this.commands.push(["UNLINK", key]);
     return false;
@@ -152,21 +152,21 @@ export class ChangeReader {
 
   private translated(words: readonly Buffer[], nowMs: number): (readonly Word[])[] {
     const name = nameOf(words);
-    const { findings, database, lane } = this;
+    const { findings, database, route } = this;
     if (name === "xadd" || name === "xtrim") return forClients(words);
     // Valkey accepts any word in place of FIELDS.
     if (name === "hgetdel") return [["HDEL", words[1], ...words.slice(4)]];
     if (name === "hpersist") return [["HPERSIST", words[1], "FIELDS", ...words.slice(3)]];
     // Every master in a cluster sends the same library.
-    if (name === "function" && lane.source.slots !== null) return [repeatable(words)];
+    if (name === "function" && route.source.slots !== null) return [repeatable(words)];
     // The key being renamed or copied may have been skipped, but the destination key is still
     // replaced.
     const replaces = name === "rename" || (name === "copy" && databasesIn(words).length === 0);
-    if (lane.skips && replaces && words.length > 2 && !words[1].equals(words[2]))
+    if (route.skips && replaces && words.length > 2 && !words[1].equals(words[2]))
       return [["UNLINK", words[2]], words];
     const key = words[name === "msetex" ? 2 : 1];
     return [
-      withMovedExpiry(words, { nowMs, shortened: () => findings.shortened({ key, database }) }),
+      withShiftedExpiry(words, { nowMs, shortened: () => findings.shortened({ key, database }) }),
     ];
   }
 }

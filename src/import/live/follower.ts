@@ -14,17 +14,17 @@ import { checkStop, type Report } from "../report.ts";
 import { locate, type Shard, withClient } from "../shards.ts";
 import { ChangeReader, type Changes } from "./changes.ts";
 import type { ChangesTarget } from "./changes-target.ts";
-import { commandsFor, type Original, readOriginals } from "./originals.ts";
-import { ReplicationSource, type StreamPlace, streamPlaceIn } from "./source.ts";
+import { ReplicationSource, type StreamPosition, streamPositionIn } from "./source.ts";
+import { commandsFor, readSourceValues, type SourceValue } from "./source-values.ts";
 import type { SuspectKeys } from "./suspect-keys.ts";
 
-const lookMs = 500;
+const pollMs = 500;
 /** The source may be unreachable for this long, for example during a restart. */
-const awayMsMax = 300_000;
+const outageMsMax = 300_000;
 /** The number of polls allowed for a source that keeps changing when the import should finish. */
 const changesMax = 20;
-const originalsAtOnce = 200;
-const failedAsksMax = 3;
+const fetchesAtOnce = 200;
+const failedFetchesMax = 3;
 
 export interface FollowRequest {
   readonly master: Shard;
@@ -42,20 +42,20 @@ export interface FollowRequest {
 }
 
 /** The position of the newest change, or null if the server does not know it. */
-async function newestPlace(source: RedisClient): Promise<StreamPlace | null> {
+async function newestPlace(source: RedisClient): Promise<StreamPosition | null> {
   const info = String(await source.call("INFO", "replication"));
   // The master of such a replica may have further changes.
-  return /^master_link_status:down/m.test(info) ? null : streamPlaceIn(info);
+  return /^master_link_status:down/m.test(info) ? null : streamPositionIn(info);
 }
 
 export class SourceFollower {
   private readonly request: FollowRequest;
   private commands = 0;
   /** Values read from the source, which are held until the target reaches their positions. */
-  private originals: Original[] = [];
+  private sourceValues: SourceValue[] = [];
   /** The earliest time at which more values may be requested from the source. */
-  private originalsDueMs = 0;
-  private failedAsks = 0;
+  private nextFetchMs = 0;
+  private failedFetches = 0;
   private source: ReplicationSource | null = null;
   /** Set when `run` has to stop. `error` is null if the target has all changes. */
   private end: { readonly error: unknown } | null = null;
@@ -76,8 +76,8 @@ export class SourceFollower {
       (error) => this.stop(error),
     );
     const retryIf = (error: Error, { failingMs }: Failures): boolean =>
-      isStrongroomError(error, "IMPORT_SOURCE_FAILED") && failingMs <= awayMsMax && !this.end;
-    await retry(keepAliveTime, { backoff: lookMs, retryIf }, async (progressed) => {
+      isStrongroomError(error, "IMPORT_SOURCE_FAILED") && failingMs <= outageMsMax && !this.end;
+    await retry(keepAliveTime, { backoff: pollMs, retryIf }, async (progressed) => {
       if (this.end !== null) return;
       try {
         this.source ??= await this.reconnect();
@@ -115,24 +115,24 @@ export class SourceFollower {
 
   private async apply(source: ReplicationSource): Promise<void> {
     const { target, findings } = this.request;
-    const reader = new ChangeReader(target.record, target.lane, findings);
+    const reader = new ChangeReader(target.record, target.route, findings);
     let parts: Changes[] = [];
     let reading: Promise<Buffer> | null = null;
-    this.originals = [];
+    this.sourceValues = [];
     for (;;) {
       await this.settleSuspectKeys();
       if (parts.length === 0) {
         reading ??= source.read();
         // A quiet source must not delay the next check of the suspect keys.
         const bytes: Buffer | null = target.storesSuspectKeys
-          ? await withTimeout(keepAliveScheduler, lookMs, reading, () => null)
+          ? await withTimeout(keepAliveScheduler, pollMs, reading, () => null)
           : await reading;
         if (bytes === null && target.suspectKeys.length === 0) await target.save();
         if (bytes === null) continue;
         reading = null;
         parts = reader.add(bytes, Date.now());
       }
-      const end = this.originals[0]?.position ?? Number.POSITIVE_INFINITY;
+      const end = this.sourceValues[0]?.position ?? Number.POSITIVE_INFINITY;
       const count = parts.findLastIndex(({ position }) => position <= end) + 1;
       const due = parts.splice(0, Math.max(1, count));
       if (due.length === 0) continue;
@@ -147,31 +147,36 @@ export class SourceFollower {
     const { target, findings } = this.request;
     const { suspectKeys } = target;
     if (
-      this.originals.length === 0 &&
+      this.sourceValues.length === 0 &&
       suspectKeys.length > 0 &&
-      Date.now() >= this.originalsDueMs
+      Date.now() >= this.nextFetchMs
     ) {
-      this.originals = await this.ask(suspectKeys.slice(0, originalsAtOnce));
+      this.sourceValues = await this.ask(suspectKeys.slice(0, fetchesAtOnce));
       // A key that keeps becoming suspect must not keep the source busy.
-      if (suspectKeys.length <= originalsAtOnce) this.originalsDueMs = Date.now() + lookMs;
+      if (suspectKeys.length <= fetchesAtOnce) this.nextFetchMs = Date.now() + pollMs;
     }
     const { stream, position } = target.record;
-    while (this.originals[0]?.position <= position) {
-      const original = this.originals.shift() as Original;
+    while (this.sourceValues[0]?.position <= position) {
+      const original = this.sourceValues.shift() as SourceValue;
       if (original.stream === stream && original.position === position)
         await target.settle(original.suspectKey, await commandsFor(original, findings));
     }
   }
 
-  private async ask(suspectKeys: SuspectKeys): Promise<Original[]> {
+  private async ask(suspectKeys: SuspectKeys): Promise<SourceValue[]> {
     const opening = RedisClient.open(await locate(this.request.master, "source"), "source");
     try {
-      const originals = await withClient(opening, (client) => readOriginals(client, suspectKeys));
-      this.failedAsks = 0;
-      return originals;
+      const sourceValues = await withClient(opening, (client) =>
+        readSourceValues(client, suspectKeys),
+      );
+      this.failedFetches = 0;
+      return sourceValues;
     } catch (error) {
       // A value may be too large for a reply, and each attempt blocks the source.
-      if (!isStrongroomError(error, "IMPORT_SOURCE_FAILED") || ++this.failedAsks < failedAsksMax)
+      if (
+        !isStrongroomError(error, "IMPORT_SOURCE_FAILED") ||
+        ++this.failedFetches < failedFetchesMax
+      )
         throw error;
       throw new StrongroomError("IMPORT_DUMP_REFUSED", error.detail);
     }
@@ -207,7 +212,7 @@ export class SourceFollower {
         if (finishes && !isQuiet && last >= 0 && position >= last && ++changed > changesMax)
           throw new StrongroomError("IMPORT_SOURCE_CHANGES");
         last = newest;
-        await delay(lookMs);
+        await delay(pollMs);
       }
     } finally {
       client?.close();

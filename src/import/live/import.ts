@@ -17,7 +17,7 @@ import { type ImportRecord, readRecord, recordText } from "../record.ts";
 import { checkStop, type ImportRequest, mebibytes, SharedReport } from "../report.ts";
 import { layoutOf, locate, mastersOf, type Shard, slotsMoved, withClient } from "../shards.ts";
 import { Survey } from "../survey.ts";
-import { type Lane, lostMsMax, Target, takenOver, together } from "../target.ts";
+import { type Route, retryDeadlineMs, Target, takenOver, together } from "../target.ts";
 import { beginFinishing, ChangesTarget } from "./changes-target.ts";
 import { SourceFollower } from "./follower.ts";
 import { restoreExpiries } from "./restore-expiries.ts";
@@ -25,7 +25,7 @@ import { ReplicationSource } from "./source.ts";
 
 const retryMs = 1000;
 /** If a record does not change for this long, no process is applying changes. */
-const stillMsMax = 10_000;
+const stallMsMax = 10_000;
 
 export interface LiveRequest extends ImportRequest {
   readonly source: Endpoint;
@@ -34,7 +34,7 @@ export interface LiveRequest extends ImportRequest {
 
 /** A route and its progress. */
 interface Flow {
-  readonly lane: Lane;
+  readonly route: Route;
   readonly master: Shard;
   isLoading: boolean;
   loadedBytes: number;
@@ -58,7 +58,7 @@ async function withSnapshot(master: Shard, read: (input: RdbInput) => Promise<un
 class LiveImport implements Plan {
   readonly request: LiveRequest;
   readonly target: Target;
-  readonly lanes: readonly Lane[];
+  readonly routes: readonly Route[];
   readonly findings: Plan["findings"];
   private readonly masters: readonly Shard[];
   private readonly flows: readonly Flow[];
@@ -76,9 +76,9 @@ class LiveImport implements Plan {
     this.source = `live${layoutOf(masters)}${layoutOf(target.groups)}`;
     const progress = { isLoading: false, loadedBytes: 0, commands: 0, behind: null };
     this.flows = masters.flatMap((master, n) =>
-      target.lanesOf(master, n).map((lane) => ({ lane, master, ...progress })),
+      target.lanesOf(master, n).map((route) => ({ route, master, ...progress })),
     );
-    this.lanes = this.flows.map(({ lane }) => lane);
+    this.routes = this.flows.map(({ route }) => route);
   }
 
   /**
@@ -111,14 +111,14 @@ class LiveImport implements Plan {
     if (!records.some((record) => record?.phase === "finishing")) {
       for (const [n, flow] of flows.entries()) flow.isLoading = records[n] === null;
       for (const flow of flows) if (!flow.isLoading) await this.awaitBacklog(flow);
-      const tasks = flows.map((flow) => this.runLane(flow));
+      const tasks = flows.map((flow) => this.runRoute(flow));
       await together(tasks, () => report.stop());
       await this.checkSlots();
-      await beginFinishing(target, this.lanes, request);
+      await beginFinishing(target, this.routes, request);
       report.note("the target has all changes from the source");
     }
     await target.resumingEach(report, (client) => restoreExpiries(client, report));
-    await target.deleteRecords(this.lanes, report);
+    await target.deleteRecords(this.routes, report);
     return this.keys;
   }
 
@@ -127,10 +127,10 @@ class LiveImport implements Plan {
    * from one that lags further behind or follows a different source.
    * @throws IMPORT_CHANGES_MISSING if no such process is running.
    */
-  private async awaitBacklog({ lane, master }: Flow): Promise<void> {
-    for (let last = "", stillMs = 0; ; stillMs += retryMs) {
-      const record = await withClient(this.target.connect(lane.group), (client) =>
-        readRecord(client, lane.recordKey),
+  private async awaitBacklog({ route, master }: Flow): Promise<void> {
+    for (let last = "", stalledMs = 0; ; stalledMs += retryMs) {
+      const record = await withClient(this.target.connect(route.group), (client) =>
+        readRecord(client, route.recordKey),
       );
       if (record === null) throw takenOver();
       const opening = RedisClient.open(await locate(master, "source"), "source");
@@ -143,9 +143,9 @@ class LiveImport implements Plan {
       if (isKnown && Number(first) <= record.position + 1) return;
       if (recordText(record) !== last) {
         last = recordText(record);
-        stillMs = 0;
+        stalledMs = 0;
       }
-      if (!isKnown || stillMs >= stillMsMax) throw new StrongroomError("IMPORT_CHANGES_MISSING");
+      if (!isKnown || stalledMs >= stallMsMax) throw new StrongroomError("IMPORT_CHANGES_MISSING");
       this.report.progress("waiting for the running import to catch up");
       await delay(retryMs);
       checkStop(this.report);
@@ -162,11 +162,11 @@ class LiveImport implements Plan {
     if (layoutOf(present) !== layoutOf(this.masters)) throw slotsMoved("the slots have changed");
   }
 
-  private async runLane(flow: Flow): Promise<void> {
+  private async runRoute(flow: Flow): Promise<void> {
     const source = flow.isLoading ? await ReplicationSource.open(flow.master.endpoint) : null;
     try {
       if (source !== null)
-        await withClient(this.target.connect(flow.lane.group), (client) =>
+        await withClient(this.target.connect(flow.route.group), (client) =>
           this.load(flow, client, source),
         );
       await this.follow(flow, source);
@@ -181,7 +181,7 @@ class LiveImport implements Plan {
 
   private async load(flow: Flow, client: RedisClient, source: ReplicationSource): Promise<void> {
     const { report, findings } = this;
-    const { lane } = flow;
+    const { route } = flow;
     report.progress("waiting for the source's keys");
     const { stream, position } = await source.sync(null);
     const record: ImportRecord = {
@@ -196,12 +196,12 @@ class LiveImport implements Plan {
     const input = new RdbInput(source.read);
     const { streamDatabase: database } = await loadKeys({
       client,
-      lane,
+      route,
       record,
       input,
       report,
       findings,
-      movesExpiries: true,
+      shiftsExpiries: true,
       counted: () => this.keys++,
       progress: () => {
         flow.loadedBytes = input.position;
@@ -210,7 +210,7 @@ class LiveImport implements Plan {
     });
     await finishData(input);
     const following = { ...record, phase: "following", position, database } as const;
-    await client.call("SET", lane.recordKey, recordText(following));
+    await client.call("SET", route.recordKey, recordText(following));
     source.report(position);
     flow.isLoading = false;
     if (!this.flows.some(({ isLoading }) => isLoading))
@@ -220,13 +220,13 @@ class LiveImport implements Plan {
   /** Follows the source, and resumes after a restart or failover of the target. */
   private async follow(flow: Flow, source: ReplicationSource | null): Promise<void> {
     const { owner } = this.request;
-    const { lane } = flow;
-    let client = await this.target.connect(lane.group);
+    const { route } = flow;
+    let client = await this.target.connect(route.group);
     let isFirst = true;
     let isLost = false;
     const policy: RetryPolicy = {
       backoff: retryMs,
-      retryIf: (_, { failingMs }) => isLost && failingMs <= lostMsMax,
+      retryIf: (_, { failingMs }) => isLost && failingMs <= retryDeadlineMs,
       onRetry: (_, { count }) => {
         isFirst = false;
         if (count === 1) this.report.note("lost the connection to the target; retrying");
@@ -237,10 +237,10 @@ class LiveImport implements Plan {
       if (!isFirst) {
         checkStop(this.report);
         // If the target is still unreachable, the claim below fails on the old connection.
-        client = await this.target.connect(lane.group).catch(() => client);
+        client = await this.target.connect(route.group).catch(() => client);
       }
       try {
-        const target = await ChangesTarget.claim(client, lane, (present) => {
+        const target = await ChangesTarget.claim(client, route, (present) => {
           const isTaken = !isFirst && present.owner !== owner;
           if (isTaken || present.phase !== "following") throw takenOver();
           const { suspectKeys = [], unconfirmed = [] } = present;

@@ -8,7 +8,7 @@ import { ReplyError, type Value } from "../../resp/values.ts";
 import { type RedisClient, replyText, sideError } from "../client.ts";
 import { checkStop, type Report } from "../report.ts";
 import { keyCounts } from "../target.ts";
-import { expiryShiftMs, isMoved } from "../times.ts";
+import { expiryShiftMs, isShifted } from "../times.ts";
 
 const pageKeys = 4000;
 const pageFields = 1000;
@@ -44,7 +44,7 @@ async function restore(target: RedisClient, all: readonly Timed[]): Promise<bool
   const times = (await read(target, [...watches, ...all.map(asking)])).slice(watches.length);
   const moved = all.flatMap((timed, n) => {
     const time = Number(times[n]);
-    return isMoved(time) ? [setting(timed, String(time - expiryShiftMs))] : [];
+    return isShifted(time) ? [setting(timed, String(time - expiryShiftMs))] : [];
   });
   if (moved.length === 0) {
     await target.call("UNWATCH");
@@ -87,7 +87,7 @@ async function restoreFields(target: RedisClient, hashes: readonly Buffer[]): Pr
     );
     const moved = filled.flatMap(({ key, fields }, n) =>
       fields
-        .filter((_, at) => isMoved(Number((times[n] as Value[])[at])))
+        .filter((_, at) => isShifted(Number((times[n] as Value[])[at])))
         .map((field) => ({ key, field })),
     );
     await restoreAll(target, moved);
@@ -98,7 +98,7 @@ async function restoreFields(target: RedisClient, hashes: readonly Buffer[]): Pr
 async function restorePage(target: RedisClient, keys: readonly Buffer[]): Promise<void> {
   const asked = ["PEXPIRETIME", "TYPE"].flatMap((name) => keys.map((key) => [name, key]));
   const replies = await read(target, asked);
-  const moved = keys.filter((_, n) => isMoved(Number(replies[n]))).map((key) => ({ key }));
+  const moved = keys.filter((_, n) => isShifted(Number(replies[n]))).map((key) => ({ key }));
   await restoreAll(target, moved);
   const hashes = keys.filter((_, n) => replies[keys.length + n] === "hash");
   for (let at = 0; at < hashes.length; at += hashesAtOnce)

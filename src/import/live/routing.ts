@@ -10,14 +10,14 @@ import { Args } from "../../state/commands/args.ts";
 import { commandNamed, withoutContainer } from "../../state/commands/table.ts";
 import { corrupted } from "../rdb/input.ts";
 import { owns, slotsMoved } from "../shards.ts";
-import type { Lane } from "../target.ts";
+import type { Route } from "../target.ts";
 
 type Command = readonly Buffer[];
 
 const accesses = new Map<string, CommandAccess>();
 
 /** Commands that Redis and Valkey use to migrate slots or drop their keys. */
-const moving = new Set(["restore-asking", "trimslots", "sflush", "cluster"]);
+const shifting = new Set(["restore-asking", "trimslots", "sflush", "cluster"]);
 
 function accessOf(name: string, words: Command): [CommandAccess, Args] | null {
   const container = commandNamed(name);
@@ -60,15 +60,15 @@ function singly(name: string, words: Command): Command[] | null {
 }
 
 /** @throws IMPORT_SLOTS_MOVED */
-export function checkOwnSlots({ source }: Lane, name: string, words: Command): void {
+export function checkOwnSlots({ source }: Route, name: string, words: Command): void {
   if (source.slots === null) return;
   const slot = slotOfCommand(name, words);
   const isForeign = slot >= 0 && source.slots[slot] !== 1;
-  if (isForeign || moving.has(name)) throw slotsMoved("keys have moved between the masters");
+  if (isForeign || shifting.has(name)) throw slotsMoved("keys have moved between the masters");
 }
 
 /** The commands for this route. Null if the keys are in several slots and cannot be separated. */
-export function routed({ group }: Lane, name: string, words: Command): Command[] | null {
+export function routed({ group }: Route, name: string, words: Command): Command[] | null {
   if (group.slots === null) return [words];
   if (name === "spublish") return [];
   // The groups forward published messages to each other.

@@ -15,18 +15,18 @@ const markBytes = 40;
 const valkeyVersion = "9.1.0";
 
 /** A position in the source's replication stream. */
-export interface StreamPlace {
+export interface StreamPosition {
   readonly stream: string;
   readonly position: number;
 }
 
-export interface Sync extends StreamPlace {
+export interface Sync extends StreamPosition {
   /** True if all keys follow as RDB data. */
   readonly isFull: boolean;
 }
 
 /** The position of the newest change. @param info - An INFO reply. @throws IMPORT_SOURCE_FAILED */
-export function streamPlaceIn(info: string): StreamPlace {
+export function streamPositionIn(info: string): StreamPosition {
   const [stream, position] = [/^master_replid:(\w+)/m, /^master_repl_offset:(\d+)/m].map(
     (pattern) => pattern.exec(info)?.[1],
   );
@@ -66,7 +66,7 @@ export class ReplicationSource {
    * @param since - Null requests all keys. Otherwise the server checks that it still has the
    *   changes.
    */
-  async sync(since: StreamPlace | null): Promise<Sync> {
+  async sync(since: StreamPosition | null): Promise<Sync> {
     const place = since === null ? ["?", "-1"] : [since.stream, String(since.position + 1)];
     const [word, stream = "", position = ""] = (await this.ask("PSYNC", ...place)).split(" ");
     this.timer = setInterval(() => this.acknowledge(), reportMs);

@@ -24,7 +24,7 @@ export function placeOf(suspectKey: string): KeyPlace {
 }
 
 /** Common commands that no version rejects if another version has executed them. */
-const certain = new Set([
+const alwaysAccepted = new Set([
   ...["select", "publish", "spublish", "set", "setnx", "mset", "append", "del", "unlink"],
   ...["pexpireat", "persist", "rename", "incr", "incrby", "decr", "setbit", "pfadd"],
   ...["hset", "hmset", "hsetnx", "hdel", "hincrby", "sadd", "srem", "smove"],
@@ -34,7 +34,7 @@ const certain = new Set([
   ...["xadd", "xtrim", "xdel", "xack", "xclaim", "xgroup"],
 ]);
 
-export const mayFail = (words: Words): boolean => !certain.has(nameOf(words));
+export const mayFail = (words: Words): boolean => !alwaysAccepted.has(nameOf(words));
 
 /**
  * True if a command's result may depend on the server's version or platform, for example through

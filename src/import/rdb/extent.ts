@@ -21,7 +21,7 @@ function times(reader: RdbReader, pass: () => void): void {
   for (let left = countOf(reader); left > 0; left--) pass();
 }
 
-function passStream(reader: RdbReader, type: number): void {
+function skipStream(reader: RdbReader, type: number): void {
   const isNew = type !== rdbType.oldStream;
   const strings = (count: number): void => {
     for (let n = 0; n < count; n++) need(reader.skipString());
@@ -59,7 +59,7 @@ function passStream(reader: RdbReader, type: number): void {
 }
 
 /** Moves the reader past a value of this type. @throws IMPORT_DATA_DAMAGED */
-export function passValue(reader: RdbReader, type: number): void {
+export function skipValue(reader: RdbReader, type: number): void {
   const string = (): void => need(reader.skipString());
   switch (type) {
     case rdbType.list:
@@ -97,7 +97,7 @@ export function passValue(reader: RdbReader, type: number): void {
     case rdbType.activeStream:
     case rdbType.producedStream:
     case rdbType.releasedStream:
-      passStream(reader, type);
+      skipStream(reader, type);
       break;
     default:
       string();

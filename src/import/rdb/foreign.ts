@@ -38,21 +38,21 @@ const eightBytes: Pass = (reader) => reader.take(8);
 const moduleItems = [undefined, number, number, (r: PartReader) => r.take(4), eightBytes, string];
 const arrayItems = [string, eightBytes, eightBytes, string];
 
-function passItem(reader: PartReader, pass: Pass | undefined): void {
+function skipItem(reader: PartReader, pass: Pass | undefined): void {
   if (!pass?.(reader)) throw corrupted("a value is invalid");
 }
 
 export async function passModuleData(input: RdbInput): Promise<void> {
-  const passSome = (reader: PartReader): boolean => {
+  const skipSome = (reader: PartReader): boolean => {
     const end = reader.at + itemBytesMax;
     for (let n = 0; n < itemsAtOnce && reader.at < end; n++) {
       const kind = countOf(reader);
       if (kind === 0) return false;
-      passItem(reader, moduleItems[kind]);
+      skipItem(reader, moduleItems[kind]);
     }
     return true;
   };
-  while (await input.read(passSome));
+  while (await input.read(skipSome));
 }
 
 /** Skips a module's value or state. @returns the name of its data type. */
@@ -68,7 +68,7 @@ export async function passArray(input: RdbInput): Promise<void> {
   if ((await input.read(countOf)) !== 0) await input.read(countOf);
   const pass = (reader: PartReader): void => {
     countOf(reader);
-    passItem(reader, arrayItems[countOf(reader)]);
+    skipItem(reader, arrayItems[countOf(reader)]);
   };
   while (left > 0) left -= (await input.readMany(left, itemBytesMax, pass)).length;
 }

@@ -14,7 +14,7 @@ import { RdbReader } from "../../state/commands/rdb/strings.ts";
 export type ReadPart = () => Promise<Buffer | null>;
 
 /** Thrown by `PartReader` when it runs out of bytes. */
-class Shortage extends Error {
+class OutOfBytes extends Error {
   /** Number of missing bytes. */
   readonly bytes: number;
 
@@ -28,7 +28,7 @@ export function corrupted(detail: string): StrongroomError {
   return new StrongroomError("IMPORT_DATA_DAMAGED", detail);
 }
 
-/** An RdbReader that throws `Shortage` at the end of the received bytes. */
+/** An RdbReader that throws `OutOfBytes` at the end of the received bytes. */
 export class PartReader extends RdbReader {
   constructor() {
     super(Buffer.alloc(0), 0, Number.POSITIVE_INFINITY);
@@ -40,17 +40,17 @@ export class PartReader extends RdbReader {
 
   override take(count: number): Buffer | null {
     if (!(count >= 0 && count <= stringBytesMax)) throw corrupted("a length is invalid");
-    if (count > this.left) throw new Shortage(count - this.left);
+    if (count > this.left) throw new OutOfBytes(count - this.left);
     return super.take(count);
   }
 
   override string(): Buffer | null {
-    if (this.left === 0) throw new Shortage(1);
+    if (this.left === 0) throw new OutOfBytes(1);
     return super.string();
   }
 
   override skipString(): boolean {
-    if (this.left === 0) throw new Shortage(1);
+    if (this.left === 0) throw new OutOfBytes(1);
     return super.skipString();
   }
 
@@ -110,7 +110,7 @@ export class RdbInput {
   async read<Result>(parse: (reader: PartReader) => Result): Promise<Result> {
     for (;;) {
       const found = this.attempt(parse);
-      if (!(found instanceof Shortage)) return found as Awaited<Result>;
+      if (!(found instanceof OutOfBytes)) return found as Awaited<Result>;
       await this.fill(found.bytes);
     }
   }
@@ -129,7 +129,7 @@ export class RdbInput {
         const size = reader.at - start + reader.unpacked;
         if (size >= bytesMin && size <= bytesMax) return { bytes: reader.since(start), size };
       } catch (error) {
-        if (!(error instanceof Shortage && wasLong)) throw error;
+        if (!(error instanceof OutOfBytes && wasLong)) throw error;
       }
       reader.at = start;
       return null;
@@ -146,7 +146,7 @@ export class RdbInput {
     const end = this.position + bytesMax;
     while (results.length < countMax && this.position < end) {
       const found = this.attempt(parse);
-      if (found instanceof Shortage) break;
+      if (found instanceof OutOfBytes) break;
       results.push(found);
     }
     return results;
@@ -158,13 +158,13 @@ export class RdbInput {
     return reader.take(reader.left) as Buffer;
   }
 
-  private attempt<Result>(parse: (reader: PartReader) => Result): Result | Shortage {
+  private attempt<Result>(parse: (reader: PartReader) => Result): Result | OutOfBytes {
     const { reader } = this;
     const start = reader.at;
     try {
       return parse(reader);
     } catch (error) {
-      if (!(error instanceof Shortage)) throw error;
+      if (!(error instanceof OutOfBytes)) throw error;
       reader.at = start;
       return error;
     }

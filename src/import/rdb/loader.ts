@@ -9,10 +9,10 @@ import { rdbType, sealPayload, streamTypes } from "../../state/commands/rdb/payl
 import { timedLayoutOf } from "../../state/commands/rdb/timed-hash.ts";
 import { fieldExpireAtMax } from "../../state/keyspace/pages/field-value.ts";
 import type { Send } from "../client.ts";
-import { keptTime, movedTime } from "../times.ts";
-import { passValue } from "./extent.ts";
+import { keptTime, shiftedTime } from "../times.ts";
+import { chunksOf } from "./chunks.ts";
+import { skipValue } from "./extent.ts";
 import { stringOf } from "./input.ts";
-import { piecesOf } from "./pieces.ts";
 import { type Entry, RdbScanner, type ScanOptions } from "./scanner.ts";
 import { splitStream } from "./split-stream.ts";
 
@@ -35,7 +35,7 @@ export interface LoaderOptions extends ScanOptions {
    */
   readonly select: (database: number) => Promise<unknown>;
   /** See times.ts. */
-  readonly movesExpiries: boolean;
+  readonly shiftsExpiries: boolean;
   /** Values larger than this are split, except for strings. */
   readonly wholeBytesMax?: number;
   /** Called after each key. The next key waits until the promise resolves. */
@@ -74,10 +74,10 @@ export class RdbLoader {
   }
 
   private timeOf(entry: Entry, at: number, max: number): string {
-    const { movesExpiries, findings } = this.options;
-    const kept = movesExpiries ? keptTime(at, max) : Math.min(at, max);
+    const { shiftsExpiries, findings } = this.options;
+    const kept = shiftsExpiries ? keptTime(at, max) : Math.min(at, max);
     if (kept < at) findings.shortened(entry);
-    return String(movesExpiries ? movedTime(kept) : kept);
+    return String(shiftsExpiries ? shiftedTime(kept) : kept);
   }
 
   private async sendCollection(entry: Entry, until: string | null): Promise<void> {
@@ -85,7 +85,7 @@ export class RdbLoader {
     const { key, type, version } = entry;
     const whole =
       timedLayoutOf(type, version) === null
-        ? await input.readWhole(emptyBytesMax + 1, wholeBytesMax, (from) => passValue(from, type))
+        ? await input.readWhole(emptyBytesMax + 1, wholeBytesMax, (from) => skipValue(from, type))
         : null;
     if (whole !== null) {
       const payload = sealPayload(type, [whole.bytes]);
@@ -99,7 +99,7 @@ export class RdbLoader {
     await send("UNLINK", key);
     if (streamTypes.includes(type)) await splitStream(input, type, key, send);
     else
-      for await (const { kind, words, expiries } of piecesOf(input, entry)) {
+      for await (const { kind, words, expiries } of chunksOf(input, entry)) {
         await send(adding[kind], key, ...words);
         if (expiries !== undefined) await this.sendExpiries(entry, words, expiries);
       }

@@ -7,10 +7,10 @@ import { StrongroomError } from "../../base/errors.ts";
 import { isKnownVersion, rdbType, streamTypes } from "../../state/commands/rdb/payload.ts";
 import { timedHashVersion } from "../../state/commands/rdb/timed-hash.ts";
 import type { Findings } from "../findings.ts";
+import { chunksOf, isCollection } from "./chunks.ts";
 import { countOf } from "./extent.ts";
 import { arrayType, moduleType, passArray, passModuleData, readModule } from "./foreign.ts";
 import { corrupted, type PartReader, type RdbInput, stringOf } from "./input.ts";
-import { isCollection, piecesOf } from "./pieces.ts";
 import { readStream } from "./stream.ts";
 
 /** Starting with this version, the data ends with a checksum. */
@@ -199,20 +199,20 @@ export class RdbScanner {
     const isStored = type === rdbType.string || streamTypes.includes(type) || isCollection(entry);
     const isTaken = takes(key);
     if (isTaken && isStored && database < databaseCount) return this.visitor.key(entry);
-    const kind = isStored ? await this.passStored(entry) : await this.passForeign(type);
+    const kind = isStored ? await this.skipStored(entry) : await this.skipForeign(type);
     if (isTaken) findings.unsupported(kind, entry);
   }
 
   /** Skips a value. @returns the reason why it cannot be imported. */
-  private async passStored(entry: Entry): Promise<string> {
+  private async skipStored(entry: Entry): Promise<string> {
     const { input, databaseCount } = this.options;
     if (entry.type === rdbType.string) await input.read(stringOf);
     else if (streamTypes.includes(entry.type)) await readStream(input, entry.type, () => null);
-    else for await (const _ of piecesOf(input, entry));
+    else for await (const _ of chunksOf(input, entry));
     return missingDatabase(databaseCount);
   }
 
-  private async passForeign(type: number): Promise<string> {
+  private async skipForeign(type: number): Promise<string> {
     const { input } = this.options;
     if (type === moduleType) {
       const name = await readModule(input);

@@ -80,7 +80,7 @@ export class Database {
         return null;
       },
       select: async (number) => this.call("SELECT", String(number)),
-      movesExpiries: false,
+      shiftsExpiries: false,
       databaseCount: 16,
       takes: () => true,
       findings: new Findings({ ...silent, list: (line) => this.listed.push(line) }, this.skips),

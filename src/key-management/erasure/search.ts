@@ -54,7 +54,7 @@ export function searchedShare({ store, databases }: Replica, search: SearchRow):
 }
 
 /** The keys that were found in one keyspace since the last write. */
-class Findings {
+class Matches {
   readonly keys: Buffer[] = [];
   readonly found: Record<string, number>;
   /** Null at the end of the keyspace. */
@@ -78,12 +78,7 @@ class Findings {
 }
 
 /** @throws STORE_RECORD_DAMAGED, because a corrupted record may belong to any key. */
-function readPart(
-  replica: Replica,
-  matcher: PrefixMatcher,
-  keyspaceId: number,
-  to: Findings,
-): void {
+function readPart(replica: Replica, matcher: PrefixMatcher, keyspaceId: number, to: Matches): void {
   const { node, store } = replica;
   const { clock } = node;
   const endMs = clock.monotonicMs() + partMsMax;
@@ -117,14 +112,14 @@ function readPart(
 /** Keeps reading until a write is due. @returns the keys, and the row after their deletion. */
 async function findKeys(replica: Replica, matcher: PrefixMatcher, search: SearchRow) {
   const { clock, scheduler } = replica.node;
-  const findings = new Findings(search);
+  const matches = new Matches(search);
   const endMs = clock.monotonicMs() + writeMsMax;
   for (;;) {
-    readPart(replica, matcher, search.keyspaces[0], findings);
-    if (findings.isComplete || clock.monotonicMs() >= endMs) break;
+    readPart(replica, matcher, search.keyspaces[0], matches);
+    if (matches.isComplete || clock.monotonicMs() >= endMs) break;
     await scheduler.delay(pauseMs);
   }
-  const { keys, found, cursor } = findings;
+  const { keys, found, cursor } = matches;
   const keyspaces = search.keyspaces.slice(cursor === null ? 1 : 0);
   return { keys, next: { found, keyspaces, cursor: String(cursor ?? 0) } };
 }

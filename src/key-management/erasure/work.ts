@@ -1,6 +1,28 @@
 /**
- * Drives erasures in the background while a node serves. The leader does the work. Every node
- * watches the deadline, because the leader may lack the setting, or there may be no leader.
+ * The jobs that drive erasure, which removes deleted data from every file and backup and then
+ * certifies that. This file is the entry point of the folder. See docs/operations/erasure.md.
+ *
+ * `operations.ts` accepts a request, and `marks.ts` replaces its prefixes with MACs. The leader then
+ * takes the erasure through these states, with one job for each step:
+ * - `deleting`: `deletion.ts` shares it with all groups, and `search.ts` deletes the matching keys.
+ * - `confirming`: it waits until every group has finished and a base backup lists the erasure.
+ * - `deleted`, `erasing`: when `schedule.ts` says so, `cycle.ts` re-encrypts all live data and
+ *   retires the old keys. `node-steps.ts` does each node's share of that work.
+ * - `expiring`: `backups.ts` waits for the older backups to expire, and prunes them.
+ * - `erased`: `certify.ts` has signed the group's statement.
+ * Every node watches the deadline, because the leader may lack the setting, or there may be no
+ * leader. `restored.ts` reapplies erasures after a restore.
+ *
+ * Lifetimes: an erasure, a search and a cycle are replicated rows (`replica/shared/erasure-rows.ts`),
+ * so they survive restarts and failovers. A job's run ends with the leadership, and keeps nothing in
+ * memory that the next leader needs.
+ *
+ * Invariants:
+ * - Every step is idempotent, and changes a row only if the row still has the expected content.
+ * - No file, log line or message between nodes contains a prefix.
+ * - No group searches before all groups have recorded the erasure.
+ * - Keys are rotated only after every node has flushed its deletions.
+ * - A certificate is issued only when no node and no backup holds data under the old keys.
  * @module
  */
 

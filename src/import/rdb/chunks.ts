@@ -23,7 +23,7 @@ import { corrupted, type PartReader, type RdbInput } from "./input.ts";
 const itemsMax = 1000;
 const itemBytesMax = 256 * 1024;
 
-export interface Piece {
+export interface Chunk {
   readonly kind: "list" | "set" | "hash" | "zset";
   /** In the form that RPUSH, SADD, HSET or ZADD expects. Never empty. */
   readonly words: Word[];
@@ -76,7 +76,7 @@ const packedScores =
   };
 
 /** The kind of each type. If `isCounted` is true, the value starts with the number of steps. */
-const plans: Readonly<Record<number, readonly [Piece["kind"], isCounted: boolean, Step]>> = {
+const plans: Readonly<Record<number, readonly [Chunk["kind"], isCounted: boolean, Step]>> = {
   [rdbType.list]: ["list", true, oneString],
   [rdbType.listZiplist]: ["list", false, packed(decodeZiplist)],
   [rdbType.listZiplists]: ["list", true, packed(decodeZiplist)],
@@ -97,7 +97,7 @@ const plans: Readonly<Record<number, readonly [Piece["kind"], isCounted: boolean
 export const isCollection = ({ type, version }: Typed): boolean =>
   type in plans || timedLayoutOf(type, version) !== null;
 
-async function* timedPieces(input: RdbInput, layout: TimedLayout): AsyncGenerator<Piece> {
+async function* timedPieces(input: RdbInput, layout: TimedLayout): AsyncGenerator<Chunk> {
   const { count, step } = await input.read((reader) => beginTimedHash(reader, layout));
   const read = (reader: PartReader): TimedHash => {
     const found: TimedHash = { type: "hash", values: [], expiries: [] };
@@ -117,7 +117,7 @@ async function* timedPieces(input: RdbInput, layout: TimedLayout): AsyncGenerato
 }
 
 /** Reads the value at the input's position. See `isCollection`. @throws IMPORT_DATA_DAMAGED */
-export async function* piecesOf(input: RdbInput, { type, version }: Typed): AsyncGenerator<Piece> {
+export async function* chunksOf(input: RdbInput, { type, version }: Typed): AsyncGenerator<Chunk> {
   const layout = timedLayoutOf(type, version);
   if (layout !== null) return yield* timedPieces(input, layout);
   const [kind, isCounted, step] = plans[type];

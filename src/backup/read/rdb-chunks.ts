@@ -15,8 +15,8 @@ import type { Database, ValueType } from "../../state/keyspace/api.ts";
 import { openStream, type Stream } from "../../state/keyspace/streams/stream.ts";
 
 /** Collections above this size count as large. It is also the approximate size of a chunk. */
-export const pieceBytes = 1 << 20;
-const pieceElementsMax = 4096;
+export const chunkBytes = 1 << 20;
+const chunkElementsMax = 4096;
 
 export interface RdbValue {
   readonly type: number;
@@ -24,7 +24,7 @@ export interface RdbValue {
   readonly version: number;
   readonly head: readonly Buffer[];
   /** Each of these must run inside an engine read. */
-  readonly pieces: readonly (() => Buffer[])[];
+  readonly chunks: readonly (() => Buffer[])[];
 }
 
 interface LargeKey {
@@ -40,12 +40,12 @@ type Add = (...parts: Buffer[]) => void;
 const text = (buffer: Buffer, start: number, end: number): Buffer =>
   encodeString(Buffer.from(buffer.subarray(start, end)));
 
-function piecesOf(
+function chunksOf(
   { bytes }: LargeKey,
   length: number,
   visit: (from: number, count: number, add: Add) => void,
-): RdbValue["pieces"] {
-  const step = Math.min(Math.ceil((length * pieceBytes) / bytes), pieceElementsMax);
+): RdbValue["chunks"] {
+  const step = Math.min(Math.ceil((length * chunkBytes) / bytes), chunkElementsMax);
   return Array.from({ length: Math.ceil(length / step) }, (_, nth) => () => {
     const parts: Buffer[] = [];
     visit(nth * step, step, (...more) => parts.push(...more));
@@ -58,7 +58,7 @@ function largeHash(large: LargeKey, dialect: Dialect): RdbValue | null {
   const { length, firstExpireAt } = db.hash(key);
   if (length === 0) return null;
   const timed = firstExpireAt === 0 ? null : timedTable(dialect, firstExpireAt, length);
-  const pieces = piecesOf(large, length, (from, count, add) =>
+  const chunks = chunksOf(large, length, (from, count, add) =>
     db.hash(key).visit(from, count, (names, start, end, values, valueStart, valueEnd, at = 0) => {
       const field = names.subarray(start, end);
       const value = values.subarray(valueStart, valueEnd);
@@ -66,16 +66,16 @@ function largeHash(large: LargeKey, dialect: Dialect): RdbValue | null {
     }),
   );
   if (timed === null)
-    return { type: rdbType.hash, version: 0, head: [encodeLength(length)], pieces };
-  return { type: timed.type, version: timedHashVersion[dialect], head: timed.head, pieces };
+    return { type: rdbType.hash, version: 0, head: [encodeLength(length)], chunks };
+  return { type: timed.type, version: timedHashVersion[dialect], head: timed.head, chunks };
 }
 
 function largeStream({ db, key }: LargeKey): RdbValue {
   const open = () => openStream(db.stream(key)) as Stream;
   const nodes = filledNodes(open());
-  const pieces = nodes.map((span) => () => encodeNode(db.budget, open(), span));
-  pieces.push(() => encodeStreamEnd(open(), rdbType.stream));
-  return { type: rdbType.stream, version: 0, head: [encodeLength(nodes.length)], pieces };
+  const chunks = nodes.map((span) => () => encodeNode(db.budget, open(), span));
+  chunks.push(() => encodeStreamEnd(open(), rdbType.stream));
+  return { type: rdbType.stream, version: 0, head: [encodeLength(nodes.length)], chunks };
 }
 
 /** @returns null for a hash whose fields have all expired. */
@@ -88,7 +88,7 @@ export function largeValue(
   if (type === "stream") return largeStream(large);
   const { db, key } = large;
   const { length } = type === "zset" ? db.sortedSet(key) : db[type](key);
-  const pieces = piecesOf(large, length, (from, count, add) => {
+  const chunks = chunksOf(large, length, (from, count, add) => {
     if (type !== "zset")
       db[type](key).visit(from, count, (buffer, start, end) => add(text(buffer, start, end)));
     else
@@ -98,5 +98,5 @@ export function largeValue(
         add(text(buffer, start, end), bytes);
       });
   });
-  return { type: rdbType[type], version: 0, head: [encodeLength(length)], pieces };
+  return { type: rdbType[type], version: 0, head: [encodeLength(length)], chunks };
 }

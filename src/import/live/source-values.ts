@@ -15,10 +15,10 @@ import { isForeignPayload } from "../rdb/foreign.ts";
 import { corrupted, RdbInput } from "../rdb/input.ts";
 import { RdbLoader } from "../rdb/loader.ts";
 import { marker } from "../rdb/scanner.ts";
-import { type StreamPlace, streamPlaceIn } from "./source.ts";
+import { type StreamPosition, streamPositionIn } from "./source.ts";
 import { placeOf, type SuspectKeys } from "./suspect-keys.ts";
 
-export interface Original extends StreamPlace {
+export interface SourceValue extends StreamPosition {
   readonly suspectKey: string;
   /** Null if the source does not have the key. */
   readonly payload: Buffer | null;
@@ -26,7 +26,7 @@ export interface Original extends StreamPlace {
   readonly expireAt: bigint;
 }
 
-function originalOf(suspectKey: string, replies: readonly Value[]): Original {
+function sourceValueOf(suspectKey: string, replies: readonly Value[]): SourceValue {
   const refusal = replies.flat().find((reply) => reply instanceof ReplyError);
   // This is not IMPORT_SOURCE_FAILED, which the import would retry.
   if (refusal !== undefined) throw new StrongroomError("IMPORT_DUMP_REFUSED", replyText(refusal));
@@ -38,14 +38,14 @@ function originalOf(suspectKey: string, replies: readonly Value[]): Original {
     throw corrupted("invalid reply to DUMP");
   const given = BigInt(String(time));
   const expireAt = given < 0n ? given : given + BigInt(nowMs);
-  return { ...streamPlaceIn(String(info)), suspectKey, payload, expireAt };
+  return { ...streamPositionIn(String(info)), suspectKey, payload, expireAt };
 }
 
 /** The results are ordered by position. @throws IMPORT_SOURCE_FAILED, IMPORT_DUMP_REFUSED. */
-export async function readOriginals(
+export async function readSourceValues(
   source: RedisClient,
   suspectKeys: SuspectKeys,
-): Promise<Original[]> {
+): Promise<SourceValue[]> {
   const [probe] = await source.exchange([["PEXPIRETIME", ""]]);
   // Redis 6 reports only the remaining time.
   const isOld = probe instanceof ReplyError && probe.message.includes("unknown command");
@@ -55,13 +55,13 @@ export async function readOriginals(
     const time = isOld ? [["PTTL", key], ["TIME"]] : [["PEXPIRETIME", key]];
     const inner = [["INFO", "replication"], ["DUMP", key], ...time];
     const commands = [["SELECT", `${database}`], ["MULTI"], ...inner, ["EXEC"]];
-    return originalOf(suspectKey, await source.exchange(commands));
+    return sourceValueOf(suspectKey, await source.exchange(commands));
   });
   return Promise.all(reads);
 }
 
 /** The commands that make the target's key equal to the source's. */
-export async function commandsFor(original: Original, findings: Findings): Promise<Word[][]> {
+export async function commandsFor(original: SourceValue, findings: Findings): Promise<Word[][]> {
   const { suspectKey, payload, expireAt } = original;
   const { database, key } = placeOf(suspectKey);
   const commands: Word[][] = [["UNLINK", Buffer.from(key)]];
@@ -81,7 +81,7 @@ export async function commandsFor(original: Original, findings: Findings): Promi
     from: { database, version: versionIn(payload) },
     findings,
     databaseCount: database + 1,
-    movesExpiries: true,
+    shiftsExpiries: true,
     takes: () => true,
     select: async () => {},
     loaded: () => null,
