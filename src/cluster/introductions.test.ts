@@ -1,8 +1,11 @@
 // Goal: a new group learns the newest peer key of every other group, even if it is unreachable at
 // first.
+
 import { expect, test } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
 import { ManualTime } from "../platform/testing/manual-time.ts";
+import { StateHolder } from "../replica/api/replica-state.ts";
+import { ReplicaJobs } from "../replica/jobs.ts";
 import { readGroupList } from "../state/keyspace/slots/group-list.ts";
 import { SlotState } from "../state/keyspace/slots/state.ts";
 import type { RowChange } from "../state/keyspace/stored-rows.ts";
@@ -20,10 +23,14 @@ test("introductions: a group gets the list of the others once it is reachable", 
       return true;
     },
   };
-  const introductions = new Introductions(() => side as GroupSide, time.clock);
+  const state = new StateHolder();
+  state.change({ kind: "serve" });
+  const jobs = new ReplicaJobs({ clock: time.clock, alarm: () => {} }, state);
   const known = new Map([0, 1, 2].map((n) => [n, { cluster: `${n}`.repeat(32), floor: 5001 + n }]));
+  const sideOf = () => side as GroupSide;
+  new Introductions({ jobs, sideOf, known: () => known, mayTell: () => true }).add(2);
   for (let second = 0; second < 2; second++) {
-    introductions.tick([2], () => known);
+    jobs.tick();
     await time.advance(1000);
   }
   const floors = [...readGroupList(rows)].map(([group, { floor }]) => `${group} ${floor}`);
