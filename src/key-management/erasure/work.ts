@@ -2,8 +2,8 @@
  * The jobs that drive erasure, which removes deleted data from every file and backup and then
  * certifies that. This file is the entry point of the folder. See docs/operations/erasure.md.
  *
- * `operations.ts` accepts a request, and `marks.ts` replaces its prefixes with MACs. The leader then
- * takes the erasure through these states, with one job for each step:
+ * `operations.ts` accepts a request, and `marks.ts` replaces its prefixes with MACs. The leader
+ * then takes the erasure through these states, with one job for each step:
  * - `deleting`: `deletion.ts` shares it with all groups, and `search.ts` deletes the matching keys.
  * - `confirming`: it waits until every group has finished and a base backup lists the erasure.
  * - `deleted`, `erasing`: when `schedule.ts` says so, `cycle.ts` re-encrypts all live data and
@@ -13,9 +13,9 @@
  * Every node watches the deadline, because the leader may lack the setting, or there may be no
  * leader. `restored.ts` reapplies erasures after a restore.
  *
- * Lifetimes: an erasure, a search and a cycle are replicated rows (`replica/shared/erasure-rows.ts`),
- * so they survive restarts and failovers. A job's run ends with the leadership, and keeps nothing in
- * memory that the next leader needs.
+ * Lifetimes: erasures, searches and cycles are replicated rows, so they survive restarts and
+ * failovers (see `replica/shared/erasure-rows.ts`). A job's run ends with the leadership, and keeps
+ * nothing in memory that the next leader needs.
  *
  * Invariants:
  * - Every step is idempotent, and changes a row only if the row still has the expected content.
