@@ -412,7 +412,7 @@ test("membership: a node that was off while its key was retired gets a new store
   }
   await expect(leader.node.keys.retire(fresh(), 1)).rejects.toMatchObject({
     code: "KEY_NODE_DOWN",
-    message: expect.stringMatching(/node c, last at c:6379/),
+    message: expect.stringMatching(/node c, last seen at c:6379/),
   });
   await leader.node.cluster?.remove("c");
   // The log keeps all entries, so the removal of the old wrapped keys does not end.

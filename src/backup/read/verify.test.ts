@@ -62,7 +62,7 @@ test("authentic records of two writers are not joined", async () => {
   const base = await rig.planned({}, async ([{ overview }]) => overview.head.content.base);
   await rig.reseal(name, base);
   expect((await verify()).problems).toMatchObject([{ object: recordName(name, base) }]);
-  await expect(rig.restore()).rejects.toThrow(/BACKUP_OBJECT_.*follows another record/);
+  await expect(rig.restore()).rejects.toThrow(/BACKUP_OBJECT_.*follows a different record/);
 });
 
 test("added folders are mistaken for neither groups nor timelines", async () => {

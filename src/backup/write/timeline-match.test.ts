@@ -65,14 +65,14 @@ test("backup: a head record that does not match the node's history is not contin
     content: { ...head.content, ...fields },
   });
   const changes: Record<string, (head: OpenedRecord) => OpenedRecord> = {
-    "and the log ends at": contentWith({ lastIndex: 1000 }),
+    "but the log ends at": contentWith({ lastIndex: 1000 }),
     "another copy of the data": (head) =>
       contentWith({ usedWriterEpoch: head.header.number })(head),
     "another database": (head) => ({
       ...head,
       header: { ...head.header, database: Buffer.alloc(16) },
     }),
-    "has other entries": contentWith({ logDigest: Buffer.alloc(32) }),
+    "has different entries": contentWith({ logDigest: Buffer.alloc(32) }),
   };
   for (const [reason, change] of Object.entries(changes)) {
     const objects = new MemoryObjects(new Map(destination.objects));
