@@ -7,8 +7,8 @@
 import { StrongroomError } from "../base/errors.ts";
 import type { Origin } from "../formats/backup/content.ts";
 import { writeRows } from "../replica/propose/own-write.ts";
-import type { Replica } from "../replica/replica.ts";
 import { backupRows } from "../state/commands/server/backup-rows.ts";
+import type { BackupReplica } from "./backup-replica.ts";
 
 const name = "timeline";
 const originName = "origin";
@@ -24,7 +24,7 @@ export type TimelineRow =
   | "new"
   | { readonly timeline: string; readonly writerEpoch: number };
 
-type Group = Pick<Replica, "databases" | "proposer">;
+type Group = Pick<BackupReplica, "databases" | "proposer">;
 
 export function readTimelineRow({ databases }: Pick<Group, "databases">): TimelineRow {
   const text = databases.backup.all.get(name) ?? "none";

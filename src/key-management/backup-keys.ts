@@ -3,13 +3,15 @@
  * files. It must not lose its last KEK, and it keeps a retired key alive until it is pruned.
  * @module
  */
+
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import type { KekProvider } from "../crypto/kek/provider.ts";
 import type { Applied, Pruned } from "../replica/api/key-api.ts";
 import type { Replica } from "../replica/replica.ts";
+import type { KeyFiles } from "./key-files.ts";
 
 /** True if the database has written a backup, but this node does not know its destination. */
-export function hasUnknownBackup({ backup, databases, machine }: Replica): boolean {
+export function hasUnknownBackup({ backup, databases, machine }: KeyFiles): boolean {
   if (backup !== null || machine.midEntry) return false;
   return (databases.backup.all.get("timeline") ?? "new") !== "new";
 }

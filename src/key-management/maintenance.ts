@@ -4,11 +4,13 @@
  * resumes re-encryption, rotates keys by policy, and erases deleted data.
  * @module
  */
+
 import type { Replica } from "../replica/replica.ts";
 import { addErasureJobs } from "./erasure/work.ts";
 import { addKekCheckJob, reportMismatch } from "./kek-watch.ts";
 import { addRotationJobs, parsePolicy } from "./policy.ts";
 import { purgeRemovedWrappedKeys } from "./removed-wrapped-keys.ts";
+import { KeyRequests } from "./requests.ts";
 import { purgeRetiredKeys } from "./retirement.ts";
 
 /** Adds the jobs to the replica, which runs them from now on. @throws KEY_POLICY_INVALID. */
@@ -21,7 +23,7 @@ export function startKeyMaintenance(replica: Replica): void {
   addKekCheckJob(replica);
   if (state.haltedBy === null) replica.rewrites.resume();
   addPurgeJob(replica);
-  addErasureJobs(replica);
+  addErasureJobs(replica, new KeyRequests(replica));
 }
 
 /**

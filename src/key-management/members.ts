@@ -10,9 +10,9 @@ import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import { type RetryPolicy, retry } from "../base/retry.ts";
 import { durableCall } from "../replica/api/ask-positions.ts";
 import { definePeerCall, longCallMsMax } from "../replica/api/peer-call.ts";
-import type { Replica } from "../replica/replica.ts";
 import { statusCall } from "../replica/status.ts";
 import { liveOthers, type Member } from "../storage/log/cluster-log.ts";
+import type { KeyFiles } from "./key-files.ts";
 import { proofOf } from "./proof.ts";
 
 /** Gives the other nodes five seconds to catch up. */
@@ -27,22 +27,22 @@ interface Problem {
   readonly text: string;
 }
 
-function others({ cluster }: Replica): Member[] {
+function others({ cluster }: KeyFiles): Member[] {
   return cluster === null ? [] : liveOthers(cluster);
 }
 
-const statusAt = ({ node }: Replica, member: Member) => node.peers.atNode(member, statusCall);
+const statusAt = ({ node }: KeyFiles, member: Member) => node.peers.atNode(member, statusCall);
 
 /** Counts what a node's files still contain under a key. */
 export const proofCall = definePeerCall(
   "proof",
   { idempotent: true, timeoutMs: longCallMsMax },
-  (replica: Replica, keyId: number) => proofOf(replica, keyId, "files"),
+  (replica: KeyFiles, keyId: number) => proofOf(replica, keyId, "files"),
 );
 
 /** The first other node for which `problem` returns a string, or null if there is none. */
 async function firstProblem(
-  replica: Replica,
+  replica: KeyFiles,
   problem: (member: Member) => Promise<string | null>,
 ): Promise<Problem | null> {
   const ask = async (member: Member): Promise<Problem | null> => {
@@ -63,7 +63,7 @@ async function firstProblem(
  * @throws CRYPTO_KEY_UNKNOWN if this node does not hold the key; CONTROL_MEMBER_INCAPABLE if
  *   another node still does not hold it after a few seconds.
  */
-export async function requireHeld(replica: Replica, keyId: KeyId): Promise<void> {
+export async function requireHeld(replica: KeyFiles, keyId: KeyId): Promise<void> {
   const { keystore, scheduler } = replica.node;
   if (!keystore.has(keyId)) throw new StrongroomError("CRYPTO_KEY_UNKNOWN", `key ${keyId}`);
   const lacks = async (member: Member): Promise<string | null> => {
@@ -81,7 +81,7 @@ function incapable({ nodeId, text }: Problem): StrongroomError {
 }
 
 /** @throws CONTROL_MEMBER_INCAPABLE if another live node cannot encrypt. */
-export async function requireCapableMembers(replica: Replica): Promise<void> {
+export async function requireCapableMembers(replica: KeyFiles): Promise<void> {
   const incapacity = async (member: Member): Promise<string | null> =>
     (await statusAt(replica, member)).cluster?.incapable ?? null;
   const problem = await firstProblem(replica, incapacity);
@@ -94,7 +94,7 @@ export async function requireCapableMembers(replica: Replica): Promise<void> {
  * @throws CONTROL_MEMBER_INCAPABLE.
  */
 export async function requireKekAtMembers(
-  replica: Replica,
+  replica: KeyFiles,
   kekIds: readonly string[],
 ): Promise<void> {
   const lacks = async (member: Member): Promise<string | null> => {
@@ -109,7 +109,7 @@ export async function requireKekAtMembers(
 /**
  * @throws UPGRADE_REFUSED unless every node in the group is running and supports the feature level.
  */
-export async function requireLevelAtMembers(replica: Replica, level: number): Promise<void> {
+export async function requireLevelAtMembers(replica: KeyFiles, level: number): Promise<void> {
   const refuse = (detail: string): never => {
     throw new StrongroomError("UPGRADE_REFUSED", detail);
   };
@@ -126,7 +126,7 @@ export async function requireLevelAtMembers(replica: Replica, level: number): Pr
 }
 
 /** @throws KEY_NODE_DOWN if a node in the cluster is not running. */
-export async function requireAllRunning(replica: Replica): Promise<void> {
+export async function requireAllRunning(replica: KeyFiles): Promise<void> {
   const { identity, cluster } = replica.node;
   const alive = new Set([identity.id, ...others(replica).map(({ nodeId }) => nodeId)]);
   for (const { nodeId, clientAddress } of (await cluster?.root.nodes()) ?? [])
@@ -139,7 +139,7 @@ export async function requireAllRunning(replica: Replica): Promise<void> {
  * down cannot provide one, and its disk may still hold such data.
  * @throws KEY_IN_USE, KEY_NODE_DOWN.
  */
-export async function requireUnusedByMembers(replica: Replica, keyId: number): Promise<void> {
+export async function requireUnusedByMembers(replica: KeyFiles, keyId: number): Promise<void> {
   const { cluster, peers, scheduler } = replica.node;
   if (cluster === null) return;
   const left = async (member: Member): Promise<string | null> => {
@@ -165,7 +165,7 @@ export async function requireUnusedByMembers(replica: Replica, keyId: number): P
  *   ignored.
  * @throws KEY_NODE_DOWN, PEER_UNREACHABLE.
  */
-export async function appliedByMembers(replica: Replica, all: boolean): Promise<number[]> {
+export async function appliedByMembers(replica: KeyFiles, all: boolean): Promise<number[]> {
   const { cluster } = replica.node;
   if (cluster === null) return [];
   if (all) await requireAllRunning(replica);
@@ -178,7 +178,7 @@ export async function appliedByMembers(replica: Replica, all: boolean): Promise<
 }
 
 /** Flushes everything that has been applied to the stores of all live nodes. */
-export async function flushMembers(replica: Replica): Promise<void> {
+export async function flushMembers(replica: KeyFiles): Promise<void> {
   const { peers } = replica.node;
   await Promise.all(others(replica).map((member) => peers.atNode(member, durableCall)));
 }

@@ -72,7 +72,7 @@ type Rewriting = Pick<
   "startRewrite" | "pauseRewrite" | "resumeRewrite" | "throttleRewrite" | "cancelRewrite"
 >;
 
-function rewriting(requests: KeyRequests): Rewriting {
+export function rewriting(requests: KeyRequests): Rewriting {
   const { rewrites } = requests.replica;
   const run = (
     ask: { readonly request: RequestId; readonly kind: RequestKind; readonly keyId: number },

@@ -16,8 +16,8 @@ import { decodeKeyChange } from "../formats/codec/key-change.ts";
 import { entryHeaderBytes, entryHeaderIn } from "../formats/codec/log-entry.ts";
 import type { Proof, ProofCount } from "../replica/api/key-api.ts";
 import { evidenceOf } from "../replica/keystate/key-usage.ts";
-import type { Replica } from "../replica/replica.ts";
 import { hasUnknownBackup } from "./backup-keys.ts";
+import type { KeyFiles } from "./key-files.ts";
 
 const domain = "strongroom/1/proof\0";
 /** The kind of MAC key that signs a proof. */
@@ -30,7 +30,7 @@ const unknownBackup = "the backup that the database wrote earlier: this node run
  * Counts the data that is left under a key, and signs the counts.
  * @throws CONTROL_KEY_UNKNOWN, CONTROL_NOT_BOOTSTRAPPED.
  */
-export async function proofOf(replica: Replica, keyId: number, scope?: "files"): Promise<Proof> {
+export async function proofOf(replica: KeyFiles, keyId: number, scope?: "files"): Promise<Proof> {
   const { macs, keeper, clock } = replica.node;
   const { control } = replica;
   if (!control.keys.has(keyId) && keyId !== 0)
@@ -93,7 +93,7 @@ export function verifyProof(proof: Proof, macs: MacSource): void {
 }
 
 /** Counts the key's wrapped copies in every location that may hold one. */
-async function wrapSurfaces(replica: Replica, keyId: number): Promise<ProofCount[]> {
+async function wrapSurfaces(replica: KeyFiles, keyId: number): Promise<ProofCount[]> {
   const { keeper, keystore } = replica.node;
   const { store } = replica;
   const name = keyringKey(keyId);
@@ -121,7 +121,10 @@ function count(
   return { surface, count: wrappedKeys.length, bytes, files: [] };
 }
 
-async function wrappedKeysInLog({ log }: Replica, keyId: number): Promise<{ bytes: Uint8Array }[]> {
+async function wrappedKeysInLog(
+  { log }: KeyFiles,
+  keyId: number,
+): Promise<{ bytes: Uint8Array }[]> {
   const found: { bytes: Uint8Array }[] = [];
   for await (const { entry } of log.follow(log.first, log.last)) {
     if (entryHeaderIn(entry)?.keyId !== 0) continue;

@@ -13,7 +13,7 @@ import type { KeyRow } from "../control/state.ts";
 import type { Applied, RequestId } from "../replica/api/key-api.ts";
 import { evidenceOf } from "../replica/keystate/key-usage.ts";
 import { type ClearingDeps, purgeLog, purgeWrappedKeys } from "../replica/keystate/purge.ts";
-import type { Replica } from "../replica/replica.ts";
+import type { KeyFiles } from "./key-files.ts";
 import { flushMembers, requireUnusedByMembers } from "./members.ts";
 import { doneBefore, type KeyRequests } from "./requests.ts";
 
@@ -68,7 +68,7 @@ export async function retire(
   return applied;
 }
 
-function checkRetirable({ control }: Replica, keyId: number): KeyRow {
+function checkRetirable({ control }: KeyFiles, keyId: number): KeyRow {
   const row = control.keys.get(keyId);
   if (row === undefined) throw new StrongroomError("CONTROL_KEY_UNKNOWN", `key ${keyId}`);
   if (row.state === "active") throw new StrongroomError("CONTROL_KEY_ACTIVE", `key ${keyId}`);
@@ -89,7 +89,7 @@ async function prepare(requests: KeyRequests, request: Buffer, row: KeyRow): Pro
 }
 
 /** @throws KEY_IN_USE. */
-async function requireNothingLeft(replica: Replica, keyId: number): Promise<void> {
+async function requireNothingLeft(replica: KeyFiles, keyId: number): Promise<void> {
   const find = async () =>
     (await evidenceOf(replica, keyId)).surfaces.filter(({ count }) => count > 0);
   let left = await find();
@@ -111,7 +111,7 @@ async function requireNothingLeft(replica: Replica, keyId: number): Promise<void
 /**
  * Completes an interrupted purge by removing the wrapped copies of retired keys from older files.
  */
-export async function purgeRetiredKeys(replica: Replica): Promise<void> {
+export async function purgeRetiredKeys(replica: KeyFiles): Promise<void> {
   const { control, store } = replica;
   const retired = [...control.keys.values()].filter((row) => row.state === "retired");
   if (retired.length === 0) return;
@@ -127,7 +127,7 @@ export async function purgeRetiredKeys(replica: Replica): Promise<void> {
     );
 }
 
-export function clearing(replica: Replica): ClearingDeps {
+export function clearing(replica: KeyFiles): ClearingDeps {
   const { scheduler } = replica.node;
   const { store, log } = replica;
   const flush = async (): Promise<void> => {

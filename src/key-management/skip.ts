@@ -78,7 +78,7 @@ export async function skipAtStart(replica: Replica): Promise<void> {
   const reason = "--skip-entry";
   const stamp = { ...noStamp, timeMs: clock.nowMs() };
   await append(replica, checkSkip(replica, index, reason), index, reason, stamp);
-  skipping.index = 0;
+  skipping.clear();
 }
 
 function refuse(why: string): never {
@@ -186,7 +186,7 @@ async function skipInCluster(replica: Replica, index: number, reason: string): P
       throw new StrongroomError("KEY_SKIP_REFUSED", "the log has changed: run the command again");
     alarm("entry-skipped", `entry ${index} and all later ones: ${reason}`);
   }
-  replica.node.skipping.index = 0;
+  replica.node.skipping.clear();
   await replica.clusterRole.reopen();
   return { appliedIndex: index, changed: true };
 }

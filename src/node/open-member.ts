@@ -27,7 +27,7 @@ import type { ClusterLog, Member } from "../storage/log/cluster-log.ts";
 import { type Close, closeAll } from "./checks.ts";
 import { SharedDocument } from "./group-document.ts";
 import { joinLog } from "./open-group.ts";
-import { replicaCalls } from "./peer-calls.ts";
+import { serveReplicaCalls } from "./peer-calls.ts";
 
 /**
  * Number of failure timeouts after which a terminated process of this node no longer appears alive.
@@ -179,7 +179,7 @@ export class MemberOpening {
   private async connect(replica: Replica, waiting: Waiting): Promise<void> {
     const { view } = this;
     const { node } = replica;
-    node.peers.serve(replica, replicaCalls);
+    serveReplicaCalls(replica);
     if (view.service !== null) {
       Object.assign(view.service, { replica, waiting });
       return;

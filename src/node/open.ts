@@ -158,6 +158,12 @@ export function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
   const alarmCounts = new AlarmCounts(audit, deps.alarm);
   const disk = deps.disk ?? new NodeDisk();
   const observers = new Observers(alarmCounts.alarm);
+  const skipping = {
+    index: options.skipEntry ?? 0,
+    clear(): void {
+      skipping.index = 0;
+    },
+  };
   return {
     options,
     build: deps.build ?? thisBuild,
@@ -180,7 +186,7 @@ export function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
     cluster: deps.cluster ?? null,
     peers: deps.cluster?.peers ?? new Peers({ clock, scheduler }, null),
     stopping: deps.stopping ?? (() => false),
-    skipping: { index: options.skipEntry ?? 0 },
+    skipping,
     progress: new ProgressFile(),
     watchdog: deps.watchdog ?? null,
     replaying: deps.replaying ?? (() => {}),

@@ -3,15 +3,19 @@
  * group, so each handler checks that the replica is in the state that it requires.
  * @module
  */
+
 import { probeKeyringCall } from "../cluster/doctor/examination.ts";
 import { keyCalls } from "../cluster/key-forwarding.ts";
 import { registerWriterCall } from "../cluster/storage-registration.ts";
 import { changeUsersCall, leaveCall } from "../cluster/view.ts";
+import { rewriteCall } from "../key-management/erasure/node-steps.ts";
 import { erasureCalls } from "../key-management/erasure/operations.ts";
 import { proofCall } from "../key-management/members.ts";
+import { KeyRequests } from "../key-management/requests.ts";
+import type { Replica } from "../replica/replica.ts";
 import { statusCall } from "../replica/status.ts";
 
-export const replicaCalls = [
+const replicaCalls = [
   statusCall,
   registerWriterCall,
   changeUsersCall,
@@ -21,3 +25,10 @@ export const replicaCalls = [
   ...keyCalls,
   ...erasureCalls,
 ];
+
+/** Answers these calls from this replica, in place of any earlier one. */
+export function serveReplicaCalls(replica: Replica): void {
+  const { peers } = replica.node;
+  peers.serve(replica, replicaCalls);
+  peers.serve(new KeyRequests(replica), [rewriteCall]);
+}

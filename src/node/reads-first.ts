@@ -4,9 +4,11 @@
  * all writes, and completes its startup as soon as there is space.
  * @module
  */
+
 import { readTimelineRow } from "../backup/timeline-row.ts";
 import { BackupWriter } from "../backup/write/writer.ts";
 import type { Membership } from "../cluster/membership.ts";
+import { listedErasures } from "../key-management/erasure/backups.ts";
 import { startKeyMaintenance } from "../key-management/maintenance.ts";
 import type { Replica } from "../replica/replica.ts";
 import { prepareScripts } from "../replica/scripts.ts";
@@ -26,7 +28,8 @@ export function beginServing(replica: Replica, membership: Membership | null): C
   const { destination, watchdog } = replica.node;
   // A member has been serving since it began to follow the log.
   if (membership === null) replica.role.serve();
-  const backup = destination === null ? null : new BackupWriter(replica, destination);
+  const erasures = (): Buffer[] => listedErasures(replica);
+  const backup = destination === null ? null : new BackupWriter(replica, destination, erasures);
   if (backup !== null) replica.attachBackup(backup);
   if (backup === null && typeof readTimelineRow(replica) === "object")
     replica.node.alarm("backup-missing", "the old backup is unchanged; --backup continues it");

@@ -26,7 +26,7 @@ import type { Replica } from "../replica/replica.ts";
 import { statusOf } from "../replica/status.ts";
 import { type Close, closeAll } from "./checks.ts";
 import type { Joined, MemberOpening } from "./open-member.ts";
-import { replicaCalls } from "./peer-calls.ts";
+import { serveReplicaCalls } from "./peer-calls.ts";
 import { beginServing, completeLater } from "./reads-first.ts";
 
 /** A node in this process. */
@@ -123,7 +123,7 @@ export class ServingNode implements StrongroomNode {
     this.use(group);
     this.keys = member === null ? keyOperations(group) : forwardedKeyOperations(() => this.replica);
     // A member of a cluster has registered them before it joined.
-    if (member === null) node.peers.serve(group, replicaCalls);
+    if (member === null) serveReplicaCalls(group);
     if (member?.membership === null) {
       this.joined = member.entering.then((next) => this.serve(next.replica, next.membership));
       this.rejoining = this.joined.catch(() => {});

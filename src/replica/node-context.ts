@@ -63,7 +63,7 @@ export interface NodeSystem {
   /** True once the node has been asked to stop, even during startup. */
   readonly stopping: () => boolean;
   /** The index given by `--skip-entry` until that entry is skipped; otherwise 0. */
-  readonly skipping: { index: number };
+  readonly skipping: { readonly index: number; clear(): void };
   /** Records the node's position in the log for the next start. */
   readonly progress: ProgressFile;
   /** Null if the node must not terminate the process. */

@@ -4,7 +4,7 @@
  * collection.
  * @module
  */
-import type { Replica } from "../../replica/replica.ts";
+
 import { Args } from "../../state/commands/args.ts";
 import { look } from "../../state/commands/look.ts";
 import { payloadOf } from "../../state/commands/rdb/dumping.ts";
@@ -18,6 +18,7 @@ import type { Database } from "../../state/keyspace/api.ts";
 import { openPaged } from "../../state/keyspace/slots/collection-copy.ts";
 import type { SlotTable } from "../../state/keyspace/slots/state.ts";
 import { discardReply } from "../../state/machine/discard.ts";
+import type { BackupReplica } from "../backup-replica.ts";
 import { chunkBytes, largeValue } from "./rdb-chunks.ts";
 
 export const rdbOpcode = { expiryMs: 252, database: 254, end: 255 } as const;
@@ -30,7 +31,7 @@ export interface RdbSink {
 }
 
 export interface ExportedState {
-  readonly replica: Replica;
+  readonly replica: BackupReplica;
   /** Keys that have expired by this time are omitted. */
   readonly timeMs: number;
   /** A group may also hold keys in slots that are being migrated, or have been. */
@@ -126,7 +127,7 @@ function read<T>({ replica, timeMs }: ExportedState, work: () => T): T {
   let outcome = null as { value: T } | { error: unknown } | null;
   // The engine would turn an exception into an error reply.
   const spec = look(() => {
-    replica.databases.nowMs = timeMs;
+    replica.databases.readAt(timeMs);
     try {
       outcome = { value: work() };
     } catch (error) {

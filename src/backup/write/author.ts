@@ -6,7 +6,7 @@
 import { firstGeneration } from "../../control/document.ts";
 import type { Author } from "../../formats/backup/content.ts";
 import type { TimelineName } from "../../formats/backup/names.ts";
-import type { Replica } from "../../replica/replica.ts";
+import type { BackupReplica } from "../backup-replica.ts";
 import { activityOf, describeTimeline, idleMsMax } from "../read/authorship.ts";
 import { readOrigin } from "../timeline-row.ts";
 import {
@@ -20,7 +20,7 @@ import {
 /** A running writer's newest record is younger than this, allowing for clock skew. */
 const freshMsMax = idleMsMax + 5000;
 
-export function authorOf(replica: Replica): Author {
+export function authorOf(replica: BackupReplica): Author {
   const { identity, host, disk, options, keeper } = replica.node;
   const { historyId, generation } = keeper.document;
   return {
@@ -41,7 +41,7 @@ export interface OtherWriter {
 
 /** @returns null if this directory wrote the head, or if its writer has stopped. */
 export async function otherWriter(
-  replica: Replica,
+  replica: BackupReplica,
   reader: Reader,
   head: ReadRecord,
 ): Promise<OtherWriter | null> {
@@ -62,7 +62,7 @@ export async function otherWriter(
  * shows that the recovered node is a clone in another etcd, and that its original is still running.
  * @returns a description of the timeline, or null if it has no such head.
  */
-export async function originalOfClone(replica: Replica, reader: Reader, head: ReadRecord) {
+export async function originalOfClone(replica: BackupReplica, reader: Reader, head: ReadRecord) {
   const { clock, keeper, options } = replica.node;
   const { generation } = keeper.document;
   const nowMs = clock.nowMs();

@@ -10,7 +10,7 @@ import { exponentialBackoff, type RetryPolicy, retry } from "../../base/retry.ts
 import type { Signal } from "../../base/signal.ts";
 import { abortable } from "../../base/timeout.ts";
 import type { ObjectStore } from "../../platform/objects/objects.ts";
-import type { Replica } from "../../replica/replica.ts";
+import type { BackupReplica } from "../backup-replica.ts";
 import type { Capture } from "./capture.ts";
 import { wallTimeOf } from "./wall-time.ts";
 import type { Reader } from "./writer-epochs.ts";
@@ -30,7 +30,7 @@ export function firstError(jobs: readonly Job[], ms = 0): Error | null {
 
 /** The parts that exist for as long as the replica is serving. */
 export interface BackupContext {
-  readonly replica: Replica;
+  readonly replica: BackupReplica;
   readonly objects: ObjectStore;
   readonly group: number;
   readonly capture: Capture;

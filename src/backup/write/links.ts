@@ -9,9 +9,9 @@ import { removeFolder } from "../../cluster/snapshot/send.ts";
 import { controlTables, keyringKey } from "../../control/records.ts";
 import type { Point } from "../../formats/backup/content.ts";
 import { folders } from "../../replica/api/data-directory.ts";
-import type { Replica } from "../../replica/replica.ts";
 import { manifestPath, segmentPath } from "../../storage/store/segments/format/file-names.ts";
 import { type ManifestSegment, readState } from "../../storage/store/segments/format/manifest.ts";
+import type { BackupReplica } from "../backup-replica.ts";
 import type { Scope } from "./context.ts";
 import { wallTimeOf } from "./wall-time.ts";
 
@@ -30,7 +30,7 @@ export interface LinkedState extends Point {
  * After each entry, records the values that a base backup stores. The flush determines which are
  * used.
  */
-function watchRows(replica: Replica) {
+function watchRows(replica: BackupReplica) {
   const { engine, machine, control } = replica;
   const seen: { index: number; text: string; slotRows: SlotRows; featureLevel: number }[] = [];
   const note = (): void => {
@@ -46,7 +46,7 @@ function watchRows(replica: Replica) {
 }
 
 /** True while old control records still contain wrapped copies of a retired key. */
-export function holdsRetiredWrappedKeys({ control, store }: Replica): boolean {
+export function holdsRetiredWrappedKeys({ control, store }: BackupReplica): boolean {
   const retired = [...control.keys.values()].filter(({ state }) => state === "retired");
   const rows = retired.map(({ id }) => ({ table: controlTables.keyring, key: keyringKey(id) }));
   return rows.length > 0 && store.compactor.olderControls(rows).length > 0;
@@ -55,11 +55,11 @@ export function holdsRetiredWrappedKeys({ control, store }: Replica): boolean {
 let attempts = 0;
 
 export class Links {
-  private readonly replica: Replica;
+  private readonly replica: BackupReplica;
   private readonly parent: string;
   private readonly directory: string;
 
-  constructor(replica: Replica) {
+  constructor(replica: BackupReplica) {
     this.replica = replica;
     this.parent = `${replica.node.options.dataDir}/${folders.snapshot}`;
     this.directory = `${this.parent}/backup-${++attempts}`;

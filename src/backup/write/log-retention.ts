@@ -7,7 +7,7 @@
  */
 import type { LogIndex } from "../../base/brand.ts";
 import { StrongroomError } from "../../base/errors.ts";
-import type { Replica } from "../../replica/replica.ts";
+import type { BackupReplica } from "../backup-replica.ts";
 import type { Capture } from "./capture.ts";
 
 const retentionBytesDefault = 2 ** 30;
@@ -26,7 +26,7 @@ export interface Mark {
 
 export class LogRetention {
   readonly bytesMax: number;
-  private readonly replica: Replica;
+  private readonly replica: BackupReplica;
   private readonly capture: Capture;
   /** Everything before this point has been uploaded. */
   private shippedTo: Mark;
@@ -37,7 +37,7 @@ export class LogRetention {
   private releasedTo = 0;
   private keptFrom = 0;
 
-  constructor(replica: Replica, capture: Capture) {
+  constructor(replica: BackupReplica, capture: Capture) {
     const { node, cluster, log } = replica;
     this.replica = replica;
     this.capture = capture;

@@ -11,7 +11,7 @@ import type { Progress } from "../../formats/backup/content.ts";
 import type { TimelineName } from "../../formats/backup/names.ts";
 import { sessionIdOf } from "../../formats/codec/registration.ts";
 import { within } from "../../platform/objects/objects.ts";
-import type { Replica } from "../../replica/replica.ts";
+import type { BackupReplica } from "../backup-replica.ts";
 import { timelinesOf } from "../read/listing.ts";
 import { readTimelineRow } from "../timeline-row.ts";
 import { answerMsMax, groupOf } from "./start.ts";
@@ -20,7 +20,7 @@ import { isUnreadable, type Reader, readAuthor, readHead } from "./writer-epochs
 const unchecked = (why: string) => new StrongroomError("RECOVERY_BACKUP_UNCHECKED", why);
 
 /** True if the node has applied the last entry of a record, and therefore all earlier entries. */
-function hasApplied(replica: Replica, { lastIndex, logDigest, sessions }: Progress): boolean {
+function hasApplied(replica: BackupReplica, { lastIndex, logDigest, sessions }: Progress): boolean {
   const { machine, control } = replica;
   if (lastIndex === machine.appliedIndex) return equalBytes(logDigest, control.logDigest);
   const ids = sessions.map(({ salt }) => sessionIdOf(salt, control.deps.sha256));
@@ -31,7 +31,7 @@ function hasApplied(replica: Replica, { lastIndex, logDigest, sessions }: Progre
  * The group may have started a timeline while this node was down, so other timelines count too. The
  * exceptions are timelines of copies, and those that an earlier recovery abandoned.
  */
-async function compare(replica: Replica, reader: Reader, name: TimelineName, isOwn: boolean) {
+async function compare(replica: BackupReplica, reader: Reader, name: TimelineName, isOwn: boolean) {
   const head = await readHead(reader, name);
   if (head === null || !equalBytes(head.header.database, replica.place.cluster)) return;
   if (hasApplied(replica, head.content)) return;
@@ -47,7 +47,11 @@ async function compare(replica: Replica, reader: Reader, name: TimelineName, isO
 }
 
 /** @param own - The last timeline that was written from this node's data. */
-async function compareAll(replica: Replica, reader: Reader, own: string | null): Promise<void> {
+async function compareAll(
+  replica: BackupReplica,
+  reader: Reader,
+  own: string | null,
+): Promise<void> {
   const names = await timelinesOf(reader, groupOf(replica.node));
   for (const name of names) {
     const isOwn = name.timeline === own;
@@ -61,7 +65,7 @@ async function compareAll(replica: Replica, reader: Reader, own: string | null):
 }
 
 /** @throws RECOVERY_BACKUP_AHEAD, RECOVERY_BACKUP_UNCHECKED. */
-export async function requireNoNewerBackup(replica: Replica): Promise<void> {
+export async function requireNoNewerBackup(replica: BackupReplica): Promise<void> {
   const { destination: objects, primitives, kekSet, identity } = replica.node;
   const row = readTimelineRow(replica);
   const own = typeof row === "object" && row.writerEpoch > 0 ? row.timeline : null;

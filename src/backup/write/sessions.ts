@@ -11,7 +11,7 @@ import { type EntryHeader, entryHeaderBytes } from "../../formats/codec/log-entr
 import { node16Of, type Registration, sessionIdOf } from "../../formats/codec/registration.ts";
 import { entryTextAt, LogOpener } from "../../formats/sealed/log.ts";
 import { logPrefix } from "../../formats/sealed/place.ts";
-import type { Replica } from "../../replica/replica.ts";
+import type { BackupReplica } from "../backup-replica.ts";
 import { wallTimeOf } from "./wall-time.ts";
 
 /** The maximum number of sessions that a record passes on to the next one. */
@@ -42,7 +42,7 @@ export function factsOf(entry: Buffer): ControlFacts {
   }
 }
 
-function registrationOf({ control }: Replica, session: bigint): Registration | undefined {
+function registrationOf({ control }: BackupReplica, session: bigint): Registration | undefined {
   const found = control.sessions.get(session);
   const writer = found === undefined ? null : control.writer(found.dek, found.node16);
   if (found === undefined || writer === null) return undefined;
@@ -50,14 +50,14 @@ function registrationOf({ control }: Replica, session: bigint): Registration | u
 }
 
 /** The sessions that the next entry after the applied one may belong to. */
-export function openSessions(group: Replica): Registration[] {
+export function openSessions(group: BackupReplica): Registration[] {
   const open = [...group.control.current.values()].slice(-carriedMax);
   return open.flatMap(({ session }) => registrationOf(group, session) ?? []);
 }
 
 /** The sessions of one record. */
 export class Sessions {
-  private readonly group: Replica;
+  private readonly group: BackupReplica;
   private readonly listed = new Map<bigint, Registration>();
   /** The sessions that later entries may use. */
   private later: bigint[] = [];
@@ -65,7 +65,7 @@ export class Sessions {
   private opener: { readonly session: bigint; readonly opener: LogOpener } | null = null;
 
   /** @param known - The sessions of the previous record. */
-  constructor(group: Replica, known: readonly Registration[]) {
+  constructor(group: BackupReplica, known: readonly Registration[]) {
     this.group = group;
     this.open(known);
   }

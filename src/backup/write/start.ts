@@ -10,7 +10,7 @@ import { checkCreateOnce, type ObjectStore, within } from "../../platform/object
 import { openObjectStore } from "../../platform/objects/open.ts";
 import type { NodeOptions } from "../../replica/api/api.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
-import type { Replica } from "../../replica/replica.ts";
+import type { BackupReplica } from "../backup-replica.ts";
 import { headNumberOf } from "../read/listing.ts";
 import { type OtherWriter, otherWriter } from "./author.ts";
 import { pollMs, watchMs } from "./old-timelines.ts";
@@ -102,7 +102,7 @@ async function requireSilence(node: NodeSystem, { head, about }: OtherWriter): P
 /**
  * Like `requireNoTimeline`, but for a single node that has replayed its log and not written yet.
  */
-export async function requireOwnHead(replica: Replica): Promise<boolean> {
+export async function requireOwnHead(replica: BackupReplica): Promise<boolean> {
   const { node } = replica;
   let other: OtherWriter | null = null;
   const answers = await check(node, async (objects, signal) => {

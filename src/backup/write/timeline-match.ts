@@ -7,7 +7,7 @@ import type { LogIndex } from "../../base/brand.ts";
 import { equalBytes } from "../../base/bytes.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { entryHeaderIn } from "../../formats/codec/log-entry.ts";
-import type { Replica } from "../../replica/replica.ts";
+import type { BackupReplica } from "../backup-replica.ts";
 import { timelinesOf } from "../read/listing.ts";
 import { readTimelineRow } from "../timeline-row.ts";
 import { originalOfClone, otherWriter } from "./author.ts";
@@ -39,7 +39,7 @@ export async function otherTimelines(
 }
 
 /** The digest of the log up to an entry, or null if the log has been truncated past it. */
-async function digestAt({ machine, control, log }: Replica, index: number) {
+async function digestAt({ machine, control, log }: BackupReplica, index: number) {
   if (index === machine.appliedIndex) return control.logDigest;
   const next = (index + 1) as LogIndex;
   if (next < log.first) return null;
@@ -52,7 +52,7 @@ async function digestAt({ machine, control, log }: Replica, index: number) {
   return null;
 }
 
-async function compare(replica: Replica, head: ReadRecord): Promise<TimelineMatch> {
+async function compare(replica: BackupReplica, head: ReadRecord): Promise<TimelineMatch> {
   const { header, content } = head;
   const row = readTimelineRow(replica);
   const writerEpoch = typeof row === "string" ? 0 : row.writerEpoch;
@@ -72,7 +72,7 @@ async function compare(replica: Replica, head: ReadRecord): Promise<TimelineMatc
 }
 
 /** @throws DESTINATION_*, KEK_*; LOG_CLOSED. */
-export async function matchTimeline(replica: Replica, reader: Reader, group: number) {
+export async function matchTimeline(replica: BackupReplica, reader: Reader, group: number) {
   const row = readTimelineRow(replica);
   if (row === "new") return { kind: "begin", timeline: null } satisfies TimelineMatch;
   let head: ReadRecord | null = null;

@@ -4,13 +4,13 @@
  * comes back. Point-in-time recovery would then miss the writes from those seconds.
  * @module
  */
-import type { Replica } from "../../replica/replica.ts";
+import type { BackupReplica } from "../backup-replica.ts";
 
 /** A wall clock that is further behind has been set back, and would put the times out of order. */
 const aheadMsMax = 60_000;
 
 /** @param machineMs - The state machine's current time, or an earlier one. */
-export function wallTimeOf({ cluster, node }: Replica, machineMs: number): number {
+export function wallTimeOf({ cluster, node }: BackupReplica, machineMs: number): number {
   if (cluster === null) return machineMs;
   return Math.min(machineMs, Math.max(node.clock.nowMs(), machineMs - aheadMsMax));
 }

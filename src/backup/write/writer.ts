@@ -33,8 +33,8 @@ import { blockBytes } from "../../formats/files/framing.ts";
 import type { ObjectStore } from "../../platform/objects/objects.ts";
 import type { BackupStatus, GroupBackup, Leftovers } from "../../replica/api/backup-api.ts";
 import type { ProofCount, Pruned } from "../../replica/api/key-api.ts";
-import type { Replica } from "../../replica/replica.ts";
 import { readGroupList } from "../../state/keyspace/slots/group-list.ts";
+import type { BackupReplica } from "../backup-replica.ts";
 import { lastDrillMs } from "../drills.ts";
 import { readTimelineRow, writerEpochAfterRetirement } from "../timeline-row.ts";
 import { describeOther } from "./author.ts";
@@ -70,8 +70,8 @@ const drillAgeMsMax = 100;
 
 export class BackupWriter implements GroupBackup {
   readonly keepMs: number;
-  erasures: () => readonly Uint8Array[] = () => [];
-  private readonly replica: Replica;
+  readonly erasures: GroupBackup["erasures"];
+  private readonly replica: BackupReplica;
   private readonly context: BackupContext;
   private leaderBackup: LeaderBackup | null = null;
   private isStopped = false;
@@ -81,7 +81,7 @@ export class BackupWriter implements GroupBackup {
   private drill = { timeMs: 0, readMs: Number.NEGATIVE_INFINITY };
 
   /** The node calls `tick` from now on, until `stop` has resolved. */
-  constructor(replica: Replica, objects: ObjectStore) {
+  constructor(replica: BackupReplica, objects: ObjectStore, erasures: GroupBackup["erasures"]) {
     const { node, cluster, proposer, space } = replica;
     const wake = new Signal(node.scheduler);
     // Each entry of the embedded log may start a new block.
@@ -97,6 +97,7 @@ export class BackupWriter implements GroupBackup {
       destination.sharesVolume &&
       space.usage.freeBytes < freeReservesMin * space.usage.reserveBytes;
     this.replica = replica;
+    this.erasures = erasures;
     this.keepMs = node.options.backupKeepMs ?? keepMsDefault;
     this.context = {
       replica,
@@ -109,10 +110,10 @@ export class BackupWriter implements GroupBackup {
       jobs: addBackupJobs(replica.jobs, node.random, () => this.leaderBackup),
       counts: { uploadedBytes: 0, gaps: 0, rowWrites: 0 },
     };
-    proposer.tap = {
+    proposer.observe({
       sent: (batch, entry, timeMs) => capture.sent(batch, entry, wallTimeOf(replica, timeMs)),
       ended: (batch, index) => capture.ended(batch, index),
-    };
+    });
     this.tick();
   }
 
@@ -257,7 +258,7 @@ export class BackupWriter implements GroupBackup {
     this.tick();
     this.isStopped = true;
     this.endLeadership();
-    replica.proposer.tap = null;
+    replica.proposer.observe(null);
     // The last base may still have links.
     await this.context.jobs.entries.idle();
   }

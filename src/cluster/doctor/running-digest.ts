@@ -148,8 +148,7 @@ export class RunningDigest implements ChangeObserver {
   private read(work: () => void): void {
     const { engine, databases, machine } = this.replica;
     const spec = look(() => {
-      databases.counting = false;
-      databases.nowMs = machine.timeMs;
+      databases.readAt(machine.timeMs);
       work();
     });
     engine.read(spec, 0, noArgs, noReply);

@@ -6,14 +6,13 @@
  */
 import { StrongroomError } from "../../base/errors.ts";
 import type { GroupBackup } from "../../replica/api/backup-api.ts";
-import type { Replica } from "../../replica/replica.ts";
 import type {
   CycleRow,
   ErasureOrder,
   ErasureRow,
   Marks,
 } from "../../replica/shared/erasure-rows.ts";
-import { requireLeader } from "./peers.ts";
+import type { ErasureReplica } from "./erasure-replica.ts";
 
 /** An erasure in the form that is sent to other groups and listed in a base backup. */
 export interface MarkedOrder {
@@ -22,7 +21,7 @@ export interface MarkedOrder {
   readonly marks: Marks | null;
 }
 
-export function markedOrderOf({ erasures }: Replica, row: ErasureRow): MarkedOrder {
+export function markedOrderOf({ erasures }: ErasureReplica, row: ErasureRow): MarkedOrder {
   const { id, requestedMs, prefixes, urgent, now, groups } = row;
   return {
     order: { id, requestedMs, prefixes, urgent, now, groups },
@@ -31,7 +30,7 @@ export function markedOrderOf({ erasures }: Replica, row: ErasureRow): MarkedOrd
 }
 
 /** The erasures that a base backup lists, which are all those that still have their marks. */
-export function listedErasures(replica: Replica): Buffer[] {
+export function listedErasures(replica: ErasureReplica): Buffer[] {
   const marked = replica.erasures.list("erasure").map((row) => markedOrderOf(replica, row));
   return marked
     .filter(({ marks }) => marks !== null)
@@ -47,7 +46,7 @@ export const readListed = (bytes: Uint8Array): MarkedOrder =>
  * failing.
  * @throws ERASE_BLOCKED.
  */
-export function requireUploads({ backup }: Replica): void {
+export function requireUploads({ backup }: ErasureReplica): void {
   const problem = backup?.status().problem ?? "";
   if (problem !== "")
     throw new StrongroomError("ERASE_BLOCKED", `the backup is failing: ${problem}`);
@@ -56,7 +55,7 @@ export function requireUploads({ backup }: Replica): void {
 /**
  * True if an operator has requested the immediate deletion of the backups from before this cycle.
  */
-function endsRestores({ erasures }: Replica, { number }: CycleRow): boolean {
+function endsRestores({ erasures }: ErasureReplica, { number }: CycleRow): boolean {
   return erasures.list("erasure").some(({ cycle, now }) => now && cycle === number);
 }
 
@@ -64,7 +63,7 @@ function endsRestores({ erasures }: Replica, { number }: CycleRow): boolean {
  * Takes the first base backup without the erased data. @returns its time, or 0 if there is no
  * backup.
  */
-export async function takeCleanBase(replica: Replica, cycle: CycleRow): Promise<number> {
+export async function takeCleanBase(replica: ErasureReplica, cycle: CycleRow): Promise<number> {
   const { backup } = replica;
   if (backup === null) return 0;
   const base = await backup.takeBase();
@@ -73,7 +72,7 @@ export async function takeCleanBase(replica: Replica, cycle: CycleRow): Promise<
 }
 
 /** The earliest time at which the backups before a cycle's base may be deleted. */
-export function expiryMs(replica: Replica, cycle: CycleRow): number {
+export function expiryMs(replica: ErasureReplica, cycle: CycleRow): number {
   const later = replica.erasures.list("ended").filter(({ number }) => number >= cycle.number);
   if (later.some((one) => endsRestores(replica, one))) return cycle.baseMs;
   return cycle.baseMs + (replica.backup?.keepMs ?? 0);
@@ -86,11 +85,11 @@ const blocked = (detail: string): StrongroomError => new StrongroomError("ERASE_
 
 /** Decides whether the data that a cycle has erased is gone from the destination. */
 export class OldBackups {
-  private readonly replica: Replica;
+  private readonly replica: ErasureReplica;
   /** The monotonic time of the next examination. */
   private examineAtMs = 0;
 
-  constructor(replica: Replica) {
+  constructor(replica: ErasureReplica) {
     this.replica = replica;
   }
 
@@ -122,7 +121,7 @@ export class OldBackups {
   }
 
   private async examine(backup: GroupBackup, keyIds: readonly number[]) {
-    requireLeader(this.replica);
+    this.replica.state.requireLeader();
     const { timeline: own, state, problem } = backup.status();
     if (state !== "current") throw blocked(`the backup has no current base: ${problem || state}`);
     const found = await backup.leftovers(keyIds);

@@ -7,11 +7,11 @@
  */
 import { assert } from "../../base/assert.ts";
 import { Signer } from "../../crypto/signature.ts";
-import type { Replica } from "../../replica/replica.ts";
 import type { CycleRow } from "../../replica/shared/erasure-rows.ts";
 import { hasUnknownBackup } from "../backup-keys.ts";
 import type { OldBackups } from "./backups.ts";
 import { type Statement, signedBytes, signStatement } from "./certificate.ts";
+import type { ErasureReplica } from "./erasure-replica.ts";
 import { allGroups, ownGroup } from "./peers.ts";
 import { joinSlots, servedSlots } from "./slots.ts";
 import { changeRows } from "./writes.ts";
@@ -24,25 +24,25 @@ const deletedRowsMax = 200;
 const timeOf = (ms: number): string => new Date(ms).toISOString();
 
 /** Null for a database without encryption. */
-export function signerOf({ control, node }: Replica): Signer | null {
+export function signerOf({ control, node }: ErasureReplica): Signer | null {
   const key = control.active("peer");
   return key === null ? null : new Signer(node.keystore.macKey(key.id, "certificate"));
 }
 
 /** The public keys of the stored certificates, newest first. */
-export function usedPublicKeys({ erasures }: Replica): string[] {
+export function usedPublicKeys({ erasures }: ErasureReplica): string[] {
   const rows = erasures.list("certificate").sort((one, other) => other.number - one.number);
   return [...new Set(rows.map(({ text }) => (JSON.parse(text) as Statement).publicKey))];
 }
 
-export function lastCertificate({ erasures }: Replica) {
+export function lastCertificate({ erasures }: ErasureReplica) {
   const waiting = erasures.list("ended").map(({ number }) => number);
   const cycle = erasures.get("cycle");
   const next = cycle === null ? 1 : cycle.number + Number(cycle.step === "done");
   return erasures.get("certificate", Math.min(next, ...waiting) - 1);
 }
 
-function uncheckedOf(replica: Replica): string[] {
+function uncheckedOf(replica: ErasureReplica): string[] {
   const { cluster } = replica;
   return [
     ...(hasUnknownBackup(replica) ? ["the backup: the leader runs without --backup"] : []),
@@ -52,7 +52,7 @@ function uncheckedOf(replica: Replica): string[] {
   ];
 }
 
-function factsOf(replica: Replica, cycle: CycleRow): Omit<Statement, "publicKey"> {
+function factsOf(replica: ErasureReplica, cycle: CycleRow): Omit<Statement, "publicKey"> {
   const { erasures, node, backup } = replica;
   const last = erasures.get("certificate", cycle.number - 1);
   const isRetired = (id: number) =>
@@ -88,7 +88,7 @@ function factsOf(replica: Replica, cycle: CycleRow): Omit<Statement, "publicKey"
 }
 
 /** Deletes the marks that no restore needs, and the rows of old certificates and their erasures. */
-async function forgetOld(replica: Replica, newest: number): Promise<void> {
+async function forgetOld(replica: ErasureReplica, newest: number): Promise<void> {
   const { erasures } = replica;
   const isOld = (number: number): boolean => number > 0 && number <= newest - certificatesMax;
   const isUnneeded = (id: string): boolean => {
@@ -112,7 +112,7 @@ async function forgetOld(replica: Replica, newest: number): Promise<void> {
 }
 
 /** Certifies each finished cycle, once no backup contains its deleted data. */
-export async function certify(replica: Replica, backups: OldBackups): Promise<void> {
+export async function certify(replica: ErasureReplica, backups: OldBackups): Promise<void> {
   const { erasures, node } = replica;
   for (const cycle of erasures.list("ended").sort((one, other) => one.number - other.number)) {
     if (!(await backups.areGone(cycle))) return;

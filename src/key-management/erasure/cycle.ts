@@ -17,18 +17,18 @@ import { identityOf } from "../../control/planning.ts";
 import type { KeyRow } from "../../control/state.ts";
 import { type CycleStep, cycleSteps } from "../../replica/api/erasure-api.ts";
 import { purgeLog } from "../../replica/keystate/purge.ts";
-import type { Replica } from "../../replica/replica.ts";
 import type { CycleRow } from "../../replica/shared/erasure-rows.ts";
 import { Args } from "../../state/commands/args.ts";
 import { forgetEvaluated } from "../../state/commands/server/erasure.ts";
 import { leftoverRow, SlotState } from "../../state/keyspace/slots/state.ts";
 import { requireAllRunning } from "../members.ts";
-import { KeyRequests } from "../requests.ts";
+import type { KeyRequests } from "../requests.ts";
 import { clearing, retire } from "../retirement.ts";
 import { Rotation } from "../rotation.ts";
 import { requireUploads, takeCleanBase } from "./backups.ts";
+import type { ErasureReplica } from "./erasure-replica.ts";
 import { countCall, flushCall, rewriteCall } from "./node-steps.ts";
-import { atEveryNode, requireLeader } from "./peers.ts";
+import { atEveryNode } from "./peers.ts";
 import { requireEncryption } from "./schedule.ts";
 import { changeRows, write } from "./writes.ts";
 
@@ -44,7 +44,7 @@ const fullIdOf = (id: bigint): string => id.toString(16).padStart(16, "0");
  * Adds the nodes that etcd lists, and all nodes that have written under a key that is not retired.
  */
 async function withHolders(
-  replica: Replica,
+  replica: ErasureReplica,
   known: CycleRow["holders"],
 ): Promise<CycleRow["holders"]> {
   const { node, control } = replica;
@@ -58,7 +58,7 @@ async function withHolders(
 }
 
 /** Records the start of the next cycle. The previous cycle must be done. */
-export async function beginCycle(replica: Replica): Promise<void> {
+export async function beginCycle(replica: ErasureReplica): Promise<void> {
   const { erasures, node } = replica;
   requireEncryption(replica);
   const last = erasures.get("cycle");
@@ -77,7 +77,7 @@ export async function beginCycle(replica: Replica): Promise<void> {
 }
 
 /** A migration in progress may hold copies of deleted keys, and leaves its keys at the source. */
-async function awaitMoves(replica: Replica): Promise<void> {
+async function awaitMoves(replica: ErasureReplica): Promise<void> {
   const { node, engine } = replica;
   const moves = (): string[] => {
     const state = new SlotState(engine.slots.rows);
@@ -93,15 +93,16 @@ async function awaitMoves(replica: Replica): Promise<void> {
     if (node.clock.monotonicMs() > endMs)
       throw new StrongroomError("ERASE_BLOCKED", "a slot migration has not finished");
     await node.scheduler.delay(pollMs);
-    requireLeader(replica);
+    replica.state.requireLeader();
   }
 }
 
 /** Performs one step. @returns the results that later steps need. */
 type Step = (
-  replica: Replica,
+  replica: ErasureReplica,
   cycle: CycleRow,
   progressed: () => void,
+  requests: KeyRequests,
 ) => Promise<Partial<CycleRow>>;
 
 /** Deletes the data that clients can no longer read, but that is still live. */
@@ -114,7 +115,7 @@ const prepare: Step = async (replica) => {
   return { index };
 };
 
-export const lastCommitTs = ({ machine }: Replica): bigint =>
+export const lastCommitTs = ({ machine }: ErasureReplica): bigint =>
   (BigInt(machine.timeMs) << 16n) | BigInt(machine.timeLogical);
 
 /**
@@ -122,7 +123,7 @@ export const lastCommitTs = ({ machine }: Replica): bigint =>
  * @param sinceIndex - Retired keys that became active after this are included, because a backup may
  *   still hold them.
  */
-export function oldKeys({ control }: Replica, sinceIndex: number): KeyRow[] {
+export function oldKeys({ control }: ErasureReplica, sinceIndex: number): KeyRow[] {
   return [...control.keys.values()].filter(
     ({ purpose, state, activated }) =>
       (purpose === "storage" || purpose === "log") &&
@@ -147,8 +148,8 @@ const flush: Step = async (replica, cycle) => {
   };
 };
 
-const rotate: Step = async (replica, { keys }) => {
-  const rotation = new Rotation(new KeyRequests(replica));
+const rotate: Step = async (replica, { keys }, _progressed, requests) => {
+  const rotation = new Rotation(requests);
   for (const purpose of ["storage", "log"] as const)
     if (keys.includes(replica.control.active(purpose)?.id ?? 0))
       await rotation.because("erasure", purpose);
@@ -162,23 +163,22 @@ const rewrite: Step = async (replica, { keys, commitTs }, progressed) => {
   for (let polls = 1; ; polls++) {
     const left = await atEveryNode(replica, rewriteCall, { index, keys, commitTs });
     const now = { sum: left.reduce((all, one) => all + one), atMs: node.clock.monotonicMs() };
-    erasures.bytesLeft = Math.max(...left);
+    erasures.noteBytesLeft(Math.max(...left));
     if (now.sum === 0) return {};
     if (now.sum !== last.sum && last.sum >= 0) progressed();
     if (now.sum !== last.sum) last = now;
     if (now.atMs - last.atMs > stallMsMax)
       throw new StrongroomError("ERASE_BLOCKED", "re-encryption has stalled: is a disk full?");
     await node.scheduler.delay(pollBackoff(polls));
-    requireLeader(replica);
+    replica.state.requireLeader();
   }
 };
 
-const retireKeys: Step = async (replica, cycle, progressed) => {
+const retireKeys: Step = async (replica, cycle, progressed, requests) => {
   const { control, machine, node } = replica;
   const { keys, commitTs } = cycle;
-  const requests = new KeyRequests(replica);
   // A node may have received an older store since the last step.
-  await rewrite(replica, cycle, progressed);
+  await rewrite(replica, cycle, progressed, requests);
   requireUploads(replica);
   for (const keyId of keys) {
     if ((control.keys.get(keyId)?.state ?? "retired") === "retired") continue;
@@ -215,15 +215,19 @@ const steps: Record<Exclude<CycleStep, "done">, Step> = {
  * @param progressed - Called after each step, and whenever a long step makes progress.
  * @throws as `requireLeader`, and any error that blocks a step.
  */
-export async function continueCycle(replica: Replica, progressed: () => void): Promise<void> {
+export async function continueCycle(
+  replica: ErasureReplica,
+  requests: KeyRequests,
+  progressed: () => void,
+): Promise<void> {
   const { erasures } = replica;
   for (
     let cycle = erasures.get("cycle");
     cycle !== null && cycle.step !== "done";
     cycle = erasures.get("cycle")
   ) {
-    requireLeader(replica);
-    const found = await steps[cycle.step](replica, cycle, progressed);
+    replica.state.requireLeader();
+    const found = await steps[cycle.step](replica, cycle, progressed, requests);
     const next = { ...cycle, ...found, step: cycleSteps[cycleSteps.indexOf(cycle.step) + 1] };
     const ended = next.step === "done" ? [erasures.step("ended", next.number, null, next)] : [];
     await changeRows(replica, erasures.step("cycle", "", cycle, next), ...ended);

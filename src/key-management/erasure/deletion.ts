@@ -10,12 +10,12 @@
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Applied } from "../../replica/api/key-api.ts";
 import { definePeerCall } from "../../replica/api/peer-call.ts";
-import type { Replica } from "../../replica/replica.ts";
 import type { ErasureOrder, ErasureRow, Marks } from "../../replica/shared/erasure-rows.ts";
 import { hasUnknownBackup } from "../backup-keys.ts";
 import { reused } from "../requests.ts";
 import { type MarkedOrder, markedOrderOf } from "./backups.ts";
-import { allGroups, atOtherGroups, erasureStep, requireLeader } from "./peers.ts";
+import type { ErasureReplica } from "./erasure-replica.ts";
+import { allGroups, atOtherGroups, erasureStep } from "./peers.ts";
 import { requireEncryption } from "./schedule.ts";
 import { beginSearch, continueSearch, searchedMax } from "./search.ts";
 import { servedSlots, uncoveredSlots } from "./slots.ts";
@@ -26,10 +26,13 @@ import { changeRows } from "./writes.ts";
 const openMax = 10_000;
 
 /** Records an erasure, unless the group already knows it. */
-export async function record(replica: Replica, { order, marks }: MarkedOrder): Promise<boolean> {
+export async function record(
+  replica: ErasureReplica,
+  { order, marks }: MarkedOrder,
+): Promise<boolean> {
   const { erasures } = replica;
   const { id } = order;
-  requireLeader(replica);
+  replica.state.requireLeader();
   if (erasures.get("erasure", id) !== null) return false;
   const row = { ...order, state: "deleting", keys: 0, slots: "none", index: 0, cycle: 0 } as const;
   const steps = [erasures.step("erasure", id, null, row), erasures.step("marks", id, null, marks)];
@@ -37,14 +40,18 @@ export async function record(replica: Replica, { order, marks }: MarkedOrder): P
 }
 
 /** Asks a group whether it can erase. @returns its slots. */
-export const readyCall = definePeerCall("erasure.ready", erasureStep, async (replica: Replica) => {
-  requireLeader(replica);
-  requireEncryption(replica);
-  return servedSlots(replica);
-});
+export const readyCall = definePeerCall(
+  "erasure.ready",
+  erasureStep,
+  async (replica: ErasureReplica) => {
+    replica.state.requireLeader();
+    requireEncryption(replica);
+    return servedSlots(replica);
+  },
+);
 
 /** @throws ERASE_REFUSED unless all groups are ready, and every slot belongs to one of them. */
-async function requireAllSlots(replica: Replica): Promise<void> {
+async function requireAllSlots(replica: ErasureReplica): Promise<void> {
   for (let attempt = 1; ; attempt++) {
     const others = await atOtherGroups(replica, readyCall, null).catch((error) => {
       const isOfGroup = isStrongroomError(error, "ERASE_BLOCKED");
@@ -62,7 +69,7 @@ async function requireAllSlots(replica: Replica): Promise<void> {
 export const shareCall = definePeerCall(
   "erasure.share",
   erasureStep,
-  async (replica: Replica, marked: MarkedOrder) => {
+  async (replica: ErasureReplica, marked: MarkedOrder) => {
     await record(replica, marked);
     return (replica.erasures.get("erasure", marked.order.id)?.state ?? "deleting") !== "deleting";
   },
@@ -77,9 +84,9 @@ export interface EraseRequest {
 export const eraseCall = definePeerCall(
   "erasure.erase",
   erasureStep,
-  async (replica: Replica, { asked, marks }: EraseRequest): Promise<Applied> => {
+  async (replica: ErasureReplica, { asked, marks }: EraseRequest): Promise<Applied> => {
     const { erasures, node, machine } = replica;
-    requireLeader(replica);
+    replica.state.requireLeader();
     requireEncryption(replica);
     const known = erasures.get("erasure", asked.id);
     if (known !== null) {
@@ -100,12 +107,12 @@ export const eraseCall = definePeerCall(
 );
 
 /** @returns true if all other groups have deleted the keys. */
-async function share(replica: Replica, row: ErasureRow): Promise<boolean> {
+async function share(replica: ErasureReplica, row: ErasureRow): Promise<boolean> {
   return (await atOtherGroups(replica, shareCall, markedOrderOf(replica, row))).every(Boolean);
 }
 
 /** Deletes the keys of all recorded erasures in this group. @param progressed - Called often. */
-export async function deleteKeys(replica: Replica, progressed: () => void): Promise<void> {
+export async function deleteKeys(replica: ErasureReplica, progressed: () => void): Promise<void> {
   const { erasures } = replica;
   for (;;) {
     const search = erasures.get("search");
@@ -125,7 +132,7 @@ export async function deleteKeys(replica: Replica, progressed: () => void): Prom
 }
 
 /** Assigns each erasure to the next cycle, once no group or restore can bring its keys back. */
-export async function confirmDeletions(replica: Replica): Promise<void> {
+export async function confirmDeletions(replica: ErasureReplica): Promise<void> {
   const { erasures, node, backup } = replica;
   const deleted: ErasureRow[] = [];
   for (const row of erasures.list("erasure"))

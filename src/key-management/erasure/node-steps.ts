@@ -8,22 +8,23 @@
 import { StrongroomError } from "../../base/errors.ts";
 import { definePeerCall } from "../../replica/api/peer-call.ts";
 import { flushDeletions } from "../../replica/flush/deletions.ts";
-import type { Replica } from "../../replica/replica.ts";
 import type { CycleRow, NodeCounts } from "../../replica/shared/erasure-rows.ts";
-import { keyOperations } from "../operations.ts";
+import { rewriting } from "../operations.ts";
 import { proofOf } from "../proof.ts";
+import type { KeyRequests } from "../requests.ts";
 import { purgeRetiredKeys } from "../retirement.ts";
-import { erasureStep, requireServing } from "./peers.ts";
+import type { ErasureReplica } from "./erasure-replica.ts";
+import { erasureStep } from "./peers.ts";
 import { rewriteBytesPerSecond } from "./schedule.ts";
 
 const behindMsMax = 5000;
 const pollMs = 10;
 
 /** Resolves once the node has applied an entry and can write to its store. @throws PEER_BEHIND. */
-async function reach(replica: Replica, index: number): Promise<void> {
+async function reach(replica: ErasureReplica, index: number): Promise<void> {
   const { machine, storageKeys, executor, node } = replica;
   for (let waitedMs = 0; ; waitedMs += pollMs) {
-    requireServing(replica);
+    replica.state.requireHealthy();
     const isThere = machine.appliedIndex >= index && !executor.effectsPending;
     if (isThere && storageKeys.mayWrite && replica.state.isServing) return;
     if (waitedMs >= behindMsMax)
@@ -36,10 +37,10 @@ async function reach(replica: Replica, index: number): Promise<void> {
 export const flushCall = definePeerCall(
   "erasure.flush",
   erasureStep,
-  async (replica: Replica, index: number) => {
+  async (replica: ErasureReplica, index: number) => {
     await reach(replica, index);
     await flushDeletions(replica);
-    requireServing(replica);
+    replica.state.requireHealthy();
     return true;
   },
 );
@@ -48,8 +49,8 @@ export const flushCall = definePeerCall(
  * Starts re-encrypting a key's data if necessary. @returns the bytes left, which is 0 only when
  * done.
  */
-async function rewriteKey(replica: Replica, keyId: number): Promise<number> {
-  const { store, rewrites, node } = replica;
+async function rewriteKey(requests: KeyRequests, keyId: number): Promise<number> {
+  const { store, rewrites, node } = requests.replica;
   const { bytesLeft, segmentsLeft, corrupted } = store.compactor.rewriteProgress(keyId);
   const state = rewrites.info(keyId)?.state;
   if (corrupted > 0 && corrupted === segmentsLeft)
@@ -62,7 +63,7 @@ async function rewriteKey(replica: Replica, keyId: number): Promise<number> {
     throw new StrongroomError("ERASE_BLOCKED", `the re-encryption of key ${keyId} is paused`);
   if (state !== "running") {
     const request = node.random.bytes(16).toString("hex");
-    await keyOperations(replica).startRewrite(request, keyId, rewriteBytesPerSecond);
+    await rewriting(requests).startRewrite(request, keyId, rewriteBytesPerSecond);
   }
   return Math.max(bytesLeft, 1);
 }
@@ -79,13 +80,14 @@ export interface OldData extends Pick<CycleRow, "keys" | "commitTs"> {
 export const rewriteCall = definePeerCall(
   "erasure.rewrite",
   erasureStep,
-  async (replica: Replica, { index, keys, commitTs }: OldData) => {
+  async (requests: KeyRequests, { index, keys, commitTs }: OldData) => {
+    const { replica } = requests;
     const { control, store } = replica;
     await reach(replica, index);
     let bytesLeft = 0;
     // Key 0 stands for segments from before the database was encrypted.
     for (const keyId of [0, ...keys.filter((id) => control.keys.get(id)?.purpose === "storage")])
-      bytesLeft += await rewriteKey(replica, keyId);
+      bytesLeft += await rewriteKey(requests, keyId);
     if (bytesLeft > 0) return bytesLeft;
     const corrupted = store.closedSegments().filter(({ corruption }) => corruption !== null).length;
     if (corrupted > 0)
@@ -98,7 +100,7 @@ export const rewriteCall = definePeerCall(
 export const countCall = definePeerCall(
   "erasure.count",
   erasureStep,
-  async (replica: Replica, { index, keys, commitTs }: OldData): Promise<NodeCounts> => {
+  async (replica: ErasureReplica, { index, keys, commitTs }: OldData): Promise<NodeCounts> => {
     const { store, node, machine } = replica;
     await reach(replica, index);
     await purgeRetiredKeys(replica);

@@ -12,15 +12,15 @@ import type {
   ErasureStatus,
 } from "../../replica/api/erasure-api.ts";
 import { definePeerCall } from "../../replica/api/peer-call.ts";
-import type { Replica } from "../../replica/replica.ts";
 import type { ErasureRow } from "../../replica/shared/erasure-rows.ts";
 import { requestBytesOf } from "../requests.ts";
 import { expiryMs } from "./backups.ts";
 import { lastCertificate, signerOf, usedPublicKeys } from "./certify.ts";
 import { eraseCall, readyCall, shareCall } from "./deletion.ts";
+import type { ErasureReplica } from "./erasure-replica.ts";
 import { marksOf } from "./marks.ts";
-import { countCall, flushCall, rewriteCall } from "./node-steps.ts";
-import { erasureStep, ownGroup, requireLeader } from "./peers.ts";
+import { countCall, flushCall } from "./node-steps.ts";
+import { erasureStep, ownGroup } from "./peers.ts";
 import { requireEncryption } from "./schedule.ts";
 import { searchedShare } from "./search.ts";
 import { jobOf, summaryOf } from "./summary.ts";
@@ -29,14 +29,14 @@ import { remindCall } from "./work.ts";
 const listedMax = 1000;
 const prefixesMax = 10_000;
 
-function stateOf({ erasures }: Replica, { state, cycle }: ErasureRow): ErasureState {
+function stateOf({ erasures }: ErasureReplica, { state, cycle }: ErasureRow): ErasureState {
   if (state !== "deleted") return state;
   if (erasures.get("certificate", cycle) !== null) return "erased";
   if (erasures.get("ended", cycle) !== null) return "expiring";
   return erasures.get("cycle")?.number === cycle ? "erasing" : "deleted";
 }
 
-function infoOf(replica: Replica, row: ErasureRow): ErasureInfo {
+function infoOf(replica: ErasureReplica, row: ErasureRow): ErasureInfo {
   const { id, requestedMs, prefixes, cycle } = row;
   const keys = replica.erasures.get("search")?.found[id] ?? row.keys;
   const state = stateOf(replica, row);
@@ -49,9 +49,9 @@ function infoOf(replica: Replica, row: ErasureRow): ErasureInfo {
 const statusCall = definePeerCall(
   "erasure.status",
   erasureStep,
-  async (replica: Replica, id: string): Promise<ErasureStatus> => {
+  async (replica: ErasureReplica, id: string): Promise<ErasureStatus> => {
     const { erasures } = replica;
-    requireLeader(replica);
+    replica.state.requireLeader();
     const summary = summaryOf(replica);
     const rows = erasures.list("erasure").filter((row) => id === "" || row.id === id);
     const newest = rows.sort((one, other) => one.requestedMs - other.requestedMs).slice(-listedMax);
@@ -72,9 +72,9 @@ const statusCall = definePeerCall(
 const statementCall = definePeerCall(
   "erasure.statement",
   erasureStep,
-  async (replica: Replica, id: string) => {
+  async (replica: ErasureReplica, id: string) => {
     const { erasures } = replica;
-    requireLeader(replica);
+    replica.state.requireLeader();
     const row = erasures.get("erasure", id);
     const found =
       id === "latest" ? lastCertificate(replica) : erasures.get("certificate", row?.cycle ?? id);
@@ -96,12 +96,11 @@ export const erasureCalls = [
   readyCall,
   shareCall,
   flushCall,
-  rewriteCall,
   countCall,
 ];
 
 /** @param present - Returns the node's current replica, which a cluster member may replace. */
-export function erasureOperations(present: () => Replica): ErasureOperations {
+export function erasureOperations(present: () => ErasureReplica): ErasureOperations {
   return {
     async erase(request, { prefixes, urgent, now }) {
       const replica = present();

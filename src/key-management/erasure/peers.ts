@@ -6,27 +6,17 @@
 
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { longCallMsMax, type PeerCall } from "../../replica/api/peer-call.ts";
-import type { Replica } from "../../replica/replica.ts";
 import { readGroupList } from "../../state/keyspace/slots/group-list.ts";
 import { requireAllRunning } from "../members.ts";
+import type { ErasureReplica } from "./erasure-replica.ts";
 
 /** Each step of an erasure looks only at rows and files, so it is safe to repeat. */
 export const erasureStep = { idempotent: true, timeoutMs: longCallMsMax };
 
-/** @throws NODE_STOPPING, or the reason why the node is not applying the log. */
-export function requireServing(replica: Replica): void {
-  replica.state.requireHealthy();
-}
-
-/** @throws NODE_NOT_LEADER, and as `requireServing`. */
-export function requireLeader(replica: Replica): void {
-  replica.state.requireLeader();
-}
-
-export const ownGroup = ({ node }: Replica): number => node.cluster?.groups?.own ?? 0;
+export const ownGroup = ({ node }: ErasureReplica): number => node.cluster?.groups?.own ?? 0;
 
 /** All group numbers, in order. A group that the log lists is included even if etcd hides it. */
-export function allGroups(replica: Replica): number[] {
+export function allGroups(replica: ErasureReplica): number[] {
   const shown = replica.node.cluster?.groups?.all.map(({ group }) => group);
   if (shown === undefined) return [ownGroup(replica)];
   const all = new Set([ownGroup(replica), ...shown]);
@@ -46,7 +36,7 @@ function blockedAt(place: string, error: unknown): never {
  * @throws KEY_NODE_DOWN; ERASE_BLOCKED with the node that failed.
  */
 export async function atEveryNode<Request, Result>(
-  replica: Replica,
+  replica: ErasureReplica,
   call: PeerCall<never, Request, Result>,
   request: Request,
 ): Promise<Result[]> {
@@ -59,7 +49,7 @@ export async function atEveryNode<Request, Result>(
 
 /** Runs a call once on the leader of each other group. @throws ERASE_BLOCKED with the group. */
 export async function atOtherGroups<Request, Result>(
-  replica: Replica,
+  replica: ErasureReplica,
   call: PeerCall<never, Request, Result>,
   request: Request,
 ): Promise<Result[]> {

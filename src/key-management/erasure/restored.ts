@@ -6,16 +6,16 @@
  */
 import { StrongroomError } from "../../base/errors.ts";
 import { flushDeletions } from "../../replica/flush/deletions.ts";
-import type { Replica } from "../../replica/replica.ts";
 import type { Marks } from "../../replica/shared/erasure-rows.ts";
 import { Args } from "../../state/commands/args.ts";
 import { forgetEvaluated } from "../../state/commands/server/erasure.ts";
-import { KeyRequests } from "../requests.ts";
+import type { KeyRequests } from "../requests.ts";
 import { retire } from "../retirement.ts";
 import { Rotation } from "../rotation.ts";
 import { type MarkedOrder, readListed } from "./backups.ts";
 import { lastCommitTs, oldKeys } from "./cycle.ts";
 import { deleteKeys, record } from "./deletion.ts";
+import type { ErasureReplica } from "./erasure-replica.ts";
 import { PrefixMatcher } from "./marks.ts";
 import { searchedShare } from "./search.ts";
 import { changeRows, write } from "./writes.ts";
@@ -28,7 +28,7 @@ type Retry = (work: () => Promise<unknown>) => Promise<unknown>;
 const pollMs = 10;
 
 /** The listed erasures that the state does not know about. */
-function unknownTo({ erasures }: Replica, listed: readonly Uint8Array[]): MarkedOrder[] {
+function unknownTo({ erasures }: ErasureReplica, listed: readonly Uint8Array[]): MarkedOrder[] {
   return listed.map(readListed).filter(({ order }) => erasures.get("erasure", order.id) === null);
 }
 
@@ -36,7 +36,7 @@ function unknownTo({ erasures }: Replica, listed: readonly Uint8Array[]): Marked
  * Matches the keys in a restored state that were erased later.
  * @param listed - The erasures that the backup lists.
  */
-export function erasedLater(replica: Replica, listed: readonly Uint8Array[]): PrefixMatcher {
+export function erasedLater(replica: ErasureReplica, listed: readonly Uint8Array[]): PrefixMatcher {
   const { erasures, node } = replica;
   const isDeleting = ([id]: [string, Marks]) => erasures.get("erasure", id)?.state === "deleting";
   const later = unknownTo(replica, listed).flatMap(({ order, marks }) =>
@@ -49,7 +49,7 @@ export function erasedLater(replica: Replica, listed: readonly Uint8Array[]): Pr
 }
 
 /** Re-encrypts all records under a key without throttling, because no client is waiting. */
-async function rewrite(replica: Replica, keyId: number, progress: Progress): Promise<void> {
+async function rewrite(replica: ErasureReplica, keyId: number, progress: Progress): Promise<void> {
   const { store, node } = replica;
   const { compactor } = store;
   const { bytesLeft: bytes } = compactor.rewriteProgress(keyId);
@@ -67,9 +67,9 @@ async function rewrite(replica: Replica, keyId: number, progress: Progress): Pro
 }
 
 /** Does a cycle's work on the files, for a standalone node that is not serving. */
-async function eraseFiles(replica: Replica, progress: Progress, retry: Retry): Promise<void> {
+async function eraseFiles(requests: KeyRequests, progress: Progress, retry: Retry): Promise<void> {
+  const { replica } = requests;
   const { store, machine, node } = replica;
-  const requests = new KeyRequests(replica);
   await replica.maintenance.deleteExpired();
   await write(replica, forgetEvaluated, new Args());
   await flushDeletions(replica);
@@ -95,11 +95,12 @@ async function eraseFiles(replica: Replica, progress: Progress, retry: Retry): P
  * @returns the number of erasures whose keys it deleted.
  */
 export async function repeatErasures(
-  replica: Replica,
+  requests: KeyRequests,
   listed: readonly Uint8Array[],
   progress: Progress,
   retry: Retry,
 ): Promise<number> {
+  const { replica } = requests;
   const { erasures } = replica;
   const cycle = erasures.get("cycle");
   // That cycle's finished steps were done on other nodes' files.
@@ -114,6 +115,6 @@ export async function repeatErasures(
     const search = erasures.get("search");
     progress(`repeating ${count} erasure(s)`, search === null ? 1 : searchedShare(replica, search));
   });
-  await eraseFiles(replica, progress, retry);
+  await eraseFiles(requests, progress, retry);
   return count;
 }

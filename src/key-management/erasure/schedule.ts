@@ -7,7 +7,7 @@
 import { formatDuration } from "../../base/duration.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { NodeOptions } from "../../replica/api/api.ts";
-import type { Replica } from "../../replica/replica.ts";
+import type { ErasureReplica } from "./erasure-replica.ts";
 
 /** The re-encryption rate of a cycle, which leaves most of the disk bandwidth to clients. */
 export const rewriteBytesPerSecond = 16 * 2 ** 20;
@@ -17,7 +17,7 @@ const copiesMax = 2;
 const stepsMs = 1000;
 
 /** The milliseconds between the starts of two cycles, or Infinity without a deadline. */
-export function periodMs({ node, backup }: Replica): number {
+export function periodMs({ node, backup }: ErasureReplica): number {
   return ((node.options.eraseWithinMs ?? Number.POSITIVE_INFINITY) - (backup?.keepMs ?? 0)) / 2;
 }
 
@@ -39,20 +39,20 @@ export function checkDeadline(options: NodeOptions, keepMs: number, storeBytes: 
 }
 
 /** @throws ERASE_REFUSED, because destroying keys cannot erase data that was never encrypted. */
-export function requireEncryption({ control }: Replica): void {
+export function requireEncryption({ control }: ErasureReplica): void {
   if (control.logCutover === 0)
     throw new StrongroomError("ERASE_REFUSED", "the database is not fully encrypted");
 }
 
 /** No file has data from before this time, because no key is older. Returns 0 if it is unknown. */
-function oldestKeyMs({ control }: Replica): number {
+function oldestKeyMs({ control }: ErasureReplica): number {
   const keys = [...control.keys.values()];
   const used = keys.filter(({ purpose, state }) => purpose === "storage" && state !== "retired");
   return used.length === 0 ? 0 : Math.min(...used.map(({ createdMs }) => createdMs));
 }
 
 /** The time at which the deadline requires the next cycle, or Infinity without a deadline. */
-export function nextCycleMs(replica: Replica): number {
+export function nextCycleMs(replica: ErasureReplica): number {
   const { erasures, node } = replica;
   const period = periodMs(replica);
   const lastMs = erasures.get("cycle")?.beganMs ?? oldestKeyMs(replica);
@@ -61,7 +61,7 @@ export function nextCycleMs(replica: Replica): number {
 }
 
 /** True if the next cycle should start now. */
-export function isCycleDue(replica: Replica): boolean {
+export function isCycleDue(replica: ErasureReplica): boolean {
   const { erasures, node } = replica;
   if (erasures.get("due") !== null || nextCycleMs(replica) <= node.clock.nowMs()) return true;
   const last = erasures.get("cycle")?.number ?? 0;

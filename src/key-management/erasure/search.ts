@@ -8,7 +8,6 @@
 
 import { assert } from "../../base/assert.ts";
 import { readInternalLocally } from "../../replica/api/call.ts";
-import type { Replica } from "../../replica/replica.ts";
 import type { SearchRow } from "../../replica/shared/erasure-rows.ts";
 import { queueKeyName } from "../../state/acl/queue-actions.ts";
 import { Args } from "../../state/commands/args.ts";
@@ -18,8 +17,8 @@ import { dropQueue } from "../../state/commands/queues/drop.ts";
 import { erasedKeys, erasedKeysArgs } from "../../state/commands/server/erasure.ts";
 import type { Database } from "../../state/keyspace/api.ts";
 import { discardReply } from "../../state/machine/discard.ts";
+import type { ErasureReplica } from "./erasure-replica.ts";
 import { PrefixMatcher } from "./marks.ts";
-import { requireLeader } from "./peers.ts";
 import { heldSlots } from "./slots.ts";
 import { changeRows, write } from "./writes.ts";
 
@@ -37,7 +36,7 @@ const writeBytesMax = 256 << 10;
 const writeMsMax = 2000;
 
 /** Records a search for these erasures. */
-export function beginSearch(replica: Replica, ids: readonly string[]): Promise<boolean> {
+export function beginSearch(replica: ErasureReplica, ids: readonly string[]): Promise<boolean> {
   assert(ids.length > 0 && ids.length <= searchedMax, "a search for no or too many erasures");
   const found = Object.fromEntries(ids.map((id) => [id, 0]));
   const search = { found, keyspaces: [...replica.databases.ids], cursor: "0" };
@@ -45,7 +44,7 @@ export function beginSearch(replica: Replica, ids: readonly string[]): Promise<b
 }
 
 /** The fraction of names that a search has read, from 0 to 1. Databases are weighted by size. */
-export function searchedShare({ store, databases }: Replica, search: SearchRow): number {
+export function searchedShare({ store, databases }: ErasureReplica, search: SearchRow): number {
   const [first, ...later] = search.keyspaces.map((id) => store.count(id));
   const sum = (counts: readonly number[]): number => counts.reduce((all, one) => all + one, 0);
   const all = sum(Array.from(databases.ids, (id) => store.count(id)));
@@ -78,7 +77,12 @@ class Matches {
 }
 
 /** @throws STORE_RECORD_DAMAGED, because a corrupted record may belong to any key. */
-function readPart(replica: Replica, matcher: PrefixMatcher, keyspaceId: number, to: Matches): void {
+function readPart(
+  replica: ErasureReplica,
+  matcher: PrefixMatcher,
+  keyspaceId: number,
+  to: Matches,
+): void {
   const { node, store } = replica;
   const { clock } = node;
   const endMs = clock.monotonicMs() + partMsMax;
@@ -104,13 +108,13 @@ function readPart(replica: Replica, matcher: PrefixMatcher, keyspaceId: number, 
       failure = error;
     }
   });
-  requireLeader(replica);
+  replica.state.requireLeader();
   replica.engine.read(read, 0, new Args(), discardReply);
   if (failure !== null) throw failure;
 }
 
 /** Keeps reading until a write is due. @returns the keys, and the row after their deletion. */
-async function findKeys(replica: Replica, matcher: PrefixMatcher, search: SearchRow) {
+async function findKeys(replica: ErasureReplica, matcher: PrefixMatcher, search: SearchRow) {
   const { clock, scheduler } = replica.node;
   const matches = new Matches(search);
   const endMs = clock.monotonicMs() + writeMsMax;
@@ -125,10 +129,14 @@ async function findKeys(replica: Replica, matcher: PrefixMatcher, search: Search
 }
 
 /** Deletes the queues whose key matches a prefix. @returns `found` with these queues added. */
-async function dropQueues(replica: Replica, matcher: PrefixMatcher, before: SearchRow["found"]) {
+async function dropQueues(
+  replica: ErasureReplica,
+  matcher: PrefixMatcher,
+  before: SearchRow["found"],
+) {
   const found = { ...before };
   for (let after = ""; replica.hasQueues; await replica.node.scheduler.delay(pauseMs)) {
-    requireLeader(replica);
+    replica.state.requireLeader();
     const read = (db: Database) => new Catalog(db).list(after, stepKeysMax);
     const page = await readInternalLocally(replica.engine, read);
     if (page.length === 0) break;
@@ -149,7 +157,7 @@ async function dropQueues(replica: Replica, matcher: PrefixMatcher, before: Sear
  * @throws as `requireLeader`; STORE_RECORD_DAMAGED; the error for a refused write.
  */
 export async function continueSearch(
-  replica: Replica,
+  replica: ErasureReplica,
   from: SearchRow,
   progressed: () => void,
 ): Promise<void> {

@@ -4,11 +4,11 @@
  * @module
  */
 import { allSlots, difference, formatSlots, parseSlots, union } from "../../base/slots.ts";
-import type { Replica } from "../../replica/replica.ts";
 import { SlotState } from "../../state/keyspace/slots/state.ts";
+import type { ErasureReplica } from "./erasure-replica.ts";
 
 /** The slots for which the group has all keys: its own, and those that it is about to take over. */
-export function heldSlots({ engine }: Replica): string {
+export function heldSlots({ engine }: ErasureReplica): string {
   const state = new SlotState(engine.slots.rows);
   const moves = state.sources.flatMap((source) => state.incoming(source) ?? []);
   const complete = moves.filter((move) => move.state === "complete").map(({ slots }) => slots);
@@ -16,7 +16,7 @@ export function heldSlots({ engine }: Replica): string {
 }
 
 /** Like `heldSlots`, but a standalone node holds every slot. */
-export function servedSlots(replica: Replica): string {
+export function servedSlots(replica: ErasureReplica): string {
   return replica.node.cluster?.groups === undefined ? allSlots : heldSlots(replica);
 }
 

@@ -4,15 +4,15 @@
  */
 import { firstKeyIds } from "../../control/planning.ts";
 import type { ErasureSummary } from "../../replica/api/erasure-api.ts";
-import type { Replica } from "../../replica/replica.ts";
 import { lastCertificate } from "./certify.ts";
+import type { ErasureReplica } from "./erasure-replica.ts";
 import { nextCycleMs, periodMs } from "./schedule.ts";
 
 /** Even a very short period leaves time for a restart or a failover. */
 const delayMsMin = 5000;
 
 /** A cycle may take a whole period. After half of it, an operator still has time to intervene. */
-function isLate(replica: Replica): boolean {
+function isLate(replica: ErasureReplica): boolean {
   const { erasures, node } = replica;
   const { clock, startedMs } = node;
   if (clock.monotonicMs() - startedMs < delayMsMin) return false;
@@ -32,12 +32,12 @@ export const jobOf = {
 } as const;
 
 /** The reason why this node cannot make progress, or an empty string if there is none. */
-function problemOf({ jobs }: Replica): string {
+function problemOf({ jobs }: ErasureReplica): string {
   const names = [...Object.values(jobOf), "erasure-reminder"];
   return names.map((name) => jobs.problemOf(name)).find((text) => text !== "") ?? "";
 }
 
-export function summaryOf(replica: Replica): ErasureSummary {
+export function summaryOf(replica: ErasureReplica): ErasureSummary {
   const { erasures, node, control } = replica;
   const cycle = erasures.get("cycle");
   const last = lastCertificate(replica);

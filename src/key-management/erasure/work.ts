@@ -30,13 +30,14 @@ import { StrongroomError } from "../../base/errors.ts";
 import type { JobOptions, JobScope } from "../../base/job.ts";
 import { exponentialBackoff } from "../../base/retry.ts";
 import { definePeerCall } from "../../replica/api/peer-call.ts";
-import type { Replica } from "../../replica/replica.ts";
 import type { ErasureRow } from "../../replica/shared/erasure-rows.ts";
-import { listedErasures, OldBackups } from "./backups.ts";
+import type { KeyRequests } from "../requests.ts";
+import { OldBackups } from "./backups.ts";
 import { certify } from "./certify.ts";
 import { beginCycle, continueCycle } from "./cycle.ts";
 import { confirmDeletions, deleteKeys } from "./deletion.ts";
-import { erasureStep, requireLeader } from "./peers.ts";
+import type { ErasureReplica } from "./erasure-replica.ts";
+import { erasureStep } from "./peers.ts";
 import { isCycleDue, nextCycleMs } from "./schedule.ts";
 import { summaryOf } from "./summary.ts";
 import { changeRows } from "./writes.ts";
@@ -54,9 +55,9 @@ const remindMs = 2000;
 export const remindCall = definePeerCall(
   "erasure.remind",
   erasureStep,
-  async (replica: Replica, last: number) => {
+  async (replica: ErasureReplica, last: number) => {
     const { erasures } = replica;
-    requireLeader(replica);
+    replica.state.requireLeader();
     const cycle = erasures.get("cycle");
     if ((cycle?.number ?? 0) !== last) return false;
     const unchanged = erasures.step("cycle", "", cycle, cycle);
@@ -65,9 +66,8 @@ export const remindCall = definePeerCall(
 );
 
 /** Adds the jobs and starts those that are due. `summary.ts` finds their problems by name. */
-export function addErasureJobs(replica: Replica): void {
-  const { erasures, jobs, state, machine, backup } = replica;
-  if (backup !== null) backup.erasures = () => listedErasures(replica);
+export function addErasureJobs(replica: ErasureReplica, requests: KeyRequests): void {
+  const { erasures, jobs, state, machine } = replica;
   // The rows are consistent only between entries, and a later version may have written them.
   let isReadable = false;
   const summary = jobs.add(
@@ -76,17 +76,17 @@ export function addErasureJobs(replica: Replica): void {
     blocking,
     async () => {
       isReadable = false;
-      erasures.summary = summaryOf(replica);
+      erasures.noteSummary(summaryOf(replica));
       isReadable = true;
     },
   );
   summary.tick();
   const canRead = (): boolean => isReadable && state.isServing && !machine.midEntry;
-  addLeaderJobs(replica, () => (canRead() && state.isLeading ? state.leadership : null));
+  addLeaderJobs(replica, requests, () => (canRead() && state.isLeading ? state.leadership : null));
   addDeadlineJobs(replica, () => (canRead() ? state.service : null));
 }
 
-function addLeaderJobs(replica: Replica, scope: JobScope): void {
+function addLeaderJobs(replica: ErasureReplica, requests: KeyRequests, scope: JobScope): void {
   const { erasures, jobs } = replica;
   const backups = new OldBackups(replica);
   const add = (
@@ -111,12 +111,12 @@ function addLeaderJobs(replica: Replica, scope: JobScope): void {
   add("erasure-confirmation", has("confirming"), () => confirmDeletions(replica));
   add("erasure-cycle", needsCycle, async (progressed) => {
     if (!isCycleOpen()) await beginCycle(replica);
-    await continueCycle(replica, progressed);
+    await continueCycle(replica, requests, progressed);
   });
   add("erasure-certificate", needsCertificate, () => certify(replica, backups));
 }
 
-function addDeadlineJobs(replica: Replica, scope: JobScope): void {
+function addDeadlineJobs(replica: ErasureReplica, scope: JobScope): void {
   const { erasures, jobs, state, node } = replica;
   const mustRemind = (): boolean =>
     state.notLeader !== null &&

@@ -36,13 +36,13 @@ async function dropUndoneMoves({ engine: { slots } }: Replica, { undone }: Cut):
   }
 }
 
-async function repeatLaterErasures(replica: Replica, { group, erasures, overview }: Cut) {
+async function repeatLaterErasures(requests: KeyRequests, { group, erasures, overview }: Cut) {
   const { source } = overview.reader;
   const progress = (step: string, part: number): void => {
     checkSignal(source);
     source.progress(`group ${group}: ${step}`, part);
   };
-  const count = await repeatErasures(replica, erasures, progress, (work) =>
+  const count = await repeatErasures(requests, erasures, progress, (work) =>
     withRetries(source, work),
   );
   if (count > 0) source.warn(`group ${group}: the keys of ${count} later erasure(s) are left out`);
@@ -53,7 +53,7 @@ async function renewKeys(replica: Replica, cut: Cut): Promise<void> {
   const { source } = cut.overview.reader;
   const { random } = replica.node;
   await withRetries(source, () => new Rewrapping(requests).adopt(random.bytes(requestBytes)));
-  await repeatLaterErasures(replica, cut);
+  await repeatLaterErasures(requests, cut);
   // A rotation also does this, but with a time limit.
   await replica.maintenance.deleteExpired();
   // The first rotation may only complete one that was in progress in the backup.

@@ -65,7 +65,7 @@ export interface GroupBackup {
   /** Answered from memory. A follower knows only the destination and the timeline. */
   status(): BackupStatus;
   /** The source of the erasures that each base lists. It is called for the base's record. */
-  erasures: () => readonly Uint8Array[];
+  readonly erasures: () => readonly Uint8Array[];
   /**
    * Takes a base backup with everything that was applied before the call, under a new writer epoch.
    * Resolves once it is at the destination, with all its parts and all entries up to it.

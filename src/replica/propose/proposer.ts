@@ -49,7 +49,7 @@ export class Proposer {
   /** Time from the append until the commands were answered, counted per command. */
   readonly durations = new Histogram();
   batches = 0;
-  tap: EntryTap | null = null;
+  private tap: EntryTap | null = null;
   private readonly deps: ProposerDeps;
   private readonly pool = new BatchPool();
   private open: PendingBatch;
@@ -97,6 +97,12 @@ export class Proposer {
   constructor(deps: ProposerDeps) {
     this.deps = deps;
     this.open = this.pool.take();
+  }
+
+  /** Shows every appended entry to `tap`, until it is called with null. */
+  observe(tap: EntryTap | null): void {
+    assert(tap === null || this.tap === null, "the proposer already has an observer");
+    this.tap = tap;
   }
 
   /** Continues with the next sequence number of the session. */

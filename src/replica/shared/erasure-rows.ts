@@ -98,10 +98,8 @@ interface Rows {
 type Kind = keyof Rows;
 
 export class ErasureRows {
-  /** For the status of this node. Null before the rows were read. */
-  summary: ErasureSummary | null = null;
-  /** On the leader: the bytes that the slowest node still has to copy. */
-  bytesLeft = 0;
+  private lastSummary: ErasureSummary | null = null;
+  private lastBytesLeft = 0;
   private readonly stored: StoredRows;
   private readonly proposer: Proposer;
   private readonly kinds = new Map<string, Map<string, unknown>>();
@@ -113,6 +111,24 @@ export class ErasureRows {
     stored.changed = (name) => {
       if (this.isRead) this.parse(name);
     };
+  }
+
+  /** For this node's status. Null until the rows have been read. */
+  get summary(): ErasureSummary | null {
+    return this.lastSummary;
+  }
+
+  noteSummary(summary: ErasureSummary): void {
+    this.lastSummary = summary;
+  }
+
+  /** On the leader, the bytes that the slowest node still has to copy. */
+  get bytesLeft(): number {
+    return this.lastBytesLeft;
+  }
+
+  noteBytesLeft(bytes: number): void {
+    this.lastBytesLeft = bytes;
   }
 
   private rowsOf(kind: string): Map<string, unknown> {

@@ -137,6 +137,12 @@ export class Databases implements Keyspace, SharedState {
     return this.resident.applySets(run, code, max, this.nowMs, this.ids);
   }
 
+  /** Lets the node's own read see the data at this time, without counting hits and misses. */
+  readAt(nowMs: number): void {
+    this.nowMs = nowMs;
+    this.counting = false;
+  }
+
   beginCommand(isRead: boolean): void {
     this.counting = isRead;
     this.accesses.noting = true;

@@ -1,0 +1,33 @@
+/**
+ * The part of a replica that the backup uses. The backup reads the log and the store, and its only
+ * write is the row that identifies its timeline.
+ * @module
+ */
+import type { Replica } from "../replica/replica.ts";
+
+export interface BackupReplica
+  extends Pick<
+    Replica,
+    | "node"
+    | "state"
+    | "jobs"
+    | "place"
+    | "cluster"
+    | "log"
+    | "store"
+    | "storageKeys"
+    | "flusher"
+    | "space"
+    | "control"
+    | "machine"
+    | "databases"
+    | "proposer"
+    | "guard"
+    | "position"
+    | "contains"
+    | "afterEntry"
+  > {
+  readonly engine: Pick<Replica["engine"], "read" | "slots">;
+  /** A leader that stops refuses writes before its last upload. */
+  readonly role: Pick<Replica["role"], "handOver">;
+}
