@@ -1,5 +1,6 @@
 // Goal: in a shared log, no entry passes without being authenticated or bound to the keyring.
-// Method: real entries of an encrypted log, and the entries that somebody without keys can write.
+// Method: real entries of an encrypted log, and the entries that an attacker without keys can
+// write.
 import { expect, test } from "vitest";
 import { controlOpcodes } from "../formats/codec/control.ts";
 import { type EntryHeader, entryHeaderBytes, opcode } from "../formats/codec/log-entry.ts";

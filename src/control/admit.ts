@@ -1,9 +1,9 @@
 /**
  * Decides which command entries may be applied, so that each is applied exactly once and in order.
- * The decision uses only the entry's header and the writer registry, so every node decides the
- * same. An entry of a cloned node, a late entry of a dead process, a repeated entry and a batch
- * under a fenced key are no-ops in the log of one node, and halt in a shared log. This code runs
- * once per batch and allocates nothing. docs/formats/log-entry.md.
+ * The decision uses only the entry's header and the writer registry, so every node reaches the same
+ * result. Entries from a cloned node, late entries from a dead process, duplicates and batches
+ * under a fenced key are no-ops in a single node's log, and halt the node in a shared log. This
+ * code runs once per batch and allocates nothing. See docs/formats/log-entry.md.
  * @module
  */
 import { assert } from "../base/assert.ts";
@@ -20,12 +20,12 @@ export type Admission =
   | "apply"
   /** The session is unknown, or a newer session of its node has closed it. */
   | "stale-session"
-  /** `seq` is not the last number + 1: the entry is repeated, or a later one came first. */
+  /** `seq` is not the previous number + 1, so the entry is a duplicate or arrived out of order. */
   | "gap"
   | "fenced-key"
   /** Sealed under a key other than the session's. */
   | "wrong-key"
-  /** A plaintext entry behind the log cutover. Its proposer seals it and tries again. */
+  /** A plaintext entry after the log cutover. Its proposer encrypts it and retries. */
   | "clear-after-cutover"
   | "sealed-before-cutover";
 
@@ -39,7 +39,8 @@ export function requireSameHistory(state: ControlState, header: EntryHeader, ind
 }
 
 /**
- * Like `classify`, for an entry read from the log. There every session begins before its entries.
+ * Like `classify`, for an entry read from the log. In the log, a session always starts before its
+ * entries.
  * @throws LOG_HISTORY_BROKEN for an entry without a session.
  */
 export function classifyRead(state: ControlState, header: EntryTurn, index: number): Admission {
@@ -50,9 +51,9 @@ export function classifyRead(state: ControlState, header: EntryTurn, index: numb
 }
 
 /**
- * Checks an entry of a shared log before it is applied. Anybody may have written that log. An entry
- * without effect would not be authenticated, so equal positions could hide different histories. An
- * honest leader writes no such entry, because it sends each control entry alone.
+ * Checks an entry of a shared log before it is applied. That log is untrusted. An entry with no
+ * effect would not be authenticated, so equal positions could hide different histories. An honest
+ * leader never writes such an entry, because it sends control entries one at a time.
  * @param document - The node's keyring, which may be ahead of the state.
  * @throws LOG_ENTRY_FORGED, LOG_HISTORY_BROKEN.
  */
@@ -63,9 +64,10 @@ export function requireHonestEntry(
   document: KeyringFileDocument,
 ): void {
   requireSameHistory(state, entry, index);
-  // Somebody with a log key that was fenced later could have continued an earlier part of the log.
+  // An attacker with a log key that was later fenced could have extended an earlier part of the
+  // log.
   if (index === document.appliedIndex && !equalBytes(entry.previous, document.logDigest))
-    throw new StrongroomError("LOG_HISTORY_BROKEN", `entry ${index} is not that of the keyring`);
+    throw new StrongroomError("LOG_HISTORY_BROKEN", `entry ${index} does not match the keyring`);
   const isBootstrap = entry.isControl && entry.bytes[entryHeaderBytes] === controlOpcodes.bootstrap;
   if (state.bootstrapped && isBootstrap)
     throw new StrongroomError("LOG_ENTRY_FORGED", "a second bootstrap");
@@ -77,7 +79,7 @@ export function requireHonestEntry(
     throw new StrongroomError("LOG_ENTRY_FORGED", `it would have no effect (${admission})`);
 }
 
-/** Classifies an entry, and changes nothing. */
+/** Classifies an entry without changing the state. */
 export function classify(state: ControlState, header: EntryTurn, index: number): Admission {
   const keyId = header.keyId;
   if (keyId !== 0) {
@@ -96,7 +98,9 @@ export function classify(state: ControlState, header: EntryTurn, index: number):
   return header.seq === incarnation.lastSeq + 1 ? "apply" : "gap";
 }
 
-/** Counts an admitted entry. Call it together with the entry's other changes, never before. */
+/**
+ * Counts an admitted entry. Must be called together with the entry's other changes, never earlier.
+ */
 export function advance(state: ControlState, header: EntryTurn): void {
   const incarnation = state.sessions.get(header.session);
   assert(
@@ -106,7 +110,9 @@ export function advance(state: ControlState, header: EntryTurn): void {
   step(state, incarnation, header.seq);
 }
 
-/** Counts a skipped entry if it was the next of its session: other nodes may have applied it. */
+/**
+ * Counts a skipped entry if it was next in its session, because other nodes may have applied it.
+ */
 export function advancePassed(state: ControlState, header: EntryTurn): void {
   const incarnation = state.sessions.get(header.session);
   if (incarnation?.open === true && header.seq === incarnation.lastSeq + 1)

@@ -1,4 +1,4 @@
-// Goal: one test per property of the writer registry and the keyring. Repeated and reordered
+// Goal: one test per property of the writer registry and the keyring. Duplicated and reordered
 // entries change nothing and do not halt. A forged entry halts and changes nothing.
 import { beforeEach, describe, expect, test } from "vitest";
 import { controlOpcodes, encodeRegistration } from "../formats/codec/control.ts";

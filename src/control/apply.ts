@@ -1,8 +1,8 @@
 /**
  * Applies control entries, without I/O. It checks an entry against the state, changes the state,
  * and returns the effects that must be durable before the entry counts as applied. An entry that
- * halts changes nothing. Order of the checks: authentic, readable, next in its session, allowed. So
- * an attacker who can only write to the log cannot advance a session.
+ * halts changes nothing. The checks run in this order: authentic, well-formed, next in its session,
+ * allowed. An attacker who can only write to the log therefore cannot advance a session.
  * @module
  */
 
@@ -143,7 +143,7 @@ function applyUnkeyed(state: ControlState, entry: ControlEntry, draft: Draft): O
   });
 }
 
-/** Counts an authentic entry in its session. Returns an outcome if it is not the next one there. */
+/** Counts an authentic entry in its session. Returns an outcome if the entry is out of sequence. */
 function takeTurn(state: ControlState, header: EntryHeader): Outcome | null {
   const incarnation = state.sessions.get(header.session);
   if (incarnation === undefined || !incarnation.open) return noop("stale-session");
@@ -154,8 +154,8 @@ function takeTurn(state: ControlState, header: EntryHeader): Outcome | null {
 }
 
 /**
- * Applies a registration. Under a log DEK it opens its own session, with number 0. Under a storage
- * DEK it belongs to the current session.
+ * Applies a registration. Under a log DEK it opens its own session, with sequence number 0. Under a
+ * storage DEK it belongs to the current session.
  */
 function applyRegistration(
   state: ControlState,
@@ -189,7 +189,8 @@ function applyRegistration(
     return refused(verdict.code, verdict.detail);
   }
   enterRegistration(state, registration, key?.purpose ?? null, draft);
-  // The history records only requested registrations. The registry has those of ordinary starts.
+  // The history records only explicitly requested registrations. Those from normal startups appear
+  // only in the registry.
   if (isAsked(stamp) && cutFrom === 0) {
     const { dek, epoch, fullNodeId: proposer } = registration;
     const event = { kind: "register", keyId: dek, purpose: key?.purpose ?? null } as const;
@@ -198,7 +199,7 @@ function applyRegistration(
   return accepted;
 }
 
-/** The event of the same request, if it is still known. */
+/** The event for the same request, if it is still in the history. */
 function doneBefore(state: ControlState, stamp: Stamp): ControlEvent | null {
   return isAsked(stamp) ? state.history.find(stamp.request) : null;
 }
@@ -222,7 +223,8 @@ function applyChange(
   if (turn !== null) return turn;
   const earlier = doneBefore(state, stamp);
   if (earlier !== null) return noop("repeated", earlier.index);
-  // Read them first: the change may close the proposer's session and remove the key's wrapped keys.
+  // Read these first, because the change may close the proposer's session and remove the wrapped
+  // keys.
   const proposer = proposerOf(state, header);
   const key = "keyId" in change ? (state.keys.get(change.keyId) ?? null) : null;
   const wrappedKeys =
@@ -257,15 +259,16 @@ function performChange(
     case "feature-level":
       return applyFeatureLevel(state, index, change.level, draft);
     case "skip":
-      // The halted node found the skip by reading ahead (readSkip). In its own place it changes
-      // nothing.
+      // The halted node already found the skip by reading ahead (readSkip), so applying it is a
+      // no-op.
       return accepted;
   }
 }
 
 /**
- * Reads a skip entry ahead of its turn, on a halted node. Returns the entry to skip and the reason.
- * Ahead of its turn only the HMAC can be checked. Null if the entry is not an authentic skip.
+ * Reads a skip entry ahead of the applied index on a halted node, where only its HMAC can be
+ * checked. Returns the entry to skip and the reason, or null if this is not an authentic skip
+ * entry.
  */
 export function readSkip(
   state: ControlState,
@@ -285,9 +288,10 @@ export function readSkip(
 }
 
 /**
- * Reads the verdict of a registration ahead of its turn, when only its HMAC can be checked.
+ * Reads the verdict of a registration ahead of the applied index, where only its HMAC can be
+ * checked.
  * @param entry - Any log entry, at `index`.
- * @returns the first entry that it drops; 0 if it drops none, or is no authentic registration.
+ * @returns the first entry that it drops; 0 if it drops none, or is not an authentic registration.
  */
 export function readCutFrom(
   state: ControlState,

@@ -1,11 +1,10 @@
 /**
- * Applies the bootstrap entry (0x04), which is accepted once. It contains the cluster's first
- * key of each purpose, and the registration of its proposer. The same bytes again are a
- * no-op; otherwise a crash between entry and commit would halt the node permanently. This module
- * also applies the first entry of an unencrypted log (0x05/0a).
- * Hazard: anybody who can read the disk can copy wrapped keys. The entry therefore has a MAC, which
- * proves that its writer held the log DEK itself.
- * docs/formats/log-entry.md.
+ * Applies the bootstrap entry (0x04), which is accepted once. It contains the cluster's first key
+ * of each purpose, and the registration of its proposer. Applying the same bytes again is a no-op;
+ * otherwise a crash between entry and commit would halt the node permanently. This module also
+ * applies the first entry of an unencrypted log (0x05/0a). Hazard: anybody who can read the disk
+ * can copy wrapped keys. The entry therefore has a MAC, which proves that its writer held the log
+ * DEK itself. See docs/formats/log-entry.md.
  * @module
  */
 import type { KeyId, LogIndex } from "../base/brand.ts";
@@ -55,7 +54,7 @@ export function newKey(
 
 /**
  * Checks the registrations of one entry together, against the keys in the entry. Changes no rows.
- * @returns null if all can be entered (or are repeated); else the outcome.
+ * @returns null if all of them are valid or duplicates; otherwise the outcome.
  */
 export function checkRegistrations(
   state: ControlState,
@@ -68,7 +67,10 @@ export function checkRegistrations(
     const key = keyOf(registration.dek);
     const place = placeOf(registration.dek, node16Of(registration.fullNodeId));
     if (key === null)
-      return refused("CONTROL_REGISTRATION_FOREIGN", `key ${registration.dek} is not the entry's`);
+      return refused(
+        "CONTROL_REGISTRATION_FOREIGN",
+        `key ${registration.dek} is not one of the entry's keys`,
+      );
     if (places.has(place))
       return refused("CONTROL_REGISTRATION_REPEATED", `key ${registration.dek}`);
     places.add(place);
@@ -104,7 +106,7 @@ export function applyBootstrap(
   if (state.cluster !== null && !state.cluster.equals(bootstrap.cluster))
     return noop("other-cluster");
   if (trailer.keyId !== bootstrap.log.keyId)
-    return halt("LOG_ENTRY_FORGED", "a bootstrap under another key than its own");
+    return halt("LOG_ENTRY_FORGED", "the bootstrap is not signed with its own key");
   const of = { cluster: bootstrap.cluster, group: state.deps.group };
   const forged = requireMac(of, entry, trailer, verifyMac);
   if (forged !== null) return forged;

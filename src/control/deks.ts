@@ -1,7 +1,7 @@
 /**
- * Wrapped keys DEKs with several KEKs, and unwraps them with any one of these. Hazard: a faulty
- * wrap may never open, so every new wrapped key is opened once before it is proposed. Raw DEKs are
- * zeroed when they are no longer needed. docs/formats/kek-file.md.
+ * Wraps DEKs with several KEKs, and unwraps them with any one of those. Hazard: a faulty KEK could
+ * produce a wrapped key that can never be unwrapped, so each new one is unwrapped once before it is
+ * proposed. Raw DEKs are zeroed when they are no longer needed. See docs/formats/kek-file.md.
  * @module
  */
 import { assert } from "../base/assert.ts";
@@ -29,7 +29,7 @@ export interface Kek {
 export interface RawDek {
   readonly keyId: KeyId;
   readonly purpose: Purpose;
-  /** 32 bytes. The receiver zeroes them. */
+  /** 32 bytes, which the recipient must zero. */
   readonly raw: Buffer;
 }
 
@@ -47,7 +47,7 @@ export function wrapBinding(cluster: Uint8Array, purpose: Purpose, keyId: number
   return new ByteWriter(21).bytes(cluster).u8(purposeNumber(purpose)).u32(keyId).finish();
 }
 
-/** Wraps a DEK with every KEK, and verifies each wrapped key by opening it. */
+/** Wraps a DEK with every KEK, and verifies each wrapped key by unwrapping it. */
 export async function wrapDek(
   dek: RawDek,
   cluster: Uint8Array,
@@ -86,12 +86,12 @@ export async function newDek(
 }
 
 /**
- * Opens a DEK with the first KEK that can. If one KEK fails, temporarily or permanently, the next
- * one is tried.
+ * Unwraps a DEK with the first KEK that succeeds. If one KEK fails, temporarily or permanently, the
+ * next one is tried.
  * @param slow - KEKs that failed recently, which are tried last. KEKs that fail now are added.
  * @throws KEK_NOT_CONFIGURED; KEK_WRONG if no configured KEK wrapped the key; KEK_UNAVAILABLE if
  *   one that wrapped it may work later; otherwise its permanent error; KEY_WRAP_DAMAGED if the
- *   wrapped keys do not open.
+ *   wrapped keys cannot be unwrapped.
  */
 export async function unwrapDek(
   key: WrappedDek,
@@ -130,7 +130,7 @@ export async function unwrapDek(
   });
 }
 
-/** Opens all keys or none. After a failure the opened ones are zeroed. */
+/** Unwraps all keys or none. On failure, the keys unwrapped so far are zeroed. */
 export async function unwrapAll(
   keys: readonly WrappedDek[],
   cluster: Uint8Array,
@@ -150,7 +150,7 @@ export async function unwrapAll(
   }
 }
 
-/** Adds DEKs to a keystore, which copies them, and zeroes the originals, also after a failure. */
+/** Copies DEKs into a keystore and zeroes the originals, even on failure. */
 export function moveToKeystore(
   deks: readonly RawDek[],
   keystore: { add(keyId: number, purpose: Purpose, raw: Uint8Array): void },
@@ -170,7 +170,7 @@ export function bootstrapDeks(bootstrap: Bootstrap): WrappedDek[] {
   }));
 }
 
-/** The keys that must open, from the keyring or the keyring file: all except retired ones. */
+/** The keys of the keyring or keyring file that must be unwrapped, which excludes retired ones. */
 export function wrappedDeks(
   keys: ReadonlyMap<
     number,

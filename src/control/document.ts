@@ -1,5 +1,5 @@
 /**
- * The content of the keyring file as values. docs/formats/keyring-file.md.
+ * The in-memory representation of the keyring file. See docs/formats/keyring-file.md.
  * @module
  */
 import type { KeyId } from "../base/brand.ts";
@@ -24,20 +24,21 @@ export interface KeyringFileKey {
 export interface KeyringFileDocument {
   readonly nodeId: string;
   readonly cluster: Buffer;
-  /** The last entry here that changed the keyring; 0 while the bootstrap is pending. */
+  /** The last log entry that changed this keyring; 0 while the bootstrap is pending. */
   readonly appliedIndex: number;
   /** Digest of the log before that entry. It binds the keys to one history. */
   readonly logDigest: Uint8Array;
   /** Counts the recoveries of the group's log. It is not part of the replicated state. */
   readonly generation: number;
   /**
-   * Tells a group from its copies, which have the same cluster id: 32 random hex digits from its
-   * founding, its restore or its attachment. Empty for a single node, and if it is not known.
+   * Distinguishes a group from its copies, which share its cluster id: 32 random hex digits,
+   * generated when the group is founded, restored or attached. Empty for a single node, or if
+   * unknown.
    */
   readonly historyId: string;
   /**
-   * The log of a single node is durable at least up to this entry, so a shorter one is an old copy.
-   * Absent in a cluster, and if it is not known.
+   * A single node's log is durable at least up to this entry, so a shorter log is an old copy.
+   * Absent in a cluster, or if unknown.
    */
   readonly durableIndex?: number | undefined;
   readonly featureLevel: number;
@@ -52,16 +53,16 @@ export interface KeyringFileDocument {
   } | null;
 }
 
-/** The generation of a new cluster. That of a single node is 0. */
+/** The generation of a new cluster. A single node has generation 0. */
 export const firstGeneration = 1;
 
 export const newHistoryId = (random: Random): string => random.bytes(16).toString("hex");
 
-/** True if both are known, and belong to different copies of a database. */
+/** True if both ids are known and belong to different copies of a database. */
 export const historiesDiffer = (one: string, other: string): boolean =>
   one !== "" && other !== "" && one !== other;
 
-/** The numbers of a document whose first log entry is pending. */
+/** The initial values for a document whose first log entry is still pending. */
 export const beforeFirstEntry = {
   appliedIndex: 0,
   logDigest: noLogDigest,
@@ -80,7 +81,10 @@ export interface KeyringFileMac {
 
 export interface ReadKeyringFile {
   readonly document: KeyringFileDocument;
-  /** Null with encryption off. Not verified yet, because its key must be unwrapped first. */
+  /**
+   * Null if encryption is off. The MAC is not verified yet, because its key must be unwrapped
+   * first.
+   */
   readonly mac: KeyringFileMac | null;
 }
 

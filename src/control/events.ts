@@ -1,5 +1,5 @@
 /**
- * Makes the history event of an accepted entry. Events contain no secrets: only ids of keys and
+ * Creates the history event for an accepted entry. Events contain no secrets: only ids of keys and
  * KEKs, numbers, and the reason that an operator gave.
  * @module
  */
@@ -72,7 +72,7 @@ export function describeChange(
   }
 }
 
-/** Also names the KEKs that an operator left out of a rotation. */
+/** Also lists the KEKs that an operator excluded from a rotation. */
 function addedDetail(wrappedKeys: readonly WrappedKey[], before: readonly WrappedKey[]): string {
   const left = before.filter(({ kekId }) => !wrappedKeys.some((wrap) => wrap.kekId === kekId));
   const without = left.length === 0 ? "" : `; without ${named(left)}`;

@@ -1,8 +1,8 @@
 /**
- * Checks at a start. From the state of the directory they return either a plan or one error, which
- * says what is wrong, what is safe and what to do. The planning is pure, and runs before anything
- * is opened or written. Hazard: a check that only warns, or two flags for one decision, could start
- * an unencrypted node on encrypted data. docs/operations.
+ * Startup checks. Given the state of the data directory, they return either a plan or a single
+ * error that says what is wrong, what is safe and what to do. Planning is pure and runs before
+ * anything is opened or written. Hazard: a check that only warns, or two flags for one decision,
+ * could start an unencrypted node on encrypted data. See docs/operations.
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
@@ -10,34 +10,35 @@ import type { Disk } from "../base/ports.ts";
 import type { KeyringFileDocument, ReadKeyringFile } from "./document.ts";
 
 /**
- * `on`: new data is encrypted, and the start is refused unless all data is encrypted. `migrate`:
- * like `on`, but also serves a database that is being encrypted. `off`: nothing is encrypted.
+ * `on`: new data is encrypted, and the node refuses to start unless all data is encrypted.
+ * `migrate`: like `on`, but also serves a database that is being encrypted. `off`: nothing is
+ * encrypted.
  */
 export type Encryption = "on" | "off" | "migrate";
 
 export interface Found {
-  /** False if another process holds the lock of the directory. */
+  /** False if another process holds the directory lock. */
   readonly locked: boolean;
-  /** Names in the directory that this program does not know. */
+  /** Directory entries that this program does not recognize. */
   readonly foreignNames: readonly string[];
-  /** True if any file of log or store exists. */
+  /** True if any log or store file exists. */
   readonly dataPresent: boolean;
   readonly keyringFile: ReadKeyringFile | null;
   readonly encryption: Encryption;
   readonly keks: number;
-  /** From the configuration; null: use the id in the keyring file. */
+  /** From the configuration. If null, the id in the keyring file is used. */
   readonly nodeId: string | null;
 }
 
 export type StartPlan =
-  /** A new directory: create the keys (or, with encryption off, a plaintext index key). */
+  /** A new directory: create the keys, or a plaintext index key if encryption is off. */
   | { readonly kind: "first" }
   /** Unwrap the keyring file's keys, verify its MAC, open the store, and compare both. */
   | { readonly kind: "open"; readonly keyringFile: ReadKeyringFile }
   /** The keyring file is missing: rebuild it from the store's control records (`planRebuild`). */
   | { readonly kind: "rebuild" };
 
-/** @throws the reason to refuse the start. */
+/** @throws the reason why the node must not start. */
 export function planStart(found: Found): StartPlan {
   if (!found.locked) throw new StrongroomError("DATA_DIR_IN_USE");
   const { keyringFile } = found;
@@ -57,19 +58,20 @@ export function planStart(found: Found): StartPlan {
 }
 
 /**
- * Compares the configuration with the keyring. A first start writes the keyring file before the
- * entry that turns both envelopes on.
+ * Compares the configuration with the keyring. On first startup, the keyring file is written before
+ * the entry that enables both envelopes.
  * @throws as `requireEncryption`.
  */
 export function checkFlag(encryption: Encryption, document: KeyringFileDocument): void {
   const pending = document.clear === null && document.appliedIndex === 0;
   if (pending && encryption === "off")
-    throw new StrongroomError("ENCRYPTION_OFF_OVER_SEALED", "its first start was not finished");
+    throw new StrongroomError("ENCRYPTION_OFF_OVER_SEALED", "its first startup did not complete");
   if (!pending) requireEncryption(encryption, document.clear !== null, document);
 }
 
 /**
- * Refuses a start that would write plaintext where the operator expects encryption, or the reverse.
+ * Refuses to start if the node would write plaintext where the operator expects encryption, or the
+ * reverse.
  * @param clear - True if nothing is encrypted, because there are no keys yet.
  * @throws ENCRYPTION_ON_OVER_CLEAR, ENCRYPTION_UNFINISHED, ENCRYPTION_OFF_OVER_SEALED.
  */

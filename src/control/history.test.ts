@@ -1,4 +1,4 @@
-// Goal: every node has the same bounded history of key changes, in order. Each request is done
+// Goal: every node has the same bounded history of key changes, in order. Each request is executed
 // once, and details are read back unchanged.
 import fc from "fast-check";
 import { expect, test } from "vitest";

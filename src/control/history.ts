@@ -1,8 +1,7 @@
 /**
- * The history of key changes: one event per accepted change. Above a limit, the oldest event is
- * deleted. The history also shows whether a request was done before: a repeated request finds its
- * event, on every node and after every restart. The history is replicated, so it is the same on
- * every node.
+ * The history of key changes: one event per accepted change. When it reaches its limit, the oldest
+ * event is deleted. The history also detects duplicate requests: because it is replicated, a
+ * retried request finds its event on every node and after every restart. See
  * docs/formats/control-records.md.
  * @module
  */
@@ -12,12 +11,12 @@ import { droppedEntriesMax } from "../formats/codec/control.ts";
 import { isAsked } from "../formats/codec/stamp.ts";
 import type { Purpose } from "../formats/codec/wrapped-keys.ts";
 
-/** Number of events kept, and so of requests that are remembered. */
+/** Number of events kept, which is also the number of requests that are remembered. */
 export const eventsMax = 4096;
-/** Longest detail, in UTF-16 units. */
+/** Maximum length of an event's detail, in UTF-16 code units. */
 export const detailMax = 1200;
 
-/** In the order of their numbers on disk, from 1. */
+/** In the order of their on-disk codes, starting at 1. */
 export const eventKinds = [
   "bootstrap",
   "clear-start",
@@ -45,7 +44,7 @@ export interface ControlEvent {
   /** 0 if the event is not about a single key. */
   readonly keyId: number;
   readonly purpose: Purpose | null;
-  /** 16 bytes; all zero if nobody requested the change. */
+  /** 16 bytes; all zero if the change was not explicitly requested. */
   readonly request: Buffer;
   readonly detail: string;
 }
@@ -57,7 +56,7 @@ export class History {
   dropped = 0;
   /** The number of events that a restore must find. */
   expected = 0;
-  /** Indexes of events added or deleted since the records were last taken. */
+  /** Indexes of events added or deleted since the records were last collected. */
   readonly touched = new Set<number>();
   private readonly requests = new Map<string, ControlEvent>();
 
@@ -74,7 +73,7 @@ export class History {
   }
 
   add(event: ControlEvent): void {
-    assert(!this.events.has(event.index), "one event an entry");
+    assert(!this.events.has(event.index), "an entry has at most one event");
     const oldest = this.events.size >= eventsMax ? this.events.values().next().value : undefined;
     if (oldest !== undefined) this.drop(oldest);
     this.restore(event);
@@ -89,7 +88,7 @@ export class History {
     if (this.requests.get(name) === event) this.requests.delete(name);
   }
 
-  /** Adds an event from the store. Events must come in the order of their indexes. */
+  /** Adds an event read from the store. Events must be added in index order. */
   restore(event: ControlEvent): void {
     this.events.set(event.index, event);
     if (isAsked(event)) this.requests.set(nameOf(event.request), event);
@@ -98,7 +97,7 @@ export class History {
 
 const nameOf = (request: Uint8Array): string => Buffer.from(request).toString("latin1");
 
-/** Truncates a text and makes it well-formed, so that it is read back unchanged. */
+/** Truncates a string and makes it well-formed, so that it reads back unchanged. */
 export function detailText(text: string): string {
   return (text.length > detailMax ? `${text.slice(0, detailMax - 1)}…` : text).toWellFormed();
 }

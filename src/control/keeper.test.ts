@@ -1,4 +1,4 @@
-// Goal: no epoch is used twice, whoever plans at the same time.
+// Goal: no epoch is used twice, even if several callers plan concurrently.
 import { expect, test } from "vitest";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { planIncarnation } from "./planning.ts";

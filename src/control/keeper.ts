@@ -1,9 +1,9 @@
 /**
- * Keeps the keyring file on disk. The file is always replaced as a whole (`.tmp`, fsync, rename,
- * directory fsync), so a crash leaves the old or the new file. Order: an epoch is durable here
- * before the registration that uses it is proposed. A change of the keyring is durable here before
- * a commit of the store includes its entry. So the file is never behind the store; it may be ahead
- * by entries that are still in the log. Writes do not block the event loop.
+ * Maintains the keyring file on disk. The file is always replaced as a whole (`.tmp`, fsync,
+ * rename, directory fsync), so a crash leaves the old or the new file. An epoch is durable in this
+ * file before the registration that uses it is proposed, and a keyring change is durable before a
+ * store commit includes its entry. The file is therefore never behind the store, although it may be
+ * ahead by entries that are still in the log. Writes do not block the event loop.
  * @module
  */
 import { assert } from "../base/assert.ts";
@@ -40,7 +40,7 @@ export function readKeyringFile(disk: Disk, dataDir: string): ReadKeyringFile | 
 }
 
 export class KeyringFileKeeper {
-  /** Called when another document has become durable. */
+  /** Called when a new document has become durable. */
   onWrite: () => void = () => {};
   private readonly disk: Disk;
   private readonly dataDir: string;
@@ -108,7 +108,7 @@ export class KeyringFileKeeper {
   }
 
   /**
-   * Reads and verifies the present file; null if it is missing.
+   * Reads and verifies the current file; null if it is missing.
    * @throws SIDECAR_UNREADABLE, SIDECAR_TAMPERED, FORMAT_VERSION, CRYPTO_KEY_UNKNOWN.
    */
   reread(): KeyringFileDocument | null {
@@ -118,14 +118,14 @@ export class KeyringFileKeeper {
 
   /**
    * Makes epochs durable before they are used. Never lowers one.
-   * @throws SIDECAR_DISK_FULL: nothing has changed, and the caller may try again.
+   * @throws SIDECAR_DISK_FULL: nothing has changed, and the caller may retry.
    */
   raiseEpochs(epochs: ReadonlyMap<number, number>): Promise<void> {
     return this.inTurn(() => this.raise(epochs));
   }
 
   /**
-   * Plans epochs and makes them durable, before anything else can plan the same ones.
+   * Plans epochs and makes them durable, before another caller can plan the same epochs.
    * @throws the errors of `make`, and SIDECAR_DISK_FULL as `raiseEpochs`.
    */
   take<T extends { readonly epochs: ReadonlyMap<number, number> }>(
@@ -143,7 +143,7 @@ export class KeyringFileKeeper {
     const keys = new Map(document.keys);
     let { clear } = document;
     for (const [keyId, epoch] of epochs) {
-      assert(epoch > this.epochOf(keyId), "an epoch is used once");
+      assert(epoch > this.epochOf(keyId), "an epoch must be used only once");
       if (keyId === 0 && clear !== null) clear = { ...clear, localEpoch: epoch };
       const key = keys.get(keyId);
       assert(keyId === 0 ? clear !== null : key !== undefined, "an epoch under an unknown key");
@@ -158,8 +158,8 @@ export class KeyringFileKeeper {
   }
 
   /**
-   * Records that the log of a single node is durable up to this entry. Does nothing for a member of
-   * a cluster, or on a full disk.
+   * Records that a single node's log is durable up to this entry. Does nothing on a cluster member,
+   * or if the disk is full.
    */
   noteDurable(durableIndex: number): Promise<void> {
     return this.inTurn(async () => {
@@ -174,8 +174,8 @@ export class KeyringFileKeeper {
   }
 
   /**
-   * Updates the file from the state, after an entry that changed the keyring or at a rebuild. Does
-   * nothing while the file is ahead of the state, during a replay.
+   * Updates the file from the state, after an entry that changed the keyring or during a rebuild.
+   * Does nothing while the file is ahead of the state during a replay.
    * @throws SIDECAR_CONFLICT if the file belongs to another history. The file is kept.
    */
   follow(state: ControlState, nodeId: string): Promise<void> {
@@ -198,7 +198,10 @@ export class KeyringFileKeeper {
     if (document.clear === null) clearRaw?.fill(0);
   }
 
-  /** True if file and state have a common wrap of this key, so that both give the same DEK. */
+  /**
+   * True if the file and the state share a wrapped copy of this key, so that both yield the same
+   * DEK.
+   */
   holds(state: ControlState, keyId: number): boolean {
     const mine = this.kept?.keys.get(keyId);
     const theirs = state.keys.get(keyId);

@@ -1,6 +1,6 @@
 /**
- * Compares a keyring file with a state: same history, an older part of it, or another history.
- * docs/formats/keyring-file.md.
+ * Determines whether a keyring file matches a state, is an older version of it, or belongs to a
+ * different history. See docs/formats/keyring-file.md.
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
@@ -25,9 +25,9 @@ export function matchesState(document: KeyringFileDocument, state: ControlState)
 }
 
 /**
- * Checks that the document is older and of the same history. The state must know all its keys, with
- * the same purposes, or have forgotten them, and have the same cutovers. A document with a pending
- * bootstrap is always accepted.
+ * Checks that the document is an older version of the same history. The state must have the same
+ * cutovers, and must either know each of the document's keys with the same purpose or have
+ * forgotten it. A document with a pending bootstrap is always accepted.
  * @throws SIDECAR_CONFLICT.
  */
 export function requireOlder(document: KeyringFileDocument, state: ControlState): void {

@@ -1,7 +1,7 @@
 /**
- * Reads the JSON of the keyring file field by field. Anything that the writer would not write is
- * SIDECAR_UNREADABLE, such as a number as text, an unknown key name, or a number out of range.
- * docs/formats/keyring-file.md.
+ * Parses the JSON of the keyring file field by field. Anything that the encoder would not produce,
+ * such as a quoted number, an unknown field or a number out of range, is rejected with
+ * SIDECAR_UNREADABLE. See docs/formats/keyring-file.md.
  * @module
  */
 import type { KeyId } from "../base/brand.ts";
@@ -47,7 +47,7 @@ function integer(from: Fields, name: string, min: number, max: number): number {
 
 function text(from: Fields, name: string, pattern: RegExp): string {
   const value = Object.hasOwn(from, name) ? from[name] : undefined;
-  if (typeof value !== "string" || !pattern.test(value)) bad(`${name}: not as expected`);
+  if (typeof value !== "string" || !pattern.test(value)) bad(`${name}: unexpected value`);
   return value;
 }
 

@@ -1,5 +1,5 @@
 // Goal: the keyring file keeps its format, and no manual edit is accepted. If the keyring file and
-// the store differ, the start repairs what is safe to repair, or is refused with an error code.
+// the store differ, startup repairs what is safe to repair, or fails with an error code.
 import { beforeEach, describe, expect, test } from "vitest";
 import type { KeyId } from "../base/brand.ts";
 import { StrongroomError } from "../base/errors.ts";

@@ -1,9 +1,9 @@
 /**
  * The keyring file `encryption/keys.json`: the node's durable copy of the keyring, with the epochs
- * that it has used. The node needs it to open its store. People may read the file but not edit it:
- * the text is canonical, and has an HMAC under a key derived from the active storage DEK. Hazard:
- * an attacker who could edit the file could turn encryption off. So a file with keys must have a
- * MAC, and redundant fields (`active`, `storage_envelope_active`) are never read.
+ * that it has used. The node needs it to open its store. The file is human-readable but must not be
+ * edited: the text is canonical, and has an HMAC under a key derived from the active storage DEK.
+ * Hazard: an attacker who could edit the file could turn encryption off. So a file with keys must
+ * have a MAC, and redundant fields (`active`, `storage_envelope_active`) are never read. See
  * docs/formats/keyring-file.md.
  * @module
  */
@@ -84,7 +84,7 @@ function macOf(document: KeyringFileDocument, keyId: KeyId, macs: MacSource): Bu
 
 /**
  * The bytes of the file, with the HMAC of the active storage DEK unless encryption is off.
- * @throws CRYPTO_KEY_UNKNOWN if that DEK is not held.
+ * @throws CRYPTO_KEY_UNKNOWN if that DEK is not in the keystore.
  */
 export function encodeKeyringFile(document: KeyringFileDocument, macs: MacSource): Buffer {
   assert(document.cluster.length === clusterBytes);
@@ -100,7 +100,7 @@ export function encodeKeyringFile(document: KeyringFileDocument, macs: MacSource
 }
 
 /**
- * Reads the text, and checks everything except the MAC.
+ * Parses the text and checks everything except the MAC.
  * @throws SIDECAR_UNREADABLE if it is not a keyring file; SIDECAR_TAMPERED if the text is not
  *   canonical.
  */
@@ -128,9 +128,9 @@ export function verifyKeyringFile(read: ReadKeyringFile, macs: MacSource): Keyri
 }
 
 /**
- * Makes the document for a state, with this node's epochs. Null before the state has any key.
- * @param former - The node's document so far. It has generation and history id and, with
- *   encryption off, the index key, in case the state no longer has it.
+ * Builds the document for a state, with this node's epochs. Returns null until the state has a key.
+ * @param former - The node's previous document. It supplies the generation, the history id and,
+ *   with encryption off, the index key in case the state no longer has it.
  */
 export function documentOf(
   state: ControlState,

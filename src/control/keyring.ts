@@ -1,7 +1,7 @@
 /**
- * Applies changes of the keyring after the bootstrap: rotation in two steps, rewrap, fence, retire,
- * the two cutovers, feature levels. A repeated change is recognized by its content, never by ids
- * alone. Each change is checked completely before any part of it is made.
+ * Applies keyring changes after the bootstrap: rotation in two steps, rewrap, fence, retire, the
+ * two cutovers, feature levels. A duplicate change is recognized by its content, never by ids
+ * alone. Each change is fully validated before any part of it is applied. See
  * docs/formats/log-entry.md.
  * @module
  */
@@ -14,9 +14,12 @@ import { accepted, type Draft, halt, noop, type Outcome, refused } from "./outco
 import { checkRegistration, closeSessionsOf, dropSlices, enterRegistration } from "./registry.ts";
 import type { ControlState, KeyRow } from "./state.ts";
 
-/** Largest number of keys, including the retired ones that are remembered. */
+/** Maximum number of keys, including retired keys that are still remembered. */
 const keysMax = 4096;
-/** Each cycle of erasure retires two keys. Beyond this number, a new key displaces the oldest. */
+/**
+ * Each erasure cycle retires two keys. Beyond this limit, a new key displaces the oldest retired
+ * one.
+ */
 const retiredMax = 1000;
 
 /** Ids of the retired storage and log keys. */
@@ -66,7 +69,10 @@ export function applyAdd(
       : refused("CONTROL_KEY_ID_TAKEN", `key ${change.keyId}`);
   }
   if (change.purpose === "index")
-    return refused("CONTROL_KEY_PURPOSE", "the index key names every record and is not rotated");
+    return refused(
+      "CONTROL_KEY_PURPOSE",
+      "the index key determines the location of every record and cannot be rotated",
+    );
   if (state.active(change.purpose)?.id !== change.previous)
     return refused("CONTROL_ACTIVE_CHANGED", `key ${change.previous} is not the active one`);
   if (change.purpose !== "peer" && isForgotten(state, change.keyId))
@@ -99,12 +105,12 @@ export function applyActivate(
     );
     return replayed
       ? noop("already-active", key.activated)
-      : refused("CONTROL_ACTIVE_CHANGED", `key ${key.id} is active already`);
+      : refused("CONTROL_ACTIVE_CHANGED", `key ${key.id} is already active`);
   }
   if (active === null || active.id !== change.previous)
     return refused("CONTROL_ACTIVE_CHANGED", `key ${change.previous} is not the active one`);
   if (key.activated > 0)
-    return refused("CONTROL_KEY_NOT_ACTIVE", `key ${key.id} was active before`);
+    return refused("CONTROL_KEY_NOT_ACTIVE", `key ${key.id} has been active before`);
   // Nodes refuse every peer key below the highest one that they have seen active.
   if (key.purpose === "peer" && key.id < active.id)
     return refused("CONTROL_KEY_NOT_ACTIVE", `key ${key.id} is older than the active one`);
@@ -177,18 +183,22 @@ export function applyCutover(
   kind: "enable-storage" | "enable-log",
   draft: Draft,
 ): Outcome {
-  if (index === 0) return refused("CONTROL_CUTOVER_INVALID", "index 0 means not yet");
+  if (index === 0)
+    return refused(
+      "CONTROL_CUTOVER_INVALID",
+      "index 0 is reserved for a cutover that has not happened",
+    );
   const storage = kind === "enable-storage";
   const before = storage ? state.storageCutover : state.logCutover;
   if (before > 0) return noop("already-active", before);
   // Otherwise the store would keep the data of sealed log entries in plaintext.
   if (!storage && state.storageCutover === 0)
-    return refused("CONTROL_CUTOVER_ORDER", "the storage envelope is not on");
+    return refused("CONTROL_CUTOVER_ORDER", "the storage envelope is not enabled");
   draft.cutover = storage ? "storage" : "log";
   if (storage) state.storageCutover = index;
   else {
     state.logCutover = index;
-    // End the plaintext sessions: every entry from now on is sealed.
+    // Close the plaintext sessions, because every entry from now on is encrypted.
     dropSlices(state, 0, draft);
   }
   state.touchedCutovers = true;
@@ -206,7 +216,7 @@ export function applyFeatureLevel(
 ): Outcome {
   const max = state.deps.featureLevelMax ?? thisBuild.levelMax;
   if (level > max)
-    return halt("CONTROL_FEATURE_UNKNOWN", `level ${level}, this build knows ${max}`);
+    return halt("CONTROL_FEATURE_UNKNOWN", `level ${level}, but this build supports up to ${max}`);
   if (level === state.featureLevel) return noop("replayed");
   if (level < state.featureLevel)
     return refused("CONTROL_FEATURE_BACKWARDS", `level ${level} after ${state.featureLevel}`);

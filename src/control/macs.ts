@@ -1,7 +1,7 @@
 /**
  * Signs and verifies control entries and the keyring file with HMACs, under keys derived from DEKs.
- * Tags are compared in constant time. A missing key and a wrong tag are different results. RFC
- * 2104.
+ * Tags are compared in constant time. A missing key is reported differently from a wrong tag. See
+ * RFC 2104.
  * @module
  */
 import { assert } from "../base/assert.ts";
@@ -21,13 +21,16 @@ import { type ControlEntry, halt, type Outcome } from "./outcome.ts";
 export type ControlMacKind = "control" | "sidecar" | "proof" | "document";
 
 export interface MacSource {
-  /** HMAC-SHA-256 of `data` under the key derived for `kind`; null if the DEK is not held. */
+  /**
+   * HMAC-SHA-256 of `data` under the key derived for `kind`; null if the DEK is not in the
+   * keystore.
+   */
   hmac(keyId: KeyId, kind: ControlMacKind, data: Uint8Array): Buffer | null;
 }
 
 /** The source of the derived keys: the keystore. */
 export interface MacKeys {
-  /** @throws CRYPTO_KEY_UNKNOWN for a DEK that is not held. */
+  /** @throws CRYPTO_KEY_UNKNOWN if the DEK is not in the keystore. */
   macKey(keyId: KeyId, kind: ControlMacKind): Buffer;
 }
 
@@ -52,7 +55,7 @@ export function macSource(keys: MacKeys, primitives: Primitives): MacSource {
   };
 }
 
-/** Takes constant time for equal lengths. */
+/** Runs in constant time for inputs of equal length. */
 export function sameTag(one: Uint8Array, other: Uint8Array): boolean {
   if (one.length !== other.length) return false;
   let difference = 0;
@@ -67,7 +70,7 @@ export type VerifyMac = (
   tag: Buffer,
 ) => "valid" | "invalid" | "unavailable";
 
-/** Checks that a holder of the log DEK wrote the entry for exactly this place. */
+/** Checks that a holder of the log DEK wrote the entry for exactly this log position. */
 export function verdictOn(
   of: Pick<ControlPlace, "cluster" | "group">,
   { header, opcode }: Pick<ControlEntry, "header" | "opcode">,
@@ -80,7 +83,7 @@ export function verdictOn(
   return verify(trailer.keyId, input, trailer.tag);
 }
 
-/** Null if the trailer is valid, otherwise the halt. */
+/** Returns null if the trailer is valid, and otherwise an outcome that halts the node. */
 export function requireMac(
   of: Pick<ControlPlace, "cluster" | "group">,
   entry: ControlEntry,
@@ -103,8 +106,8 @@ export function verifierOf(macs: MacSource): VerifyMac {
 }
 
 /**
- * The payload of a control entry for exactly this place, signed under a log DEK.
- * @throws CRYPTO_KEY_UNKNOWN if that DEK is not held.
+ * The payload of a control entry for exactly this log position, signed under a log DEK.
+ * @throws CRYPTO_KEY_UNKNOWN if that DEK is not in the keystore.
  */
 export function signControl(
   macs: MacSource,

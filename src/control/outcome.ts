@@ -1,6 +1,6 @@
 /**
  * The outcome of a control entry, and the effects that must be durable before it counts as applied.
- * This folder computes the effects, and `node` performs them. docs/formats/log-entry.md.
+ * This folder computes the effects, and `node` performs them. See docs/formats/log-entry.md.
  * @module
  */
 import type { KeyId, SessionId } from "../base/brand.ts";
@@ -13,20 +13,22 @@ export interface ControlEntry {
   readonly index: number;
   readonly header: EntryHeader;
   readonly opcode: ControlOpcode;
-  /** The payload behind the opcode, including the trailer. */
+  /** The payload after the opcode, including the trailer. */
   readonly body: Buffer;
 }
 
 export type NoopReason =
-  /** The same content again, which is normal after a crash. */
+  /** A duplicate with the same content, which is normal after a crash. */
   | "replayed"
   | "already-active"
-  /** The entry `first` has already done the same request. */
+  /** The entry `first` has already executed the same request. */
   | "repeated"
   /** An unsigned entry in a log without keys, valid only as the first entry. */
   | "unauthenticated"
   | "other-cluster"
-  /** Authentic, but not the next entry of a current session: repeated or reordered. */
+  /**
+   * Authentic, but not the next entry of a current session, because it was duplicated or reordered.
+   */
   | "stale-session"
   | "gap"
   | "out-of-session";
@@ -56,9 +58,9 @@ export interface RefusedRegistration {
 export interface ControlEffects {
   /** These DEKs must be unwrapped and in the keystore before the entry counts as applied. */
   readonly unwrap: readonly KeyId[];
-  /** Then the keyring file must be durable with the state after the entry. */
+  /** The keyring file must then be made durable with the state after the entry. */
   readonly keyringFile: boolean;
-  /** Then these DEKs are zeroed and dropped from the keystore. */
+  /** Finally, these DEKs are zeroed and dropped from the keystore. */
   readonly forget: readonly KeyId[];
   readonly opened: readonly SessionId[];
   /**
@@ -70,8 +72,8 @@ export interface ControlEffects {
   /** The plaintext index key, for keystore and keyring file (encryption off). */
   readonly clearIndexKey: { readonly keyId: KeyId; readonly raw: Buffer } | null;
   /**
-   * The envelope that the entry turns on. Before the keyring file records it, the store must accept
-   * no more plaintext segments (storage), or the log must stop reusing its present files (log).
+   * The envelope that the entry enables. Before the keyring file records it, the store must stop
+   * accepting plaintext segments (storage), or the log must stop reusing its existing files (log).
    */
   readonly cutover: "storage" | "log" | null;
 }

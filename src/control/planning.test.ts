@@ -1,5 +1,5 @@
-// Goal: plans never reuse an epoch, a salt or an id, and announce when the epochs of a key run out.
-// A failed plan leaves no raw key behind.
+// Goal: plans never reuse an epoch, a salt or an id, and report when a key is running out of
+// epochs. A failed plan leaves no raw key behind.
 import { describe, expect, test } from "vitest";
 import type { KeyId } from "../base/brand.ts";
 import { Keystore } from "../crypto/keystore.ts";

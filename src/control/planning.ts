@@ -1,8 +1,8 @@
 /**
  * Plans the key entries that a node proposes: the first keys, a new incarnation, a rotation. A plan
  * generates the random values, and says what must be durable first. Hazard: an epoch or salt that
- * is used twice repeats nonces. So each plan takes an epoch above all in the keyring file and the
- * registry, and a new random salt. docs/formats/envelope.md.
+ * is used twice repeats nonces. Each plan therefore uses an epoch higher than any in the keyring
+ * file and the registry, and a new random salt. See docs/formats/envelope.md.
  * @module
  */
 import { assert } from "../base/assert.ts";
@@ -27,7 +27,10 @@ import {
 import type { ControlState } from "./state.ts";
 
 export const epochMax = 0xffff;
-/** From this epoch on the node rotates the key, at start and while it serves: 1024 are left. */
+/**
+ * Epoch at which the node rotates the key, both at startup and while serving. 1024 epochs remain at
+ * that point.
+ */
 export const epochRotateAt = epochMax - 1024 + 1;
 
 export interface NodeIdentity {
@@ -45,13 +48,13 @@ export function identityOf(id: string): NodeIdentity {
 export interface FirstKeys {
   /** Must be durable as the keyring file before the bootstrap is proposed. */
   readonly document: KeyringFileDocument;
-  /** For the keystore. Zero `raw` afterwards. Missing with encryption off. */
+  /** For the keystore. Zero `raw` afterwards. Absent if encryption is off. */
   readonly deks: readonly RawDek[];
 }
 
 /**
- * Ids of the first keys. Peer keys are counted separately, in a range that the other keys leave
- * out. A keyring has fewer keys than that range has ids (`keysMax`).
+ * Ids of the first keys. Peer keys are numbered separately, in a range that the other keys skip. A
+ * keyring has fewer keys than that range has ids (`keysMax`).
  */
 export const firstKeyIds = { storage: 1, log: 2, index: 3, peer: 5001 } as const;
 const peerIds = 5000;
@@ -108,15 +111,15 @@ export interface IncarnationPlan {
   readonly session: SessionId;
   /** Registration under the log DEK, or under 0 with encryption off. Opens `session`. */
   readonly log: Registration;
-  /** Null with encryption off. */
+  /** Null if encryption is off. */
   readonly storage: Registration | null;
   /** Purposes with few epochs left. Rotate their keys once this incarnation is registered. */
   readonly rotateSoon: readonly RotatedPurpose[];
 }
 
 /**
- * Plans the next incarnation of this node under the active keys. Before the bootstrap these are the
- * keyring file's.
+ * Plans the next incarnation of this node under the active keys. Before the bootstrap the keys in
+ * the keyring file are used.
  * @throws EPOCH_EXHAUSTED.
  */
 export function planIncarnation(
@@ -201,7 +204,7 @@ export async function planRotation(
 }
 
 /**
- * Finds a key that was added but never activated, so that an interrupted rotation continues with it
+ * Finds a key that was added but never activated, so that an interrupted rotation resumes with it
  * and unused keys do not accumulate. Null if there is none that all of these KEKs wrap.
  */
 export function pendingRotation(
@@ -257,7 +260,7 @@ export function planActivation(
 
 /**
  * Plans the first keys of an unencrypted database: new storage, log and peer keys, and wrapped
- * copies of the present index key. The document is written only when the bootstrap is applied.
+ * copies of the current index key. The document is written only when the bootstrap is applied.
  */
 export async function planMigration(
   state: ControlState,

@@ -1,5 +1,5 @@
 // Goal: a node contains exactly the positions that it has passed.
-// Method: tables with a common beginning, and a full table.
+// Method: tables with a common prefix, and a full table.
 
 import { expect, test } from "vitest";
 import { fullRowsMax, positionAt, SessionStarts, startsPerRow } from "./positions.ts";

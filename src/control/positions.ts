@@ -1,9 +1,9 @@
 /**
  * Positions in the history of a group. A position is the index of an entry and the log session that
- * wrote it. One process writes all entries of a session, one after the other, and each entry binds
- * the log before it. So two nodes that have applied the same index in the same session have applied
- * the same entries up to there. Hazard: after etcd has lost entries, the same index can stand for
- * different entries, so an index alone does not show which node has the newest data.
+ * wrote it. One process writes all entries of a session, in sequence, and each entry binds the log
+ * before it. So two nodes that have applied the same index in the same session have applied the
+ * same entries up to there. Hazard: after etcd has lost entries, the same index can stand for
+ * different entries, so an index alone does not show which node has the newest data. See
  * docs/formats/control-records.md.
  * @module
  */
@@ -22,8 +22,8 @@ export interface SessionStart {
 }
 
 /**
- * The table is stored in rows of this many starts. A row that never changes keeps its segment in
- * use, so each session must not leave one.
+ * Number of session starts per row. A row that never changes keeps its segment alive, so the table
+ * must not use one row per session.
  */
 export const startsPerRow = 256;
 /** Number of full rows that are kept: 65,536 sessions. */
@@ -33,7 +33,7 @@ export function positionAt(index: number, session: bigint): Position {
   return { index, session: session.toString(16).padStart(16, "0") };
 }
 
-/** The text for operators: `entry 81624 of session 3fa9…`. */
+/** Formats a position for operators: `entry 81624 of session 3fa9…`. */
 export function describePosition({ index, session }: Position): string {
   return index === 0 ? "no entry" : `entry ${index} of session ${session}`;
 }
@@ -42,12 +42,12 @@ export function describePosition({ index, session }: Position): string {
 export class SessionStarts {
   /** Rows by the index of their first start, oldest first. */
   readonly rows = new Map<number, SessionStart[]>();
-  /** Rows that were changed or deleted since the records were last taken. */
+  /** Rows that were changed or deleted since the records were last collected. */
   readonly touched = new Set<number>();
   private newestRow: SessionStart[] = [];
   private newest = 0n;
 
-  /** Call it for each applied entry. */
+  /** Must be called for each applied entry. */
   note(index: number, session: bigint): void {
     if (session === this.newest) return;
     const row = this.newestRow.length === startsPerRow ? [] : this.newestRow;
@@ -60,7 +60,7 @@ export class SessionStarts {
     this.touched.add(oldest);
   }
 
-  /** Adds a row from the store. Rows must come in the order of their indexes. */
+  /** Adds a row read from the store. Rows must be added in index order. */
   restore(row: SessionStart[]): void {
     this.rows.set(row[0].index, row);
     this.newestRow = row;

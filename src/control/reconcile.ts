@@ -1,9 +1,9 @@
 /**
- * Compares the keyring file with the store at a start. The keyring file is written before a commit
- * of the store includes an entry. So it may be ahead of the store by entries that are still in the
- * log, but it is never behind. If it is behind, it is an old copy, and is rebuilt from the store,
- * whose commits have a MAC. If it is ahead of the whole log, or of another cluster or history, the
- * start is refused. docs/formats/keyring-file.md.
+ * Compares the keyring file with the store at startup. The keyring file is written before a store
+ * commit includes an entry, so it may be ahead of the store by entries that are still in the log,
+ * but should never be behind. A file that is behind is an old copy, and is rebuilt from the store,
+ * whose commits have a MAC. If the file is ahead of the whole log, or belongs to another cluster or
+ * history, the node refuses to start. See docs/formats/keyring-file.md.
  * @module
  */
 import type { ClusterId } from "../base/brand.ts";
@@ -31,8 +31,7 @@ export function reconcile(
 ): Reconciliation {
   if (state.cluster !== null && !state.cluster.equals(document.cluster))
     throw new StrongroomError("SIDECAR_FOREIGN");
-  // If the file is ahead, the log may contain the bootstrap. Then check the encryption after the
-  // replay.
+  // If the file is ahead, the log may contain the bootstrap, so check encryption after the replay.
   const ahead = document.appliedIndex > state.keyringIndex;
   const behind = ahead && document.clear === null && encryption !== "off";
   if (!behind) checkEncryption(state, encryption);
@@ -46,20 +45,24 @@ export function reconcile(
   return { kind: "rewrite" };
 }
 
-/** Checks the encryption by the store's own records, which no edited keyring file can change. */
+/**
+ * Checks the encryption mode against the store's own records, which an edited keyring file cannot
+ * affect.
+ */
 function checkEncryption(state: ControlState, encryption: Encryption): void {
   const clear = state.clearIndexKeyId !== 0;
   if (clear || state.bootstrapped) requireEncryption(encryption, clear, state);
 }
 
 /**
- * Refuses an old copy of store and log beside a newer keyring file, even if no key has changed.
+ * Rejects an old copy of the store and log that is paired with a newer keyring file, even if no key
+ * has changed.
  * @param last - The last entry of the log of a single node.
  * @throws SIDECAR_NEWER.
  */
 export function checkLogLength({ durableIndex = 0 }: KeyringFileDocument, last: number): void {
   if (last >= durableIndex) return;
-  const detail = `it is at log entry ${durableIndex}, the log ends at ${last}`;
+  const detail = `it is at log entry ${durableIndex}, but the log ends at ${last}`;
   throw new StrongroomError("SIDECAR_NEWER", detail);
 }
 
@@ -77,7 +80,7 @@ export function confirmReplayed(
   if (document.appliedIndex > state.keyringIndex)
     throw new StrongroomError(
       "SIDECAR_NEWER",
-      `it is at log entry ${document.appliedIndex}, the log ends at ${state.keyringIndex}`,
+      `it is at log entry ${document.appliedIndex}, but the log ends at ${state.keyringIndex}`,
     );
   if (document.appliedIndex === state.keyringIndex && !matchesState(document, state))
     throw new StrongroomError("SIDECAR_CONFLICT");
@@ -100,7 +103,7 @@ export function planRebuild(
 }
 
 /**
- * Refuses files of another cluster than the keyring file's.
+ * Rejects files that belong to a different cluster than the keyring file.
  * @throws SIDECAR_FOREIGN.
  */
 export function checkCluster(

@@ -1,5 +1,5 @@
 // Goal: the control records have exactly the documented bytes, and restore the whole state. A
-// changed or missing row is refused, never accepted in part.
+// changed or missing row is refused, never partially accepted.
 import { describe, expect, test } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
 import { type ControlRow, takeChangedRecords, toRecords } from "./records.ts";

@@ -1,8 +1,9 @@
 /**
  * Encodes the control state as rows for the store. They are written in the same commit as the
- * applied index, and read at a start. The rows are plaintext without secrets, and never expire.
- * Hazard: a corrupted row could give a wrong keyring. So every row is checked, and all rows must be
- * consistent, else CONTROL_RECORDS_DAMAGED. docs/formats/control-records.md.
+ * applied index, and read at startup. The rows are plaintext without secrets, and never expire.
+ * Hazard: a corrupted row could yield a wrong keyring, so every row is validated and all rows must
+ * be consistent. Otherwise loading fails with CONTROL_RECORDS_DAMAGED. See
+ * docs/formats/control-records.md.
  * @module
  */
 import { ByteReader, ByteWriter } from "../base/bytes.ts";
@@ -185,8 +186,8 @@ export function toRecords(state: ControlState): ControlRow[] {
 }
 
 /**
- * Returns the rows that changed since the last call, including deletions, in canonical order. Call
- * it together with the freeze of a run, because the rows belong to exactly that applied index.
+ * Returns the rows that changed since the last call, including deletions, in canonical order. Must
+ * be called when a run is frozen, because the rows belong to exactly that applied index.
  */
 export function takeChangedRecords(state: ControlState): ControlRow[] {
   for (const incarnation of state.dirtyIncarnations) {

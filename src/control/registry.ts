@@ -2,7 +2,7 @@
  * The writer registry: which incarnation of which node may write under which DEK. Hazard: two
  * processes with the same DEK, node16 and epoch would use the same nonces. `last_seen >= epoch`
  * does not prove that a node is registered; only the exact node, epoch and salt do. A refusal stops
- * only the node that asked. docs/formats/control-records.md.
+ * only the node that requested the registration. See docs/formats/control-records.md.
  * @module
  */
 import { assert } from "../base/assert.ts";
@@ -31,7 +31,7 @@ export function opensSession(dek: number, purpose: Purpose | null): boolean {
 }
 
 /**
- * Checks one registration, and changes nothing.
+ * Validates one registration without changing the state.
  * @param key - The keyring's row of `registration.dek`, or the row that the entry is about to add.
  */
 export function checkRegistration(
@@ -88,7 +88,7 @@ export interface SessionChanges {
   readonly closed: SessionId[];
 }
 
-/** Enters a checked registration. A new session closes the node's older one. */
+/** Records a validated registration. A new session closes the node's previous one. */
 export function enterRegistration(
   state: ControlState,
   registration: Registration,
@@ -143,13 +143,13 @@ function closeSession(
   changes.closed.push(incarnation.session);
 }
 
-/** Closes every open session under a DEK, when the DEK is fenced. */
+/** Closes every open session under a DEK that is being fenced. */
 export function closeSessionsOf(state: ControlState, dek: number, changes: SessionChanges): void {
   for (const [fullNodeId, incarnation] of [...state.current])
     if (incarnation.dek === dek) closeSession(state, incarnation, fullNodeId, changes);
 }
 
-/** Deletes the rows and sessions of a DEK, when the DEK is retired. */
+/** Deletes the rows and sessions of a DEK that is being retired. */
 export function dropSlices(state: ControlState, dek: number, changes: SessionChanges): void {
   closeSessionsOf(state, dek, changes);
   for (const [place, row] of state.writers) {

@@ -1,6 +1,6 @@
 /**
  * Restores the control state from the store's control records, and checks that the records are
- * consistent. docs/formats/control-records.md.
+ * consistent. See docs/formats/control-records.md.
  * @module
  */
 import type { Epoch, FullNodeId, KeyId, LogIndex, NodeId16 } from "../base/brand.ts";
@@ -106,7 +106,7 @@ function readRecord(state: ControlState, record: ControlRow): void {
       readMeta(state, record);
       break;
     default:
-      need(false, `table ${record.table} is not control's`);
+      need(false, `table ${record.table} is not a control table`);
   }
 }
 
@@ -120,7 +120,7 @@ function readKey(state: ControlState, record: ControlRow): void {
   const name = afterPrefix(record.key, prefixes.keyring);
   const id = readKeyId(name);
   name.finish();
-  need(!state.keys.has(id), `key ${id} twice`);
+  need(!state.keys.has(id), `duplicate key ${id}`);
   const value = versioned(record);
   const purpose = purposeOf(value.u8());
   const keyState = keyStates[value.u8() - 1];
@@ -159,10 +159,10 @@ function readWriter(state: ControlState, record: ControlRow): void {
   const firstSeen = value.u16() as Epoch;
   const lastSeen = value.u16() as Epoch;
   value.finish();
-  need(node16Of(fullNodeId) === node16, "a writer row under another slot");
+  need(node16Of(fullNodeId) === node16, "a writer row is in the wrong slot");
   need(firstSeen > 0 && lastSeen >= firstSeen, "epochs of a writer row");
   const place = placeOf(dek, node16);
-  need(!state.writers.has(place), "a writer row twice");
+  need(!state.writers.has(place), "duplicate writer row");
   state.writers.set(place, { dek, node16, fullNodeId, firstSeen, lastSeen });
 }
 
@@ -179,7 +179,7 @@ function readMeta(state: ControlState, record: ControlRow): void {
   const value = versioned(record);
   const cluster = Buffer.from(value.bytes(clusterBytes));
   if (state.cluster !== null && !state.cluster.equals(cluster))
-    throw new StrongroomError("SIDECAR_FOREIGN", "the store's rows are of another cluster");
+    throw new StrongroomError("SIDECAR_FOREIGN", "the store's rows belong to another cluster");
   state.cluster = cluster;
   state.keyringIndex = value.safe64();
   state.keyringDigest = Buffer.from(value.bytes(32));
@@ -207,7 +207,7 @@ function readLoad(state: ControlState, record: ControlRow): void {
   const place = placeOf(dek, node16);
   const row = state.writers.get(place);
   need(row !== undefined && row.lastSeen === epoch, "an incarnation without a registry row");
-  need(!state.incarnations.has(place), "an incarnation twice");
+  need(!state.incarnations.has(place), "duplicate incarnation");
   const session = sessionIdOf(salt, state.deps.sha256);
   const open = openByte === 1;
   const incarnation: Incarnation = {
@@ -230,7 +230,7 @@ function readLoad(state: ControlState, record: ControlRow): void {
   need(!state.sessions.has(session), "two incarnations with one session");
   state.sessions.set(session, incarnation);
   if (!open) return;
-  need(!state.current.has(row.fullNodeId), "two open sessions of a node");
+  need(!state.current.has(row.fullNodeId), "a node has two open sessions");
   state.current.set(row.fullNodeId, incarnation);
 }
 
@@ -265,23 +265,23 @@ function readEvent(record: ControlRow): ControlEvent {
   const request = Buffer.from(value.bytes(requestBytes));
   const detail = readText(value, value.u16());
   value.finish();
-  need(index > 0 && kind !== undefined, "an event of the history");
+  need(index > 0 && kind !== undefined, "history event");
   need(detail === detailText(detail), "detail of an event");
   return { index, timeMs, proposer, kind, keyId, purpose, request, detail };
 }
 
 function readHistory(state: ControlState, events: ControlEvent[]): void {
-  need(events.length <= eventsMax, "more events than are kept");
+  need(events.length <= eventsMax, "too many history events");
   events.sort((one, other) => one.index - other.index);
   for (const event of events) {
-    need(!state.history.events.has(event.index), "an event twice");
+    need(!state.history.events.has(event.index), "duplicate history event");
     need(
       event.request.every((byte) => byte === 0) || !state.history.find(event.request),
       "a request twice",
     );
     state.history.restore(event);
   }
-  need(events.length === state.history.expected, "an event of the history is missing");
+  need(events.length === state.history.expected, "a history event is missing");
 }
 
 function checkWhole(state: ControlState): void {
@@ -299,7 +299,7 @@ function checkWhole(state: ControlState): void {
     "the index key is both plaintext and wrapped",
   );
   const cutover = state.storageCutover + state.logCutover;
-  need(state.bootstrapped || cutover === 0, "an envelope on without a bootstrap");
+  need(state.bootstrapped || cutover === 0, "an envelope is enabled without a bootstrap");
   for (const incarnation of state.current.values()) {
     const key: KeyId | undefined = state.keys.get(incarnation.dek)?.id;
     const fenced = key !== undefined && state.keys.get(key)?.state === "fenced";

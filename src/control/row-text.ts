@@ -1,8 +1,8 @@
 /**
  * Encodes the values of control rows as base64 text (RFC 4648, section 4), like the wrapped keys in
- * the keyring file. The bootstrap entry in the log contains the same wraps as bytes. A ciphertext
- * that occurs twice on a disk normally indicates a repeated nonce. The text form avoids such a
- * false finding. docs/formats/control-records.md.
+ * the keyring file. The bootstrap entry in the log contains the same wrapped keys as raw bytes. A
+ * ciphertext that occurs twice on a disk normally indicates a repeated nonce. The text form avoids
+ * that false positive. See docs/formats/control-records.md.
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";

@@ -1,5 +1,5 @@
-// Goal: every start continues where the last one stopped, or is refused with an error code.
-// Method: a test node with control entries only crashes at each operation of an in-memory disk.
+// Goal: every startup resumes where the previous one stopped, or fails with an error code.
+// Method: a test node that has only control entries crashes at each operation of an in-memory disk.
 // Unsynced data is kept, dropped or torn.
 import { describe, expect, test } from "vitest";
 import { isStrongroomError } from "../base/errors.ts";

@@ -1,7 +1,7 @@
 /**
- * Decides which entries a starting node proposes, one after the other. The decision depends only on
- * the applied state, so a start after a crash continues where the last one stopped. The bootstrap
- * of a new encrypted database turns both envelopes on.
+ * Decides which entries a starting node proposes, and in what order. The decision depends only on
+ * the applied state, so a restart after a crash resumes where the previous startup stopped. The
+ * bootstrap of a new encrypted database enables both envelopes.
  * @module
  */
 import { assert } from "../base/assert.ts";
@@ -31,11 +31,13 @@ export type StartStep =
   | "register-storage"
   | "serve";
 
-/** An entry to propose, before its place is known. */
+/** An entry to propose, before its log position is known. */
 export interface Proposal {
   readonly opcode: ControlOpcode;
   readonly body: Buffer;
-  /** True: the entry opens its session, with number 0. False: it takes the next number. */
+  /**
+   * True if the entry opens its session with sequence number 0. Otherwise it takes the next number.
+   */
   readonly opens: boolean;
   /** The log DEK that signs a bootstrap. The active one signs all others. */
   readonly signer?: KeyId;
@@ -59,7 +61,7 @@ function isRegistered(
   );
 }
 
-/** Returns the next step of a start; "serve" if nothing is left to propose. */
+/** Returns the next startup step, or "serve" if nothing is left to propose. */
 export function nextStep(
   state: ControlState,
   incarnation: IncarnationPlan,
@@ -72,7 +74,7 @@ export function nextStep(
   return "serve";
 }
 
-/** Makes the proposal for a step. @param cutFrom - The verdict in the registration for the log. */
+/** Builds the proposal for a step. @param cutFrom - The verdict in the registration for the log. */
 export function proposalOf(
   step: Exclude<StartStep, "serve">,
   document: KeyringFileDocument,
@@ -119,8 +121,8 @@ export function proposeRegistration(
 }
 
 /**
- * Makes the bootstrap entry from the document's keys, with both registrations of the incarnation.
- * @param sealed - True if it turns both envelopes on, because nothing was written unencrypted
+ * Builds the bootstrap entry from the document's keys, with both registrations of the incarnation.
+ * @param sealed - True if it enables both envelopes, because nothing was written unencrypted
  *   before.
  */
 export function proposeBootstrap(
@@ -148,7 +150,7 @@ export function proposeBootstrap(
 }
 
 /**
- * Makes the payload of a proposal for its final place in the log. The bootstrap and every later
+ * Builds the payload of a proposal for its final position in the log. The bootstrap and every later
  * entry are signed under a log DEK.
  * @throws CRYPTO_KEY_UNKNOWN if the keystore does not hold that DEK.
  */

@@ -1,8 +1,8 @@
 /**
  * The replicated control state of a cluster: keyring, writer registry, sessions, cutovers. It is
  * the same on every node after the same entries. apply.ts changes it, admit.ts reads it for every
- * batch, and records.ts stores it. Hazard: redundant variables can contradict each other. So
- * "active" exists only as the state of a key, and "on" only as a cutover index.
+ * batch, and records.ts stores it. Hazard: redundant variables can contradict each other. Therefore
+ * "active" exists only as the state of a key, and "enabled" only as a cutover index. See
  * docs/formats/control-records.md.
  * @module
  */
@@ -34,7 +34,7 @@ export interface KeyRow {
   readonly created: LogIndex;
   /** Index of the entry that activated the key, 0 if none has. */
   activated: number;
-  /** Times by the proposers' clocks, in milliseconds since 1970; 0 if unknown. */
+  /** Times according to the proposers' clocks, in milliseconds since 1970; 0 if unknown. */
   readonly createdMs: number;
   activatedMs: number;
 }
@@ -55,11 +55,14 @@ export interface Incarnation {
   readonly epoch: Epoch;
   readonly salt: Buffer;
   readonly session: SessionId;
-  /** Sequence number of the last applied entry of this session, 0 at its opening. */
+  /**
+   * Sequence number of the last applied entry of this session, or 0 if the session has just been
+   * opened.
+   */
   lastSeq: number;
   /** False once a newer session of the node or a fence has closed it. */
   open: boolean;
-  /** Changed since the records were last taken. */
+  /** True if it has changed since the records were last collected. */
   dirty: boolean;
 }
 
@@ -67,7 +70,7 @@ export interface Incarnation {
 export interface ControlDeps {
   readonly sha256: (data: Uint8Array) => Buffer;
   readonly group: GroupId;
-  /** The newest feature level of this build. Default: that of `thisBuild`. */
+  /** The highest supported feature level. Defaults to the level of `thisBuild`. */
   readonly featureLevelMax?: number;
 }
 
@@ -79,14 +82,14 @@ export function placeOf(dek: number, node16: number): number {
 /** Other folders may read it. Only this folder changes it, except for `logDigest` and `starts`. */
 export class ControlState {
   readonly deps: ControlDeps;
-  /** 16 bytes; null until the first entry or the caller sets it. */
+  /** 16 bytes; null until it is set by the first entry or by the caller. */
   cluster: Buffer | null = null;
   /**
    * Digest of the log up to the applied entry (`logDigestOf`). The apply loop sets it.
    * After a skipped entry, the operator's entry contains it.
    */
   logDigest: Uint8Array = noLogDigest;
-  /** Where each log session began. The apply loop notes each entry. */
+  /** Where each log session began. The apply loop updates it for each entry. */
   readonly starts = new SessionStarts();
   readonly keys = new Map<number, KeyRow>();
   readonly writers = new Map<number, WriterRow>();
@@ -131,7 +134,7 @@ export class ControlState {
     return this.bootstrapIndex > 0;
   }
 
-  /** True if the bootstrap turned both envelopes on, so nothing was ever written unencrypted. */
+  /** True if the bootstrap enabled both envelopes, so nothing was ever written unencrypted. */
   get bornEncrypted(): boolean {
     return this.bootstrapped && this.storageCutover === this.bootstrapIndex;
   }
@@ -143,12 +146,12 @@ export class ControlState {
     return null;
   }
 
-  /** True if the entry at `index` must be sealed in the log: only after the cutover. */
+  /** True if the entry at `index` must be encrypted, which is the case after the cutover. */
   logSealedAt(index: number): boolean {
     return this.logCutover > 0 && index > this.logCutover;
   }
 
-  /** The registry's row of a node under a DEK. */
+  /** The registry row for a node under a DEK. */
   writer(dek: number, node16: number): WriterRow | null {
     return this.writers.get(placeOf(dek, node16)) ?? null;
   }

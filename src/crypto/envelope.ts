@@ -8,9 +8,9 @@
 //       18     n  ciphertext
 //     18+n    16  tag
 /**
- * The envelope of all encrypted data in the store and the log. Header and nonce are written in
- * place before the text, and the header is authenticated. Version and length are checked before any
- * other field is used. Format: docs/formats/envelope.md.
+ * The envelope of all encrypted data in the store and the log. The header and nonce are written in
+ * place before the ciphertext, and the header is authenticated. Version and length are checked
+ * before any other field is used. Format: docs/formats/envelope.md.
  * @module
  */
 import { assert, assertInteger } from "../base/assert.ts";
@@ -25,13 +25,13 @@ export const flagCompressed = 1;
 export const envelopeHeaderBytes = 6;
 /** Offset of the ciphertext. */
 export const envelopeTextAt = envelopeHeaderBytes + nonceBytes;
-/** Size of an envelope without its text. */
+/** Size of an envelope without its ciphertext. */
 export const envelopeOverhead = envelopeTextAt + tagBytes;
 
 /**
  * Maximum number of envelopes sealed with one subkey. NIST SP 800-38D, section 8.3, limits a key
- * with random nonces to 2^32 invocations. Our nonces are counted, and every start and segment has
- * its own subkey, so half of that limit is never reached in practice.
+ * with random nonces to 2^32 invocations. Our nonces are counters, and every incarnation and
+ * segment has its own subkey, so half of that limit is never reached in practice.
  */
 export const envelopesMax = 2 ** 31;
 
@@ -60,7 +60,7 @@ export class EnvelopeWriter {
 
   /**
    * Writes version, flag, key_id and a new nonce to `buffer[at, at + 18)`.
-   * @throws CRYPTO_NONCES_EXHAUSTED, also for all later calls.
+   * @throws CRYPTO_NONCES_EXHAUSTED, as do all later calls.
    */
   write(buffer: Uint8Array, at: number, flag: number): void {
     assert((flag & ~flagCompressed) === 0, "reserved flag bits");
@@ -88,13 +88,13 @@ export function checkEnvelope(
   length: number,
   keyId: number,
 ): number {
-  assert(at >= 0 && at + length <= buffer.length, "an envelope in its buffer");
+  assert(at >= 0 && at + length <= buffer.length, "the envelope must be within its buffer");
   if (length < envelopeOverhead) throw new StrongroomError("CRYPTO_ENVELOPE_SHORT");
   const flag = buffer[at + 1]!;
   if (buffer[at] !== envelopeVersion || (flag & ~flagCompressed) !== 0)
     throw new StrongroomError("CRYPTO_ENVELOPE_VERSION");
   if (keyId === 0 || readKeyId(buffer, at) !== keyId)
-    throw new StrongroomError("CRYPTO_KEY_UNKNOWN", "the envelope names another key");
+    throw new StrongroomError("CRYPTO_KEY_UNKNOWN", "the envelope has a different key id");
   return flag;
 }
 

@@ -1,10 +1,10 @@
 /**
- * The DEKs that a node has unwrapped, in memory only. The keystore returns derived keys, and a DEK
- * itself only to be wrapped again. Every change replaces the whole map, so that an iteration sees a
- * consistent state. A dropped key is zeroed at once.
+ * The DEKs that a node has unwrapped, in memory only. The keystore returns derived keys, and
+ * exposes a DEK only so that it can be rewrapped. Every change replaces the whole map, so that an
+ * iteration sees a consistent state. A dropped key is zeroed immediately.
  *
- * The hazards: a key id that is reused for another key, a key used for another purpose, and id 0,
- * which means "unencrypted" and must never encrypt.
+ * Hazards: a key id that is reused for another key, a key used for another purpose, and id 0, which
+ * means "unencrypted" and must never encrypt.
  * @module
  */
 import { assert, assertInteger } from "../base/assert.ts";
@@ -45,8 +45,8 @@ export class Keystore {
    * Adds a copy of a DEK. The caller must zero its own copy. Adding the same key again does
    * nothing.
    * @param raw - 32 bytes.
-   * @throws CRYPTO_KEY_ID_INVALID for id 0; CRYPTO_KEY_CONFLICT if the id has another key or
-   *   purpose.
+   * @throws CRYPTO_KEY_ID_INVALID for id 0; CRYPTO_KEY_CONFLICT if the id already has a different
+   *   key or purpose.
    */
   add(keyId: number, purpose: KeyPurpose, raw: Uint8Array): void {
     if (keyId === 0) throw new StrongroomError("CRYPTO_KEY_ID_INVALID");
@@ -123,7 +123,7 @@ export class Keystore {
   }
 
   /**
-   * Derives the subkey of one writer and place.
+   * Derives the subkey for one writer and context.
    * @returns 32 bytes. The caller must zero them.
    * @throws CRYPTO_KEY_UNKNOWN, CRYPTO_KEY_PURPOSE.
    */

@@ -1,8 +1,9 @@
 /**
- * Nonces for AES-256-GCM. Two texts encrypted with one key must never share a nonce: that reveals
- * both texts and allows forgery (NIST SP 800-38D, section 8). Our nonces are counted, not random,
- * as in section 8.2.1: (node16, epoch) is the fixed field, the write count is the invocation field.
- * Each subkey has one counter. After an overflow the counter stays exhausted.
+ * Nonces for AES-256-GCM. Two messages encrypted with one key must never share a nonce: that
+ * reveals both plaintexts and allows forgery (NIST SP 800-38D, section 8). Our nonces are counters
+ * rather than random values, as in section 8.2.1: (node16, epoch) is the fixed field, the write
+ * count is the invocation field. Each subkey has one counter. After an overflow the counter stays
+ * exhausted.
  *
  * `node16 u16 | epoch u16 | write_count u64`, big-endian, 12 bytes.
  * @module
@@ -10,10 +11,10 @@
 import { assert, assertInteger } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
 
-/** Identifies one start of one node. */
+/** Identifies one incarnation of a node. */
 export interface Writer {
   readonly node16: number;
-  /** 1..65535. It must already be durably registered for this start. */
+  /** 1..65535. It must already be durably registered for this incarnation. */
   readonly epoch: number;
 }
 
@@ -39,11 +40,11 @@ export class NonceCounter {
 
   /**
    * Writes the next nonce to `buffer[at, at + 12)`.
-   * @throws CRYPTO_NONCES_EXHAUSTED after the last nonce, also for all later calls.
+   * @throws CRYPTO_NONCES_EXHAUSTED after the last nonce, as do all later calls.
    */
   write(buffer: Uint8Array, at: number): void {
     if (this.#overflowed) throw new StrongroomError("CRYPTO_NONCES_EXHAUSTED");
-    assert(at >= 0 && at + 12 <= buffer.length, "a nonce in its buffer");
+    assert(at >= 0 && at + 12 <= buffer.length, "the nonce must be within its buffer");
     const { node16, epoch } = this.#writer;
     buffer[at] = node16 >>> 8;
     buffer[at + 1] = node16;

@@ -25,7 +25,7 @@ const prefetchNameBytesMax = 64;
 const prefetchBytes = rootHeaderBytes + prefetchNameBytesMax;
 /** Longer names are hashed in a temporary buffer. */
 const scratchBytes = 4096;
-/** Up to this length a loop is faster than a copy call. */
+/** Up to this length, a loop is faster than a call to `copy`. */
 const loopBytesMax = 32;
 
 export class PhysicalKeys {
@@ -43,9 +43,9 @@ export class PhysicalKeys {
   /** Index of the last prefetched name that was requested. */
   #met = 0;
 
-  /** @param indexDek - 32 bytes; copied. The caller may zero its own copy at once. */
+  /** @param indexDek - 32 bytes; copied. The caller may zero its own copy immediately. */
   constructor(primitives: Primitives, indexDek: Uint8Array, group: number) {
-    assert(indexDek.length === 32, "an index DEK has 32 bytes");
+    assert(indexDek.length === 32, "an index DEK must have 32 bytes");
     assertInteger(group, { min: 0, max: 0xffff });
     this.group = group;
     this.#root = this.#header("R", scratchBytes);
@@ -71,8 +71,11 @@ export class PhysicalKeys {
     out: Uint8Array,
     outAt: number,
   ): void {
-    assert(keyspace >= 1 && keyspace <= 0xffff_ffff, "a keyspace id is a u32, never 0");
-    assert(start >= 0 && start <= end && end <= buffer.length, "a name in its buffer");
+    assert(keyspace >= 1 && keyspace <= 0xffff_ffff, "a keyspace id must be a nonzero u32");
+    assert(
+      start >= 0 && start <= end && end <= buffer.length,
+      "the name must be within its buffer",
+    );
     if (this.#prefetched > 0 && this.#take(keyspace, buffer, start, end, out, outAt)) return;
     const length = rootHeaderBytes + end - start;
     const data = length <= scratchBytes ? this.#root : this.#header("R", length);
@@ -88,8 +91,8 @@ export class PhysicalKeys {
   }
 
   /**
-   * Starts a new prefetch of names that `root` will be called for. Their keys are computed with one
-   * call. Forgets the previous prefetch.
+   * Starts prefetching the names that will be passed to `root`, so that their keys can be computed
+   * in one call. Discards the previous prefetch.
    */
   beginPrefetch(): void {
     this.#listed = this.#prefetched = this.#met = 0;
@@ -142,7 +145,8 @@ export class PhysicalKeys {
   }
 
   /**
-   * 32 secret bits that order the members of collections. They are the same on all nodes, forever.
+   * 32 secret bits that order the members of collections. They are the same on all nodes and never
+   * change.
    */
   orderSeed(): number {
     const seed = Buffer.alloc(physicalKeyBytes);

@@ -1,6 +1,6 @@
 /**
- * Ed25519 signatures (RFC 8032), for statements that somebody without a KEK must be able to check.
- * Public keys and signatures are lower-case hex digits.
+ * Ed25519 signatures (RFC 8032), for statements that must be verifiable without a KEK. Public keys
+ * and signatures are lower-case hex digits.
  * @module
  */
 import { createPrivateKey, createPublicKey, type KeyObject, sign, verify } from "node:crypto";
@@ -32,7 +32,7 @@ export class Signer {
   }
 }
 
-/** False also for a key or a signature of the wrong form. */
+/** Also returns false if the key or the signature is malformed. */
 export function isSigned(message: Uint8Array, signature: string, publicKey: string): boolean {
   if (!isPublicKey(publicKey) || !/^[0-9a-f]{128}$/.test(signature)) return false;
   const key = Buffer.concat([publicPrefix, Buffer.from(publicKey, "hex")]);

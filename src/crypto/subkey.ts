@@ -36,8 +36,8 @@ export interface SubkeyPlace extends Writer {
 }
 
 /**
- * Returns the HKDF info string. All fields after `use` have a fixed length, so no two places share
- * one.
+ * Returns the HKDF info string. All fields after `use` have a fixed length, so no two contexts
+ * share an info string.
  */
 export function subkeyInfo(place: SubkeyPlace): Buffer {
   assertInteger(place.keyId, { min: 1, max: 0xffff_ffff });
@@ -57,14 +57,14 @@ export function subkeyInfo(place: SubkeyPlace): Buffer {
 /** @returns 32 bytes. The caller must zero them. */
 export function deriveSubkey(primitives: Primitives, dek: Uint8Array, place: SubkeyPlace): Buffer {
   assert(dek.length === dekBytes, "a DEK has 32 bytes");
-  assert(place.salt.length === saltBytes, "a salt has 32 bytes");
+  assert(place.salt.length === saltBytes, "a salt must have 32 bytes");
   return primitives.hkdf(dek, place.salt, subkeyInfo(place), subkeyBytes);
 }
 
 /** Returns the info string of a MAC key. @param kind - Lower-case words, joined with `-`. */
 function macInfo(keyId: number, kind: string): Buffer {
   assertInteger(keyId, { min: 1, max: 0xffff_ffff });
-  assert(/^[a-z][a-z-]{0,30}$/.test(kind), "the kind of a MAC key is a word");
+  assert(/^[a-z][a-z-]{0,30}$/.test(kind), "the kind of a MAC key must be a word");
   const text = `${domain}mac/${kind}`;
   const info = Buffer.alloc(text.length + 4);
   info.write(text, 0, "latin1");

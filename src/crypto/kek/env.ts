@@ -1,7 +1,7 @@
 /**
  * Reads a KEK from `env:NAME`: 32 bytes in an environment variable, in hex or base64. The variable
- * is removed after it is read, even if it is invalid, so that no child process and no dump of the
- * environment contains it. The initial environment stays visible in /proc/PID/environ, which only
+ * is removed after it is read, even if it is invalid, so that it does not appear in child processes
+ * or in environment dumps. The initial environment stays visible in /proc/PID/environ, which only
  * the same user can read.
  * @module
  */
@@ -11,7 +11,7 @@ import { kekBytes } from "./local.ts";
 export type Environment = Record<string, string | undefined>;
 
 const hex = /^[0-9a-fA-F]{64}$/;
-/** RFC 4648, sections 4 and 5: 43 characters and, optionally, one of padding. */
+/** RFC 4648, sections 4 and 5: 43 characters and an optional padding character. */
 const base64 = /^[A-Za-z0-9+/_-]{43}=?$/;
 
 /**

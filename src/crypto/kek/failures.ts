@@ -1,8 +1,8 @@
 /**
  * Classifies failures of a KMS as temporary (retried) or permanent. All remote providers use these
- * tables and add only what is specific to their service. The text of a service may contain secrets,
- * so only a short, filtered part of it is reported. Status codes: RFC 9110, section 15; RFC 6585;
- * 472 and 473 are Vault's.
+ * tables and add only what is specific to their service. A service's error message may contain
+ * secrets, so only a short, filtered excerpt is reported. Status codes: RFC 9110, section 15; RFC
+ * 6585; 472 and 473 are Vault's.
  * @module
  */
 import { type ErrorCode, StrongroomError } from "../../base/errors.ts";
@@ -14,7 +14,7 @@ const untrusted = new RegExp(
     "INVALID_(CA|PURPOSE)|ERR_TLS_CERT|PATH_LENGTH_EXCEEDED)",
 );
 
-/** Errors of a connection that failed or broke: a retry may succeed. */
+/** Connection errors, after which a retry may succeed. */
 const passing = new RegExp(
   "^(ECONN(REFUSED|RESET|ABORTED)|ENOTFOUND|EAI_(AGAIN|FAIL)|ETIMEDOUT|EHOST(UNREACH|DOWN)|" +
     "ENET(UNREACH|DOWN)|EPIPE|EMFILE|ENFILE|EADDRNOTAVAIL|EPROTO|UND_ERR_\\w+|ABORT_ERR|HPE_\\w+|" +
@@ -26,7 +26,10 @@ const passingStatuses: ReadonlySet<number> = new Set([408, 412, 421, 425, 429, 4
 
 const textMax = 160;
 
-/** Filters the text of a service: one short line, without anything as long as a key or token. */
+/**
+ * Reduces a service's message to one short line, removing any word long enough to be a key or
+ * token.
+ */
 export function safeErrorText(text: string): string {
   const line = text.replace(/[^\x20-\x7e]+/g, " ").trim();
   const bare = line.replace(/[A-Za-z0-9+/_=-]{32,}/g, "…");
@@ -74,14 +77,14 @@ function statusCode(status: number): ErrorCode {
   return "KEK_REFUSED";
 }
 
-/** RFC 9110, section 10.2.3, in seconds. The form with a date is ignored. */
+/** RFC 9110, section 10.2.3, in seconds. The date form is ignored. */
 function retryAfterMs(header: string | undefined): number {
   return header !== undefined && /^\d{1,6}$/.test(header) ? Number(header) * 1000 : 0;
 }
 
 /**
  * Classifies an HTTP status.
- * @param text - Text of the service.
+ * @param text - The service's error message.
  */
 export function statusFailure(status: number, text: string, retryAfter?: string): Failure {
   const words = safeErrorText(text);
@@ -90,7 +93,7 @@ export function statusFailure(status: number, text: string, retryAfter?: string)
   return { error, retryAfterMs: retryAfterMs(retryAfter) };
 }
 
-/** An unknown error is permanent, and only its kind is reported. */
+/** An unknown error is treated as permanent, and only its type is reported. */
 export function unknownFailure(error: unknown): Failure {
   const { name } = Object(error) as { name?: unknown };
   const detail = typeof name === "string" ? safeErrorText(name) : "an unknown error";

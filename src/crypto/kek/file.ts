@@ -24,7 +24,7 @@ export function readKekFile(path: string): Buffer {
     const key = readSecretFile(path, kekBytes + 1, (status) => checkKeyFile(path, status));
     if (key.length === kekBytes) return key;
     key.fill(0);
-    throw new StrongroomError("KEK_SIZE", `${path} changed while it was read`);
+    throw new StrongroomError("KEK_SIZE", `${path} changed while it was being read`);
   } catch (error) {
     throw asKekError(path, error);
   }

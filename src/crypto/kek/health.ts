@@ -1,7 +1,7 @@
 /**
- * Tests a KEK: it wraps 32 random bytes and unwraps them, and must refuse to unwrap them with
- * another binding. This also finds a replaced key, and a service that is too old to support the
- * binding. The test makes three calls and never runs during a read or write.
+ * Tests a KEK by wrapping and unwrapping 32 random bytes, and by checking that it refuses to unwrap
+ * them with a different binding. This also detects a replaced key, and a service that is too old to
+ * support the binding. The test makes three calls and never runs during a read or write.
  * @module
  */
 import { equalBytes } from "../../base/bytes.ts";
@@ -17,7 +17,7 @@ export interface KekHealth {
   readonly reason: string;
   /** Time of the test, milliseconds since 1970. */
   readonly checkedMs: number;
-  /** Duration of one wrapped key and unwrap. */
+  /** Duration of one wrap and one unwrap. */
   readonly latencyMs: number;
 }
 
@@ -53,7 +53,10 @@ async function roundTrip(kek: KekProvider, random: Random): Promise<Buffer> {
   const same = equalBytes(sample, opened);
   opened.fill(0);
   if (!same)
-    throw new StrongroomError("KEK_REFUSED", "it unwrapped different bytes than it wrapped");
+    throw new StrongroomError(
+      "KEK_REFUSED",
+      "unwrapping did not return the bytes that were wrapped",
+    );
   return wrapped;
 }
 

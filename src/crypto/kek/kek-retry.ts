@@ -1,8 +1,8 @@
 /**
- * Retries while a KEK service is unreachable at a start, with backoff and an alarm, because such
- * outages are usually short. A permanent error refuses the start, unless the node locks without a
- * KEK: the owner of the KEK may take a revocation back. Hazard: a waiting node that cannot be
- * stopped.
+ * Retries with backoff and raises an alarm while a KEK service is unreachable at startup, because
+ * such outages are usually short. A permanent error aborts startup, unless the node is configured
+ * to lock without a KEK, since the KEK's owner may undo a revocation. Hazard: a waiting node must
+ * remain stoppable.
  * @module
  */
 
@@ -13,7 +13,7 @@ import { exponentialBackoff, type RetryPolicy, retry, stoppable } from "../../ba
 
 const backoff = exponentialBackoff(200, 10_000);
 
-/** The errors of a KEK whose owner has withdrawn it. */
+/** The errors that indicate that a KEK's owner has revoked it. */
 const revocations = new Set<ErrorCode>([
   "KEK_DISABLED",
   "KEK_DENIED",
@@ -25,17 +25,17 @@ const revocations = new Set<ErrorCode>([
 
 export interface KekWaiting {
   readonly scheduler: Scheduler;
-  /** Reports to the operator. The text contains no keys and no user data. */
+  /** Reports to the operator. The message contains neither keys nor user data. */
   readonly alarm: Alarm;
-  /** True once the node was asked to stop. */
+  /** True once the node has been asked to stop. */
   readonly stopping: () => boolean;
-  /** True: also wait for a KEK that is disabled, denied or missing. */
+  /** If true, also wait for a KEK that is disabled, denied or missing. */
   readonly awaitsRevoked?: boolean;
 }
 
 /**
  * Runs `work` until it succeeds or fails permanently. Each run starts from the beginning.
- * @param waiting - Without it, a temporary failure is thrown at once.
+ * @param waiting - If absent, a temporary failure is thrown immediately.
  * @throws the errors of `work`; NODE_STOPPING.
  */
 export async function waitForKek<T>(work: () => Promise<T>, waiting?: KekWaiting): Promise<T> {

@@ -1,8 +1,8 @@
 /**
  * The KEKs of a node: exactly those in the operator's configuration. The node opens no other KEK,
  * because it may send every data key to each KEK that it opens. If a key file is missing or a
- * service cannot be used, only that KEK is lost; another KEK that wrapped a DEK opens it. An
- * invalid spec, or a key file that others can read, refuses the start.
+ * service cannot be used, only that KEK is lost; any other KEK that wrapped a DEK can still unwrap
+ * it. An invalid spec, or a key file that others can read, prevents startup.
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
@@ -24,7 +24,10 @@ export interface BrokenKek {
 export interface ProbeDeps {
   readonly clock: Clock;
   readonly random: Random;
-  /** Returns why a KEK does not open the keys that it wraps; null if it does. Default: no check. */
+  /**
+   * Returns the reason why a KEK cannot unwrap its keys, or null if it can. By default, nothing is
+   * checked.
+   */
   readonly examine?: (kek: KekProvider) => Promise<StrongroomError | null>;
 }
 
@@ -32,7 +35,7 @@ export interface ProbeDeps {
 const refusedAlways = ["KEK_SPEC_INVALID", "KEK_PERMISSIONS"] as const;
 
 const namedTwice = (): StrongroomError =>
-  new StrongroomError("KEK_SPEC_INVALID", "the same KEK is named twice");
+  new StrongroomError("KEK_SPEC_INVALID", "the same KEK is configured twice");
 
 /** Health of a KEK that was opened but not probed yet. */
 const unasked = { healthy: true, reason: "", checkedMs: 0, latencyMs: 0 } as const;
@@ -57,9 +60,9 @@ export class KekSet {
   }
 
   /**
-   * Applies the configuration, at the start and after each reload. Opens new KEKs, retries those
-   * that could not be opened, and closes those that were removed. The next start will therefore
-   * have the same KEKs.
+   * Applies the configuration, at startup and after each reload. Opens new KEKs, retries those that
+   * could not be opened, and closes those that were removed. The next startup will therefore use
+   * the same KEKs.
    * @throws KEK_SPEC_INVALID, KEK_PERMISSIONS: nothing has changed.
    */
   async configure(specs: readonly string[]): Promise<void> {
@@ -108,7 +111,9 @@ export class KekSet {
     }
   }
 
-  /** Retries the KEKs that could not be opened, for example because a key file is back. */
+  /**
+   * Retries the KEKs that could not be opened, for example because a key file has been restored.
+   */
   async retry(): Promise<void> {
     const failed: BrokenKek[] = [];
     for (const one of this.broken) {
@@ -129,7 +134,7 @@ export class KekSet {
     this.broken = failed;
   }
 
-  /** Ids of all KEKs in the configuration, as far as they were opened once. */
+  /** Ids of all configured KEKs that have been opened at least once. */
   get configuredIds(): string[] {
     return [...this.specs].filter(([, spec]) => this.named.has(spec)).map(([id]) => id);
   }
@@ -141,8 +146,8 @@ export class KekSet {
   /**
    * Opens a configured KEK again from its source. The caller adds it to the set.
    * @param name - The KEK's spec, or the id of a KEK that was opened before.
-   * @throws KEK_NOT_ALLOWED for any other name; KEK_REPLACED if the source of this id now has
-   *   another key; KEK_*.
+   * @throws KEK_NOT_ALLOWED for any other name; KEK_REPLACED if the source of this id now holds a
+   *   different key; KEK_*.
    */
   async openNamed(name: string): Promise<KekProvider> {
     const spec = this.specs.get(name) ?? absoluteSpec(name);
@@ -153,7 +158,7 @@ export class KekSet {
     const kek = await this.openKek(spec);
     if (this.specs.has(name) && kek.id !== name) {
       kek.close();
-      throw new StrongroomError("KEK_REPLACED", `${name} does not exist any more`);
+      throw new StrongroomError("KEK_REPLACED", `${name} no longer exists`);
     }
     this.specs.set(kek.id, spec);
     return kek;
@@ -178,7 +183,10 @@ export class KekSet {
     kek.close();
   }
 
-  /** Returns the last known health, also of KEKs that could not be opened. Calls no KEK. */
+  /**
+   * Returns the last known health, including that of KEKs that could not be opened. Does not
+   * contact any KEK.
+   */
   known(): KekHealth[] {
     const opened = this.keks.map(
       ({ id, provider }) => this.healths.get(id) ?? { ...unasked, id, provider },
@@ -190,7 +198,7 @@ export class KekSet {
   }
 
   /**
-   * Probes KEKs in parallel. A KEK that is removed (and so closed) meanwhile is not reported.
+   * Probes KEKs in parallel. A KEK that is removed and closed in the meantime is not reported.
    * @param which - Default: all of them.
    */
   async probe(deps: ProbeDeps, which = (_kek: KekProvider) => true): Promise<KekHealth[]> {

@@ -1,10 +1,10 @@
-// Permanent format of a wrapped key by a local KEK, 60 bytes:
+// Permanent format of a key wrapped by a local KEK, 60 bytes:
 //
 //   offset  size  field
 //        0    12  nonce       random: a KEK wraps a handful of DEKs in total, far from the 2^32
 //                             of NIST SP 800-38D, section 8.3
 //       12    32  ciphertext  the DEK
-//       44    16  tag         AES-256-GCM; authenticated beside it: the binding
+//       44    16  tag         AES-256-GCM; the binding is the associated data
 /**
  * A KEK that is in the memory of this process, read from a file or the environment. Its id is
  * derived from the key, so the same key has the same id wherever it comes from.
@@ -36,7 +36,7 @@ export class LocalKek implements KekProvider {
   #open = true;
 
   /**
-   * @param key - 32 bytes. The constructor copies them; the caller must zero its own.
+   * @param key - 32 bytes. The constructor copies them; the caller must zero the original.
    * @param source - Source of the key. `reread` is null if the key cannot be read again.
    */
   constructor(

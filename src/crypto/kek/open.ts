@@ -1,6 +1,6 @@
 /**
  * Opens a KEK by name; spec.ts lists the schemes. Opening does not contact a KMS, because another
- * KEK may be sufficient. The code for each kind of KMS is only loaded if it is needed.
+ * KEK may suffice. The code for each kind of KMS is only loaded if it is needed.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -47,6 +47,6 @@ function readKey(scheme: string, rest: string, deps: KekDeps): Buffer {
   if (scheme === "file" && rest !== "" && !rest.includes("\0")) return readKekFile(rest);
   if (scheme === "env" && /^[A-Za-z_][A-Za-z0-9_]*$/.test(rest))
     return readKekVariable(rest, deps.environment);
-  // Do not repeat the spec: somebody may have typed a key instead of its name.
+  // Do not echo the spec, because the user may have entered a key instead of its name.
   throw new StrongroomError("KEK_SPEC_INVALID", `must be one of ${kekForms}`);
 }

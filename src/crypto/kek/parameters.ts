@@ -1,6 +1,6 @@
 /**
  * Parses the common parts of remote KEK names: the parameters `?name=value&…` and the address of
- * the service. Errors do not repeat the text, because it may contain a secret. Addresses to which
+ * the service. Errors do not echo the input, because it may contain a secret. Addresses to which
  * credentials would be sent unencrypted are refused. See docs/operations/keks.md.
  * @module
  */
@@ -16,7 +16,7 @@ export function refuserOf(scheme: string): Refuse {
   };
 }
 
-/** Refuses unknown and repeated parameters. */
+/** Rejects unknown and duplicate parameters. */
 export function checkParameters(
   query: URLSearchParams,
   names: readonly string[],
@@ -24,7 +24,7 @@ export function checkParameters(
 ): void {
   for (const name of query.keys())
     if (!names.includes(name) || query.getAll(name).length > 1)
-      refuse(`allowed parameters are ${names.join(", ")}, each once`);
+      refuse(`the allowed parameters are ${names.join(", ")}, each at most once`);
 }
 
 /** The path of a file, or null. It must be absolute, so that it is the same for every command. */
@@ -41,8 +41,8 @@ export function isGuarded({ protocol, hostname }: URL): boolean {
 }
 
 /**
- * Parses `endpoint`, another address of the service. It must be https or loopback, and contain only
- * an origin.
+ * Parses `endpoint`, an alternative address for the service. It must be https or loopback, and
+ * contain only an origin.
  */
 export function endpointIn(query: URLSearchParams, refuse: Refuse): URL | null {
   const text = query.get("endpoint");

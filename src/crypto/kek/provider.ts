@@ -1,8 +1,8 @@
 /**
  * The interface of a KEK provider. A KEK only wraps DEKs, and is never stored on the cluster's
  * disks. The node uses it at startup and for key changes, never for a read or write. Every wrapped
- * key is authenticated together with its cluster, purpose and key id, so a moved wrap cannot be
- * opened.
+ * key is authenticated together with its cluster, purpose and key id, so it cannot be unwrapped in
+ * any other context.
  * @module
  */
 
@@ -24,20 +24,17 @@ export interface KekProvider {
   wrap(dek: Uint8Array, binding: Uint8Array): Promise<Buffer>;
   /**
    * @returns the DEK in a new buffer of 32 bytes, which the caller must zero.
-   * @throws KEK_WRONG if the wrapped key is corrupted, or was made by another KEK or for another
+   * @throws KEK_WRONG if the wrapped key is corrupted, or was created by another KEK or for another
    *   binding; otherwise as `wrap`.
    */
   unwrap(wrapped: Uint8Array, binding: Uint8Array): Promise<Buffer>;
   /**
-   * Checks that the next start would find this key at its source: the key file may have been
+   * Checks that the next startup would find this key at its source: the key file may have been
    * deleted or replaced while the key is in memory. Absent if the source cannot be checked.
    * @throws KEK_MISSING, KEK_REPLACED, KEK_PERMISSIONS, KEK_SIZE, KEK_UNAVAILABLE.
    */
   confirm?(): void;
-  /**
-   * Zeroes the key in memory. Can be called again. After it, `wrap` and `unwrap` must not be
-   * called.
-   */
+  /** Zeroes the key in memory. Idempotent. `wrap` and `unwrap` must not be called afterwards. */
   close(): void;
 }
 

@@ -2,8 +2,9 @@
  * The common part of all remote KEKs. A `RemoteKms` implements the requests of one service; this
  * module adds time limits, retries, the classification of errors, and a check of the key before its
  * first use. Opening a KEK does not contact the service, so a node can start without it if another
- * KEK opens the data. Some keys or services silently ignore the binding, and a moved wrap could
- * then be opened: `examine` checks the type of the key, and `probeKek` tests it.
+ * KEK can unwrap the data keys. Some keys or services silently ignore the binding, which would let
+ * a wrapped key be used in another context, so `examine` checks the type of the key, and `probeKek`
+ * tests it.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -42,7 +43,7 @@ export class RemoteKek implements KekProvider {
   constructor(kms: RemoteKms, deps: RetryDeps) {
     assert(
       /^[a-z0-9-]+:[\x21-\x7e]{1,240}$/.test(kms.id),
-      "an id that cannot stand beside wrapped keys",
+      "the id is not suitable for storing with wrapped keys",
     );
     this.id = kms.id;
     this.provider = kms.provider;
@@ -96,10 +97,7 @@ export class RemoteKek implements KekProvider {
   }
 }
 
-/**
- * Creates a value when it is first needed, and only once. After a failure, the next call tries
- * again.
- */
+/** Creates a value lazily and only once. After a failure, the next call retries. */
 export class Lazy<T> {
   readonly #make: () => Promise<T>;
   #made: Promise<T> | null = null;

@@ -1,5 +1,5 @@
 // Goal: a service that fails or does not respond costs a limited time and number of attempts.
-// Method: use a clock that only advances during pauses, so that every pause can be checked.
+// Method: use a clock that only advances during delays, so that every delay can be checked.
 import { expect, test } from "vitest";
 import { StrongroomError } from "../../base/errors.ts";
 import { connectionFailure, safeErrorText, statusFailure, unknownFailure } from "./failures.ts";
@@ -59,14 +59,14 @@ test("retry: pauses grow exponentially with full jitter, and attempts are limite
     tries++;
     return refused();
   }, judge);
-  await expect(call).rejects.toThrow(/KEK_UNAVAILABLE.*ECONNREFUSED.*tried 4 times/);
+  await expect(call).rejects.toThrow(/KEK_UNAVAILABLE.*ECONNREFUSED.*after 4 attempts/);
   expect(tries).toBe(4);
   expect(pauses).toEqual([100, 100, 400]);
 });
 
 test("retry: after a failed call, no call starts for a while", async () => {
   const { caller, pass } = world();
-  await expect(caller.call(refused, judge)).rejects.toThrow(/tried/);
+  await expect(caller.call(refused, judge)).rejects.toThrow(/after 4 attempts/);
   const good = async () => "answer";
   await expect(caller.call(good, judge)).rejects.toThrow(/a moment ago/);
   pass(limits.restMs);

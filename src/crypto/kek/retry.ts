@@ -13,13 +13,13 @@ import { withTimeout } from "../../base/timeout.ts";
 export interface RetryLimits {
   /** Maximum duration of one attempt, including the response. */
   readonly attemptMsMax: number;
-  /** Maximum duration of a call, including all attempts and pauses. */
+  /** Maximum duration of a call, including all attempts and delays. */
   readonly callMsMax: number;
   readonly attemptsMax: number;
-  /** Upper bound of the first random pause. It doubles with each further pause. */
+  /** Upper bound of the first random delay. It doubles with each retry. */
   readonly pauseMsMin: number;
   readonly pauseMsMax: number;
-  /** After a call without a response, no new call starts for this time. */
+  /** How long new calls are held back after a call has received no response. */
   readonly restMs: number;
 }
 
@@ -37,7 +37,10 @@ export interface RetryDeps {
   readonly random: Random;
   /** Clock for time limits. */
   readonly scheduler: Scheduler;
-  /** Clock for pauses. It keeps the process alive, which nothing else may do during a pause. */
+  /**
+   * Clock for retry delays. It keeps the process alive, since nothing else may be pending during a
+   * delay.
+   */
   readonly retryScheduler: Scheduler;
   readonly limits: RetryLimits;
 }
@@ -50,7 +53,8 @@ export interface Failure {
 }
 
 /**
- * One attempt of a call. The signal fires when its time is over and its result is no longer used.
+ * One attempt of a call. The signal is aborted when the attempt times out and its result is no
+ * longer needed.
  */
 export interface Attempt {
   readonly signal: AbortSignal;
@@ -111,7 +115,7 @@ export class Caller {
   }
 
   /**
-   * Full jitter: a random pause up to the exponential bound, but at least as long as the service
+   * Full jitter: a random delay up to the exponential bound, but at least as long as the service
    * requested.
    */
   #delayMs(tries: number, retryAfterMs: number): number {
@@ -125,7 +129,7 @@ export class Caller {
     const { clock, limits } = this.#deps;
     this.#restUntilMs = clock.monotonicMs() + limits.restMs;
     this.#lastReason = `${this.#name}: ${error.detail}`;
-    const detail = `${this.#lastReason}, tried ${tries} times`;
+    const detail = `${this.#lastReason}, after ${tries} attempts`;
     return new StrongroomError(error.code, detail, { cause: error });
   }
 }

@@ -1,4 +1,6 @@
-/** Goal: credential files are only read completely, and only if no other user can read them. */
+/**
+ * Goal: credential files are read in full or not at all, and only if no other user can read them.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -15,14 +15,14 @@ const secretBytesMax = 64 * 1024;
 /** Requirements for a credential file. */
 export interface SecretRules {
   /**
-   * Permits read access for group and others: for tokens that a platform provides, such as
+   * Permits read access for group and others, as needed for tokens provided by a platform such as
    * Kubernetes.
    */
   readonly shared: boolean;
 }
 
 /**
- * Returns the text of a credential file without surrounding whitespace.
+ * Returns the contents of a credential file without surrounding whitespace.
  * @throws KEK_CREDENTIALS if the file is missing or empty, or if other users can read or replace
  *   it.
  */

@@ -1,7 +1,7 @@
 /**
- * The names of KEKs: `SCHEME:REST`. One table for the code that opens them, `--help` and the
- * documentation. Names contain no secrets: they are printed, logged and stored with the data. See
- * docs/operations/keks.md.
+ * The names of KEKs: `SCHEME:REST`. A single table serves the code that opens them, `--help` and
+ * the documentation. Names contain no secrets: they are printed, logged and stored with the data.
+ * See docs/operations/keks.md.
  * @module
  */
 
@@ -9,7 +9,7 @@ import { resolve } from "node:path";
 
 export interface KekScheme {
   readonly scheme: string;
-  /** Form in `--help`. */
+  /** The syntax shown in `--help`. */
   readonly form: string;
 }
 

@@ -1,6 +1,7 @@
 /**
- * Tests that every KEK provider must pass: a wrapped key has at most 4096 bytes, opens only with
- * its own KEK and binding, and a wrong key has another error than an unavailable one.
+ * Tests that every KEK provider must pass: a wrapped key has at most 4096 bytes, can be unwrapped
+ * only with its own KEK and binding, and a wrong key causes a different error from an unavailable
+ * one.
  * @module
  */
 import { afterEach, describe, expect, test } from "vitest";

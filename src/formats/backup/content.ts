@@ -1,7 +1,7 @@
 /**
- * The content of a backup's records: writer epochs, entries and bases. `record.ts` encrypts it.
- * Every count is checked against the remaining bytes before anything is allocated.
- * Format: docs/formats/backup.md.
+ * The contents of backup records: writer epochs, entries and bases. `record.ts` encrypts it. Every
+ * count is checked against the remaining bytes before anything is allocated. Format:
+ * docs/formats/backup.md.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -20,14 +20,14 @@ import {
 import { objectIdBytes, type TimelineName, timelineBytes } from "./names.ts";
 import { type Part, partBytesMax } from "./part.ts";
 
-/** A state of the group: that after the entry `index`, which it had at `timeMs`. */
+/** The state of the group after the entry `index`, which was current at `timeMs`. */
 export interface Point {
   readonly index: number;
-  /** Milliseconds since 1970, by the leader's clock. */
+  /** Milliseconds since 1970, according to the leader's clock. */
   readonly timeMs: number;
 }
 
-/** The states after `from` and before `to` cannot be restored. Both ends can. */
+/** The states after `from` and before `to` cannot be restored. Both endpoints can be. */
 export interface Gap {
   readonly from: Point;
   readonly to: Point;
@@ -35,36 +35,51 @@ export interface Gap {
 
 /** The fields of every record. They describe the timeline up to and including the record. */
 export interface Progress {
-  /** The timeline has each entry that the leader had applied at this time. It never decreases. */
+  /**
+   * The timeline contains every entry that the leader had applied at this time. The value never
+   * decreases.
+   */
   readonly timeMs: number;
-  /** The last entry, and the digest of the log up to it. Only a writer epoch can skip entries. */
+  /**
+   * The last entry, and the digest of the log up to it. Only a record that starts a writer epoch
+   * can skip entries.
+   */
   readonly lastIndex: number;
   readonly logDigest: Uint8Array;
-  /** Number of the record with the newest base; 0: there is none, so nothing can be restored. */
+  /**
+   * Number of the record that holds the newest base; 0 if there is none, in which case nothing can
+   * be restored.
+   */
   readonly base: number;
-  /** The newest writer epoch under which entries or a base were written; 0: none. */
+  /** The newest writer epoch under which entries or a base were written; 0 if there is none. */
   readonly usedWriterEpoch: number;
   /** The last state that can be restored, if entries are missing after the newest base. */
   readonly gapFrom: Point | null;
-  /** The log sessions of the record's entries and of the last entry, to decrypt them. */
+  /**
+   * The log sessions of the record's entries and of the last entry, which are needed to decrypt
+   * them.
+   */
   readonly sessions: readonly Registration[];
 }
 
 export interface DataKey {
   readonly keyId: number;
   readonly purpose: Purpose;
-  /** 32 bytes, not wrapped. After `decodeContent` it is a view of the text: zero it after use. */
+  /**
+   * 32 bytes, not wrapped. After `decodeContent` it is a view of the plaintext, which must be
+   * zeroed after use.
+   */
   readonly raw: Uint8Array;
 }
 
-/** The state of another timeline with which a timeline began. */
+/** The state of another timeline from which a timeline started. */
 export interface Origin extends Point {
   /** `restore`: the data was restored from it. `branch`: the data could not continue it. */
   readonly kind: "restore" | "branch";
   readonly timeline: string;
 }
 
-/** The node that has written a writer epoch, and the records under it. */
+/** The node that started a writer epoch and wrote its records. */
 export interface Author {
   readonly nodeId: string;
   readonly host: string;
@@ -77,40 +92,45 @@ export interface Author {
   readonly origin: Origin | null;
 }
 
-/** Begins a backup key. It has every data key that the records under this writer epoch need. */
+/**
+ * Introduces a new backup key. It contains every data key that the records under this writer epoch
+ * need.
+ */
 export interface WriterEpoch extends Progress {
   readonly kind: "writer-epoch";
   readonly keys: readonly DataKey[];
   readonly author: Author;
 }
 
-/** The `count` entries up to `lastIndex`. A record without entries only tells the time. */
+/** The `count` entries up to `lastIndex`. A record without entries only records the time. */
 export interface Entries extends Progress {
   readonly kind: "entries";
   readonly count: number;
-  /** True if the node is stopping, and accepts no more writes. */
+  /** True if the node is stopping and no longer accepts writes. */
   readonly isFinal: boolean;
-  /** The text of the entries (`entries.ts`) is `inline`, followed by the parts of `entries/`. */
+  /**
+   * The encoded entries (`entries.ts`) consist of `inline`, followed by the parts in `entries/`.
+   */
   readonly inline: Buffer;
   readonly parts: readonly Part[];
 }
 
-/** A segment of the store. Its bytes are those of its parts in `data/`. */
+/** A store segment, whose bytes are the concatenation of its parts in `data/`. */
 export interface BaseSegment {
   readonly number: number;
-  /** The MAC of its header, 32 bytes. With the length it identifies the content. */
+  /** The MAC of its header, 32 bytes. Together with the length, it identifies the content. */
   readonly headerMac: Uint8Array;
   readonly parts: readonly Part[];
 }
 
-/** A base is the state after the entry `index`. The data was the same at `timeMs`. */
+/** A base is the state after the entry `index`. That state was current at `timeMs`. */
 export interface BasePlace extends Point {
   /** Number of the base's record. */
   readonly record: number;
   /**
    * A writer epoch before the base. All entries after `index` are in later records, and some may be
-   * in records before the base's. The writer epochs from this one to `record` have the keys of the
-   * store.
+   * in records before the base's. The writer epochs from this one to `record` contain the store's
+   * keys.
    */
   readonly writerEpoch: number;
 }
@@ -123,13 +143,13 @@ export interface Base extends Progress {
   readonly gaps: readonly Gap[];
   /** Digest of the log up to the index of this base. */
   readonly baseDigest: Uint8Array;
-  /** The node whose store this is, and its program's version. */
+  /** The node that this store was copied from, and its software version. */
   readonly nodeId: string;
   readonly version: string;
   readonly featureLevel: number;
   /** As in the keyring file: 0 for a single node. */
   readonly generation: number;
-  /** The group's rows of slots at the index of this base, as name and text. */
+  /** The group's slot rows at the index of this base, as name and value. */
   readonly slotRows: readonly (readonly [string, string])[];
   /** The timelines that the other groups of the cluster were writing. */
   readonly others: readonly TimelineName[];
@@ -167,7 +187,7 @@ const readString = (reader: ByteReader): string => readText(reader, reader.u32()
 const copyOf = (reader: ByteReader, length: number): Buffer => Buffer.from(reader.bytes(length));
 
 function writeFixed(writer: ByteWriter, bytes: Uint8Array, length: number): void {
-  assert(bytes.length === length, "a field of a backup's record");
+  assert(bytes.length === length, "field of a backup record");
   writer.bytes(bytes);
 }
 
@@ -212,7 +232,7 @@ function readProgress(reader: ByteReader): Progress {
   const base = reader.u32();
   const usedWriterEpoch = reader.u32();
   const hasGap = reader.u8();
-  if (hasGap > 1) throw new StrongroomError("FORMAT_VERSION", "flags of a backup's record");
+  if (hasGap > 1) throw new StrongroomError("FORMAT_VERSION", "flags of a backup record");
   const gapFrom = hasGap === 1 ? readPoint(reader) : null;
   const sessions = readRegistrations(reader);
   return { timeMs, lastIndex, logDigest, base, usedWriterEpoch, gapFrom, sessions };
@@ -293,12 +313,15 @@ function readBase(reader: ByteReader, progress: Progress): Base {
   };
 }
 
-/** The place of the base itself. */
+/** The position of the base itself. */
 export function placeOfBase({ bases }: Base): BasePlace {
   return bases[bases.length - 1];
 }
 
-/** Appends the content. The text of a writer epoch has secrets: the caller encrypts it in place. */
+/**
+ * Appends the content. A writer epoch's record contains secrets, so the caller encrypts it in
+ * place.
+ */
 export function writeContent(writer: ByteWriter, content: Content): void {
   writeProgress(writer.u8(kinds.indexOf(content.kind) + 1), content);
   if (content.kind === "base") writeBase(writer, content);
@@ -315,7 +338,7 @@ export function writeContent(writer: ByteWriter, content: Content): void {
 
 function readContent(reader: ByteReader): Content {
   const kind = kinds[reader.u8() - 1];
-  if (kind === undefined) throw new StrongroomError("FORMAT_VERSION", "kind of a backup's record");
+  if (kind === undefined) throw new StrongroomError("FORMAT_VERSION", "kind of a backup record");
   const progress = readProgress(reader);
   if (kind === "base") return readBase(reader, progress);
   if (kind === "entries") {

@@ -1,21 +1,22 @@
 /**
- * The text of a record's log entries: `(time u64 | length u32 | entry)*`. The entries are
- * unchanged, so they are still encrypted under the log key. Parts may divide the text at any byte.
- * Format: docs/formats/backup.md.
+ * The encoding of a record's log entries: `(time u64 | length u32 | entry)*`. The entries are
+ * unchanged, so they are still encrypted under the log key. The data may be split into parts at any
+ * byte. Format: docs/formats/backup.md.
  * @module
  */
 import { ByteReader, putSafe64, putU32 } from "../../base/bytes.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Entries } from "./content.ts";
 
-/** The bytes before each entry. */
+/** Size of the prefix before each entry. */
 export const entryLabelBytes = 12;
 
 export interface ShippedEntry {
   readonly index: number;
   /**
-   * The time of the state machine after the entry, in milliseconds since 1970. A control entry
-   * has the time of the entry before it. If that time is ahead, it is that of the wall clock.
+   * The time of the state machine after the entry, in milliseconds since 1970. A control entry has
+   * the time of the entry before it. If that time is ahead of the wall clock, the wall clock time
+   * is used.
    */
   readonly timeMs: number;
   readonly entry: Buffer;

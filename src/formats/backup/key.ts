@@ -3,10 +3,10 @@
 //   "STRMBKEY" | version u8 | database 16 | group u16 | timeline 16 | writer epoch u32 | wrapped
 //   keys (one)
 /**
- * A key object is the backup key of one writer epoch, wrapped by one KEK. So a change of KEKs adds
- * and deletes objects, and changes none. Two nodes may write keys for one writer epoch, but only
- * one writes the writer epoch: a key is the right one if it opens the writer epoch's records.
- * Format: docs/formats/backup.md.
+ * A key object is the backup key of one writer epoch, wrapped by one KEK. A KEK change therefore
+ * adds and deletes objects but never modifies one. Two nodes may write keys for the same writer
+ * epoch, but only one of them can start it; the right key is the one that decrypts the epoch's
+ * records. Format: docs/formats/backup.md.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -38,7 +38,7 @@ export function encodeKeyObject(key: KeyObject): Buffer {
   return writer.finish();
 }
 
-/** @throws BACKUP_OBJECT_DAMAGED, also if the object belongs to another name. */
+/** @throws BACKUP_OBJECT_DAMAGED, including when the object is stored under the wrong name. */
 export function decodeKeyObject(object: Buffer, name: string): KeyObject {
   return decodeObject(name, () => {
     const reader = new ByteReader(object);
@@ -49,7 +49,7 @@ export function decodeKeyObject(object: Buffer, name: string): KeyObject {
     const isNamed =
       named?.kind === "keys" && named.writerEpoch === key.writerEpoch && key.writerEpoch > 0;
     if (!isNamed || named.group !== key.group || named.timeline !== key.timeline)
-      throw new StrongroomError("FORMAT_RANGE", "it belongs to another name");
+      throw new StrongroomError("FORMAT_RANGE", "it is stored under the wrong name");
     if (wrappedKeys.length > 1)
       throw new StrongroomError("FORMAT_RANGE", "more than one wrapped key");
     return { ...key, wrap: wrappedKeys[0] };

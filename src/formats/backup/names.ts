@@ -8,7 +8,7 @@ import { assert, assertInteger } from "../../base/assert.ts";
 export const timelineBytes = 16;
 /** Random bytes in the name of a key or a part. */
 export const objectIdBytes = 16;
-/** A writer epoch's number is that of its record, and is stored as a u32. */
+/** A writer epoch has the number of its first record, and is stored as a u32. */
 export const recordNumberMax = 0xffff_ffff;
 
 /** One history of one group at a destination. */
@@ -44,7 +44,7 @@ export function groupPrefix(group: number): string {
   return `${group}/`;
 }
 
-/** The beginning of the names of a timeline, or of those of one kind. */
+/** The common prefix of a timeline's object names, optionally for one kind of object. */
 export function timelinePrefix(
   { group, timeline }: TimelineName,
   kind?: EpochObjectKind | "log",
@@ -53,13 +53,13 @@ export function timelinePrefix(
   return `${groupPrefix(group)}${timeline}/${kind === undefined ? "" : `${kind}/`}`;
 }
 
-/** The names count down, so the newest record is the first in a listing. */
+/** The names count down, so the newest record comes first in a listing. */
 export function recordName(name: TimelineName, number: number): string {
   assertInteger(number, { min: 1, max: recordNumberMax });
   return `${timelinePrefix(name, "log")}${digits(recordNumberMax - number)}`;
 }
 
-/** The beginning of the names of one writer epoch's objects of one kind. */
+/** The common prefix of the names of one kind of object in a writer epoch. */
 export function writerEpochPrefix(
   name: TimelineName,
   kind: EpochObjectKind,
@@ -81,7 +81,7 @@ const namePattern = new RegExp(
     "(?:log/(\\d{10})|(keys|data|entries)/(\\d{10})-([0-9a-f]{32}))$",
 );
 
-/** @returns null for a name that no node writes. */
+/** @returns null for a name that a node would never write. */
 export function parseObjectName(name: string): ParsedName | null {
   const [, group, timeline, down, kind, writerEpoch, id] = namePattern.exec(name) ?? [];
   if (timeline === undefined || Number(group) > 0xffff) return null;

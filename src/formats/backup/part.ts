@@ -4,8 +4,9 @@
 //   chunk  nonce 12 (0 u32 | number u64, from 1) | ciphertext, 256 KiB except in the last | tag 16
 /**
  * A part is a piece of a segment or of log entries. Each has its own random key, so no nonce is
- * used twice, and no other object opens in its place. The record that names the part has the key
- * and the length. Chunks let a node encrypt a part in small steps. Format: docs/formats/backup.md.
+ * used twice, and no other object can be substituted for it. The record that references the part
+ * contains its key and length. Chunks let a node encrypt a part in small steps. Format:
+ * docs/formats/backup.md.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -26,15 +27,15 @@ export interface Part extends ObjectId {
   readonly key: Uint8Array;
 }
 
-/** The size of the object of a part with this much plaintext. */
+/** The size of the object that stores a part with this much plaintext. */
 export function sealedPartBytes(bytes: number): number {
   return head.length + bytes + Math.ceil(bytes / chunkBytesMax) * chunkOverhead;
 }
 
 /**
- * Encrypts a part into `object`, one chunk in each step.
- * @param object - Has `sealedPartBytes` bytes.
- * @param fill - Writes the plaintext from the offset `from` on, until `target` is full.
+ * Encrypts a part into `object`, one chunk per step.
+ * @param object - Must be `sealedPartBytes` long.
+ * @param fill - Writes the plaintext starting at offset `from`, until `target` is full.
  */
 export function* sealPart(
   primitives: Primitives,

@@ -1,5 +1,5 @@
 /**
- * The beginning of records and of key objects: `magic 8 | version u8 | database 16 | group u16 |
+ * The common prefix of records and key objects: `magic 8 | version u8 | database 16 | group u16 |
  * timeline 16`. Format: docs/formats/backup.md.
  * @module
  */
@@ -28,7 +28,7 @@ export function writePlace(writer: ByteWriter, magic: Magic, place: TimelinePlac
 /** @throws FORMAT_*. */
 export function readPlace(reader: ByteReader, magic: Magic): TimelinePlace {
   if (reader.bytes(magic.length).toString("latin1") !== magic)
-    throw new StrongroomError("FORMAT_RANGE", "not an object of a backup");
+    throw new StrongroomError("FORMAT_RANGE", "not a backup object");
   if (reader.u8() !== version) throw new StrongroomError("FORMAT_VERSION", "unknown version");
   const database = Buffer.from(reader.bytes(databaseBytes));
   const group = reader.u16();

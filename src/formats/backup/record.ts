@@ -4,9 +4,9 @@
 //   | writer epoch u32 | salt 32 | nonce 12 (zeros) | ciphertext | tag 16
 /**
  * Encrypts and decrypts the records of a backup. Each record has its own key, derived from its
- * writer epoch's backup key with a random salt. It authenticates its header, which has its place
- * and the digest of the record before it. So the destination cannot change, move or splice records.
- * Format: docs/formats/backup.md.
+ * writer epoch's backup key with a random salt. The header, which contains the record's position
+ * and the digest of the previous record, is authenticated, so the destination cannot modify, move
+ * or splice records. Format: docs/formats/backup.md.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -32,15 +32,16 @@ const textAt = recordHeaderBytes + nonceBytes;
 const domain = Buffer.from("strongroom/1/backup\0", "latin1");
 
 export interface RecordHeader extends TimelinePlace {
-  /** From 1, without holes. */
+  /** Consecutive, starting at 1. */
   readonly number: number;
-  /** `recordDigest` of the record before. */
+  /** `recordDigest` of the previous record. */
   readonly previous: Uint8Array;
   /**
-   * Number of the writer epoch whose backup key encrypts the record. A writer epoch names itself.
+   * Number of the writer epoch whose backup key encrypts the record. The first record of an epoch
+   * has its own number here.
    */
   readonly writerEpoch: number;
-  /** 32 random bytes, for this record alone. */
+  /** 32 random bytes, unique to this record. */
   readonly salt: Uint8Array;
 }
 
@@ -51,7 +52,10 @@ function aeadOf(primitives: Primitives, backupKey: Uint8Array, salt: Uint8Array)
   return aead;
 }
 
-/** Room for the text. A writer that grows would leave a copy of the data keys behind. */
+/**
+ * Capacity for the plaintext. If the writer had to grow, it would leave a copy of the data keys
+ * behind.
+ */
 function roomFor(content: Content): number {
   const { kind, sessions } = content;
   const own = kind === "writer-epoch" ? content.keys.length * 64 : 0;
@@ -84,9 +88,9 @@ export function sealRecord(
 }
 
 /**
- * Reads the header without a key. Only `openRecord` proves it.
+ * Reads the header without a key. It is not authenticated until `openRecord` succeeds.
  * @param place - With `number`, the name under which the record was found.
- * @throws BACKUP_OBJECT_DAMAGED, also if the record belongs to another name.
+ * @throws BACKUP_OBJECT_DAMAGED, including when the record is stored under the wrong name.
  */
 export function readRecordHeader(record: Buffer, place: TimelineName, number: number) {
   const name = recordName(place, number);
@@ -102,7 +106,7 @@ export function readRecordHeader(record: Buffer, place: TimelineName, number: nu
     reader.bytes(nonceBytes + tagBytes);
     const { group, timeline, writerEpoch } = header;
     if (group !== place.group || timeline !== place.timeline || header.number !== number)
-      throw new StrongroomError("FORMAT_RANGE", "it belongs to another name");
+      throw new StrongroomError("FORMAT_RANGE", "it is stored under the wrong name");
     if (writerEpoch === 0 || writerEpoch > number)
       throw new StrongroomError("FORMAT_RANGE", `writer epoch ${writerEpoch}`);
     return header;
@@ -118,8 +122,8 @@ export function recordDigest(primitives: Primitives, record: Buffer): Buffer {
 /**
  * Decrypts a copy of a record. Call `zeroDataKeys` when the content is no longer needed.
  * @param header - The result of `readRecordHeader`.
- * @returns null if the key is another one, or the record was changed.
- * @throws BACKUP_OBJECT_DAMAGED for an authentic content that this version cannot read.
+ * @returns null if the key is wrong or the record was modified.
+ * @throws BACKUP_OBJECT_DAMAGED for authentic content that this version cannot read.
  */
 export function openRecord(
   primitives: Primitives,

@@ -12,7 +12,7 @@
 //   code 3     the end of waits in blocking commands: argc × number u64 of a wait of this node
 /**
  * Command batches. The encoder appends to one growing buffer, so that a batch can be encrypted and
- * written without another copy. The decoder walks the buffer and allocates no objects per command.
+ * written without an extra copy. The decoder walks the buffer and allocates no objects per command.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -30,7 +30,7 @@ export const commandCodeMin = 0x100;
 export const batchHeaderBytes = 20;
 
 /** Reads a batch. Counts are checked against the remaining bytes. */
-/** The budget of the batch that begins at `at`; 0 if it is truncated. */
+/** The budget of the batch that starts at `at`; 0 if the batch is truncated. */
 export function budgetIn(buffer: Buffer, at: number): number {
   return buffer.length < at + batchHeaderBytes ? 0 : buffer.readInt32BE(at + 12);
 }
@@ -39,7 +39,7 @@ export class BatchDecoder {
   buffer: Buffer = Buffer.alloc(0);
   at = 0;
   end = 0;
-  /** Milliseconds of the batch's timestamp. */
+  /** The millisecond part of the batch's timestamp. */
   hlcMs = 0;
   hlcLogical = 0;
   count = 0;
@@ -52,7 +52,7 @@ export class BatchDecoder {
   starts: number[] = [];
   ends: number[] = [];
 
-  /** Goes to the first command, also in a batch whose header is not written yet. */
+  /** Moves to the first command. This also works before the batch's header has been written. */
   skipHeader(buffer: Buffer, at: number, end: number): void {
     this.buffer = buffer;
     this.at = at;
@@ -73,7 +73,7 @@ export class BatchDecoder {
 
   need(bytes: number): void {
     if (this.end - this.at < bytes)
-      throw new StrongroomError("FORMAT_TRUNCATED", "a command batch ends early");
+      throw new StrongroomError("FORMAT_TRUNCATED", "a command batch is truncated");
   }
 
   u8(): number {
@@ -113,7 +113,7 @@ export class BatchDecoder {
   arguments(): void {
     const argc = this.u32();
     if (argc * 4 > this.end - this.at)
-      throw new StrongroomError("FORMAT_TRUNCATED", "a command batch ends early");
+      throw new StrongroomError("FORMAT_TRUNCATED", "a command batch is truncated");
     this.argc = argc;
     for (let n = 0; n < argc; n++) {
       const length = this.u32();
@@ -127,7 +127,7 @@ export class BatchDecoder {
   /**
    * Finds the first arguments of the next ordinary commands without consuming them. Stops after
    * `starts.length` arguments, at a transaction, and at the end.
-   * @returns Their number.
+   * @returns the number of arguments found.
    */
   keysAhead(starts: Int32Array, ends: Int32Array, databases: Int32Array): number {
     const { buffer, end } = this;
@@ -188,7 +188,7 @@ export class BatchDecoder {
   }
 }
 
-/** Returns a negative number for lengths from 2^31 on. */
+/** Returns a negative number for lengths of 2^31 or more. */
 function length32(buffer: Buffer, at: number): number {
   return (buffer[at] << 24) | (buffer[at + 1] << 16) | (buffer[at + 2] << 8) | buffer[at + 3];
 }
@@ -222,12 +222,12 @@ export class BatchEncoder {
     assert(buffer.length >= this.at + tailroom);
   }
 
-  /** Returns true if `bytes` more fit into the buffer. */
+  /** Returns true if the buffer has space for `bytes` more bytes. */
   fits(bytes: number): boolean {
     return this.at + bytes + this.tailroom <= this.buffer.length;
   }
 
-  /** Continues in a larger buffer with the same contents. */
+  /** Switches to a larger buffer with the same contents. */
   moveTo(buffer: Buffer): void {
     this.buffer.copy(buffer, 0, 0, this.at);
     this.buffer = buffer;

@@ -1,5 +1,5 @@
 // Goal: the format of control entries never changes. Truncated, padded or out-of-range data is
-// refused, and a trailer is valid only at its place in the log.
+// refused, and a trailer is valid only at its own position in the log.
 // Method: golden vectors, every truncation, every flipped bit, and round trips of random values.
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";

@@ -2,10 +2,10 @@
  * Unencrypted control entries: 0x03 registration, 0x04 bootstrap, 0x05 keyring change
  * (key-change.ts). They must be readable before the keys are available, and contain no secrets.
  *
- * The hazard: an attacker with write access to the log could forge a "retire", or a bootstrap with
+ * Hazard: an attacker with write access to the log could forge a "retire", or a bootstrap with
  * copied wrapped keys. The bootstrap and all later control entries therefore end with `mac key_id
- * u32 | HMAC-SHA-256 32` over their place in the log and their body. Without the log key nobody can
- * create, move, repeat or change such an entry. Format: docs/formats/log-entry.md.
+ * u32 | HMAC-SHA-256 32` over their position in the log and their body. Without the log key such an
+ * entry cannot be created, moved, replayed or modified. Format: docs/formats/log-entry.md.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -55,14 +55,14 @@ export interface Bootstrap {
   readonly index: BootstrapKey;
   readonly peer: BootstrapKey;
   /**
-   * True: store and log are encrypted from this entry on. False: the database began unencrypted,
-   * and later entries enable encryption.
+   * True if the store and log are encrypted from this entry on. Otherwise the database started out
+   * unencrypted, and later entries enable encryption.
    */
   readonly sealed: boolean;
   readonly registrations: readonly Registration[];
 }
 
-/** The place of an entry in the log. The MAC of a control entry covers it. */
+/** The position of an entry in the log, which a control entry's MAC covers. */
 export interface ControlPlace {
   readonly cluster: Uint8Array;
   readonly group: number;
@@ -99,12 +99,15 @@ export function stampOf(body: Buffer): Stamp {
   return readHead(new ByteReader(body));
 }
 
-/** Most entries that a proposer has in flight, and so most entries that a registration drops. */
+/**
+ * Maximum number of entries that a proposer has in flight, and therefore the most that a
+ * registration can drop.
+ */
 export const droppedEntriesMax = 2;
 
 /**
  * Encodes `version | stamp | registration | cut_from u64`, without opcode and trailer.
- * @param cutFrom - The entries from this index up to the registration are dropped; 0: none.
+ * @param cutFrom - The entries from this index up to the registration are dropped. 0 drops none.
  */
 export function encodeRegistration(
   registration: Registration,
@@ -134,7 +137,7 @@ export function decodeRegistration(body: Buffer): Registration {
 }
 
 /**
- * The first entry that the registration at `index` drops; 0: none.
+ * The first entry that the registration at `index` drops, or 0 if it drops none.
  * @throws FORMAT_RANGE unless that is one of the two entries before it; FORMAT_*.
  */
 export function decodeCutFrom(body: Buffer, index: number): number {

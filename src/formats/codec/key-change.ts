@@ -1,7 +1,7 @@
 /**
- * Body of opcode 0x05, a keyring change: `version | stamp | sub-tag | fields`. Each change names
- * the state that it expects (the active key, or the wrapped keys that it replaces), so that two
- * operators acting at the same time cannot undo each other's changes. Format:
+ * Body of opcode 0x05, a keyring change: `version | stamp | sub-tag | fields`. Each change
+ * specifies the state that it expects (the active key, or the wrapped keys that it replaces), so
+ * that two operators acting at the same time cannot undo each other's changes. Format:
  * docs/formats/log-entry.md.
  * @module
  */
@@ -66,8 +66,8 @@ export type KeyChange =
   | { readonly kind: "enable-storage" }
   | { readonly kind: "enable-log" }
   /**
-   * Lets a halted node pass the entry at `index`, whose bytes have this SHA-256. The log goes on
-   * behind it with an entry that names `next` as the digest before it.
+   * Lets a halted node skip the entry at `index`, whose bytes have this SHA-256. The log continues
+   * after it with an entry whose previous digest is `next`.
    */
   | {
       readonly kind: "skip";

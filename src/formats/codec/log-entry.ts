@@ -10,8 +10,8 @@
 /**
  * The header of a log entry, which is readable without a key, and the digest that chains the
  * entries. The payload authenticates the header, including `previous`. An entry is therefore only
- * valid at its own place, in its own session and after its own history. Without the key nobody can
- * remove, insert or swap entries.
+ * valid at its own position, in its own session and after its own history. Without the key entries
+ * cannot be removed, inserted or swapped.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -48,8 +48,8 @@ export interface EntryHeader extends EntryTurn {
 
 /**
  * Returns the digest of the log up to and including `entry`, whose header contains the previous
- * digest. For an encrypted payload the digest covers the tag, which stands for the ciphertext. An
- * unencrypted payload is covered completely, because nothing else protects it.
+ * digest. For an encrypted payload the digest covers the tag, which authenticates the ciphertext.
+ * An unencrypted payload is covered completely, because nothing else protects it.
  */
 export function logDigestOf(entry: Buffer, sha256: (data: Uint8Array) => Buffer): Buffer {
   const tagAt = entry.length - tagBytes;

@@ -15,7 +15,7 @@
  *       38     8  sequence
  *       46        put: envelope, or the plain body if unencrypted; tombstone: nothing
  *
- * The hazard is to misread a record. Each one is therefore parsed completely or refused.
+ * Hazard: a record could be misread, so each one is either parsed completely or rejected.
  * @module
  */
 import { assert, assertInteger } from "../../base/assert.ts";
@@ -75,7 +75,7 @@ function splitStamp(commitTs: bigint): void {
 /**
  * Writes the 46-byte header of a put or tombstone. The segment writer adds the sequence.
  * @param physical - Contains the 16-byte physical key at `keyAt`.
- * @param expireAt - Unix time in milliseconds; 0: never.
+ * @param expireAt - Unix time in milliseconds, or 0 if the key does not expire.
  */
 export function writeRecordHeader(
   buffer: Buffer,
@@ -179,7 +179,10 @@ export function readControl(buffer: Buffer, at: number, length: number): Control
  * The fields of a commit without its MAC. The compactor writes applied index 0 and `noLogDigest`.
  */
 export interface CommitFields {
-  /** Counts the flusher's commits without gaps. The compactor counts within its own segment. */
+  /**
+   * Numbers the flusher's commits consecutively. The compactor numbers its commits within its own
+   * segment.
+   */
   readonly number: number;
   /** The store contains exactly the changes up to this log entry. */
   readonly appliedIndex: number;

@@ -1,7 +1,7 @@
 /**
- * A registration declares that this start of this node writes under this DEK. 46 bytes: `dek u32 |
- * full_node_id u64 | local_epoch u16 | salt 32`. Every start uses a new random salt, so that a
- * copied disk never derives a subkey that the original has already used. The first 8 bytes of the
+ * A registration declares that an incarnation of a node writes under this DEK. 46 bytes: `dek u32 |
+ * full_node_id u64 | local_epoch u16 | salt 32`. Every incarnation uses a new random salt, so that
+ * a copied disk never derives a subkey that the original has already used. The first 8 bytes of the
  * salt's SHA-256 are the session id. Format: docs/formats/log-entry.md.
  * @module
  */
@@ -67,7 +67,7 @@ export function readRegistrations(reader: ByteReader): Registration[] {
   if (count * registrationBytes > reader.left)
     throw new StrongroomError(
       "FORMAT_TRUNCATED",
-      `${count} registrations declared, but the entry ends early`,
+      `${count} registrations declared, but the entry is truncated`,
     );
   const all: Registration[] = [];
   for (let nth = 0; nth < count; nth++) all.push(readRegistration(reader));

@@ -11,7 +11,7 @@
 //       18     k  key name, then the value
 /**
  * The decrypted body of a key's record or of a page. The keyspace id is in the record's header,
- * which is authenticated, too.
+ * which is also authenticated.
  * @module
  */
 import { getSafe64, getU32, putSafe64, putU32 } from "../../base/bytes.ts";

@@ -2,7 +2,7 @@
  * Request id and time of a control entry: `request 16 | time u64`, after the version of its body.
  * The request id makes a change idempotent: the state machine applies it once, even if several
  * nodes propose it again. Ids have 128 bits, so that two requests never share one by accident. Zero
- * means that no operator asked, and is never treated as a repetition. Format:
+ * means that no operator requested the change, and is never treated as a duplicate. Format:
  * docs/formats/log-entry.md.
  * @module
  */
@@ -14,7 +14,9 @@ export const requestBytes = 16;
 export interface Stamp {
   /** 16 bytes; zero if the node itself proposed the entry. */
   readonly request: Uint8Array;
-  /** The proposer's clock as Unix time in milliseconds; 0: unknown. Only for diagnostics. */
+  /**
+   * The proposer's clock as Unix time in milliseconds, or 0 if unknown. Used only for diagnostics.
+   */
   readonly timeMs: number;
 }
 

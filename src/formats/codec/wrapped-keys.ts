@@ -15,7 +15,7 @@ import { StrongroomError } from "../../base/errors.ts";
 export const purposes = ["storage", "log", "index", "peer"] as const;
 export type Purpose = (typeof purposes)[number];
 
-/** The purpose of the keys of backups. They are not in the keyring. */
+/** The purpose code for backup keys, which are not in the keyring. */
 export const backupPurposeNumber = 4;
 const purposeNumbers: Readonly<Record<Purpose, number>> = { storage: 1, log: 2, index: 3, peer: 5 };
 
@@ -39,7 +39,7 @@ export function purposeNumber(purpose: Purpose): number {
 /** @throws FORMAT_RANGE for an unknown number. */
 export function purposeOf(number: number): Purpose {
   const purpose = purposes.find((one) => purposeNumbers[one] === number);
-  if (purpose === undefined) throw new StrongroomError("FORMAT_RANGE", "unknown purpose of a key");
+  if (purpose === undefined) throw new StrongroomError("FORMAT_RANGE", "unknown key purpose");
   return purpose;
 }
 
@@ -88,7 +88,7 @@ export function readWrappedKeys(reader: ByteReader, min = 1): WrappedKey[] {
     if (length === 0 || length > wrapBytesMax)
       throw new StrongroomError("FORMAT_RANGE", `a wrapped copy of ${length} bytes`);
     if (wrappedKeys.some((wrap) => wrap.kekId === kekId))
-      throw new StrongroomError("FORMAT_RANGE", "two wrapped keys by one kek");
+      throw new StrongroomError("FORMAT_RANGE", "two keys are wrapped by the same KEK");
     wrappedKeys.push({ kekId, bytes: Buffer.from(reader.bytes(length)) });
   }
   return wrappedKeys;

@@ -4,9 +4,9 @@
  * open(2)). On a filesystem without direct I/O it takes a buffered write followed by fdatasync. The
  * method is chosen when the file is opened; the bytes on disk are the same.
  *
- * The hazard is the state after a failure. If the disk was full (`full`), the caller truncates the
- * file and may continue. After any other failure, and after every failed sync, it is unknown which
- * data is durable.
+ * Failures need care. If the disk was full (`full`), the caller truncates the file and may
+ * continue. After any other failure, and after every failed sync, it is unknown which data is
+ * durable.
  * @module
  */
 import { assert } from "../../base/assert.ts";

@@ -11,8 +11,8 @@
  *                                 was written; at most the frame's own offset
  *       16     n  body
  *
- * The hazard is to accept an invalid frame: a stale one in a recycled file, one moved to another
- * offset, or a torn one. The CRC-32 (ISO 3309, as in zlib) therefore starts from a seed that
+ * Hazard: a reader could accept a stale frame in a recycled file, a frame that was moved to another
+ * offset, or a torn frame. The CRC-32 (ISO 3309, as in zlib) therefore starts from a seed that
  * depends on the file's number, the frame's offset and its length. Equal bytes with different seeds
  * always have different CRCs, so a stale frame from a file's earlier number is always detected at
  * its old offset. The CRC only detects accidents. The encrypted contents are authenticated
@@ -36,7 +36,9 @@ export function alignUp(bytes: number): number {
 
 const numberBytes = Buffer.alloc(8);
 
-/** Returns the CRC seed for frames of the file with this number, a safe integer from 1. */
+/**
+ * Returns the CRC seed for frames of the file with this number, which is a positive safe integer.
+ */
 export function fileSeed(number: number): number {
   assertInteger(number, { min: 1, max: Number.MAX_SAFE_INTEGER });
   putSafe64(numberBytes, number, 0);
@@ -77,9 +79,9 @@ export function frameSyncedThrough(buffer: Buffer, at: number): number {
 }
 
 /**
- * Returns the body length in a frame's header, or 0 if no frame can be here. The length must be
- * within the limits and within the file, and the frame must not claim to be durable itself. Only
- * the 16 header bytes are read, so an absurd length causes no allocation.
+ * Returns the body length in a frame's header, or 0 if the header cannot belong to a valid frame.
+ * The length must be within the limits and within the file, and the frame must not claim to be
+ * durable itself. Only the 16 header bytes are read, so an absurd length causes no allocation.
  * @param fileEnd - Size of the file in bytes.
  */
 export function plausibleFrame(

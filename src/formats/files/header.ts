@@ -29,7 +29,7 @@ export interface FileKind {
 
 /** @returns One block. Copy it into aligned memory for a direct write. */
 export function encodeFileHeader(kind: FileKind, body: Uint8Array): Buffer {
-  assert(kind.magic.length === 8, "a magic has 8 characters");
+  assert(kind.magic.length === 8, "a magic number must have 8 characters");
   assert(body.length <= headerBodyBytesMax, "header body too long");
   const block = Buffer.alloc(blockBytes);
   block.write(kind.magic, 0, "latin1");
@@ -50,8 +50,8 @@ export function decodeFileHeader(kind: FileKind, block: Buffer, path: string): B
     new StrongroomError("FILE_HEADER_DAMAGED", `${path}: ${what}`);
   if (block.length < blockBytes) throw corrupted("the file is shorter than its header");
   if (block.readUInt32BE(crcAt) !== crc32(block.subarray(0, crcAt)))
-    throw corrupted("the checksum of the header does not match");
-  if (block.toString("latin1", 0, 8) !== kind.magic) throw corrupted("another kind of file");
+    throw corrupted("the header checksum does not match");
+  if (block.toString("latin1", 0, 8) !== kind.magic) throw corrupted("wrong file type");
   if (block.readUInt8(8) !== kind.version)
     throw new StrongroomError("FORMAT_VERSION", `${path}: version ${block.readUInt8(8)}`);
   const length = block.readUInt16BE(9);

@@ -1,7 +1,7 @@
 /**
- * A manifest: a small file that lists other files and is replaced atomically and durably. The
- * hazard is a list that is incomplete, edited or mixed from two versions. A manifest is therefore
- * read as a whole or refused.
+ * A manifest: a small file that lists other files and is replaced atomically and durably. Hazard:
+ * the list could be incomplete, edited, or a mix of two versions, so a manifest is either read as a
+ * whole or rejected.
  *
  * Permanent format: change it only by adding a version.
  *
@@ -23,7 +23,7 @@ import type { FileKind } from "./header.ts";
 const manifestMacBytes = 32;
 const fixedBytes = 18;
 const endBytes = manifestMacBytes + 4;
-/** Larger manifests are refused before they are parsed. */
+/** Manifests above this size are rejected before they are parsed. */
 export const manifestBytesMax = 64 * 1024 * 1024;
 
 /** Signs a manifest with the key of this id, never 0. */
@@ -34,19 +34,22 @@ export interface ManifestKey {
 }
 
 export interface Manifest {
-  /** Id of the key that signed it; 0: no MAC. The caller must check whether that is allowed. */
+  /**
+   * Id of the key that signed it, or 0 if it has no MAC. The caller must check whether that is
+   * allowed.
+   */
   readonly keyId: number;
   readonly entries: readonly Buffer[];
 }
 
-/** @param key - null: write no MAC. */
+/** @param key - Null to write no MAC. */
 export function encodeManifest(
   kind: FileKind,
   entries: readonly Uint8Array[],
   key: ManifestKey | null,
 ): Buffer {
-  assert(kind.magic.length === 8, "a magic has 8 characters");
-  assert(key === null || key.keyId !== 0, "key id 0 stands for no key");
+  assert(kind.magic.length === 8, "a magic number must have 8 characters");
+  assert(key === null || key.keyId !== 0, "key id 0 is reserved");
   const length = entries.reduce((sum, entry) => sum + 4 + entry.length, 0);
   const writer = new ByteWriter(fixedBytes + length + endBytes);
   writer.bytes(Buffer.from(kind.magic, "latin1")).u8(kind.version);
@@ -54,7 +57,7 @@ export function encodeManifest(
   writer.u32(length);
   for (const entry of entries) writer.u32(entry.length).bytes(entry);
   const mac = key === null ? Buffer.alloc(manifestMacBytes) : key.sign(writer.view());
-  assert(mac.length === manifestMacBytes, "a manifest's MAC has 32 bytes");
+  assert(mac.length === manifestMacBytes, "a manifest's MAC must have 32 bytes");
   writer.bytes(mac);
   writer.u32(crc32(writer.view()));
   return writer.finish();
@@ -76,7 +79,7 @@ export function decodeManifest(
   const mac = data.subarray(macAt, macAt + manifestMacBytes);
   const expected =
     keyId === 0 ? Buffer.alloc(manifestMacBytes) : keyFor(keyId).sign(data.subarray(0, macAt));
-  assert(expected.length === manifestMacBytes, "a manifest's MAC has 32 bytes");
+  assert(expected.length === manifestMacBytes, "a manifest's MAC must have 32 bytes");
   if (!sameMac(mac, expected)) throw new StrongroomError("FILE_MAC_MISMATCH", path);
   return { keyId, entries: readEntries(reader, path) };
 }
@@ -94,7 +97,7 @@ function readHead(
   if (data.length > manifestBytesMax) throw corruptedAs(path, "it is too long");
   if (crc32(data.subarray(0, data.length - 4)) !== data.readUInt32BE(data.length - 4))
     throw corruptedAs(path, "its checksum does not match");
-  if (data.toString("latin1", 0, 8) !== kind.magic) throw corruptedAs(path, "another kind of file");
+  if (data.toString("latin1", 0, 8) !== kind.magic) throw corruptedAs(path, "wrong file type");
   const reader = new ByteReader(data, 8, data.length - endBytes);
   const version = reader.u8();
   const flags = reader.u8();

@@ -1,4 +1,4 @@
-// Goal: after `rewriteTail` the frames that were found are durable, or it has thrown.
+// Goal: `rewriteTail` either makes the frames that were found durable, or throws.
 import { expect, test } from "vitest";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { alignUp, blockBytes, fileSeed, frameHeaderBytes, writeFrameHeader } from "./framing.ts";
@@ -39,10 +39,10 @@ test("frames that have changed since they were found are refused", () => {
     const disk = afterFailedSync();
     disk.rot("/f", at);
     const file = disk.open("/f", { mode: "write" });
-    expect(() => rewriteTail(file, seed, blockBytes, end)).toThrow("now up to 4096");
+    expect(() => rewriteTail(file, seed, blockBytes, end)).toThrow("now end at 4096");
   }
   const disk = afterFailedSync();
   disk.open("/f", { mode: "write" }).truncate(blockBytes);
   const file = disk.open("/f", { mode: "write" });
-  expect(() => rewriteTail(file, seed, blockBytes, end)).toThrow("now up to 4096");
+  expect(() => rewriteTail(file, seed, blockBytes, end)).toThrow("now end at 4096");
 });

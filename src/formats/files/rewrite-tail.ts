@@ -1,9 +1,9 @@
 /**
- * Makes data durable that the previous process wrote and this one found in the page cache. Another
- * sync is not enough: after a failed sync the kernel marks the pages as clean. The page cache still
- * shows the data, but a power failure loses it, although every later sync succeeds (fsync(2),
- * ERRORS). Only a new write reaches the disk. The same bytes go to the same places, so a crash in
- * between changes nothing, and nothing is encrypted again.
+ * Persists data that the previous process wrote and that this process found in the page cache.
+ * Syncing again is not enough, because after a failed sync the kernel marks the pages as clean. The
+ * page cache still shows the data, but a power failure loses it, although every later sync succeeds
+ * (fsync(2), ERRORS). Only a new write reaches the disk. The same bytes are written to the same
+ * offsets, so a crash in between changes nothing, and nothing is encrypted again.
  * @module
  */
 import { detachBuffer } from "../../base/bytes.ts";
@@ -34,5 +34,7 @@ export function rewriteTail(file: DiskFile, seed: number, from: number, end: num
   while (scanner.next());
   detachBuffer(scanner.buffer);
   if (scanner.end !== end)
-    throw new Error(`${file.path}: found up to offset ${end}, now up to ${scanner.end}`);
+    throw new Error(
+      `${file.path}: frames were found up to offset ${end}, but now end at ${scanner.end}`,
+    );
 }

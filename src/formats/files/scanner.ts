@@ -54,7 +54,7 @@ export class FrameScanner {
     this.file = file;
     this.seed = options.seed;
     this.cursor = options.from ?? blockBytes;
-    assert(this.cursor % blockBytes === 0, "a scan starts on a block boundary");
+    assert(this.cursor % blockBytes === 0, "a scan must start on a block boundary");
     this.end = this.cursor;
     this.fileEnd = options.end ?? file.size();
     this.buffer = Buffer.allocUnsafeSlow(options.windowBytes ?? 1024 * 1024);

@@ -1,8 +1,8 @@
 /**
  * Encrypts log payloads directly into their entries, and decrypts them in place, with the subkey of
- * one start of a node. The entry's header, with session and sequence number, is authenticated
- * (docs/formats/envelope.md, log AAD). An entry that was moved to another cluster, group or place
- * in its session is therefore refused.
+ * one incarnation of a node. The entry's header, with session and sequence number, is authenticated
+ * (docs/formats/envelope.md, log AAD). An entry that was moved to another cluster, group or
+ * position in its session is therefore rejected.
  *
  * An entry is `header 53 | envelope header 6 | nonce 12 | ciphertext | tag 16`.
  * @module
@@ -44,8 +44,8 @@ export class LogSealer {
 
   /**
    * Encrypts `text` into the entry at `at`. The entry's header must be complete, and there must be
-   * room for the text at `at + entryTextAt` and for the tag after it.
-   * @param text - Not changed. Must not overlap that room.
+   * space for the text at `at + entryTextAt` and for the tag after it.
+   * @param text - Not modified. Must not overlap that space.
    * @throws CRYPTO_NONCES_EXHAUSTED
    */
   seal(buffer: Buffer, at: number, text: Uint8Array): void {

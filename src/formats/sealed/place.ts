@@ -14,7 +14,7 @@ export interface SealedPlace {
 }
 
 function prefix(use: string, place: SealedPlace): Buffer {
-  assert(place.cluster.length === 16, "a cluster id has 16 bytes");
+  assert(place.cluster.length === 16, "a cluster id must have 16 bytes");
   assertInteger(place.group, { min: 0, max: 0xffff });
   const bytes = Buffer.alloc(19);
   bytes.write(use, 0, "latin1");

@@ -1,8 +1,8 @@
 /**
  * Encrypts and decrypts stored records in place. Each segment has its own subkey, sealer and nonce
  * counter. The record's header and its location are authenticated (docs/formats/envelope.md,
- * storage AAD). A record is therefore refused in another cluster, group or segment, at another
- * offset of its segment, and with another header.
+ * storage AAD). A record is therefore rejected if it is moved to another cluster, group, segment or
+ * offset, or given a different header.
  *
  * The location is the offset of the record's frame. It is not stored. Before encryption and
  * decryption it is written to the `recordPlaceBytes` bytes before the record, so that all
@@ -73,7 +73,7 @@ export class RecordSealer {
     this.rows++;
   }
 
-  /** Encrypts all records added. */
+  /** Encrypts all records that have been added. */
   sealAll(buffer: Buffer): void {
     this.aead.sealMany(buffer, this.table, this.rows);
     this.rows = 0;
@@ -85,7 +85,7 @@ export class RecordSealer {
 }
 
 export class RecordOpener {
-  /** Place of the last decrypted body, and whether it is compressed. */
+  /** Location of the last decrypted body, and whether it is compressed. */
   bodyStart = 0;
   bodyEnd = 0;
   compressed = false;
@@ -152,7 +152,10 @@ export class RecordsOpener {
     return this.count++;
   }
 
-  /** Decrypts all puts added. A put that fails is zeroed and does not affect the others. */
+  /**
+   * Decrypts all puts that have been added. A put that fails is zeroed and does not affect the
+   * others.
+   */
   openAll(buffer: Buffer): void {
     const { count } = this;
     this.count = 0;

@@ -1,5 +1,5 @@
-// Goal: an encrypted record or entry can only be decrypted unchanged, at its own place and with its
-// own key.
+// Goal: an encrypted record or entry can only be decrypted unchanged, at its own location and with
+// its own key.
 // Method: encrypt with the real code, then flip every bit, truncate and move the result; with both
 // crypto implementations.
 import { describe, expect, test } from "vitest";

@@ -1,6 +1,6 @@
 /**
- * The groups of a cluster, as one node sees them. Each group has a log, a leader and a keyring of
- * its own, and owns some of the hash slots. Everything here may be old: only the leader of a group
+ * The groups of a cluster, as one node sees them. Each group has its own log, leader and keyring,
+ * and owns some of the hash slots. Everything here may be stale, because only the leader of a group
  * knows for certain which slots the group owns.
  * @module
  */
@@ -8,16 +8,19 @@ import type { LivenessKeys, Member } from "./cluster-log.ts";
 
 export interface GroupSummary {
   readonly group: number;
-  /** One byte per slot; 1: the group owns it. */
+  /** One byte per slot, which is 1 if the group owns it. */
   readonly slots: Uint8Array;
   readonly members: readonly Member[];
   /** Null if no node is known to lead the group. */
   readonly leader: Member | null;
 }
 
-/** Decides which groups exist. Anybody who can write the shared storage can invent one. */
+/**
+ * Decides which groups exist, since anybody with write access to the shared storage could invent
+ * one.
+ */
 export interface GroupTrust {
-  /** Null while the group's keyring document is not accepted. */
+  /** Null until the group's keyring document has been accepted. */
   livenessKeysOf(group: number): LivenessKeys | null;
   /** The groups that belong to the cluster, even if the shared storage hides them. */
   readonly listed: readonly number[];
@@ -27,28 +30,33 @@ export interface ClusterGroups {
   /** Number of this node's group. */
   readonly own: number;
   /**
-   * The slots that this group gets with its first log entry (see `base/slots.ts`). It never
-   * changes. Null: the cluster began with this group alone, which owns all slots.
+   * The slots that this group is assigned by its first log entry (see `base/slots.ts`). The value
+   * never changes. Null if the cluster started with only this group, which then owns all slots.
    */
   readonly firstSlots: string | null;
   /** Null if this node may create its group. Otherwise the reason, which concerns `firstSlots`. */
   readonly foundingProblem: string | null;
-  /** Until this call, `all` is empty. */
+  /** `all` is empty until this has been called. */
   trust(trust: GroupTrust): void;
-  /** All trusted groups that had a leader at some time, in order. With this one. */
+  /** All trusted groups that have ever had a leader, in order, including this one. */
   readonly all: readonly GroupSummary[];
-  /** Calls `run` after each change of a leader, of a member or of the owner of a slot. */
+  /** Calls `run` whenever a leader, a member or a slot's owner changes. */
   onChange(run: () => void): void;
   /**
-   * Tells all nodes which slots this group owns. It may be called often, while this node leads.
-   * @param incarnation - That of this node. If another one leads by now, nothing changes.
+   * Publishes the slots that this group owns. May be called frequently while this node is the
+   * leader.
+   * @param incarnation - This node's incarnation. If another node has become the leader, nothing
+   *   changes.
    */
   publish(slots: string, incarnation: string): void;
-  /** Reads everything again now. Resolves when `all` is at least as new as the call. */
+  /**
+   * Rereads everything immediately. Resolves when `all` reflects a read that started after the
+   * call.
+   */
   refresh(): Promise<void>;
   /** The keyring document of any group. @throws LOG_UNREACHABLE, LOG_ACCESS_DENIED. */
   keyring(group: number): Promise<Buffer | null>;
-  /** Lets no node of a group lead any more. @throws as `keyring`. */
+  /** Prevents all nodes of a group from becoming the leader. @throws as `keyring`. */
   markLost(group: number): Promise<void>;
   close(): void;
 }

@@ -1,6 +1,7 @@
 /**
- * A replicated log that several nodes share. One node leads at a time: it alone appends. Any other
- * node may take over when the leader is silent, and no acknowledged entry is ever lost.
+ * A replicated log that several nodes share. There is one leader at a time, and only the leader
+ * appends. Any other node may take over when the leader stops responding, and no acknowledged entry
+ * is ever lost.
  * @module
  */
 import type { LogIndex } from "../../base/brand.ts";
@@ -8,7 +9,7 @@ import type { StrongroomError } from "../../base/errors.ts";
 import type { LogRecovery } from "./cluster-recovery.ts";
 import type { ReplicatedLog } from "./log.ts";
 
-/** A running process of a node, as all nodes see it. It has proved that it has the peer key. */
+/** A running process of a node, as seen by all nodes. It has proved that it holds the peer key. */
 export interface Member {
   /** Random id of this run of the process: 32 hexadecimal digits. */
   readonly incarnation: string;
@@ -17,38 +18,38 @@ export interface Member {
   readonly peerAddress: string;
   /** `HOST:PORT` for clients. */
   readonly clientAddress: string;
-  /** Port for clients with TLS, on the host of `clientAddress`. Absent: the node has none. */
+  /** TLS port for clients, on the same host as `clientAddress`. Absent if the node has none. */
   readonly tlsPort?: number | undefined;
   /** The member's store is durable up to this entry. */
   readonly synced: LogIndex;
-  /** False once the member was silent for too long. Other nodes may replace it. */
+  /** False once the member has been silent for too long, after which other nodes may replace it. */
   readonly alive: boolean;
-  /** True if the member does not follow the log: its data may belong to another history. */
+  /** True if the member is not following the log, so its data may belong to a different history. */
   readonly waits?: boolean;
-  /** True while the member computes and answers nobody. It is alive. */
+  /** True while the member is alive but too busy computing to respond. */
   readonly isBusy?: true;
 }
 
-/** The space in the shared storage. All groups use the same. */
+/** Space usage of the shared storage, which all groups have in common. */
 export interface LogSpace {
-  /** Used part of the quota, from 0 to 1. */
+  /** Fraction of the quota in use, from 0 to 1. */
   readonly usedShare: number;
-  /** True while the storage refuses all writes, also renewals. */
+  /** True while the storage refuses all writes, including renewals. */
   readonly isFull: boolean;
   /** Bytes that the leader may still append for clients. At 0 or below, their writes must wait. */
   readonly roomBytes: number;
-  /** A larger request could fill the storage. */
+  /** Maximum request size. A larger request could fill the storage. */
   readonly requestBytesMax: number;
-  /** The reason why there is no room. */
+  /** The reason why there is no space. */
   shortage(): StrongroomError;
 }
 
-/** A configured endpoint of the shared storage. Its sizes are 0 if it does not tell them. */
+/** A configured endpoint of the shared storage. Sizes that it does not report are 0. */
 export interface StorageMember {
   readonly endpoint: string;
-  /** Name of the member there; empty if it does not tell it. */
+  /** Name of the member at that endpoint; empty if it is not reported. */
   readonly name: string;
-  /** The error of a read that needs a majority of the members; empty if it has succeeded. */
+  /** The error from a quorum read; empty if the read succeeded. */
   readonly failure: string;
   readonly usedBytes: number;
   readonly fileBytes: number;
@@ -56,10 +57,12 @@ export interface StorageMember {
 }
 
 export interface StorageReport {
-  /** Number of stores that must hold an entry before this node deletes it there. */
+  /**
+   * Number of stores that must hold an entry before this node deletes it from the shared storage.
+   */
   readonly copies: number;
   readonly endpoints: readonly StorageMember[];
-  /** Names of all members; empty if none tells them. */
+  /** Names of all members; empty if no endpoint reports them. */
   readonly members: readonly string[];
   readonly alarms: readonly { readonly member: string; readonly kind: "NOSPACE" | "CORRUPT" }[];
 }
@@ -68,33 +71,37 @@ export interface ClusterLog extends ReplicatedLog {
   readonly self: Member;
   /** All members of the group, including this one. */
   readonly members: readonly Member[];
-  /** The node that leads; null if there is none or it is not known. */
+  /** The current leader; null if there is none or it is unknown. */
   readonly leader: Member | null;
-  /** True from the end of `follow` until this node is deposed. Only then may it append. */
+  /**
+   * True from the end of `follow` until this node is deposed. The node may append only during that
+   * time.
+   */
   readonly leads: boolean;
   /**
-   * Resolves when this node does not lead (any more). The outcome of its unfinished appends is
-   * open: call `follow` again, which delivers them if they are in the log.
+   * Resolves once this node is not the leader. The outcome of its unfinished appends is then
+   * unknown: call `follow` again, which delivers them if they are in the log.
    */
   deposed(): Promise<void>;
   /**
-   * Call it after `deposed`. Resolves with an index once another term has begun. An unfinished
-   * append of this node that `follow` has not delivered up to this index is not in the log, and
-   * never will be. Until then its outcome is open.
+   * Must be called after `deposed`. Resolves with an index once another term has begun. An
+   * unfinished append of this node that `follow` has not delivered up to this index is not in the
+   * log, and never will be. Until then its outcome is unknown.
    * @throws LOG_CLOSED.
    */
   settled(): Promise<LogIndex>;
   /**
    * As `truncate`, but also deletes recent entries, which the log otherwise keeps for nodes that
-   * are away for a short time. For entries that contain wrapped copies of removed keys.
+   * are briefly offline. Use it for entries that contain wrapped copies of removed keys.
    */
   purge(before: LogIndex): Promise<void>;
   /**
-   * Hands the leadership over: finishes the appends in progress, then lets another node lead. Does
-   * not wait longer than a few seconds for a shared log that cannot be reached.
-   * @param successor - Incarnation of the node that should lead. The others wait a moment for it.
-   * @param usedMs - The latest time that this node has used. `clockCeilingMs` falls to it, so the
-   *   next leader need not begin ahead of the wall clock. Default: the present ceiling.
+   * Hands over leadership: finishes the appends in progress, then lets another node lead. Waits at
+   * most a few seconds if the shared log is unreachable.
+   * @param successor - Incarnation of the node that should become the leader. The others briefly
+   *   wait for it.
+   * @param usedMs - The latest time that this node has used. `clockCeilingMs` is lowered to it, so
+   *   the next leader need not start ahead of the wall clock. Defaults to the current ceiling.
    */
   resign(successor?: string, usedMs?: number): Promise<void>;
   /**
@@ -103,11 +110,11 @@ export interface ClusterLog extends ReplicatedLog {
    */
   deferElections(isUnfit: () => boolean): void;
   readonly space: LogSpace;
-  /** The longest time for which a renewal of any member is valid, in milliseconds. */
+  /** The longest leader lease of any member, in milliseconds. */
   readonly failureTimeoutMs: number;
-  /** True while this node's last renewal is valid. No other node can replace it meanwhile. */
+  /** True while this node's last renewal is valid, during which no other node can replace it. */
   readonly isRenewed: boolean;
-  /** Calls `run` after each change of the leader or the members. */
+  /** Calls `run` whenever the leader or the members change. */
   onChange(run: () => void): void;
   /**
    * Lower limit for the timestamps of new entries, in milliseconds since 1970. It is above every
@@ -116,45 +123,48 @@ export interface ClusterLog extends ReplicatedLog {
   readonly clockFloorMs: number;
   /**
    * Upper limit for the timestamps of new entries and for the time of reads while this node leads.
-   * The next leader's lower limit is not below it. It rises as long as the shared log is reachable,
-   * with the wall clock, or at 15/16 of the real speed while that is behind `clockFloorMs` or was
-   * set back.
+   * The next leader's lower limit is not below it. As long as the shared log is reachable, it
+   * advances with the wall clock, or at 15/16 of real time if the wall clock is behind
+   * `clockFloorMs` or was set back.
    */
   readonly clockCeilingMs: number;
   /**
-   * True while the log is known to have lost entries, or is closed (`LogRecovery`). Nobody leads
-   * then, and `follow` throws LOG_LOST after the last entry.
+   * True while the log is known to have lost entries, or is closed (`LogRecovery`). In that state
+   * there is no leader, and `follow` throws LOG_LOST after the last entry.
    */
   readonly isLost: boolean;
-  /** Resolves when `first`, `last`, `isLost` and the members are at least as new as the call. */
+  /**
+   * Resolves when `first`, `last`, `isLost` and the members reflect a read that started after the
+   * call.
+   */
   refresh(): Promise<void>;
-  /** Tells the other nodes that this one waits, until it closes the log or passes false. */
+  /** Tells the other nodes that this node is waiting, until it closes the log or passes false. */
   wait(waits: boolean): void;
   /**
    * Deletes an entry that no node can apply, and all later ones.
    * @param index - An entry that `follow` has delivered.
-   * @returns false if a node leads, or the log has another entry there.
-   * @throws LOG_UNREACHABLE: the outcome is open.
+   * @returns false if there is a leader, or the log has a different entry at that index.
+   * @throws LOG_UNREACHABLE, in which case the outcome is unknown.
    */
   discard(index: LogIndex): Promise<boolean>;
 }
 
-/** The members that are alive and do not wait, except this one. */
+/** The other members that are alive and not waiting. */
 export function liveOthers({ members, self }: Pick<ClusterLog, "members" | "self">): Member[] {
   return members.filter(
     ({ alive, waits, incarnation }) => alive && waits !== true && incarnation !== self.incarnation,
   );
 }
 
-/** The leader, if it is alive and another node; else an empty list. */
+/** The leader, if it is alive and is not this node; otherwise an empty list. */
 export function otherLeader(log: Pick<ClusterLog, "members" | "self" | "leader">): Member[] {
   return liveOthers(log).filter(({ incarnation }) => incarnation === log.leader?.incarnation);
 }
 
-/** A node that may have data of the cluster on its disk, whether it runs or not. */
+/** A node that may have cluster data on its disk, whether or not it is running. */
 export interface KnownNode {
   readonly nodeId: string;
-  /** `HOST:PORT` at which clients reached it last. */
+  /** Its last known client address, as `HOST:PORT`. */
   readonly clientAddress: string;
 }
 
@@ -172,16 +182,18 @@ export interface LivenessMac {
   readonly tag: Buffer;
 }
 
-/** Authenticates the records with which the members of a group show that they run. */
+/** Authenticates the liveness records of a group's members. */
 export interface LivenessKeys {
   sign(text: Buffer): LivenessMac;
-  /** False also for a MAC under a key that was replaced, or that this node does not know yet. */
+  /**
+   * Also false for a MAC under a key that has been replaced or that this node does not know yet.
+   */
   isValid(text: Buffer, mac: LivenessMac): boolean;
-  /** Tells the operator about a suspicious record. May be called often. */
+  /** Reports a suspicious record to the operator. May be called frequently. */
   report(problem: StrongroomError): void;
 }
 
-/** Where a group is in the shared storage. Its keyring document is valid only there. */
+/** A group's location in the shared storage. Its keyring document is valid only there. */
 export interface DocumentPlace {
   /** Name of the cluster, such as `/strongroom`. */
   readonly root: string;
@@ -194,28 +206,28 @@ export interface ClusterRoot {
   /** The keyring document; null in a new cluster. The caller verifies it. */
   keyring(): Promise<Buffer | null>;
   /**
-   * Creates the keyring document, unless there is one.
-   * @returns the document that the cluster has now. Of several nodes that create one at the same
-   *   time, all get the same.
+   * Creates the keyring document unless one exists.
+   * @returns the cluster's current document. If several nodes create one concurrently, they all
+   *   receive the same document.
    */
   createKeyring(document: Uint8Array): Promise<Buffer>;
-  /** Replaces the document `seen`. @returns false if the cluster has another document. */
+  /** Replaces the document `seen`. @returns false if the cluster has a different document. */
   replaceKeyring(seen: Uint8Array, document: Uint8Array): Promise<boolean>;
   readonly recovery: LogRecovery;
-  /** All nodes that called `enroll` and were not forgotten. */
+  /** All nodes that have called `enroll` and have not been forgotten. */
   nodes(): Promise<readonly KnownNode[]>;
-  /** A node calls it before it gets data of the cluster. */
+  /** A node must call this before it receives any cluster data. */
   enroll(node: KnownNode): Promise<void>;
-  /** For a node whose data is gone. If it comes back, it enrolls again. */
+  /** Forgets a node whose data is gone. If the node comes back, it enrolls again. */
   forget(nodeId: string): Promise<void>;
   /**
-   * Joins a group. The node does not lead before it calls `follow`.
-   * @param keys - Null for a node without keys. Nodes with keys do not take it for a member. It
-   *   takes everybody for one, so it must give no address to a client.
+   * Joins a group. The node cannot become the leader until it calls `follow`.
+   * @param keys - Null for a node without keys. Nodes with keys do not treat it as a member, while
+   *   it treats every record as a member, so it must not give any address to a client.
    */
   openLog(self: LocalMember, keys: LivenessKeys | null): Promise<ClusterLog>;
-  /** Asks the servers of the storage about their health. Takes a few seconds at most. */
+  /** Queries the health of the storage servers. Takes at most a few seconds. */
   examine(): Promise<StorageReport>;
-  /** Close the logs first. */
+  /** The logs must be closed first. */
   close(): Promise<void>;
 }

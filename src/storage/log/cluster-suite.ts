@@ -1,5 +1,5 @@
 /**
- * Test suite for every log that several nodes share. It drives the log like nodes do: each one
+ * Test suite for every log that several nodes share. It drives the log as nodes do: each one
  * applies entries to a list, follows until it leads, and follows again when it is deposed.
  * @module
  */

@@ -1,7 +1,7 @@
 /**
  * The log of a group as the node uses it: a replicated log with the operations that remove old data
- * from its files. The embedded log has files of its own. Of a log that several nodes share, a node
- * only sees the entries, so `SharedGroupLog` counts them as they pass.
+ * from its files. The embedded log has files of its own. A node sees only the entries of a shared
+ * log, so `SharedGroupLog` counts them as they pass.
  * @module
  */
 import type { LogIndex } from "../../base/brand.ts";
@@ -11,7 +11,7 @@ import type { AppendDone, LogEntry, ReplicatedLog } from "./log.ts";
 import type { SegmentLog } from "./segments/open.ts";
 import type { LogKeyUsage } from "./segments/usage.ts";
 
-/** The features of files. Their descriptions are in `SegmentLog`. */
+/** File-related features, which are documented in `SegmentLog`. */
 type FileFeatures =
   | "removableBytes"
   | "preparedBytes"
@@ -26,7 +26,7 @@ type FileFeatures =
 
 export interface GroupLog extends ReplicatedLog, Pick<SegmentLog, FileFeatures> {}
 
-/** Entries one after the other that name the same key. */
+/** Consecutive entries that use the same key. */
 interface Stretch {
   readonly keyId: number;
   readonly first: number;
@@ -34,7 +34,7 @@ interface Stretch {
   bytes: number;
 }
 
-/** A shared log. It takes no space on this node's disk, and has no files that could be reused. */
+/** A shared log. It uses no space on this node's disk, and has no files that could be reused. */
 export class SharedGroupLog implements GroupLog {
   readonly shared: ClusterLog;
   readonly removableBytes = 0;
@@ -113,7 +113,7 @@ export class SharedGroupLog implements GroupLog {
 
   /**
    * The entries that this process has seen and that the log still has. Entries from before its
-   * start count only after `follow` has read them.
+   * startup count only after `follow` has read them.
    */
   usage(): LogKeyUsage[] {
     const { first } = this;
@@ -130,7 +130,7 @@ export class SharedGroupLog implements GroupLog {
     return [...found].map(([keyId, count]) => ({ keyId, ...count, files: [] }));
   }
 
-  /** The present entries disappear as soon as the stores of all live nodes have them. */
+  /** The current entries are deleted as soon as they are in the stores of all live nodes. */
   clear(before: LogIndex): Promise<void> {
     this.unwanted = this.last;
     return this.truncate(before);
@@ -142,7 +142,7 @@ export class SharedGroupLog implements GroupLog {
   async retireFiles(): Promise<void> {}
 }
 
-/** The key of an entry with data, 0 if it is unencrypted; null for a control entry. */
+/** The key id of a data entry, or 0 if it is unencrypted; null for a control entry. */
 function dataKeyOf(entry: Uint8Array): number | null {
   const keyId = entryHeaderIn(Buffer.from(entry.buffer, entry.byteOffset, entry.length))?.keyId;
   const isControl = keyId === 0 && entry[entryHeaderBytes] !== opcode.batch;

@@ -1,14 +1,14 @@
 /**
  * The write-ahead log: the total order of all writes of a group. An engine assigns an index to
- * every entry and makes it durable. It does not check who may write: the state machine does.
+ * every entry and makes it durable. It leaves checking who may write to the state machine.
  *
- * At any time one node leads a group. Only the leader appends, and it serves reads from memory. All
+ * A group has one leader at a time. Only the leader appends, and it serves reads from memory. All
  * other nodes follow. The embedded engine has only one node, which always leads.
  * @module
  */
 import type { LogIndex } from "../../base/brand.ts";
 
-/** Runs once, in the order of the appends. In case of an error the index is 0. */
+/** Called once per append, in order. On error, the index is 0. */
 export type AppendDone = (error: Error | null, index: LogIndex) => void;
 
 export interface LogEntry {
@@ -27,10 +27,9 @@ export interface ReplicatedLog {
   /** Size of the kept entries on disk in bytes. */
   readonly bytes: number;
   /**
-   * Begins writing. First makes the entries durable that recovery found at the end of the log;
-   * after that files may change. Until this call (or the first append or truncate, which call it)
-   * the log only reads. Call it after all startup checks, and before any recovered entry is acted
-   * upon.
+   * Starts writing. It first persists the entries that recovery found at the end of the log, after
+   * which files may change. Until this call (or the first append or truncate, which call it) the
+   * log only reads. Call after all startup checks, and before any recovered entry is acted upon.
    * @throws LOG_DISK_FULL (may be called again), LOG_WRITE_FAILED.
    */
   start(): Promise<void>;
@@ -45,9 +44,9 @@ export interface ReplicatedLog {
    */
   append(entry: Uint8Array, done: AppendDone, mayBeLost?: boolean): void;
   /**
-   * Only in a log that confirms entries early; its `last` counts those, too. Resolves when all
-   * entries that are confirmed now are durable.
-   * @throws LOG_DISK_FULL (they are tried again), LOG_WRITE_FAILED (they may be lost).
+   * Present only in a log that confirms entries early, whose `last` includes those entries.
+   * Resolves when all entries confirmed so far are durable.
+   * @throws LOG_DISK_FULL (they will be retried), LOG_WRITE_FAILED (they may be lost).
    */
   untilDurable?(): Promise<void>;
   /** False while confirmed entries are not durable. Absent without `untilDurable`. */
@@ -61,9 +60,9 @@ export interface ReplicatedLog {
    */
   allocate?(bytes: number): Buffer;
   /**
-   * Iterates over the durable entries from `from` on, in order and without gaps. The log reads on
-   * only when the caller asks for the next entry. Until the iteration ends, truncation keeps the
-   * entries that it has not reached.
+   * Iterates over the durable entries from `from` on, in order and without gaps. The log reads
+   * further only when the caller requests the next entry. Until the iteration ends, truncation
+   * keeps the entries that it has not reached.
    * @param to - The iteration ends after this entry, at most `last`. Without it, the iteration
    *   waits for new entries, and ends once this node leads and has received every entry. From then
    *   on only this node appends.
@@ -72,22 +71,24 @@ export interface ReplicatedLog {
   follow(from: LogIndex, to?: LogIndex): AsyncGenerator<LogEntry>;
   /**
    * True while no other node can lead. The state in memory then contains every acknowledged write,
-   * so reads need no `barrier`. Ask again in each tick of the event loop.
+   * so reads need no `barrier`. Check it again in each tick of the event loop.
    */
   readonly mayRead: boolean;
   /**
-   * Confirms that this node led at some time after the call. Reads that arrived before the call may
-   * run once it resolves.
+   * Confirms that this node was the leader at some point after the call. Reads that arrived before
+   * the call may run once it resolves.
    * @throws LOG_CLOSED.
    */
   barrier(): Promise<void>;
   /**
-   * Allows the log to delete entries below `before`. Entries in the same file as later ones stay.
+   * Allows the log to delete entries below `before`. Entries that share a file with later ones are
+   * kept.
    */
   truncate(before: LogIndex): Promise<void>;
   /**
-   * Keeps the entries from this one on despite `truncate`, for the backup. Infinity, the default,
-   * keeps none. In a shared log it counts only while this node leads, and has enough space.
+   * Retains the entries from this one on for the backup, despite `truncate`. The default, Infinity,
+   * retains none. In a shared log, it applies only while this node is the leader and there is
+   * enough space.
    */
   keep(from: number): void;
   /** Waits until the appended entries are durable, then closes the log cleanly. */

@@ -1,8 +1,8 @@
 /**
- * The embedded log for `--appendfsync everysec`: an entry that may be lost is confirmed at once,
- * and written a little later. Entries reach the disk in their order, so a crash leaves a beginning
- * of the log. Hazard: the state in memory is then ahead of the log. Anything that leaves the
- * process for good must first await `untilDurable`. docs/decisions/0115-everysec.md.
+ * The embedded log for `--appendfsync everysec`. An entry that may be lost is confirmed immediately
+ * and written slightly later. Entries reach the disk in order, so a crash leaves a prefix of the
+ * log. Hazard: the state in memory is then ahead of the log, so anything that permanently leaves
+ * the process must first await `untilDurable`. See docs/decisions/0115-everysec.md.
  * @module
  */
 import type { LogIndex } from "../../base/brand.ts";
@@ -14,15 +14,15 @@ import type { AppendDone, LogEntry } from "./log.ts";
 import type { SegmentLog } from "./segments/open.ts";
 import type { LogKeyUsage } from "./segments/usage.ts";
 
-/** A write begins after this time, or with so many bytes. */
+/** A write starts after this much time, or once this many bytes have accumulated. */
 const delayMs = 20;
 const writeBytes = 512 << 10;
-/** Pause after a write that has found the disk full. */
+/** Delay after a write fails because the disk is full. */
 const retryMs = 200;
-/** While the unwritten entries are older or larger, new ones wait for the disk. */
+/** If the unwritten entries exceed this age or size, new entries wait for the disk. */
 export const ageMsMax = 900;
 export const unwrittenBytesMax = 8 << 20;
-/** A larger entry always waits, so that nobody has to keep a copy of it. */
+/** An entry above this size always waits, so that it need not be copied. */
 const earlyBytesMax = 1 << 20;
 
 interface Unwritten {
@@ -51,11 +51,14 @@ export class WriteBehindLog implements GroupLog {
   private readonly scheduler: Scheduler;
   /** Index of the last entry on the disk. */
   private durable: number;
-  /** The entries behind `durable`. The confirmed ones come first. */
+  /** The entries after `durable`, with the confirmed ones first. */
   private readonly unwritten = new Queue<Unwritten>();
-  /** Number of them that the log has got. */
+  /** Number of those entries that have been passed to the log. */
   private writing = 0;
-  /** The error of the last write of confirmed entries. Only a full disk is tried again. */
+  /**
+   * The error from the last write of confirmed entries. The write is retried only if the disk was
+   * full.
+   */
   private error: Error | null = null;
   private waiters: Waiter[] = [];
   private lent: Buffer | null = null;
@@ -125,7 +128,7 @@ export class WriteBehindLog implements GroupLog {
     });
   }
 
-  /** Gives the log the entries. The next write begins when each of them has its outcome. */
+  /** Passes the entries to the log. The next write starts once all of them have an outcome. */
   private write(): void {
     const { unwritten, log } = this;
     if (this.writing > 0) return;
@@ -150,7 +153,8 @@ export class WriteBehindLog implements GroupLog {
 
   private ended(failure: Error | null): void {
     const { waiters } = this;
-    // An entry that the log refuses for its size was not confirmed, and concerns only its sender.
+    // An entry that the log rejects because of its size was never confirmed, and affects only its
+    // sender.
     const isBehind = failure !== null && this.last > this.durable;
     this.error = isBehind ? failure : null;
     this.waiters = failure === null ? waiters.filter(({ index }) => index > this.durable) : [];
@@ -189,7 +193,7 @@ export class WriteBehindLog implements GroupLog {
     yield* this.log.follow(from, to);
   }
 
-  /** @throws the error of the disk if confirmed entries are lost. */
+  /** @throws the disk error if confirmed entries were lost. */
   async close(): Promise<void> {
     this.isClosed = true;
     try {

@@ -27,7 +27,7 @@ export interface OpenedRecord {
   readonly body: Buffer;
   readonly bodyStart: number;
   readonly bodyEnd: number;
-  /** Unix time in milliseconds; 0: never. */
+  /** Unix time in milliseconds, or 0 if the record does not expire. */
   readonly expireAt: number;
   readonly commitTs: bigint;
   readonly sequence: number;
@@ -38,7 +38,7 @@ export interface OpenedRecord {
 
 /** Collects the records of one run. It belongs to the store again after `flush` resolves. */
 export interface RunBuilder {
-  /** Bytes that the records take in the segment, without commit and padding. */
+  /** Bytes that the records occupy in the segment, excluding the commit and padding. */
   readonly bytes: number;
   readonly records: number;
   /**
@@ -53,7 +53,7 @@ export interface RunBuilder {
   /**
    * Reserves space for a put. Returns the offset in `buffer` at which the caller must write the
    * body.
-   * @param expireAt - Unix time in milliseconds; 0: never.
+   * @param expireAt - Unix time in milliseconds, or 0 for no expiry.
    * @param compressible - The body is a complete string value, to be compressed if compression is
    *   on.
    */
@@ -82,7 +82,7 @@ export interface RunBuilder {
   reserve(bytes: number): void;
 }
 
-/** Usage of one storage key. Key id 0: unencrypted data. */
+/** Usage of one storage key. Key id 0 stands for unencrypted data. */
 export interface KeyUsage {
   readonly keyId: number;
   readonly segments: number;
@@ -112,7 +112,7 @@ export type VisitRoot = (physical: Buffer) => void;
 /** Receives the remaining lifetime of a key. */
 export type VisitLifetime = (keyspace: number, leftMs: number) => void;
 
-/** @param expiry - As of `Store.expiryOf`. @param access - As of `Store.setAccess`. */
+/** @param expiry - As in `Store.expiryOf`. @param access - As in `Store.setAccess`. */
 export type VisitSample = (
   physical: Buffer,
   keyspace: number,
@@ -121,21 +121,21 @@ export type VisitSample = (
 ) => void;
 
 /**
- * Keeps reads of the disk off the calling thread. Between `begin` and `end`, `Store.get` notes a
- * record for which it would have to wait, and throws STORE_RECORD_COLD. The code in between must
- * change nothing, and must not apply a log entry. Its result is void if a record was noted.
+ * Keeps disk reads off the calling thread. Between `begin` and `end`, `Store.get` queues any record
+ * that it would have to wait for, and throws STORE_RECORD_COLD. The code in between must not change
+ * anything or apply a log entry. Its result is invalid if a record was queued.
  */
 export interface Fetcher {
   begin(): void;
-  /** Size of the noted records; 0: there are none. */
+  /** Total size of the queued records; 0 if there are none. */
   readonly missedBytes: number;
-  /** A number for the place of the first noted record. */
+  /** A number that identifies the location of the first queued record. */
   readonly firstMiss: number;
-  /** True if no further record will be noted. */
+  /** True if no further record will be queued. */
   readonly isFull: boolean;
   /**
-   * @param done - If records were noted, they are fetched, and it runs in a later tick. `isWhole`
-   *   is false if a read has failed: a `get` that waits will report the error.
+   * @param done - If records were queued, they are fetched and this callback runs in a later tick.
+   *   `isWhole` is false if a read failed, in which case a blocking `get` will report the error.
    */
   end(done?: (isWhole: boolean) => void): void;
 }
@@ -145,7 +145,7 @@ export interface Store {
   readonly fetcher: Fetcher;
   /** True if a read had to wait for the disk in the last minute. */
   readonly isCold: boolean;
-  /** Lets `fetcher` note the record if `get` would. Decrypts nothing, and never throws. */
+  /** Queues the record with `fetcher` if `get` would. Decrypts nothing and never throws. */
   want(physical: Uint8Array, at: number): void;
   /**
    * Returns the newest record of a key if it is a put, otherwise null.
@@ -167,57 +167,61 @@ export interface Store {
   bytesOf(keyspace: number): number;
   /** The part of `bytesOf` that belongs to one key or page. */
   lengthOf(physical: Uint8Array, at: number): number;
-  /** The number of `setAccess` for the record that `get` has just returned. 0 after a start. */
+  /**
+   * The value passed to `setAccess` for the record that `get` has just returned. 0 after a restart.
+   */
   readonly lastAccess: number;
-  /** Keeps 32 bits about the accesses of a key in the index, in memory only. */
+  /** Stores 32 bits of access information for a key in the index, in memory only. */
   setAccess(physical: Uint8Array, at: number, field: number): void;
   /** Visits the keys on disk among the next `slotsMax` slots. @returns as `expired`. */
   sample(slotsMax: number, visit: VisitSample): boolean;
-  /** Number of keys and pages in the index, also of deleted ones that it still has. O(1). */
+  /** Number of keys and pages in the index, including deleted ones that it still holds. O(1). */
   readonly indexRecords: number;
   /** Returns the number of keys whose newest record on disk has an expiry. O(1). */
   expiring(keyspace: number): number;
   /** Returns true if the newest record of the key on disk has an expiry. */
   expires(physical: Uint8Array, at: number): boolean;
   /**
-   * Returns the expiry of a put without decrypting it, in Unix seconds, rounded up. 0xffff_ffff:
-   * then or later; 0: never; -1: `get` would return null.
+   * Returns the expiry of a put without decrypting it, in Unix seconds, rounded up. The result is
+   * capped at 0xffff_ffff. It is 0 if there is no expiry, and -1 if `get` would return null.
    */
   expiryOf(physical: Uint8Array, at: number): number;
   /** True if the newest record of the key on disk is a collection with pages. */
   isCollection(physical: Uint8Array, at: number): boolean;
   /**
-   * False if the store has held no collection with pages since it was opened. A caller then saves
-   * the calls of `isCollection`.
+   * False if the store has held no collection with pages since it was opened. Callers can then skip
+   * `isCollection`.
    */
   readonly hasCollections: boolean;
   /**
-   * Returns the number of records of a keyspace on disk, including dead ones. 0: nothing is left.
+   * Returns the number of records of a keyspace on disk, including dead ones. 0 means that nothing
+   * is left.
    */
   recordsOf(keyspace: number): number;
   /**
-   * Marks a root as existing or deleted by a change that was not flushed yet. Counts and scans
-   * include the mark. The flush of a record of the key removes it.
+   * Marks a root as created or deleted by a change that has not been flushed yet. Counts and scans
+   * take the mark into account. Flushing a record of the key clears it.
    */
   markPending(physical: Uint8Array, at: number, keyspace: number, exists: boolean): void;
   /**
-   * Visits about `count` roots in the order of physical keys, starting at `cursor` (0n: from the
-   * start). A key that exists during the whole scan is visited exactly once.
+   * Visits about `count` roots in the order of physical keys, starting at `cursor` (0n starts a new
+   * scan). A key that exists during the whole scan is visited exactly once.
    * @returns The next cursor; 0n at the end.
    */
   scan(keyspace: number, cursor: bigint, count: number, visit: VisitRoot): bigint;
-  /** Visits the existing records of all keyspaces in the same way, also those of pages. */
+  /** Visits the existing records of all keyspaces in the same way, including pages. */
   scanRecords(cursor: bigint, count: number, visit: VisitRoot): bigint;
   /** Returns a root near position `draw` in [0, 1). The view is valid until the next scan. */
   random(keyspace: number, draw: number): Buffer | null;
   /**
    * Visits expired roots among the next `slotsMax` slots. Expiries are rounded up to seconds.
-   * @param alive - Receives the time that is left for the other roots with an expiry.
-   * @returns true after the last slot. The next call begins with the first one.
+   * @param alive - Receives the remaining lifetime of the other roots with an expiry.
+   * @returns true after the last slot. The next call starts again at the first slot.
    */
   expired(nowMs: number, slotsMax: number, visit: VisitRoot, alive: VisitLifetime): boolean;
   /**
-   * Drops a keyspace id. Its roots disappear at once, its records are deleted in the background.
+   * Drops a keyspace id. Its roots disappear immediately, and its records are deleted in the
+   * background.
    */
   dropKeyspace(keyspace: number): void;
   /**
@@ -227,8 +231,8 @@ export interface Store {
   newRun(bytes?: number): RunBuilder;
   /**
    * Allows the store to encrypt and write the records added so far, while more are added. They must
-   * not change any more, and the rest must fit into the reserved space. Call `flush` or `discard`
-   * afterwards: other runs wait for that.
+   * no longer be modified, and the rest must fit into the reserved space. Call `flush` or `discard`
+   * afterwards, because other runs wait until then.
    */
   advance(run: RunBuilder): void;
   /** Discards a run that will not be flushed. */
@@ -250,8 +254,9 @@ export interface Store {
 export interface StorageKeys {
   active(): { readonly keyId: number; readonly node16: number; readonly epoch: number };
   /**
-   * Returns the key that signs manifests (0: none), and whether new segments are encrypted. Always
-   * available, whereas `active` requires that this start of the node is registered.
+   * Returns the key that signs manifests (0 if there is none), and whether new segments are
+   * encrypted. Always available, whereas `active` requires that this incarnation of the node is
+   * registered.
    */
   signing(): { readonly keyId: number; readonly sealed: boolean };
   /** @returns A 32-byte subkey. The caller must zero it. @throws CRYPTO_KEY_UNKNOWN */

@@ -1,5 +1,5 @@
-// Goal: a key in AWS KMS passes the tests of every KEK, and only this key opens its wrapped copies,
-// in their place.
+// Goal: a key in AWS KMS passes the common KEK tests, and only that key can unwrap its DEKs, and
+// only with the right binding.
 // Method: run the AWS SDK against a local server that implements the documented protocol and
 // simulates failures.
 import { afterAll, afterEach, expect, test } from "vitest";

@@ -1,8 +1,8 @@
 /**
  * A KEK in AWS KMS. `Encrypt` and `Decrypt` receive the binding as encryption context, which KMS
- * authenticates and shows in CloudTrail. Each call names the key, so a wrapped key by another key
- * of the account cannot be opened. The SDK's own retries are off, because they would ignore our
- * time limits. AWS KMS API Reference, Encrypt, Decrypt, DescribeKey.
+ * authenticates and shows in CloudTrail. Each call specifies the key, so a DEK that was wrapped by
+ * another key in the account cannot be unwrapped. The SDK's own retries are off, because they would
+ * ignore our time limits. See the AWS KMS API Reference: Encrypt, Decrypt, DescribeKey.
  * @module
  */
 import type { KMSClient } from "@aws-sdk/client-kms";
@@ -117,8 +117,8 @@ class AwsKms implements RemoteKms {
   }
 
   /**
-   * Takes the credentials from the environment and removes them there. Without any, the SDK uses
-   * its usual sources.
+   * Reads the credentials from the environment and then removes them from it. If there are none,
+   * the SDK uses its usual sources.
    */
   #credentials() {
     if (this.#spec.profile !== null) return null;

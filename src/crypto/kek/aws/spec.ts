@@ -1,6 +1,6 @@
 /**
  * Parses `aws:ARN?…`, the name of a symmetric key in AWS KMS. Aliases are refused: they can be
- * changed to another key, and old wrapped keys could then no longer be opened. See
+ * pointed at another key, after which existing DEKs could no longer be unwrapped. See
  * docs/operations/kek-aws.md.
  * @module
  */
@@ -10,9 +10,9 @@ export interface AwsSpec {
   /** `arn:aws:kms:REGION:ACCOUNT:key/ID`. */
   readonly arn: string;
   readonly region: string;
-  /** Another endpoint than the region's: a VPC endpoint, or a test. */
+  /** Overrides the region's endpoint, for example with a VPC endpoint or a test server. */
   readonly endpoint: string | null;
-  /** Profile of the shared configuration files. */
+  /** Profile name in the shared configuration files. */
   readonly profile: string | null;
   /** Stored with each wrapped key: `aws:ARN`. */
   readonly id: string;
@@ -22,7 +22,7 @@ const arnForm = /^arn:aws[a-z-]{0,20}:kms:([a-z0-9-]{1,40}):\d{12}:key\/(mrk-)?[
 const parameters: readonly string[] = ["endpoint", "profile"];
 const refuse: Refuse = refuserOf("aws");
 
-/** @throws KEK_SPEC_INVALID with the problem, but without the text of the spec. */
+/** @throws KEK_SPEC_INVALID, which describes the problem without quoting the spec. */
 export function parseAwsSpec(text: string): AwsSpec {
   const [arn = "", query, ...more] = text.split("?");
   const found = arnForm.exec(arn);

@@ -1,6 +1,6 @@
-// Goal: keys in Azure Key Vault and in a Managed HSM pass the tests of every KEK. No other key or
-// place and no forged signature opens a wrapped key. Old wrapped keys can be opened after a
-// rotation.
+// Goal: keys in Azure Key Vault and in a Managed HSM pass the common KEK tests. A DEK cannot be
+// unwrapped with another key, another binding or a forged signature. Existing DEKs can still be
+// unwrapped after a rotation.
 // Method: run the Azure SDK over TLS against a local server that implements the documented REST API
 // and simulates failures; compare the layout with golden bytes.
 // @module-tag openssl

@@ -2,7 +2,7 @@
  * Creates the Azure clients of one key when they are first needed. Retries and redirects are off,
  * and responses that are not from Key Vault are rejected. All operations run in the service: with
  * the public key, the SDK would do some of them locally, and would refuse an expired key that the
- * service still permits to unwrap. Azure Key Vault REST API, Keys.
+ * service still allows for unwrapping. See the Azure Key Vault REST API, Keys.
  * @module
  */
 import type { DefaultAzureCredential } from "@azure/identity";
@@ -66,8 +66,8 @@ export async function loadAzure(spec: AzureSpec, deps: KekDeps): Promise<AzureCl
 }
 
 /**
- * Takes the secret of a service principal from the environment and removes it there. Without one,
- * the SDK uses its default credentials.
+ * Reads a service principal's secret from the environment and then removes it from there. If there
+ * is none, the SDK uses its default credentials.
  */
 function credentialOf(ids: Identity, transport: object, deps: KekDeps): Credential {
   const { environment } = deps;
@@ -101,9 +101,7 @@ function lastPolicy({ vaultUrl, endpoint }: AzureSpec): Policy {
   };
 }
 
-/**
- * The SDK accepts any text as a response, and treats one without `value` as an invalid signature.
- */
+/** The SDK accepts any response body, and treats one without `value` as an invalid signature. */
 function checkAnswer(path: string, text: string): void {
   let body: unknown;
   try {

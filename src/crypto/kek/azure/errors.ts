@@ -24,13 +24,13 @@ interface AzureError {
   readonly details?: { readonly error?: { readonly innerError?: { readonly code?: unknown } } };
 }
 
-/** Error names of `@azure/identity` if it finds no credentials. */
+/** Error names that `@azure/identity` uses when it finds no credentials. */
 const without: readonly unknown[] = [
   "CredentialUnavailableError",
   "AggregateAuthenticationError",
   "AuthenticationRequiredError",
 ];
-/** Texts of `@azure/identity` if the login service could not be reached. */
+/** Messages from `@azure/identity` when the login service is unreachable. */
 const unreached = new RegExp(
   "endpoints_resolution_error|network_error|temporarily_unavailable|server_error|" +
     "ECONN|ENOTFOUND|EAI_AGAIN|ETIMEDOUT",
@@ -64,7 +64,7 @@ export function azureFailure(error: unknown, operation: KmsOperation): Failure {
   return withoutCause(statusFailure(status, words, response?.headers?.get("retry-after")));
 }
 
-/** The texts may be long lists of attempts, so none is repeated. */
+/** The messages may be long lists of attempts, so they are not included. */
 function identityFailure(name: unknown, text: string, status: unknown): Failure {
   if (unreached.test(text)) return fail("KEK_UNAVAILABLE", "the login service cannot be reached");
   if (typeof status === "number" && (status >= 500 || status === 429))

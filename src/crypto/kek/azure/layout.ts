@@ -1,8 +1,8 @@
 /**
- * Encodes wrapped keys by keys in Azure, and the text that an RSA key signs. Each wrapped key
- * contains the version of the key, so that old wrapped keys can be opened after a rotation.
- * RSA-OAEP does not authenticate: anyone with the public key could wrap their own DEK. Therefore
- * each RSA wrap is signed, together with its place, version and protocol. See
+ * Encodes DEKs that are wrapped by Azure keys, and the message that an RSA key signs. Each wrapped
+ * key contains the version of the key, so that it can still be unwrapped after a rotation. RSA-OAEP
+ * does not authenticate: anyone with the public key could wrap their own DEK. Therefore each
+ * RSA-wrapped key is signed, together with its binding, version and protocol. See
  * docs/formats/kek-services.md.
  * @module
  */
@@ -57,7 +57,7 @@ export function encodeWrap(wrap: AesWrap | RsaWrap): Buffer {
 }
 
 function refuse(what: string): never {
-  throw new StrongroomError("KEK_REFUSED", `${what} of another shape`);
+  throw new StrongroomError("KEK_REFUSED", `${what} has an unexpected size`);
 }
 
 function isModulus(length: number): boolean {
@@ -95,7 +95,7 @@ export function signedDigest(
   binding: Uint8Array,
   ciphertext: Uint8Array,
 ): Uint8Array {
-  assert(binding.length <= 255, "a binding longer than its length can say");
+  assert(binding.length <= 255, "the binding is too long for its length field");
   return createHash("sha256")
     .update(domain)
     .update(Buffer.of(rsaForm))

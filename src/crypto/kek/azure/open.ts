@@ -1,7 +1,7 @@
 /**
  * A KEK in Azure Key Vault or a Managed HSM. A symmetric key (`oct-HSM`) encrypts with A256GCM and
  * the binding as associated data. RSA does not support associated data: an RSA key wraps with
- * RSA-OAEP-256, then signs the wrapped key and its place with PS256. The signature is verified
+ * RSA-OAEP-256, then signs the wrapped key and its binding with PS256. The signature is verified
  * before anything is unwrapped. Each wrapped key uses the latest version of the key and contains
  * its name. Azure Key Vault REST API, Keys; docs/formats/kek-services.md.
  * @module
@@ -80,7 +80,7 @@ class AzureKms implements RemoteKms {
         : await this.#unwrapKey(wrap, binding, attempt);
     } catch (error) {
       if (!isMissing(error)) throw error;
-      // If the key exists, the version in the wrapped key does not.
+      // If the key exists, then the version recorded in the wrapped key does not.
       const { keys } = await this.#clients.get();
       await keys.getKey(this.#spec.key, { abortSignal: attempt.signal });
       throw new StrongroomError("KEK_WRONG", "the key does not have this version");

@@ -10,9 +10,9 @@ export interface AzureSpec {
   /** `https://NAME.vault.azure.net`: the name of the vault in requests and tokens. */
   readonly vaultUrl: string;
   readonly key: string;
-  /** Another https address to which requests are sent; null: the vault's. */
+  /** An alternative https address for requests; null to use the vault's own. */
   readonly endpoint: string | null;
-  /** PEM file with trusted CA certificates; null: those of the system. */
+  /** PEM file with trusted CA certificates; null to use the system's. */
   readonly caFile: string | null;
   /** Stored with each wrapped key: `azure:NAME.vault.azure.net/keys/KEY`. */
   readonly id: string;
@@ -24,7 +24,7 @@ const parameters: readonly string[] = ["ca", "endpoint"];
 
 const refuse: Refuse = refuserOf("azure");
 
-/** @throws KEK_SPEC_INVALID with the problem, but without the text of the spec. */
+/** @throws KEK_SPEC_INVALID, which describes the problem without quoting the spec. */
 export function parseAzureSpec(text: string): AzureSpec {
   const url = URL.canParse(text) ? new URL(text) : refuse("needs the URL of a key");
   const { host, pathname, searchParams: query } = url;

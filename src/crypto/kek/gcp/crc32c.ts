@@ -1,5 +1,5 @@
 /**
- * CRC-32C (Castagnoli) of short texts. Cloud KMS uses it for every field to detect corruption
+ * CRC-32C (Castagnoli) for short inputs. Cloud KMS uses it for every field to detect corruption
  * between client and service. RFC 3720, appendix B.4. It does not authenticate.
  * @module
  */

@@ -1,7 +1,7 @@
 /**
  * Maps errors of the Google client to our codes. The client gives all failures a gRPC status,
- * including its own: an invalid response or an error of the token service looks like a status of
- * KMS. A rejected token must not be reported as a wrong KEK. google.rpc.Code; AIP-193.
+ * including its own: an invalid response or an error from the token service looks like a KMS
+ * status. A rejected token must not be reported as a wrong KEK. See google.rpc.Code and AIP-193.
  * @module
  */
 import { type ErrorCode, StrongroomError } from "../../../base/errors.ts";
@@ -15,7 +15,7 @@ interface GoogleError {
   readonly message?: unknown;
   /** Only set if a response arrived. */
   readonly httpStatusCode?: unknown;
-  /** The error of the connection, the login, or the decoding. */
+  /** The underlying connection, login or decoding error. */
   readonly cause?: unknown;
 }
 
@@ -36,7 +36,7 @@ const codes: Readonly<Record<number, ErrorCode>> = {
 
 const invalidArgument = 3;
 
-/** The statuses in the body of an HTTP error that have a code of their own above. */
+/** The statuses in an HTTP error body that are mapped to a specific code above. */
 const statusNumbers = new Map([
   ["INVALID_ARGUMENT", invalidArgument],
   ["FAILED_PRECONDITION", 9],
@@ -82,7 +82,7 @@ export function gcpFailure(error: unknown, operation: KmsOperation): Failure {
   return typeof status === "number" ? statusFailure(status, words) : fail("KEK_REFUSED", words);
 }
 
-/** Errors of KMS are decoded. Only errors of the login still have their response. */
+/** KMS errors arrive decoded. Only login errors still carry their response. */
 function ofTokenService(cause: unknown): boolean {
   const { response } = Object(cause) as { response?: unknown };
   return response !== undefined;

@@ -1,6 +1,6 @@
-// Goal: a key in Google Cloud KMS passes the tests of every KEK. No other key or place opens a
-// wrapped key, corruption in transit is detected, and old wrapped keys can be opened after a
-// rotation.
+// Goal: a key in Google Cloud KMS passes the common KEK tests. A DEK cannot be unwrapped with
+// another key or binding, corruption in transit is detected, and existing DEKs can still be
+// unwrapped after a rotation.
 // Method: run Google's client against a local server that implements the documented REST API and
 // simulates failures.
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";

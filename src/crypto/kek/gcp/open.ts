@@ -1,10 +1,10 @@
 /**
  * A KEK in Google Cloud KMS. `Encrypt` and `Decrypt` of a symmetric key receive the binding as
- * associated data, over REST. The ciphertext contains the key version, so old wrapped keys can be
- * opened while their version is enabled. CRC-32C detects corruption in transit in both directions.
- * The SDK's own retries are off, because they would ignore our time limits. Its errors contain
- * requests with tokens, so none is kept as a cause. Cloud KMS API v1, CryptoKey.encrypt and
- * decrypt; docs/formats/kek-services.md.
+ * associated data, over REST. The ciphertext contains the key version, so existing DEKs can be
+ * unwrapped as long as their version is enabled. CRC-32C detects corruption in transit in both
+ * directions. The SDK's own retries are off, because they would ignore our time limits. Its errors
+ * contain requests with tokens, so none is kept as a cause. See the Cloud KMS API v1
+ * (CryptoKey.encrypt and decrypt) and docs/formats/kek-services.md.
  * @module
  */
 import type { KeyManagementServiceClient } from "@google-cloud/kms";
@@ -135,7 +135,7 @@ function bytesOf(field: Uint8Array | string | null | undefined): Uint8Array {
   return typeof field === "string" ? Buffer.from(field, "base64") : field;
 }
 
-/** A retryable error: KMS requires that such a response is discarded and the request repeated. */
+/** A retryable error: KMS requires the client to discard such a response and retry. */
 function corrupted(what: string): StrongroomError {
   return new StrongroomError("KEK_UNAVAILABLE", `${what} was corrupted in transit`);
 }

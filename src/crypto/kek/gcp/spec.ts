@@ -1,7 +1,7 @@
 /**
  * Parses `gcp:projects/P/locations/L/keyRings/R/cryptoKeys/K?…`, the name of a symmetric key in
- * Google Cloud KMS. Names with a version are refused, because wrapped keys by other versions could
- * not be opened. See docs/operations/kek-gcp.md.
+ * Google Cloud KMS. Names with a version are refused, because DEKs wrapped by other versions could
+ * not be unwrapped. See docs/operations/kek-gcp.md.
  * @module
  */
 import { checkParameters, endpointIn, type Refuse, refuserOf } from "../parameters.ts";
@@ -15,7 +15,7 @@ export interface GcpEndpoint {
 export interface GcpSpec {
   /** `projects/P/locations/L/keyRings/R/cryptoKeys/K`. */
   readonly name: string;
-  /** Another endpoint than `cloudkms.googleapis.com`: a regional or private one, or a test. */
+  /** Overrides `cloudkms.googleapis.com` with a regional, private or test endpoint. */
   readonly endpoint: GcpEndpoint | null;
   /** Stored with each wrapped key: `gcp:NAME`. */
   readonly id: string;
@@ -33,7 +33,7 @@ function partsOf({ protocol, hostname, port }: URL): GcpEndpoint {
     : { protocol: "https", hostname, port: Number(port || 443) };
 }
 
-/** @throws KEK_SPEC_INVALID with the problem, but without the text of the spec. */
+/** @throws KEK_SPEC_INVALID, which describes the problem without quoting the spec. */
 export function parseGcpSpec(text: string): GcpSpec {
   const [name = "", query, ...more] = text.split("?");
   if (!nameForm.test(name) || name.length > 236 || more.length > 0)

@@ -1,16 +1,16 @@
-// Permanent format of a wrapped key by a key in a token, 61 bytes:
+// Permanent format of a DEK wrapped by a key in a token, 61 bytes:
 //
 //   offset  size  field
 //        0     1  form        1: CKM_AES_GCM
 //        1    12  iv          as the token used it
 //       13    32  ciphertext  the DEK
-//       45    16  tag         authenticated beside it: the binding, as AAD
+//       45    16  tag         the binding is the associated data
 /**
  * A KEK in a PKCS #11 token: an HSM, or SoftHSM. The key never leaves the token, which wraps and
  * unwraps DEKs with AES-GCM and the binding as associated data. Repeated attempts with a wrong PIN
- * lock the token for everybody, so a rejected PIN is never used again. The number of concurrent
- * calls is limited, so that a library that hangs does not block more and more threads. PKCS #11
- * v2.40, section 2.12.
+ * lock the token for all users, so a rejected PIN is never used again. The number of concurrent
+ * calls is limited, so that a hung library cannot block an unbounded number of threads. See PKCS
+ * #11 v2.40, section 2.12.
  * @module
  */
 import { StrongroomError } from "../../../base/errors.ts";
@@ -58,7 +58,7 @@ class Pkcs11Kms implements RemoteKms {
     if (encrypts !== 1 || decrypts !== 1)
       throw new StrongroomError(
         "KEK_UNSUITABLE",
-        "the token does not permit AES-GCM encryption and decryption with it",
+        "the token does not permit AES-GCM encryption and decryption with this key",
       );
     if (keyBytes !== 32)
       throw new StrongroomError("KEK_UNSUITABLE", `it has ${keyBytes} bytes, not 32`);
@@ -74,7 +74,7 @@ class Pkcs11Kms implements RemoteKms {
 
   async unwrap(wrapped: Uint8Array, binding: Uint8Array): Promise<Uint8Array> {
     if (wrapped.length !== wrapBytes || wrapped[0] !== form)
-      throw new StrongroomError("KEK_WRONG", "not a wrapped key by a key in a token");
+      throw new StrongroomError("KEK_WRONG", "the key was not wrapped by a key in a token");
     const iv = wrapped.subarray(1, 1 + ivBytes);
     const input = wrapped.subarray(1 + ivBytes);
     try {
@@ -99,8 +99,8 @@ class Pkcs11Kms implements RemoteKms {
 
   /**
    * Some tokens use the same code for a wrong authentication tag and for other failures. If the key
-   * works with other data, the wrapped key is wrong.
-   * @throws the error of the test if the key does not work.
+   * works with other data, the wrapped key is invalid.
+   * @throws the self-test's error if the key does not work.
    */
   async #roundTrip(): Promise<void> {
     const binding = Buffer.alloc(1);
@@ -117,7 +117,10 @@ class Pkcs11Kms implements RemoteKms {
     const pin = this.#pin();
     const bytes = Buffer.from(pin, "utf8");
     if (this.#calls >= callsMax)
-      throw new StrongroomError("KEK_UNAVAILABLE", `${this.#calls} calls have had no response`);
+      throw new StrongroomError(
+        "KEK_UNAVAILABLE",
+        `${this.#calls} calls are still waiting for a response`,
+      );
     this.#calls++;
     let answer: Pkcs11Answer;
     try {
@@ -159,5 +162,5 @@ class Pkcs11Kms implements RemoteKms {
   }
 }
 
-/** A failed decryption that the wrapped key or the token may have caused. */
+/** A decryption failure that may have been caused by either the wrapped key or the token. */
 class AmbiguousFailure extends StrongroomError {}

@@ -1,4 +1,4 @@
-// Goal: a key in a PKCS #11 token passes the tests of every KEK. The node waits for an unavailable
+// Goal: a key in a PKCS #11 token passes the common KEK tests. The node waits for an unavailable
 // token, and does not use a rejected PIN again.
 // Method: use a real SoftHSM token, and a driver that simulates the return codes of failures.
 // @module-tag addon

@@ -19,8 +19,8 @@ export interface Pkcs11Name {
 }
 
 /**
- * Attributes that identify the token and the key, in the order of the id. Slots and paths are not
- * part of it.
+ * Attributes that identify the token and the key, in the order in which they appear in the id.
+ * Slots and paths are not part of it.
  */
 const naming = ["token", "manufacturer", "serial", "model", "object", "id"] as const;
 const pathAttributes: readonly string[] = [...naming, "slot-id", "type"];
@@ -38,7 +38,7 @@ function decode(text: string): Buffer {
   return Buffer.from(bytes, "latin1");
 }
 
-/** Characters without escapes: RFC 3986, section 2.3. */
+/** Characters that need no escaping (RFC 3986, section 2.3). */
 function encode(bytes: Buffer): string {
   return [...bytes]
     .map((byte) =>
@@ -63,14 +63,14 @@ function attributes(text: string, separator: string, allowed: readonly string[])
   return found;
 }
 
-/** @throws KEK_SPEC_INVALID, which contains only names of attributes. */
+/** @throws KEK_SPEC_INVALID, whose message contains only attribute names. */
 export function parsePkcs11Uri(rest: string): Pkcs11Name {
   const [path = "", query = ""] = rest.split(/\?(.*)/s);
   const named = attributes(path, ";", pathAttributes);
   const asked = attributes(query, "&", queryAttributes);
   const text = (name: string): string | undefined => named.get(name)?.toString("utf8");
   if ((text("type") ?? "secret-key") !== "secret-key") refuse("type must be secret-key");
-  if (!named.has("object") && !named.has("id")) refuse("needs object= or id= of the key");
+  if (!named.has("object") && !named.has("id")) refuse("needs object= or id= to identify the key");
   const slot = text("slot-id");
   if (slot !== undefined && !/^\d{1,18}$/.test(slot)) refuse("slot-id must be a number");
   const module = asked.get("module-path")?.toString("utf8") ?? refuse("needs module-path=");
@@ -78,7 +78,7 @@ export function parsePkcs11Uri(rest: string): Pkcs11Name {
   const kept = naming.filter((name) => named.has(name));
   const parts = kept.map((name) => `${name}=${encode(named.get(name) as Buffer)}`);
   const id = `pkcs11:${parts.join(";")}`;
-  if (id.length > 240) refuse("the names of token and key are too long");
+  if (id.length > 240) refuse("the token and key names are too long");
   const entries = Object.entries({
     token: text("token"),
     manufacturer: text("manufacturer"),

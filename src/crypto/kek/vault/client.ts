@@ -17,7 +17,7 @@ const redirectsMax = 2;
 /** An error response. */
 export class VaultRefusal extends Error {
   readonly status: number;
-  /** The error texts of the service, joined. */
+  /** The service's error messages, concatenated. */
   readonly words: string;
   readonly retryAfter: string | undefined;
 
@@ -29,7 +29,7 @@ export class VaultRefusal extends Error {
   }
 }
 
-/** `{"errors": ["…"]}`. An HTML page of a proxy contains no text of the service. */
+/** `{"errors": ["…"]}`. An HTML page from a proxy contains no message from the service. */
 function wordsOf(body: Buffer): string {
   try {
     const { errors } = JSON.parse(body.toString("utf8")) as { errors?: unknown };
@@ -120,7 +120,7 @@ export class VaultClient {
       const value: unknown = JSON.parse(body.toString("utf8"));
       if (typeof value === "object" && value !== null) return value as VaultObject;
     } catch {
-      // Reported below, without the response, which might contain a key.
+      // Reported below without the response body, which might contain a key.
     } finally {
       body.fill(0);
     }

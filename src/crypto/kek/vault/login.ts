@@ -1,8 +1,8 @@
 /**
- * Gets the token: from VAULT_TOKEN, from a file that an agent updates, or from a login (AppRole,
- * Kubernetes, JWT). A token may expire while the node runs for months. The KEK is rarely used, so
- * the token of a login is not renewed. It is discarded shortly before its end, or when it is
- * rejected, and the next call logs in again.
+ * Obtains the token from VAULT_TOKEN, from a file that an agent updates, or from a login (AppRole,
+ * Kubernetes, JWT). A token may expire while the node runs for months. The KEK is rarely used, so a
+ * login token is not renewed. It is discarded shortly before it expires or when it is rejected, and
+ * the next call logs in again.
  * @module
  */
 import { StrongroomError } from "../../../base/errors.ts";
@@ -14,11 +14,12 @@ import { objectIn, textIn, type VaultClient, VaultRefusal } from "./client.ts";
 import type { VaultSpec } from "./spec.ts";
 
 const kubernetesTokenFile = "/var/run/secrets/kubernetes.io/serviceaccount/token";
-/** Share of its lease after which a token counts as expired. */
+/** Fraction of its lease after which a token is treated as expired. */
 const leaseShare = 0.8;
 
 /**
- * Names of a variable. OpenBao's own name comes first, because both products also use VAULT_ names.
+ * The possible names of an environment variable. OpenBao's own name comes first, because both
+ * products accept the VAULT_ names.
  */
 export function variableNames(provider: string, name: string): string[] {
   return provider === "openbao" ? [`BAO_${name}`, `VAULT_${name}`] : [`VAULT_${name}`];
@@ -47,7 +48,7 @@ export class VaultLogin {
     return this.#token;
   }
 
-  /** Called after a token was rejected. Returns true if there may be another one. */
+  /** Called after a token is rejected. Returns true if a different token may be available. */
   replace(refused: string): boolean {
     if (this.#token === refused) this.#token = null;
     if (this.#spec.auth !== "token") return true;
@@ -118,7 +119,9 @@ export class VaultLogin {
   }
 }
 
-/** A header cannot contain spaces or newlines: such a token was copied incorrectly. */
+/**
+ * A header cannot contain spaces or newlines, so such a token must have been copied incorrectly.
+ */
 function headerSafe(token: string): string {
   if (/^[\x21-\x7e]+$/.test(token)) return token;
   throw new StrongroomError("KEK_CREDENTIALS", "the token contains spaces or is not ASCII");

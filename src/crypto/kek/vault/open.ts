@@ -1,11 +1,11 @@
-// Permanent format of a wrapped key by a Transit key:
+// Permanent format of a DEK wrapped by a Transit key:
 //
 //   offset  size  field
 //        0     1  form         1: binding as associated_data; 2: of a derived key, as context too
 //        1     4  key version  u32, from 1
 //        5     n  ciphertext   what follows `vault:vN:`, decoded: nonce, ciphertext, tag
 //
-// Not the text itself: base64 as the service reads it has several spellings of the same bytes.
+// The base64 text is not stored, because the service accepts several encodings of the same bytes.
 /**
  * A KEK in the Transit engine of HashiCorp Vault or OpenBao. The key stays in the service. DEKs are
  * sent to it over TLS and returned wrapped, with the binding as `associated_data`. Vault before
@@ -93,7 +93,10 @@ class TransitKms implements RemoteKms {
       throw new StrongroomError("KEK_REFUSED", "the ciphertext has an unknown form");
     const used = Number(found[1]);
     if (version !== null && used !== version)
-      throw new StrongroomError("KEK_REFUSED", `version ${used} wrapped, not ${version}`);
+      throw new StrongroomError(
+        "KEK_REFUSED",
+        `the key was wrapped by version ${used} instead of ${version}`,
+      );
     const ciphertext = Buffer.from(found[2], "base64");
     const wrapped = Buffer.alloc(headBytes + ciphertext.length);
     wrapped.writeUInt8(form, 0);
@@ -107,10 +110,11 @@ class TransitKms implements RemoteKms {
     const bytes = Buffer.from(wrapped.buffer, wrapped.byteOffset, wrapped.length);
     const form = bytes[0];
     if (bytes.length <= headBytes || (form !== forms.bound && form !== forms.derived))
-      throw new StrongroomError("KEK_WRONG", "not a wrapped key by a Transit key");
+      throw new StrongroomError("KEK_WRONG", "the key was not wrapped by a Transit key");
     const version = bytes.readUInt32BE(1);
     // The service treats 0 as 1.
-    if (version === 0) throw new StrongroomError("KEK_WRONG", "a wrapped key by version 0");
+    if (version === 0)
+      throw new StrongroomError("KEK_WRONG", "the wrapped key refers to version 0");
     const ciphertext = `vault:v${version}:${base64(bytes.subarray(headBytes))}`;
     const body = { ciphertext, ...bound(form, binding) };
     const answer = await this.#ask("POST", `${mount}/decrypt/${key}`, body, attempt);
@@ -146,7 +150,7 @@ class TransitKms implements RemoteKms {
   }
 }
 
-/** Maps the text of a 400 or 500 response to an error code; null if only the status matters. */
+/** Maps the message in a 400 or 500 response to an error code; null if only the status matters. */
 function codeOf({ status, words }: VaultRefusal, operation: KmsOperation) {
   if (status !== 400 && status !== 500) return null;
   if (/key not found/i.test(words)) return "KEK_NOT_FOUND";

@@ -15,7 +15,7 @@ export interface VaultSpec {
   readonly origin: string;
   readonly mount: string;
   readonly key: string;
-  /** Version of the key that wraps; null: the latest. */
+  /** Key version to wrap with; null for the latest. */
   readonly version: number | null;
   readonly namespace: string | null;
   /** PEM file with trusted CA certificates. */
@@ -39,7 +39,7 @@ const parameters: readonly string[] = [
 /** Valid path segments: no escapes and no dot segments. */
 const segment = /^(?!\.\.?$)[\w.-]{1,128}$/;
 
-/** @throws KEK_SPEC_INVALID with the problem, but without the text of the spec. */
+/** @throws KEK_SPEC_INVALID, which describes the problem without quoting the spec. */
 export function parseVaultSpec(provider: string, text: string): VaultSpec {
   const refuse: Refuse = refuserOf(provider);
   const url = URL.canParse(text) ? new URL(text) : refuse("needs a URL");

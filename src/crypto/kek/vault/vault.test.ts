@@ -1,4 +1,4 @@
-// Goal: a Transit key passes the tests of every KEK, also with incomplete responses of the service,
+// Goal: a Transit key passes the common KEK tests, even if the service's responses are incomplete,
 // and its token is only sent to this service.
 // Method: use a local server that implements the documented HTTP API and simulates failures.
 import { execFileSync } from "node:child_process";

@@ -1,6 +1,6 @@
 /**
- * `cluster close`: closes the logs of a cluster without any node. A restored etcd looks intact to a
- * node whose data is as old as the backup, and that node would lead.
+ * `cluster close`: closes the logs of a cluster without involving any node. A restored etcd looks
+ * intact to a node whose data is as old as the backup, and that node would lead.
  * @module
  */
 import { EtcdChannel, type EtcdServers } from "./client/channel.ts";
@@ -10,22 +10,22 @@ import { EtcdRecovery, type EtcdRecoveryPorts } from "./recovery.ts";
 
 export interface CloseOptions extends EtcdRecoveryPorts {
   readonly servers: EtcdServers;
-  /** Prefix of all keys of the cluster, without a slash at the end. */
+  /** Prefix of all the cluster's keys, without a trailing slash. */
   readonly root: string;
-  /** Least number of groups. */
+  /** Minimum number of groups. */
   readonly count: number;
 }
 
 export interface ClosedLog {
   readonly group: number;
-  /** False if etcd had neither keys nor entries of the group. The root may be mistyped. */
+  /** False if etcd had neither keys nor entries for the group, which suggests a mistyped root. */
   readonly wasKnown: boolean;
 }
 
-/** The highest number of a group, plus one. */
+/** The highest group number plus one. */
 const groupsMax = 1000;
 
-/** The groups with which the cluster began, and all that have had a leader since. */
+/** The groups that the cluster started with, and all that have had a leader since. */
 async function groupsIn(channel: EtcdChannel, options: CloseOptions): Promise<number[]> {
   const keys = new ClusterKeys(options.root);
   const { ranges } = await transactWithRetries(channel, options, {
@@ -41,7 +41,7 @@ async function groupsIn(channel: EtcdChannel, options: CloseOptions): Promise<nu
 }
 
 /**
- * @param only - The group to close; null: all that etcd knows.
+ * @param only - The group to close, or null for all groups known to etcd.
  * @throws LOG_UNREACHABLE, LOG_ACCESS_DENIED.
  */
 export async function closeEtcdLogs(

@@ -1,7 +1,7 @@
 /**
  * Delivers the group's entries in order. A follower takes most of them from its watch, and reads
- * the others from etcd in pages. When it has delivered everything and nobody leads, it tries to
- * take over. So a node that does not follow, or does not keep up, never leads.
+ * the others from etcd in pages. When it has delivered everything and there is no leader, it tries
+ * to take over, so a node that is not following or not keeping up never becomes the leader.
  * @module
  */
 
@@ -27,7 +27,7 @@ import type { EtcdLeader } from "./leader/lead.ts";
 
 export interface FollowerDeps {
   readonly channel: EtcdChannel;
-  /** For pages and parts. On the other connection they would delay the renewals. */
+  /** Used for pages and parts, which would delay renewals on the other connection. */
   readonly pages: EtcdChannel;
   readonly clock: Clock;
   readonly keys: GroupKeys;
@@ -44,8 +44,8 @@ export interface FollowerDeps {
 const firstTimeoutMs = 3000;
 const retryMs = 50;
 /**
- * A page has about this many bytes, and half as many after each time-out. The first page of an
- * iteration has few entries, and so has the one after a time-out.
+ * Approximate page size in bytes, which is halved after each timeout. The first page of an
+ * iteration, and the first after a timeout, has only a few entries.
  */
 const pageBytes = 4 << 20;
 const firstPageKeys = 16;
@@ -116,7 +116,7 @@ export class Follower {
         } else if (!(await leadership.takeOver(held))) await changed.wait(retryMs);
       }
     } finally {
-      // The caller does not want to lead.
+      // The caller does not want to become the leader.
       if (leadership.term !== 0 && !leadership.leads) void leadership.resign(Promise.resolve());
     }
   }
@@ -131,7 +131,7 @@ export class Follower {
   }
 
   /**
-   * Finds out whether the log continues the caller's entries.
+   * Checks whether the log continues the caller's entries.
    * @throws LOG_TRUNCATED, LOG_LOST, LOG_REPLACED.
    */
   private async compare(held: Held): Promise<Held> {
@@ -143,7 +143,7 @@ export class Follower {
 
   /**
    * Reads entries that the log holds.
-   * @param watched - Use the entries that came with the watch. Only one iteration may do that.
+   * @param watched - Use the entries that the watch delivered. Only one iteration may do that.
    * @throws LOG_TRUNCATED.
    */
   private async *read(from: number, to: number, watched = false): AsyncGenerator<Delivered> {
@@ -186,8 +186,8 @@ export class Follower {
   }
 
   /**
-   * A value that no leader has written becomes an empty entry. The caller cannot apply it and halts
-   * at its index, where an operator can discard it.
+   * A value that was not written by a leader becomes an empty entry. The caller cannot apply it and
+   * halts at its index, where an operator can discard it.
    * @throws LOG_TRUNCATED, LOG_CLOSED.
    */
   private async deliver(index: number, revision: number, value: Buffer): Promise<Delivered> {
@@ -228,7 +228,7 @@ export class Follower {
     });
   }
 
-  /** Repeats a read until etcd answers. */
+  /** Retries a read until etcd responds. */
   private retry<T>(read: () => Promise<T>): Promise<T> {
     const retryIf = (error: Error): boolean => error instanceof GrpcError;
     return retry(this.deps, { backoff: retryMs, retryIf, onRetry: () => this.requireOpen() }, () =>

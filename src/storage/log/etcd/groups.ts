@@ -1,9 +1,8 @@
 /**
  * Reads the leaders, members and slots of all groups from etcd, a few times per second. The groups
  * themselves write their liveness records and leaders (`format/keys.ts`); the leader of each group
- * also writes the slots that the group owns. Hazard: anybody may have written these keys. So only
- * groups with an accepted keyring document count, and the leader corrects its slots.
- * docs/formats/etcd.md.
+ * also writes the slots that the group owns. Hazard: these keys are untrusted, so only groups with
+ * an accepted keyring document count, and the leader corrects its slots. See docs/formats/etcd.md.
  * @module
  */
 import { isStrongroomError } from "../../../base/errors.ts";
@@ -21,7 +20,7 @@ import { GroupView } from "./group/view.ts";
 
 export interface EtcdGroupsOptions {
   readonly servers: EtcdServers;
-  /** Prefix of all keys of the cluster, without a slash at the end: `/strongroom/NAME`. */
+  /** Prefix of all the cluster's keys, without a trailing slash: `/strongroom/NAME`. */
   readonly root: string;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
@@ -32,12 +31,12 @@ export interface EtcdGroupsOptions {
 }
 
 const timeoutMs = 1500;
-/** Pause between two reads, and the same while there is only one group. */
+/** Interval between reads, in general and while there is only one group. */
 const pauseMs = 400;
 const lonePauseMs = 2000;
-/** Fewer than etcd takes in one transaction by default. */
+/** Below etcd's default limit for operations per transaction. */
 const operationsMax = 100;
-/** More than the longest text of a set of slots. */
+/** Exceeds the longest text representation of a set of slots. */
 const slotsBytesMax = 6 * slotCount;
 
 /** @throws LOG_UNREACHABLE, LOG_ACCESS_DENIED. */
@@ -52,7 +51,9 @@ export async function openEtcdGroups(options: EtcdGroupsOptions): Promise<EtcdGr
   }
 }
 
-/** The number of groups with which the cluster began, as its first node has written it; or 0. */
+/**
+ * The number of groups that the cluster started with, as recorded by its first node; otherwise 0.
+ */
 async function firstCount(channel: EtcdChannel, options: EtcdGroupsOptions): Promise<number> {
   const key = new ClusterKeys(options.root).count;
   const value = Buffer.from(String(options.count));
@@ -70,8 +71,8 @@ async function firstCount(channel: EtcdChannel, options: EtcdGroupsOptions): Pro
 }
 
 /**
- * The slots of a new group. The number in etcd is not authentic, and a wrong one would give the
- * slots of one group to another. So it counts only if the node's setting confirms it.
+ * The slots of a new group. The number in etcd is not authenticated, and a wrong one would give one
+ * group's slots to another, so it is used only if the node's setting confirms it.
  */
 function firstSlotsOf({ group, count }: EtcdGroupsOptions, found: number): string | null {
   const confirmed = found === count ? count : 1;
@@ -97,13 +98,13 @@ export class EtcdGroups implements ClusterGroups {
   private claimed = 0;
   private published: { readonly slots: string; readonly incarnation: string } | null = null;
   private reading: Promise<void> = Promise.resolve();
-  /** A read that has not begun yet. */
+  /** A read that has not started yet. */
   private next: Promise<void> | null = null;
-  /** The groups at the last call of the listeners. */
+  /** The groups as of the last time the listeners were called. */
   private reported = "";
   private closed = false;
 
-  /** @param count - Number of groups with which the cluster began. */
+  /** @param count - Number of groups that the cluster started with. */
   constructor(channel: EtcdChannel, options: EtcdGroupsOptions, count: number) {
     const { root, group, scheduler } = options;
     this.channel = channel;
@@ -139,7 +140,7 @@ export class EtcdGroups implements ClusterGroups {
     return this.next;
   }
 
-  /** A failed read changes nothing. Leaders that cannot be read count as silent after a while. */
+  /** A failed read changes nothing. Leaders that cannot be read eventually count as silent. */
   private async read(): Promise<void> {
     const { trusted } = this;
     if (this.closed || trusted === null) return;
@@ -229,7 +230,7 @@ export class EtcdGroups implements ClusterGroups {
     void this.write(slots, incarnation);
   }
 
-  /** Only the present leader may write. After a failure, the next call of `publish` tries again. */
+  /** Only the current leader may write. After a failure, the next call to `publish` retries. */
   private async write(slots: string, incarnation: string): Promise<void> {
     const key = this.keys.slotsOf(this.own);
     const { leader } = this.keys.group(this.own);
@@ -273,8 +274,8 @@ export class EtcdGroups implements ClusterGroups {
 }
 
 /**
- * The slots of each group. During a move, two groups may have published the same slot. The newer
- * one counts, because the new owner publishes last.
+ * The slots of each group. During a migration, two groups may have published the same slot. The
+ * newer value wins, because the new owner publishes last.
  */
 function slotsOf(owners: readonly (readonly [number, KeyValue])[]): Map<number, Uint8Array> {
   const slots = new Map<number, Uint8Array>();
@@ -292,7 +293,7 @@ function slotsOf(owners: readonly (readonly [number, KeyValue])[]): Map<number, 
   return slots;
 }
 
-/** A value that no leader has written names no slots. */
+/** A value that was not written by a leader contains no slots. */
 function slotsIn(value: Buffer): Uint8Array {
   try {
     return value.length > slotsBytesMax ? noSlots() : parseSlots(value.toString());

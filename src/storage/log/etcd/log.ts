@@ -48,18 +48,20 @@ export interface EtcdLogOptions {
   readonly busySigner?: BusySigner;
 }
 
-/** A node that stops waits this long for its appends and for etcd. */
+/** How long a stopping node waits for its appends and for etcd. */
 const closeTimeoutMs = 3000;
 const retryMs = 20;
-/** A node that frees a full etcd waits this long for the answers of the others. */
+/** How long a node that is freeing space in a full etcd waits for the other nodes to respond. */
 const askMsMax = 3000;
-/** The liveness record is renewed this often while one renewal is valid. */
+/** Number of times that the liveness record is renewed per lease period. */
 const renewalsPerPeriod = 4;
-/** Pause between two cleanups of the leader. */
+/** Interval between the leader's cleanups. */
 const cleanupMs = 1000;
-/** It compacts in one of this many cleanups; more often under load or if space is short. */
+/**
+ * The leader compacts once per this many cleanups, or more often under load or if space is short.
+ */
 const cleanupsPerCompaction = 30;
-/** A follower reads how full etcd is in one of this many. */
+/** A follower reads etcd's space usage once per this many cleanups. */
 const cleanupsPerCheck = 5;
 
 /** Each kind of request has its own connection, so that none delays the renewals on `control`. */
@@ -94,7 +96,7 @@ export class EtcdLog implements ClusterLog {
   private readonly truncator: Truncator;
   private readonly stall: StallWatch;
   private readonly listeners: (() => void)[] = [];
-  /** The leader and the members at the last call of the listeners. */
+  /** The leader and the members as of the last time the listeners were called. */
   private reported = "";
   private onDeposed: (() => void)[] = [];
   /** This node's store is durable up to this entry. */
@@ -151,7 +153,7 @@ export class EtcdLog implements ClusterLog {
     };
   }
 
-  /** Joins the group. Waits until etcd answers. */
+  /** Joins the group, waiting until etcd responds. */
   async open(): Promise<void> {
     void this.beat();
     void this.cleanUp();
@@ -208,7 +210,7 @@ export class EtcdLog implements ClusterLog {
     });
   }
 
-  /** Watches the space in etcd. The leader also deletes what nobody needs. */
+  /** Monitors etcd's space usage. The leader also deletes data that is no longer needed. */
   private async cleanUp(): Promise<void> {
     const { space, truncator } = this;
     for (let round = 0; !this.stopped; round++) {
@@ -280,7 +282,7 @@ export class EtcdLog implements ClusterLog {
     return this.leadership.leads;
   }
 
-  /** Grows with each change of the leader; 0 while this node does not lead. */
+  /** Increases with each change of leader; 0 while this node is not the leader. */
   get term(): number {
     return this.leads ? this.leadership.term : 0;
   }
@@ -389,7 +391,7 @@ export class EtcdLog implements ClusterLog {
     this.abandon();
   }
 
-  /** Deletes the liveness record of this process, so that nobody waits for it. */
+  /** Deletes this process's liveness record, so that the other nodes do not wait for it. */
   private async leave(): Promise<void> {
     const { heartbeat, keys } = this;
     const { incarnation, exists } = heartbeat;
@@ -397,12 +399,12 @@ export class EtcdLog implements ClusterLog {
     try {
       await this.channels.control.transact({ compare: [exists], success }, closeTimeoutMs);
     } catch (error) {
-      // The other nodes notice the silence.
+      // The other nodes will notice the silence.
       if (!(error instanceof GrpcError)) throw error;
     }
   }
 
-  /** Stops at once and tells nobody, like a process that dies. */
+  /** Stops immediately without notifying any other node, like a process that crashes. */
   abandon(): void {
     if (this.stopped) return;
     this.stopped = true;
@@ -416,8 +418,8 @@ export class EtcdLog implements ClusterLog {
 }
 
 /**
- * The next cleanup repeats a step that has failed. If the user lacks the rights for it, operators
- * care for etcd themselves.
+ * The next cleanup retries a failed step. If the etcd user lacks the permission for it, operators
+ * maintain etcd themselves.
  */
 async function unlessRefused(step: Promise<void>): Promise<void> {
   try {

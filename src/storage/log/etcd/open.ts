@@ -28,7 +28,7 @@ import { EtcdRecovery } from "./recovery.ts";
 
 export interface EtcdRootOptions {
   readonly servers: EtcdServers;
-  /** Prefix of the group's keys, without a slash at the end: `/strongroom/NAME/0`. */
+  /** Prefix of the group's keys, without a trailing slash: `/strongroom/NAME/0`. */
   readonly root: string;
   readonly clock: Clock;
   readonly random: Random;
@@ -67,7 +67,7 @@ export class EtcdRoot implements ClusterRoot {
     this.recovery = new EtcdRecovery(this.channel, this.keys, options);
   }
 
-  /** @throws LOG_UNREACHABLE, LOG_ACCESS_DENIED, as the next two functions. */
+  /** @throws LOG_UNREACHABLE, LOG_ACCESS_DENIED, like the next two functions. */
   async keyring(): Promise<Buffer | null> {
     return valueIn(await this.transact({ success: [this.get] }));
   }
@@ -89,7 +89,7 @@ export class EtcdRoot implements ClusterRoot {
       success: [{ kind: "put", key, value: document }],
       failure: [this.get],
     });
-    // An earlier attempt without an answer may have succeeded.
+    // An earlier attempt whose response was lost may have succeeded.
     return result.succeeded || valueIn(result)?.equals(document) === true;
   }
 
@@ -100,7 +100,7 @@ export class EtcdRoot implements ClusterRoot {
       nodeId: key.toString("latin1", this.keys.nodes.key.length),
       clientAddress: value.toString("latin1"),
     }));
-    // Anybody may have written these texts, and they reach the terminal of an operator.
+    // These strings are untrusted and end up in an operator's terminal.
     return nodes
       .filter(({ nodeId }) => printable.test(nodeId))
       .map((node) => (printable.test(node.clientAddress) ? node : { ...node, clientAddress: "?" }));

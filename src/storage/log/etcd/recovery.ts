@@ -1,8 +1,8 @@
 /**
- * `LogRecovery` in etcd. Hazard: a late copy of a transaction must not stop or rewrite a log that
- * was recovered since. Each recovery writes the keyring document, so every transaction that writes
- * `lost` names the document's revision. An adoption names the random id of its closure.
- * docs/formats/etcd.md.
+ * Implements `LogRecovery` in etcd. Hazard: a delayed duplicate of a transaction must not stop or
+ * rewrite a log that has since been recovered. Each recovery writes the keyring document, so every
+ * transaction that writes `lost` is conditional on the document's revision. An adoption is
+ * conditional on the random id of its closure. See docs/formats/etcd.md.
  * @module
  */
 import type { Clock, Random, Scheduler } from "../../../base/ports.ts";
@@ -109,7 +109,7 @@ export class EtcdRecovery implements LogRecovery {
       success: [
         // etcd refuses to delete and write the same key in one transaction.
         ...(keepsEarlier ? [] : keys.entryDeletion(index)),
-        // The deletion comes first. Otherwise a watch sees the new entry close a gap before them.
+        // Delete first, or a watch would see the new entry close the gap before the old ones.
         { kind: "delete", ...keys.entriesFrom(index + 1) },
         { kind: "put", key, value },
         { kind: "put", key: keys.keyring, value: document },
@@ -119,11 +119,11 @@ export class EtcdRecovery implements LogRecovery {
       ],
       failure: [{ kind: "get", key }],
     });
-    // An earlier attempt without an answer may have succeeded.
+    // An earlier attempt whose response was lost may have succeeded.
     return succeeded || ranges[0]?.found[0]?.value.equals(value) === true;
   }
 
-  /** Holds if the group has nothing but offers. */
+  /** Succeeds if the group has no keys other than offers. */
   private get blank(): Comparison[] {
     const { keyring, lost, entries, livenessRecords } = this.keys;
     return [{ key: keyring }, { key: lost }, entries, livenessRecords].map(isEmpty);

@@ -41,10 +41,13 @@ export class Batch {
     return this.length + entryHeaderBytes + bytes <= this.buffer.length;
   }
 
-  /** @param entry - Copied, unless `inPlace`: then it already lies in the batch's buffer. */
+  /**
+   * @param entry - Copied, unless `inPlace` is true, in which case it is already in the batch's
+   *   buffer.
+   */
   add(entry: Uint8Array, inPlace: boolean, done: AppendDone): void {
     const buffer = this.buffer;
-    assert(buffer !== null, "a batch without memory takes no entry");
+    assert(buffer !== null, "a batch without a buffer cannot take an entry");
     assert(!inPlace || this.count === 0, "only the first entry can be in place");
     buffer.writeUInt32BE(entry.length, this.length);
     if (!inPlace) buffer.set(entry, this.length + entryHeaderBytes);
@@ -69,7 +72,7 @@ export class Batch {
   /** @returns The blocks to write at `position`. Everything before `position` must be durable. */
   seal(seed: number, position: number, firstIndex: number): Buffer {
     const buffer = this.buffer;
-    assert(buffer !== null && this.count > 0, "an empty batch is not written");
+    assert(buffer !== null && this.count > 0, "an empty batch must not be written");
     this.firstIndex = firstIndex;
     putSafe64(buffer, firstIndex, frameHeaderBytes);
     buffer.writeUInt32BE(this.count, frameHeaderBytes + 8);

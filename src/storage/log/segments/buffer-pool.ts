@@ -9,9 +9,13 @@ import type { Disk } from "../../../base/ports.ts";
 import { alignUp } from "../../../formats/files/framing.ts";
 import { entryHeadroom } from "./format.ts";
 
-/** Maximum number of buffers kept for reuse. Buffers above the standard size are never kept. */
+/**
+ * Maximum number of buffers kept for reuse. Buffers larger than the standard size are never kept.
+ */
 const keptMax = 6;
-/** Maximum number of lent buffers. One more loan forgets the oldest, whose entry is then copied. */
+/**
+ * Maximum number of buffers on loan. A further loan cancels the oldest, whose entry is then copied.
+ */
 const lentMax = 8;
 
 export class BatchBufferPool {
@@ -32,7 +36,7 @@ export class BatchBufferPool {
     return this.kept.pop() ?? this.disk.alignedBuffer(this.standardBytes);
   }
 
-  /** Takes back a buffer that no write uses any more. */
+  /** Takes back a buffer that is no longer used by any write. */
   release(buffer: Buffer): void {
     if (buffer.length === this.standardBytes && this.kept.length < keptMax) this.kept.push(buffer);
     else this.disk.releasePages(buffer);
@@ -51,7 +55,10 @@ export class BatchBufferPool {
       const buffer = this.lent[at]!;
       if (entry.buffer !== buffer.buffer) continue;
       if (entry.byteOffset !== buffer.byteOffset + entryHeadroom) continue;
-      assert(entryHeadroom + entry.byteLength <= buffer.length, "entry beyond its buffer");
+      assert(
+        entryHeadroom + entry.byteLength <= buffer.length,
+        "the entry extends beyond its buffer",
+      );
       this.lent.splice(at, 1);
       return buffer;
     }

@@ -1,6 +1,7 @@
-// Goal: a start with corrupted files either fails with a coded error and changes nothing, or finds
-// every entry. Only after a kill may the last entries be missing.
-// Method: specific corruption with a known outcome, then every kind of corruption at random places.
+// Goal: a startup with corrupted files either fails with a coded error and changes nothing, or
+// finds every entry. Only after a kill may the last entries be missing.
+// Method: specific corruption with a known outcome, then every kind of corruption at random
+// offsets.
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { LogIndex } from "../../../base/brand.ts";

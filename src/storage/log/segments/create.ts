@@ -1,5 +1,5 @@
 /**
- * Creates an embedded log that begins behind the entries of an existing store.
+ * Creates an embedded log that starts after the entries of an existing store.
  * @module
  */
 import { dirname, join } from "node:path";

@@ -1,7 +1,7 @@
 /**
  * Manages the files of a segment log on disk: creates, lists, recycles and deletes them. After
- * every step, and so after a crash at any point, the directory is valid for `recoverLog` and holds
- * every durable entry:
+ * every step, and therefore after a crash at any point, the directory is valid for `recoverLog` and
+ * holds every durable entry:
  *
  * - A new file gets its header under a temporary name, then its final name, then its manifest
  *   entry, and only then its first log entry. A file with a final name therefore has a valid
@@ -38,9 +38,9 @@ import { type FreeFile, type LogFile, newFile, type RecoveredLog } from "./recov
 export interface OpenFile {
   readonly record: LogFile;
   readonly file: BatchFile;
-  /** File offset up to which blocks were written before. Writes below it do not extend the file. */
+  /** File offset up to which blocks have been written. Writes below it do not extend the file. */
   written: number;
-  /** The disk was full when the file was preallocated. This is not retried in the same file. */
+  /** True if the disk was full during preallocation, which is not retried for the same file. */
   blocked: boolean;
 }
 
@@ -64,7 +64,7 @@ export class SegmentFiles {
   keepsFree = true;
   private free: FreeFile[];
   private readonly leftOver: string[];
-  /** Size of the truncated files that are not deleted yet. */
+  /** Size of the truncated files that have not been deleted yet. */
   private leavingBytes = 0;
   private state: LogState | null;
   /** The last manifest that this process made durable. */
@@ -102,7 +102,7 @@ export class SegmentFiles {
     return this.list.reduce(removable, this.leavingBytes);
   }
 
-  /** Space that was allocated for further entries. */
+  /** Space that is preallocated for future entries. */
   get preparedBytes(): number {
     return this.active === null ? 0 : this.active.written - this.active.record.end;
   }
@@ -113,13 +113,13 @@ export class SegmentFiles {
   }
 
   /**
-   * Begins writing to the log, with a new active file. The last batch of the previous process may
-   * be visible but not durable, or its sync may have failed. It is served from now on, so
-   * `confirmLast` writes it again first. Every earlier batch was durable before the next one began.
+   * Starts writing to the log with a new active file. The last batch of the previous process may be
+   * visible but not durable, or its sync may have failed. Because it is served from now on,
+   * `confirmLast` first rewrites it. Every earlier batch was durable before the next one began.
    * @param last - Index of the last entry.
    */
   start(last: number): void {
-    assert(this.active === null, "a log is started once");
+    assert(this.active === null, "a log must be started only once");
     const { disk, directory, limits } = this.options;
     disk.makeDirectory(directory);
     this.confirmLast();
@@ -134,7 +134,7 @@ export class SegmentFiles {
     this.advance(last);
   }
 
-  /** Makes the last batch of the previous process durable, without new disk space. */
+  /** Makes the last batch of the previous process durable, without using more disk space. */
   confirmLast(): void {
     const newest = this.list.findLast((file) => file.end > blockBytes);
     if (newest === undefined || this.state?.clean !== false) return;
@@ -146,7 +146,7 @@ export class SegmentFiles {
     }
   }
 
-  /** Creates the next file in advance. If the disk is full, nothing of it is left. */
+  /** Creates the next file in advance. If the disk is full, no partial file remains. */
   prepare(last: number): void {
     if (this.prepared !== null) return;
     const { disk, directory, identity, limits } = this.options;
@@ -175,7 +175,7 @@ export class SegmentFiles {
     this.prepared = { record, file, written: size - (size % blockBytes), blocked: false };
   }
 
-  /** Switches to the prepared file. No write may be in flight in the active one. */
+  /** Switches to the prepared file. The active file must have no write in flight. */
   advance(last: number): void {
     assert(this.prepared !== null, "no file to switch to");
     this.active?.file.close();
@@ -204,12 +204,12 @@ export class SegmentFiles {
       await this.remove(file, free);
       this.leavingBytes -= file.end;
     }
-    // The old name must be durably gone before the file is overwritten.
+    // The removal of the old name must be durable before the file is overwritten.
     if (free.length > 0) this.options.disk.syncDirectory(this.options.directory);
     this.free.push(...free);
   }
 
-  /** Deletes the selected free files. They cannot be reused once this was called. */
+  /** Deletes the selected free files. They cannot be reused after this call. */
   async deleteFree(which: (file: FreeFile) => boolean = () => true): Promise<void> {
     const gone = this.free.filter(which);
     this.free = this.free.filter((file) => !gone.includes(file));
@@ -227,7 +227,7 @@ export class SegmentFiles {
   /** Deletes a file, or keeps it for reuse while there are few free files. */
   private async remove(file: LogFile, free: FreeFile[]): Promise<void> {
     const { disk, directory, limits } = this.options;
-    assert(this.state !== null, "truncated before the start");
+    assert(this.state !== null, "the log was truncated before it was started");
     const { bytes, links } = disk.status(file.path) ?? { bytes: 0, links: 1 };
     const worthKeeping = bytes * 2 >= limits.fileBytes && links <= 1;
     const room = this.keepsFree && this.free.length + free.length < limits.freeFilesMax;
@@ -250,7 +250,7 @@ export class SegmentFiles {
 
   /** Like `retire`, but the free files are deleted later, by `deleteRetired`. */
   forbidReuse(last: number): void {
-    assert(this.state !== null, "retired before the start");
+    assert(this.state !== null, "files were retired before the log was started");
     this.writeState(last, { recycleFrom: this.state.lastFile + 1 });
   }
 
@@ -267,7 +267,7 @@ export class SegmentFiles {
     this.trimFree(0);
   }
 
-  /** Marks the log as cleanly closed: the next start must find exactly `last`. */
+  /** Marks the log as cleanly closed, so the next startup must find exactly `last`. */
   finish(last: number): void {
     this.writeState(last, { clean: true });
   }
@@ -294,11 +294,11 @@ export class SegmentFiles {
     const at = this.free.findIndex((one) => this.mayRecycle(one));
     const file = at < 0 ? undefined : this.free.splice(at, 1)[0];
     if (file === undefined) return null;
-    assert(file.number < number, "stale frames of a number to come");
+    assert(file.number < number, "the file has stale frames with a future number");
     const { kind, links } = this.options.disk.status(file.path) ?? { kind: "file", links: 1 };
     if (kind === "file" && links <= 1) return file.path;
-    // A copy was made since it became free. It keeps the bytes, under the name it gave them. Or
-    // somebody put a link in its place.
+    // Either the file was hard-linked after it became free, and that copy must keep its bytes, or
+    // it was replaced with a link.
     this.options.disk.unlink(file.path);
     return this.reusable(number);
   }
@@ -309,8 +309,8 @@ export class SegmentFiles {
     const state: LogState = { ...before, clean: false, durable: last, ...change };
     const path = join(directory, manifestName);
     const data = encodeManifest(logManifestKind, [encodeLogState(identity, state)], null);
-    // Do not replace a durable manifest by an equal one: after an error the contents could not show
-    // whether the write was durable.
+    // Do not replace a durable manifest with an identical one, because after an error the contents
+    // would not reveal whether the write was durable.
     if (this.manifest?.equals(data) === true) return;
     try {
       disk.replaceFile(path, data);

@@ -77,7 +77,7 @@ export function parseFileName(name: string): NamedFile {
 }
 
 export function encodeLogHeader(identity: LogIdentity, number: number): Buffer {
-  assert(identity.cluster.length === 16, "a cluster id has 16 bytes");
+  assert(identity.cluster.length === 16, "a cluster id must have 16 bytes");
   return new ByteWriter(26).bytes(identity.cluster).u16(identity.group).safe64(number).finish();
 }
 

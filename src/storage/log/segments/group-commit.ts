@@ -6,8 +6,8 @@
  *
  * If the disk is full, the batch and all entries queued behind it fail, because an entry must never
  * become durable after an earlier one was refused. The file is truncated first, so that no part of
- * the batch can be read as an entry later. Any other failure is final: it is unknown which entries
- * are durable.
+ * the batch can be read as an entry later. Any other failure is fatal, because it is unknown which
+ * entries are durable.
  * @module
  */
 import { StrongroomError } from "../../../base/errors.ts";
@@ -37,7 +37,7 @@ export interface WriterOptions {
 export class GroupCommitWriter {
   /** Index of the last durable entry. */
   last: number;
-  /** Set after a final failure. No more entries are accepted. */
+  /** Set after a fatal failure, after which no more entries are accepted. */
   failure: StrongroomError | null = null;
   private readonly options: WriterOptions;
   /** Waiting batches, in order. While `writing` is true the first one is in flight. */
@@ -88,7 +88,7 @@ export class GroupCommitWriter {
     if (bytes === 0 || bytes > Math.min(entryBytesMax, frameBodyBytesMax - entryHeadroom))
       return new StrongroomError("LOG_ENTRY_SIZE", `${bytes} bytes; the limit is ${entryBytesMax}`);
     if (this.pendingBytes > 0 && this.pendingBytes + bytes > pendingBytesMax)
-      return new StrongroomError("LOG_BUSY", `${this.pendingBytes} bytes are waiting`);
+      return new StrongroomError("LOG_BUSY", `${this.pendingBytes} bytes are pending`);
     return null;
   }
 
@@ -98,7 +98,7 @@ export class GroupCommitWriter {
     this.pumpLater();
   }
 
-  /** Accepts no more entries. Waiting ones are still written. */
+  /** Stops accepting entries. Those already queued are still written. */
   stop(): void {
     this.stopped = true;
   }
@@ -111,7 +111,7 @@ export class GroupCommitWriter {
 
   /**
    * Switches away from an active file that was retired, without waiting for an entry.
-   * @returns False while a write is in flight in it. The next append then switches.
+   * @returns False if the file has a write in flight, in which case the next append switches.
    */
   leaveRetired(): boolean {
     const { files, prewriter } = this.options;
@@ -166,7 +166,7 @@ export class GroupCommitWriter {
     if (open !== null) this.write(open, batch);
   }
 
-  /** Returns the active file with room for `bytes`, or null if a write must finish first. */
+  /** Returns the active file with space for `bytes`, or null if a write must finish first. */
   private placeFor(bytes: number): OpenFile | null {
     const { files, prewriter, limits } = this.options;
     if (files.active === null) files.start(this.last);
@@ -185,7 +185,7 @@ export class GroupCommitWriter {
   }
 
   /**
-   * Files may exceed their target size: if there is no room for a new one, the active one grows.
+   * Files may exceed their target size: if there is no space for a new one, the active one grows.
    */
   private tryNextFile(): void {
     try {
@@ -262,7 +262,8 @@ export class GroupCommitWriter {
   }
 
   /**
-   * After a full disk: truncates the file, so that no part of the batch can be read as an entry.
+   * Truncates the file after the disk was full, so that no part of the batch can be read as an
+   * entry.
    */
   private cut(open: OpenFile, cause: Error): void {
     try {

@@ -1,25 +1,30 @@
 /**
  * Decides whether a durable write runs on the event loop or on a thread. Handing a write to a
- * thread costs two context switches, which take longer than a small write to a fast disk. But a
- * write on the event loop blocks all clients. So a write runs on the event loop only if it and the
- * recent ones are small, because then few clients are waiting, and only while such writes are fast.
- * A slow disk is tried on the event loop only once in many writes.
+ * thread costs two context switches, which take longer than a small write to a fast disk. However,
+ * a write on the event loop blocks all clients, so it is used only if this write and the recent
+ * ones are small, because then few clients are waiting, and only while such writes are fast. A slow
+ * disk is retried on the event loop only occasionally.
  * @module
  */
 import type { Clock } from "../../../base/ports.ts";
 
-/** Larger writes run on a thread, and so do small ones while the mean size is above this. */
+/** Writes above this size run on a thread, as do small ones while the mean size is above it. */
 const loopBytesMax = 64 * 1024;
 /**
  * Maximum mean time of a write on the event loop. Handing a write to a thread takes about 0.05 ms.
  */
 const loopMsMax = 0.5;
-/** Limit for the time of a single write in the mean, so that one outlier has little effect. */
+/**
+ * Caps the time that a single write contributes to the mean, so that one outlier has little effect.
+ */
 const writeMsMax = 2;
 /** Number of writes on a thread after the disk was slow. Doubled each time it is still slow. */
 const restWritesMin = 64;
 const restWritesMax = 4096;
-/** This many writes on the event loop without a slow period reset the pause to its minimum. */
+/**
+ * Number of writes on the event loop without a slow period after which the backoff is reset to its
+ * minimum.
+ */
 const soundWrites = 64;
 /** Weights of the newest write in the moving averages. */
 const sizeShare = 1 / 8;

@@ -6,12 +6,12 @@
 export interface SegmentLogLimits {
   /** Target size of a file. Only a single larger batch may exceed it. */
   readonly fileBytes: number;
-  /** Waiting entries are written together up to this size. A larger entry is written alone. */
+  /** Queued entries are written together, up to this size. A larger entry is written alone. */
   readonly batchBytesMax: number;
   /** Larger entries are refused with LOG_ENTRY_SIZE. */
   readonly entryBytesMax: number;
   /**
-   * Limit for entries that are not durable yet. Above it appends fail with LOG_BUSY. One entry is
+   * Limit for entries that are not yet durable. Above it, appends fail with LOG_BUSY. One entry is
    * always accepted.
    */
   readonly pendingBytesMax: number;

@@ -1,4 +1,5 @@
-// Goal: a link in place of a file that waits for use is not written through, and the log goes on.
+// Goal: if a file that is awaiting reuse is replaced with a link, the log does not write through
+// the link, and keeps working.
 import {
   mkdtempSync,
   readdirSync,

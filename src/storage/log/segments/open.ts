@@ -19,7 +19,7 @@ import { readEntries } from "./reader.ts";
 import { recoverLog } from "./recover.ts";
 import { type LogKeyUsage, usageOfFiles } from "./usage.ts";
 
-/** Milliseconds between two checks whether the active file can be left. */
+/** Milliseconds between checks whether the log can switch away from the active file. */
 const leaveMs = 2;
 
 export interface SegmentLogOptions extends LogIdentity {
@@ -55,7 +55,7 @@ export class SegmentLog implements ReplicatedLog {
     const { disk, directory, scheduler } = options;
     const identity = { cluster: options.cluster, group: options.group };
     const limits = { ...segmentLogDefaults, ...options.limits };
-    assert(limits.fileBytes >= 2 * blockBytes, "a file of the log has room for a batch");
+    assert(limits.fileBytes >= 2 * blockBytes, "a log file must have space for a batch");
     const survey = recoverLog(disk, directory, identity);
     this.disk = disk;
     this.scheduler = scheduler;
@@ -89,12 +89,12 @@ export class SegmentLog implements ReplicatedLog {
     return this.files.bytes;
   }
 
-  /** Bytes on disk that `truncate` can free at most. */
+  /** The maximum number of bytes on disk that `truncate` can free. */
   get removableBytes(): number {
     return this.files.removableBytes;
   }
 
-  /** Bytes on disk that are allocated for further entries. */
+  /** Bytes on disk that are preallocated for future entries. */
   get preparedBytes(): number {
     return this.files.preparedBytes;
   }
@@ -106,7 +106,7 @@ export class SegmentLog implements ReplicatedLog {
     this.truncating = this.truncating.then(() => this.files.deleteFree()).catch(() => {});
   }
 
-  /** True if batches bypass the page cache (direct I/O); null before the start. */
+  /** True if batches bypass the page cache (direct I/O); null until the log is started. */
   get direct(): boolean | null {
     return this.files.active === null ? null : this.files.active.file.direct;
   }
@@ -120,7 +120,7 @@ export class SegmentLog implements ReplicatedLog {
     this.begin();
   }
 
-  /** Makes the last entries durable. Call it if they are read before `start`. */
+  /** Makes the last entries durable. Call this if they are read before `start`. */
   confirmLast(): void {
     this.writer.guard(() => this.files.confirmLast());
   }
@@ -145,7 +145,7 @@ export class SegmentLog implements ReplicatedLog {
    */
   *read(from: LogIndex, to?: LogIndex): Generator<LogEntry> {
     if (from < this.first)
-      throw new StrongroomError("LOG_TRUNCATED", `entry ${from}; the first is ${this.first}`);
+      throw new StrongroomError("LOG_TRUNCATED", `entry ${from}; the first entry is ${this.first}`);
     const end = Math.min(to ?? this.last, this.last);
     yield* readEntries(this.disk, this.files.list, from, end);
   }
@@ -168,7 +168,7 @@ export class SegmentLog implements ReplicatedLog {
   truncate(before: LogIndex): Promise<void> {
     const once = () => this.truncateOnce(before);
     const work = this.truncating.then(once).catch((error: unknown) => {
-      // The free files have been deleted in the meantime, so there may be room now.
+      // The free files have been deleted in the meantime, so there may be space now.
       if (isStrongroomError(error, "LOG_DISK_FULL")) return once();
       throw error;
     });
@@ -222,9 +222,9 @@ export class SegmentLog implements ReplicatedLog {
   }
 
   /**
-   * Call this after a log key was retired. Once it resolves, no file that existed at the call will
-   * be reused, the free files are deleted, and the next entry goes to a new file. The other old
-   * files disappear by truncation; `holdsRetiredFiles` shows when.
+   * Call this after a log key has been retired. Once it resolves, no file that existed at the call
+   * will be reused, the free files are deleted, and the next entry goes to a new file. The other
+   * old files are removed by truncation, and `holdsRetiredFiles` reports whether any remain.
    */
   retireFiles(): Promise<void> {
     const work = this.truncating.then(() => {
@@ -236,13 +236,13 @@ export class SegmentLog implements ReplicatedLog {
   }
 
   /**
-   * Like `retireFiles`, but deletes the free files later. It only takes the time of a manifest
+   * Like `retireFiles`, but deletes the free files later. It takes only as long as a manifest
    * write.
    */
   forbidReuse(): void {
     this.begin();
     this.writer.guard(() => this.files.forbidReuse(this.writer.last));
-    // A file that cannot be deleted now is deleted at the next start.
+    // A file that cannot be deleted now is deleted at the next startup.
     this.truncating = this.truncating.then(() => this.files.deleteRetired()).catch(() => {});
   }
 

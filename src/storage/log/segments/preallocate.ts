@@ -25,7 +25,7 @@ export class Preallocator {
     this.fileBytes = alignUp(fileBytes);
   }
 
-  /** Preallocates the next step of `open` if it is due. `done` runs only if a write was started. */
+  /** Preallocates the next chunk of `open` if needed. `done` runs only if a write was started. */
   extend(open: OpenFile, done: (failure: BatchFailure | null) => void): void {
     if (this.busy || open.blocked) return;
     const { end } = open.record;

@@ -1,5 +1,5 @@
 // Goal: a frame with a valid checksum that does not hold exactly the entries it counts is refused
-// with a code, both at a start and by a reader.
+// with a code, both at startup and by a reader.
 import { expect, test } from "vitest";
 import type { LogIndex } from "../../../base/brand.ts";
 import {

@@ -6,7 +6,7 @@
  * - a missing file: all files between the first and the last in the manifest must exist
  * - a renamed file, or one of another cluster or group: by its header
  * - an old or missing manifest: a file after the last listed one has entries
- * - damage: by the checksums of the frames
+ * - corruption: by the checksums of the frames
  * - an old copy of a file, or a truncated one: indexes must be contiguous across files and reach
  *   the durable index in the manifest, or exactly that index after a clean shutdown
  *
@@ -61,7 +61,7 @@ export interface FreeFile {
 }
 
 export interface RecoveredLog {
-  /** null: a new log. */
+  /** Null for a new log. */
   readonly state: LogState | null;
   /** In the order of the manifest. */
   readonly files: LogFile[];
@@ -72,7 +72,7 @@ export interface RecoveredLog {
   readonly leftOver: string[];
 }
 
-/** Never changes the disk. @throws LOG_*, FILE_*, FORMAT_*. */
+/** Does not modify the disk. @throws LOG_*, FILE_*, FORMAT_*. */
 export function recoverLog(disk: Disk, directory: string, identity: LogIdentity): RecoveredLog {
   const present = new Set<number>();
   const free: FreeFile[] = [];
@@ -199,7 +199,8 @@ export function readBatch(scanner: FrameScanner, path: string): { index: number;
 }
 
 /**
- * Checks a file that the manifest does not list. It was truncated, or created but not listed yet.
+ * Checks a file that the manifest does not list. It was either truncated, or created but not yet
+ * listed.
  */
 function checkUnlisted(disk: Disk, file: LogFile, state: LogState | null, next: number): string {
   if (state !== null && file.number < state.firstFile) return file.path;

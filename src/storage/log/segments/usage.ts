@@ -1,8 +1,8 @@
 /**
- * Usage per key of a log file. Entries are counted when they are written and when a start reads the
- * files, so no extra read is needed. Key 0 stands for unencrypted commands and unencrypted index
- * keys. Other control entries are always plaintext and are counted separately. Format:
- * docs/formats/log-entry.md.
+ * Per-key usage of a log file. Entries are counted when they are written and when the files are
+ * read at startup, so no extra read is needed. Key 0 stands for unencrypted commands and
+ * unencrypted index keys. Other control entries are always plaintext and are counted separately.
+ * Format: docs/formats/log-entry.md.
  * @module
  */
 import { subTagAt, subTags } from "../../../formats/codec/key-change.ts";

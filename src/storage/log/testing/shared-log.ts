@@ -1,7 +1,7 @@
 /**
- * A log that several nodes of one process share, for tests. It keeps the promises of `ClusterLog`,
- * and lets a test end the leadership of a node at any moment. Entries that are on their way then
- * get into the log or not, as with a lost answer.
+ * A log that several nodes of one process share, for tests. It provides the guarantees of
+ * `ClusterLog`, and lets a test end the leadership of a node at any moment. Entries in flight may
+ * or may not reach the log, as when a response is lost.
  * @module
  */
 import { assert } from "../../../base/assert.ts";

@@ -1,6 +1,7 @@
-// Goal: whoever writes the disk can cut the runs of a minute off the open segment, and no more: the
-// manifest follows the commits.
-// Method: a store that was killed after many runs into one segment; its file is cut everywhere.
+// Goal: an attacker with write access to the disk can cut at most a minute of runs off the open
+// segment, because the manifest follows the commits.
+// Method: a store is killed after writing many runs into one segment, and its file is truncated at
+// every offset.
 import { expect, test } from "vitest";
 import { blockBytes } from "../../../formats/files/framing.ts";
 import { MemoryDisk } from "../../../platform/testing/memory-disk.ts";

@@ -1,6 +1,6 @@
 // Goal: a disk that is temporarily full loses no data.
-// Method: the disk has room for only a part of the writes, the power fails, then there is room
-// again.
+// Method: the disk has space for only some of the writes, the power fails, and then space becomes
+// available again.
 import { expect, test } from "vitest";
 import { MemoryDisk } from "../../../platform/testing/memory-disk.ts";
 import type { RunBuilder } from "../store.ts";

@@ -1,4 +1,4 @@
-// Goal: the segment store keeps its promises about keys, space, full disks and compaction.
+// Goal: the segment store upholds its guarantees about keys, space, full disks and compaction.
 import { expect, test } from "vitest";
 import { loadPrimitives } from "../../../platform/crypto/primitives.ts";
 import { MemoryDisk } from "../../../platform/testing/memory-disk.ts";

@@ -1,4 +1,4 @@
-// Goal: a record can only be read from the place where it was written. If an attacker copies an
+// Goal: a record can only be read from the location where it was written. If an attacker copies an
 // older version of a key over the newer one, every reader refuses it.
 // Method: change segments on an in-memory disk as an attacker without keys can, with correct
 // checksums; with both crypto implementations.

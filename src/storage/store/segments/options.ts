@@ -18,7 +18,10 @@ export interface SegmentStoreOptions {
   readonly keys: StorageKeys;
   readonly scheduler: Scheduler;
   readonly random: Random;
-  /** Run the jobs of flusher and compactor; default: this thread. Closed with the store. */
+  /**
+   * Executors for the jobs of the flusher and the compactor. They default to this thread, and are
+   * closed with the store.
+   */
   readonly executor?: JobExecutor;
   readonly compactExecutor?: JobExecutor;
   /** Maximum size of a segment. A run that is larger gets its own segment. */

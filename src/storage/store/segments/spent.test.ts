@@ -1,5 +1,5 @@
-// Goal: while a disk is full, however long, write attempts exhaust no subkey and fill no list, and
-// no two records are sealed with the same subkey for the same location.
+// Goal: however long a disk stays full, write attempts neither exhaust a subkey nor fill any list,
+// and no two records are sealed with the same subkey for the same location.
 // Method: a small limit per subkey, and crypto primitives that record the nonce and location of
 // each sealed record.
 import { expect, test } from "vitest";

@@ -1,6 +1,6 @@
 /**
  * The segment store: index, reader, flusher and compactor behind the Store interface. Opening
- * changes nothing on disk. `settle` or the first flush repairs what a crash has left.
+ * changes nothing on disk. `settle` or the first flush repairs the effects of a crash.
  * @module
  */
 import { assert } from "../../../base/assert.ts";
@@ -43,7 +43,7 @@ export const segmentBytesDefault = 64 * 1024 * 1024;
 const runBytesDefault = 1024 * 1024;
 const sweepSlots = 4096;
 
-/** Never changes the disk. @throws STORE_*, FILE_*, FORMAT_*, CRYPTO_KEY_UNKNOWN. */
+/** Does not modify the disk. @throws STORE_*, FILE_*, FORMAT_*, CRYPTO_KEY_UNKNOWN. */
 export function openSegmentStore(options: SegmentStoreOptions): SegmentStore {
   const { disk, directory, place, primitives, keys, requireSealed = false } = options;
   const { requireCutover = false } = options;
@@ -258,7 +258,7 @@ export class SegmentStore implements Store {
   }
 
   discard(run: RunBuilder): void {
-    assert(run instanceof SegmentRun && !run.busy, "a run that is being flushed");
+    assert(run instanceof SegmentRun && !run.busy, "the run is being flushed");
     void this.discardNow(run);
   }
 
@@ -279,7 +279,10 @@ export class SegmentStore implements Store {
   }
 
   advance(run: RunBuilder): void {
-    assert(run instanceof SegmentRun && !run.busy, "a run of another store, or one in flight");
+    assert(
+      run instanceof SegmentRun && !run.busy,
+      "the run belongs to another store or is in flight",
+    );
     const idle = this.closing !== null || this.recovered !== null;
     if (idle || this.flusher.failure !== null) return;
     let stream = this.streams.get(run);
@@ -293,7 +296,7 @@ export class SegmentStore implements Store {
     stream.advance();
   }
 
-  /** Repairs what a crash has left. This is the first change on disk after a start. */
+  /** Repairs the effects of a crash. This is the first change on disk after startup. */
   settle(): Promise<void> {
     return this.manifestWriter.exclusive(async () => {
       const { recovered } = this;
@@ -304,7 +307,10 @@ export class SegmentStore implements Store {
   }
 
   flush(run: RunBuilder, commit: CommitMeta): Promise<void> {
-    assert(run instanceof SegmentRun && !run.busy, "a run of another store, or one in flight");
+    assert(
+      run instanceof SegmentRun && !run.busy,
+      "the run belongs to another store or is in flight",
+    );
     if (this.closing !== null) return Promise.reject(new StrongroomError("STORE_CLOSED"));
     run.busy = true;
     const stream = this.streams.get(run);
@@ -326,7 +332,10 @@ export class SegmentStore implements Store {
     this.compactor.wake();
   }
 
-  /** Closes the open segment. The next run starts a new one under the key active then. */
+  /**
+   * Closes the open segment. The next run starts a new one under the key that is active at that
+   * time.
+   */
   async rotate(): Promise<void> {
     const result = this.queue.then(async () => {
       if (this.recovered !== null) await this.settle();
@@ -371,7 +380,10 @@ export class SegmentStore implements Store {
     return this.storeState.controls.live();
   }
 
-  /** Lists the files and their key ids. Files still being written get theirs from memory. */
+  /**
+   * Lists the files and their key ids. For files that are still being written, the id comes from
+   * memory.
+   */
   async files(): Promise<StoreFile[]> {
     const { disk, directory, scheduler } = this.options;
     const known = (number: number) => this.storeState.segments.get(number)?.header.keyId ?? null;

@@ -1,6 +1,6 @@
 /**
- * Generates runs of random records over few keys, and captures the whole state of a store, so that
- * tests can compare two implementations of a change.
+ * Generates runs of random records over a few keys, and captures the whole state of a store, so
+ * that tests can compare two implementations of a change.
  * @module
  */
 

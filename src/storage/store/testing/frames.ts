@@ -1,6 +1,6 @@
 /**
- * Changes a segment's frames and corrects every checksum, as an attacker can who has write access
- * to the disk but no key.
+ * Changes a segment's frames and corrects every checksum, as an attacker with write access to the
+ * disk but no key could.
  * @module
  */
 import { readSafe64 } from "../../../base/bytes.ts";

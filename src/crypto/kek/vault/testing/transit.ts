@@ -1,7 +1,7 @@
 /**
- * An implementation of the Transit engine in memory, after its HTTP API documentation: keys,
- * versions, encryption and decryption with associated data and contexts, and the texts of its
- * errors. server.ts checks the permissions.
+ * An in-memory implementation of the Transit engine, based on its HTTP API documentation: keys,
+ * versions, encryption and decryption with associated data and contexts, and its error messages.
+ * server.ts checks the permissions.
  * @module
  */
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from "node:crypto";

@@ -1,6 +1,6 @@
 /**
- * Calls to an etcd cluster over one connection at a time. After a failure the next call uses
- * another member. Hazard: etcd may have executed a call that failed. Only a transaction whose
+ * Sends requests to an etcd cluster over one connection at a time. After a failure the next call
+ * uses another member. Hazard: etcd may have executed a call that failed. Only a transaction whose
  * comparisons did not hold is known to have changed nothing.
  * @module
  */
@@ -39,17 +39,17 @@ const tokenErrors = /invalid auth token|revision of auth store is old|user name 
 const deniedErrors = /authentication failed|authentication is not enabled|user name is empty/;
 const fullErrors = /database space exceeded/;
 
-/** True if etcd refuses the user, or does not let it do this. */
+/** True if etcd rejects the user or denies permission for the request. */
 export function isDenied({ status, message }: GrpcError): boolean {
   return status === grpcStatus.permissionDenied || deniedErrors.test(message);
 }
 
-/** True if etcd has used up its quota: it executes only deletions. */
+/** True if etcd has exceeded its quota and accepts only deletions. */
 export function isFull(error: unknown): boolean {
   return error instanceof GrpcError && fullErrors.test(error.message);
 }
 
-/** @throws GrpcError for a corrupted answer. The outcome of the call is then unknown. */
+/** @throws GrpcError for a malformed response. The outcome of the call is then unknown. */
 export function decodeAnswer<T>(answer: Buffer, decode: (answer: Buffer) => T): T {
   try {
     return decode(answer);
@@ -61,15 +61,15 @@ export function decodeAnswer<T>(answer: Buffer, decode: (answer: Buffer) => T): 
 export class EtcdChannel {
   readonly servers: EtcdServers;
   private readonly timeoutMsMin: number;
-  /** Position of the member in use. */
+  /** Index of the member in use. */
   private at: number;
   private connection: GrpcConnection | null = null;
   private token: Promise<string> | null = null;
   private closed = false;
 
   /**
-   * @param first - Number of the member to begin with.
-   * @param timeoutMsMin - Replaces all shorter time-outs.
+   * @param first - Index of the member to try first.
+   * @param timeoutMsMin - Minimum timeout. Shorter ones are raised to it.
    */
   constructor(servers: EtcdServers, first = 0, timeoutMsMin = 0) {
     this.timeoutMsMin = timeoutMsMin;
@@ -85,7 +85,7 @@ export class EtcdChannel {
     return this.connection;
   }
 
-  /** Uses another member from now on, unless the channel has left this connection already. */
+  /** Switches to another member, unless the channel has already abandoned this connection. */
   private leave(connection: GrpcConnection): void {
     if (this.connection !== connection) return;
     this.connection = null;
@@ -93,7 +93,7 @@ export class EtcdChannel {
     connection.close();
   }
 
-  /** Uses another member from now on. */
+  /** Switches to another member. */
   moveOn(): void {
     if (this.connection !== null) this.leave(this.connection);
   }
@@ -129,7 +129,7 @@ export class EtcdChannel {
         return call();
       });
     } catch (error) {
-      // Another member would give the same answer to a request that this one refuses.
+      // Any other member would refuse the request in the same way.
       if (!sameEverywhere.has((error as GrpcError).status)) this.leave(connection);
       throw error;
     }
@@ -151,7 +151,7 @@ export class EtcdChannel {
     const reads = executed.filter(({ kind }) => kind === "get").length;
     const { ranges } = result;
     if (ranges.length !== reads || ranges.some(({ more, found }) => more && found.length === 0))
-      throw new GrpcError(grpcStatus.unavailable, "the answer does not fit the transaction");
+      throw new GrpcError(grpcStatus.unavailable, "the response does not match the transaction");
     return result;
   }
 
@@ -163,14 +163,14 @@ export class EtcdChannel {
     try {
       await this.call(method.compact, encodeCompaction(revision), timeoutMs);
     } catch (error) {
-      // It has been done before.
+      // That revision has already been compacted.
       if ((error as GrpcError).status !== grpcStatus.outOfRange) throw error;
     }
   }
 
   /**
    * Sends one message and receives a stream of responses.
-   * @returns a function that ends the stream.
+   * @returns a function that closes the stream.
    */
   subscribe(path: string, message: MessageWriter, events: GrpcStreamEvents): () => void {
     let stop: (() => void) | null = null;

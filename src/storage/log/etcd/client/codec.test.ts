@@ -1,6 +1,6 @@
-// Goal: messages are encoded as etcd's own Go package encodes them, and no answer can hang or crash
-// the node.
-// Method: vectors that the package go.etcd.io/etcd/api/v3 3.6.6 wrote; then truncations, bit flips.
+// Goal: messages are encoded as etcd's own Go package encodes them, and no response can hang or
+// crash the node.
+// Method: test vectors generated with go.etcd.io/etcd/api/v3 3.6.6, then truncations and bit flips.
 import { expect, test } from "vitest";
 import { StrongroomError } from "../../../../base/errors.ts";
 import { MessageWriter } from "./protobuf.ts";

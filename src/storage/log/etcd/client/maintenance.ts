@@ -1,8 +1,8 @@
 /**
- * Examines the members of etcd, and frees their space. Deleted keys free space only after a
- * compaction, and only inside a member's file. Defragmentation makes the file smaller, and the file
- * alone counts for the quota. Hazard: etcd is not trusted, so a node connects only to configured
- * endpoints, never to an address from the list of members.
+ * Inspects etcd's members and reclaims their space. Deleted keys free space only after a
+ * compaction, and only inside a member's file. Defragmentation makes the file smaller, and only the
+ * file size counts toward the quota. Hazard: etcd is not trusted, so a node connects only to
+ * configured endpoints, never to an address from the list of members.
  * @module
  */
 import { GrpcError } from "../../../../platform/net/grpc.ts";
@@ -19,9 +19,9 @@ import {
 } from "./responses.ts";
 
 const timeoutMs = 2000;
-/** Defragmentation copies the whole file, and the member does not answer meanwhile. */
+/** Defragmentation copies the whole file, and the member does not respond in the meantime. */
 const defragmentTimeoutMs = 120_000;
-/** It hardly helps a file of which this much is used. */
+/** Defragmentation hardly helps once this fraction of the file is in use. */
 const denseShare = 0.95;
 
 async function ask<T>(channel: EtcdChannel, path: string, decode: (answer: Buffer) => T) {
@@ -33,7 +33,7 @@ export function statusOf(channel: EtcdChannel): Promise<StatusResult> {
   return ask(channel, method.status, decodeStatus);
 }
 
-/** Runs `work` with one member. @returns its result, or the error of a call. */
+/** Runs `work` against one member. @returns its result, or the error of a call. */
 async function atMember<T>(
   servers: EtcdServers,
   endpoint: string,
@@ -50,7 +50,7 @@ async function atMember<T>(
   }
 }
 
-/** Defragments the members one after the other. Leaves out those that do not answer. */
+/** Defragments the members one at a time, skipping those that do not respond. */
 export async function defragment(
   servers: EtcdServers,
   needed: (status: StatusResult) => boolean,
@@ -63,8 +63,8 @@ export async function defragment(
 }
 
 /**
- * Lets a full etcd accept writes again, if enough of its keys were deleted. Otherwise etcd raises
- * its alarm again at the next write.
+ * Lets a full etcd accept writes again, provided that enough keys have been deleted. Otherwise etcd
+ * raises its alarm again at the next write.
  * @param key - Any key that the user may read.
  * @param before - The result of the last call. If nothing was deleted since, only members with free
  *   space in their files are defragmented again.
@@ -76,7 +76,7 @@ export async function reclaim(channel: EtcdChannel, key: Buffer, before = 0): Pr
   const { revision } = await channel.transact({ success: [get] }, timeoutMs);
   const alarms = async (): Promise<EtcdAlarm[]> =>
     (await ask(channel, method.alarm, decodeAlarms)).filter(({ kind }) => kind === noSpaceAlarm);
-  // Another node has done the work.
+  // Another node has already reclaimed the space.
   if ((await alarms()).length === 0) return before;
   await channel.compact(revision, defragmentTimeoutMs);
   await defragment(
@@ -88,7 +88,7 @@ export async function reclaim(channel: EtcdChannel, key: Buffer, before = 0): Pr
   return revision;
 }
 
-/** Anybody may have written these texts, and they reach the terminal of an operator. */
+/** These strings are untrusted and end up in an operator's terminal. */
 const printable = (text: string): string => text.slice(0, 200).replace(/[^\x20-\x7e]/g, "?");
 
 async function examineMember(servers: EtcdServers, endpoint: string, key: Buffer) {
@@ -112,9 +112,9 @@ async function examineMember(servers: EtcdServers, endpoint: string, key: Buffer
 }
 
 /**
- * Asks every configured member. Takes about two seconds if one does not answer.
+ * Queries every configured member. Takes about two seconds if one does not respond.
  * @param key - Any key that the user may read.
- * @param quotaBytes - For members that do not report theirs.
+ * @param quotaBytes - The quota to assume for members that do not report one.
  */
 export async function examine(
   servers: EtcdServers,

@@ -7,13 +7,13 @@
 import { ByteWriter } from "../../../../base/bytes.ts";
 
 const wireType = { varint: 0, bytes: 2 } as const;
-/** Longer byte strings are sent from the caller's memory. */
+/** Byte strings above this size are sent from the caller's memory without a copy. */
 const copiedBytesMax = 1024;
 
-/** Encodes one message. A field that is 0 or empty is left out, as the format recommends. */
+/** Encodes one message. A field that is 0 or empty is omitted, as the format recommends. */
 export class MessageWriter {
   private readonly small = new ByteWriter(128);
-  /** Byte strings that are not in `small`, each with its place there. */
+  /** Byte strings that are not copied into `small`, each with the offset at which it belongs. */
   private readonly large: { readonly at: number; readonly data: Uint8Array }[] = [];
   private largeBytes = 0;
 
@@ -30,19 +30,19 @@ export class MessageWriter {
     this.small.u8(rest);
   }
 
-  /** @param value - A safe integer from 0 on. */
+  /** @param value - A non-negative safe integer. */
   integer(field: number, value: number): this {
     return value === 0 ? this : this.member(field, value);
   }
 
-  /** As `integer`, for a member of a `oneof`: 0 is written, too. */
+  /** Like `integer`, but for a member of a `oneof`, which is written even if it is 0. */
   member(field: number, value: number): this {
     this.varint((field << 3) | wireType.varint);
     this.varint(value);
     return this;
   }
 
-  /** An unsigned integer of 64 bits, such as the id of a member. */
+  /** An unsigned 64-bit integer, such as a member id. */
   wide(field: number, value: bigint): this {
     this.varint((field << 3) | wireType.varint);
     let rest = value;
@@ -74,7 +74,7 @@ export class MessageWriter {
     this.largeBytes += data.length;
   }
 
-  /** The encoded message in parts. */
+  /** The encoded message as a list of chunks. */
   finish(): Uint8Array[] {
     const small = this.small.view();
     const parts: Uint8Array[] = [];

@@ -1,5 +1,5 @@
 /**
- * Requests of etcd's API v3. The numbers are those of
+ * Encodes requests for etcd's v3 API. The field numbers come from
  * https://github.com/etcd-io/etcd/blob/main/api/etcdserverpb/rpc.proto.
  * @module
  */
@@ -21,7 +21,7 @@ const results = { equal: 0, greater: 1, less: 2 } as const;
 const revisions = { created: 1, modified: 2 } as const;
 const valueTarget = 3;
 
-/** `end` is exclusive. With it, all keys from `key` on are meant. */
+/** If `end` is given, the range covers all keys from `key` up to but excluding `end`. */
 export interface EtcdKeyRange {
   readonly key: Buffer;
   readonly end?: Buffer;
@@ -36,7 +36,9 @@ export interface RevisionComparison extends EtcdKeyRange {
 
 export type Comparison = RevisionComparison | { readonly key: Buffer; readonly value: Uint8Array };
 
-/** Holds if this revision was the last to write the key; 0: if the key does not exist. */
+/**
+ * Succeeds if the key was last written at this revision or, for revision 0, if it does not exist.
+ */
 export function writtenAt(key: Buffer, revision: number): RevisionComparison {
   return { key, revision: "modified", is: "equal", to: revision };
 }
@@ -58,7 +60,7 @@ export interface Delete extends EtcdKeyRange {
   readonly kind: "delete";
 }
 
-/** Gives an existing key a new revision, and keeps its value. */
+/** Gives an existing key a new revision without changing its value. */
 export interface Touch {
   readonly kind: "touch";
   readonly key: Buffer;
@@ -66,7 +68,7 @@ export interface Touch {
 
 export type Operation = Put | Get | Delete | Touch;
 
-/** Runs `success` if all comparisons hold, otherwise `failure`. Atomic. */
+/** Atomically runs `success` if all comparisons succeed, and `failure` otherwise. */
 export interface EtcdTransaction {
   readonly compare?: readonly Comparison[];
   readonly success: readonly Operation[];
@@ -113,15 +115,15 @@ export function encodeTransaction(transaction: EtcdTransaction): MessageWriter {
 }
 
 /**
- * Watches a range from a revision on. The server may split the changes of one revision over several
- * responses, so that no response is much larger than a request.
+ * Watches a range, starting at a revision. The server may split the changes of one revision over
+ * several responses, so that no response is much larger than a request.
  */
 export function encodeWatch(range: EtcdKeyRange, fromRevision: number): MessageWriter {
   const create = encodeRange(new MessageWriter(), range).integer(3, fromRevision);
   return new MessageWriter().message(1, create.integer(8, 1));
 }
 
-/** Forgets older values. The call ends when their space is free. */
+/** Discards older revisions. The call returns once their space has been freed. */
 export function encodeCompaction(revision: number): MessageWriter {
   return new MessageWriter().integer(1, revision).integer(2, 1);
 }
@@ -130,10 +132,10 @@ export function encodeLogin(user: string, password: string): MessageWriter {
   return new MessageWriter().data(1, Buffer.from(user)).data(2, Buffer.from(password));
 }
 
-/** The kind of the alarm that a member raises when its quota is used up. */
+/** The alarm type that a member raises when it exceeds its quota. */
 export const noSpaceAlarm = 1;
 
-/** Ends that alarm of one member. etcd ignores the request if it names another member. */
+/** Clears that alarm for one member. etcd ignores the request unless the member id matches. */
 export function encodeDisarm(member: bigint): MessageWriter {
   const deactivate = 2;
   return new MessageWriter().integer(1, deactivate).wide(2, member).integer(3, noSpaceAlarm);

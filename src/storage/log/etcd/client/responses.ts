@@ -10,7 +10,7 @@ import * as etcd from "../../../../proto/strongroom/etcd/v3/responses_pb.ts";
 
 export interface KeyValue {
   key: Buffer;
-  /** Empty if only keys were asked for. */
+  /** Empty if only keys were requested. */
   value: Buffer;
   createRevision: number;
   modRevision: number;
@@ -18,9 +18,9 @@ export interface KeyValue {
 
 export interface RangeResult {
   readonly found: KeyValue[];
-  /** True if the limit left out keys. */
+  /** True if keys were omitted because of the limit. */
   more: boolean;
-  /** Number of keys in the range, whatever the limit. */
+  /** Number of keys in the range, regardless of the limit. */
   count: number;
 }
 
@@ -49,17 +49,17 @@ export interface EtcdAlarm {
 
 export interface EtcdMember {
   id: bigint;
-  /** Empty for a member that was added, and has not started yet. */
+  /** Empty for a member that has been added but has not started yet. */
   name: string;
 }
 
 export interface StatusResult {
-  /** Id of the member that answers. */
+  /** Id of the responding member. */
   member: bigint;
-  /** Size of the database file, and the part of it that is not free. */
+  /** Size of the database file, and how much of it is in use. */
   fileBytes: number;
   usedBytes: number;
-  /** 0 if the server does not say it (before etcd 3.6). */
+  /** 0 if the server does not report it (before etcd 3.6). */
   quotaBytes: number;
 }
 

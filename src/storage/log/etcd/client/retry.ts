@@ -1,5 +1,6 @@
 /**
- * Repeats a transaction until etcd answers. Only for transactions that may be executed twice.
+ * Retries a transaction until etcd responds. Use it only for transactions that are safe to execute
+ * twice.
  * @module
  */
 
@@ -17,7 +18,8 @@ const retryMs = 100;
 const retryDeadlineMs = 15_000;
 
 /**
- * Tries once to free the space of a full etcd: this may be a start, and no other node may run.
+ * Tries once to free the space of a full etcd, because this node may be starting while no other
+ * node is running.
  * @throws LOG_UNREACHABLE or LOG_ETCD_FULL after 15 s; LOG_ACCESS_DENIED.
  */
 export async function transactWithRetries(
@@ -33,7 +35,7 @@ export async function transactWithRetries(
     onRetry: async (error) => {
       if (error instanceof GrpcError && isFull(error) && !hasReclaimed) {
         hasReclaimed = true;
-        // The next attempt shows whether it has worked.
+        // The next attempt reveals whether this worked.
         await reclaim(channel, transaction.success[0].key).catch(() => {});
       }
     },

@@ -1,18 +1,18 @@
 /**
- * Time-outs for requests whose duration depends on the speed of a link. Hazard: a fixed time-out
- * with an unchanged retry never ends on a slower link.
+ * Timeouts for requests whose duration depends on the link speed. Hazard: with a fixed timeout, an
+ * identical retry never succeeds on a slower link.
  * @module
  */
 import { GrpcError, grpcStatus } from "../../../../platform/net/grpc.ts";
 
-/** The longest time-out is about a minute. */
+/** The longest timeout is about a minute. */
 const doublingsMax = 6;
-/** Limits of the part of a time-out that doubles. */
+/** Bounds for the part of the timeout that doubles. */
 const stepMs = { min: 50, max: 1000 } as const;
 const bytesPerStepMs = 100;
 
 export class GrowingTimeout {
-  /** Rises with each time-out, and falls with each quick answer. */
+  /** Increases with each timeout and decreases with each fast response. */
   doublings = 0;
   private readonly firstMs: number;
 
@@ -21,22 +21,22 @@ export class GrowingTimeout {
   }
 
   /**
-   * The time-out in milliseconds while this many bytes are in flight. It grows slowly for small
-   * requests: they were probably lost, and an early retry is better.
+   * The timeout in milliseconds while this many bytes are in flight. It grows slowly for small
+   * requests, because they were probably lost and are best retried early.
    */
   msFor(bytes: number): number {
     const step = Math.min(stepMs.max, Math.max(stepMs.min, Math.ceil(bytes / bytesPerStepMs)));
     return this.firstMs + step * (2 ** this.doublings - 1);
   }
 
-  /** @returns true if the error is a time-out. */
+  /** @returns true if the error is a timeout. */
   failed(error: unknown): boolean {
     if (!(error instanceof GrpcError) || error.status !== grpcStatus.deadlineExceeded) return false;
     this.doublings = Math.min(doublingsMax, this.doublings + 1);
     return true;
   }
 
-  /** Call it after an answer, with the `bytes` of `msFor`. */
+  /** Call after each response, with the same `bytes` that was passed to `msFor`. */
   answered(bytes: number, tookMs: number): void {
     if (this.doublings > 0 && tookMs < this.msFor(bytes) / 4) this.doublings--;
   }

@@ -1,7 +1,7 @@
 /**
- * Values of the keys that hold log entries. A small entry is in the value itself. A large one is in
- * parts under keys of their own, because etcd limits the size of a request; the value then lists
- * them. docs/formats/etcd.md describes both.
+ * Values of the keys that hold log entries. A small entry is stored in the value itself. A large
+ * one is split into parts with their own keys, because etcd limits the size of a request; the value
+ * then lists them. docs/formats/etcd.md describes both.
  * @module
  */
 import { crc32 } from "node:zlib";
@@ -46,7 +46,7 @@ export function decodeValue(value: Buffer): Buffer | PartList {
   return list;
 }
 
-/** Cuts an entry into parts of at most `partBytesMax` bytes. */
+/** Splits an entry into parts of at most `partBytesMax` bytes. */
 export function splitEntry(entry: Buffer, partBytesMax: number): Buffer[] {
   const parts: Buffer[] = [];
   for (let at = 0; at < entry.length; at += partBytesMax)
@@ -54,7 +54,7 @@ export function splitEntry(entry: Buffer, partBytesMax: number): Buffer[] {
   return parts;
 }
 
-/** @throws FILE_FRAME_DAMAGED if the parts are not those of the list. */
+/** @throws FILE_FRAME_DAMAGED if the parts do not match the list. */
 export function joinParts(list: PartList, parts: readonly Buffer[]): Buffer {
   const entry = Buffer.concat(parts);
   const complete = parts.length === list.count && entry.length === list.bytes;
@@ -63,7 +63,7 @@ export function joinParts(list: PartList, parts: readonly Buffer[]): Buffer {
   return entry;
 }
 
-/** Memory for entries with room for the first byte of the value, so that they are not copied. */
+/** Allocates entries with space for the value's first byte, so that they need not be copied. */
 export class EntryBuffers {
   private readonly lent = new WeakSet<ArrayBufferLike>();
 

@@ -1,6 +1,6 @@
 /**
- * Names of the keys in etcd. docs/formats/etcd.md describes them. All keys that a node watches lie
- * before `parts/` of its group, and the log entries are the first of them.
+ * Names of the keys in etcd (see docs/formats/etcd.md). All keys that a node watches sort before
+ * its group's `parts/`, and the log entries come first.
  * @module
  */
 import type { Delete, EtcdKeyRange } from "../client/requests.ts";
@@ -11,17 +11,17 @@ const partDigits = 8;
 const indexName = /^000(?!0{13})[0-9a-f]{13}$/;
 const incarnationName = /^[0-9a-f]{32}$/;
 
-/** The value of a `held` key while its node waits. */
+/** The value of a `held` key while its node is waiting. */
 export const waitsMark = "waits";
 
 /** The keys that all groups of a cluster share. */
 export class ClusterKeys {
-  /** Number of groups with which the cluster began. */
+  /** Number of groups that the cluster started with. */
   readonly count: Buffer;
   readonly slots: Required<EtcdKeyRange>;
   private readonly root: string;
 
-  /** @param root - Prefix of all keys, without a slash at the end. */
+  /** @param root - Prefix of all keys, without a trailing slash. */
   constructor(root: string) {
     this.root = root;
     this.count = Buffer.from(`${root}/groups`);
@@ -33,7 +33,7 @@ export class ClusterKeys {
     return Buffer.from(`${this.slots.key}${group}`);
   }
 
-  /** The group that a key of `slots` names; null if no node writes such a key. */
+  /** The group that a `slots` key refers to; null if a node would never write such a key. */
   groupIn(key: Buffer): number | null {
     const name = key.toString("latin1", this.slots.key.length);
     return /^(0|[1-9]\d{0,2})$/.test(name) ? Number(name) : null;
@@ -49,7 +49,7 @@ export class GroupKeys {
   readonly leader: Buffer;
   readonly lost: Buffer;
   readonly livenessRecords: Required<EtcdKeyRange>;
-  /** Client addresses of all nodes that belong to the group, also of stopped ones. */
+  /** Client addresses of all nodes in the group, including stopped ones. */
   readonly nodes: Required<EtcdKeyRange>;
   /** Peer addresses of empty nodes that want to found the database. */
   readonly founders: Required<EtcdKeyRange>;
@@ -57,11 +57,11 @@ export class GroupKeys {
   readonly entries: Required<EtcdKeyRange>;
   /** All keys that a follower watches. */
   readonly watched: Required<EtcdKeyRange>;
-  /** The same without the entries. */
+  /** The same range without the entries. */
   readonly watchedByLeader: Required<EtcdKeyRange>;
   private readonly parts: string;
 
-  /** @param root - Prefix of the group's keys, without a slash at the end. */
+  /** @param root - Prefix of the group's keys, without a trailing slash. */
   constructor(root: string) {
     this.keyring = Buffer.from(`${root}/keyring`);
     this.livenessRecords = below(`${root}/life/`);
@@ -108,7 +108,9 @@ export class GroupKeys {
     return Buffer.from(`${this.entries.key}${hex(index, indexDigits)}`);
   }
 
-  /** The entries from `index` on, up to `to` (exclusive). Default: all. */
+  /**
+   * The entries from `index` up to but excluding `to`. By default, the range has no upper bound.
+   */
   entriesFrom(index: number, to?: number): Required<EtcdKeyRange> {
     return { key: this.entry(index), end: to === undefined ? this.entries.end : this.entry(to) };
   }
@@ -131,7 +133,7 @@ export class GroupKeys {
     ];
   }
 
-  /** Deletes the liveness record of a process, and the position of its store. */
+  /** Deletes a process's liveness record and the position of its store. */
   livenessDeletion(incarnation: string): Delete[] {
     return [
       { kind: "delete", key: this.liveness(incarnation) },
@@ -154,12 +156,12 @@ export function isIn(key: Buffer, range: Required<EtcdKeyRange>): boolean {
   return key.compare(range.key) >= 0 && key.compare(range.end) < 0;
 }
 
-/** The part of a key behind the last slash. */
+/** The part of a key after the last slash. */
 export function nameIn(key: Buffer): string {
   return key.toString("latin1", key.lastIndexOf("/") + 1);
 }
 
-/** Index of the entry that a key names. */
+/** Index of the entry that a key refers to. */
 export function indexIn(key: Buffer): number {
   return Number.parseInt(nameIn(key), 16);
 }

@@ -11,20 +11,20 @@ export interface EtcdLogLimits {
   readonly validMs: number;
   /**
    * If true, every read is confirmed by etcd. Needed if a hypervisor may pause the machine without
-   * a change of its clocks.
+   * advancing its clocks.
    */
   readonly confirmReads: boolean;
   /** Larger entries are written in parts of this size. etcd refuses requests above 1.5 MiB. */
   readonly partBytesMax: number;
   /** Larger entries are refused with LOG_ENTRY_SIZE. */
   readonly entryBytesMax: number;
-  /** Limit for entries that are not durable yet. Above it appends fail with LOG_BUSY. */
+  /** Limit for entries that are not yet durable. Above it, appends fail with LOG_BUSY. */
   readonly pendingBytesMax: number;
-  /** An entry is deleted only if the stores of this many nodes hold it. */
+  /** An entry is deleted only once it is in the stores of this many nodes. */
   readonly storesMin: number;
   /**
-   * Newer entries stay for nodes that are away for a short time: this long, in milliseconds, unless
-   * `keptBytes` have followed. Not if etcd is short of space.
+   * How long recent entries are retained for nodes that are briefly offline, in milliseconds. They
+   * are deleted earlier if `keptBytes` have followed them, or if etcd is short of space.
    */
   readonly keptMs: number;
   readonly keptBytes: number;

@@ -1,9 +1,9 @@
 /**
- * The value of a `liveness` key: a running process of a node. It rewrites the key several times
- * while `validMs` pass. Other nodes measure its silence on their own clocks. The value ends with a
- * MAC over the key and the rest of the value. Hazard: anybody may have written a liveness record,
- * and a takeover must work without its MAC. So every value decodes, and its numbers are bounded.
- * docs/formats/etcd.md.
+ * The value of a `liveness` key, which represents a running process of a node. The process rewrites
+ * the key several times per `validMs`. Other nodes measure its silence on their own clocks. The
+ * value ends with a MAC over the key and the rest of the value. Hazard: anybody may have written a
+ * liveness record, and a takeover must work without its MAC. Every value can therefore be decoded,
+ * and its numbers are clamped. See docs/formats/etcd.md.
  * @module
  */
 import type { LivenessKeys, LocalMember } from "../../cluster-log.ts";
@@ -18,12 +18,12 @@ export interface LivenessRecord extends LocalMember {
 
 export type LivenessVerdict = "valid" | "invalid" | "unsigned";
 
-/** No liveness record delays a takeover for longer than a renewal with this `validMs`. */
+/** The maximum `validMs`, which bounds how long any liveness record can delay a takeover. */
 export const validMsMax = 30_000;
 const livenessBytesMax = 4096;
 const macFields = /,"keyId":([1-9]\d{0,9}),"mac":"([0-9a-f]{64})"\}$/;
 
-/** Stands for a value that no node has written. */
+/** Represents a value that was not written by a node. */
 const unreadable: LivenessRecord = {
   nodeId: "",
   peerAddress: "",
@@ -35,7 +35,7 @@ const unreadable: LivenessRecord = {
 const signedText = (key: Buffer, fields: Buffer): Buffer =>
   Buffer.concat([key, Buffer.of(0), fields]);
 
-/** @param keys - Null: the liveness record gets no MAC. */
+/** @param keys - If null, the liveness record has no MAC. */
 export function encodeLiveness(
   key: Buffer,
   liveness: LivenessRecord,

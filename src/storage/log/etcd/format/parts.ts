@@ -1,7 +1,8 @@
 /**
- * Writes and reads the parts of entries that are too large for one request. The parts come first,
- * under the term and the index of the entry. The key of the entry then makes them visible. Parts of
- * an entry that was never completed are deleted when the log is truncated behind their index.
+ * Writes and reads the parts of entries that are too large for one request. The parts are written
+ * first, under the term and the index of the entry. The key of the entry then makes them visible.
+ * Parts of an entry that was never completed are deleted when the log is truncated past their
+ * index.
  * @module
  */
 import { crc32 } from "node:zlib";
@@ -10,7 +11,7 @@ import type { TransactionResult } from "../client/responses.ts";
 import { encodePartList, joinParts, type PartList, splitEntry } from "./entry-value.ts";
 import type { GroupKeys } from "./keys.ts";
 
-/** Sends a transaction with a time-out that fits the link. */
+/** Sends a transaction with a timeout that is adapted to the link speed. */
 export type Transact = (transaction: EtcdTransaction) => Promise<TransactionResult>;
 
 export interface PartPlace {
@@ -26,7 +27,7 @@ export interface PartPlace {
  *   again after its entry was deleted.
  * @param progress - Counts the parts that etcd has confirmed.
  * @returns the value for the entry's key; null if a part was refused.
- * @throws GrpcError. A repetition continues with the first part that is not confirmed.
+ * @throws GrpcError. A retry resumes with the first unconfirmed part.
  */
 export async function writeParts(
   entry: Buffer,

@@ -1,7 +1,6 @@
 /**
  * Tells the other nodes that a leader is computing, while its main thread cannot renew its liveness
- * record. The sign only delays their takeover. It does not extend the period in which the leader
- * may read.
+ * record. This signal only delays their takeover; it does not extend the leader lease.
  * @module
  */
 import type { EtcdTransaction } from "../client/requests.ts";
@@ -15,14 +14,16 @@ export interface LeadingLiveness {
   readonly createRevision: number;
 }
 
-/** Sends the sign from another thread. */
+/** Sends the busy signal from another thread. */
 export interface BusySigner {
-  /** @param liveness - Null while this node does not lead. */
+  /** @param liveness - Null while this node is not the leader. */
   standFor(liveness: LeadingLiveness | null): void;
   close(): void;
 }
 
-/** Writes the `held` key again without a change, so a late copy of the sign does no harm. */
+/**
+ * Rewrites the `held` key without changing it, so a delayed duplicate of the signal is harmless.
+ */
 export function busySign({
   livenessKey,
   syncedKey,

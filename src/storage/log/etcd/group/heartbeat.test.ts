@@ -1,5 +1,5 @@
 // Goal: a leader's time never goes back, and a suspended or late node serves no reads.
-// Method: clocks that the test moves, and a channel that records transactions.
+// Method: clocks that the test advances, and a channel that records transactions.
 import { expect, test } from "vitest";
 import type { EtcdChannel } from "../client/channel.ts";
 import type { EtcdTransaction } from "../client/requests.ts";

@@ -1,9 +1,9 @@
 /**
- * The liveness record of this process in etcd, and the period in which it may serve reads as the
- * leader. Two hazards. A late copy of a transaction must not bring a deleted liveness record back
- * or set its clock back: each renewal therefore names the revision of the one before. And a
- * suspended machine must not serve old data when it wakes up: the period ends on the monotonic
- * clock and on the wall clock.
+ * This process's liveness record in etcd, and its leader lease, during which it may serve reads.
+ * There are two hazards. A delayed duplicate of a transaction must not resurrect a deleted liveness
+ * record or set its clock back, so each renewal is conditional on the revision of the previous one.
+ * A suspended machine must not serve stale data when it wakes up, so the lease expires on both the
+ * monotonic clock and the wall clock.
  * @module
  */
 import type { LogIndex } from "../../../../base/brand.ts";
@@ -30,16 +30,19 @@ const incarnationBytes = 16;
  * Otherwise each new leader would be further ahead.
  */
 const catchUpSpeed = 15 / 16;
-/** If this part of `validMs` passes without a renewal, etcd was interrupted. */
+/** If this fraction of `validMs` passes without a renewal, etcd is considered interrupted. */
 const interruptionShare = 0.5;
-/** The other nodes then get this part of `validMs` to renew their liveness records. */
+/**
+ * After an interruption, the other nodes have this fraction of `validMs` to renew their liveness
+ * records.
+ */
 const graceShare = 0.25;
 
-/** The clocks when a renewal was sent. */
+/** The clock readings when a renewal was sent. */
 export interface SentRenewal {
   readonly monotonicMs: number;
   readonly wallMs: number;
-  /** The clock that the renewal made known to the other nodes. */
+  /** The time that the renewal published to the other nodes. */
   readonly clockMs: number;
 }
 
@@ -47,20 +50,20 @@ const never: SentRenewal = { monotonicMs: Number.NEGATIVE_INFINITY, wallMs: 0, c
 
 export class Heartbeat {
   /**
-   * Random id of this liveness record. A node whose liveness record was deleted begins a new one.
+   * Random id of this liveness record. A node whose liveness record was deleted creates a new one.
    */
   incarnation = "";
   /** Revision that created the liveness record; 0 if there is none yet. */
   createRevision = 0;
   /** This node's store is durable up to this entry. */
   synced = 0 as LogIndex;
-  /** True while this node does not follow the log. Its store does not count then. */
+  /** True while this node is not following the log, in which case its store does not count. */
   waits = false;
   /** Lower limit for the clock of this node when it took over, in milliseconds since 1970. */
   floorMs = 0;
-  /** A value of this node's clock, and its moment on the monotonic clock. */
+  /** A reading of this node's clock, and the monotonic time at which it was taken. */
   private base = { clockMs: 0, monotonicMs: 0 };
-  /** The last time of a term that this node gives back. */
+  /** The last time used in a term from which this node is resigning. */
   private endMs = Number.POSITIVE_INFINITY;
   private readonly deps: HeartbeatDeps;
   /** Revision of the last renewal. */
@@ -84,21 +87,21 @@ export class Heartbeat {
   }
 
   /**
-   * Milliseconds to wait before the silence of another node counts. While etcd does not answer, all
-   * nodes are silent. That is no reason to replace the leader, which closes its clients.
+   * Milliseconds to wait before another node's silence counts. While etcd is not responding, all
+   * nodes appear silent, which is no reason to replace the leader and disconnect its clients.
    */
   get graceMs(): number {
     const nowMs = this.deps.clock.monotonicMs();
     return Math.max(0, this.resumedAt(nowMs) + graceShare * this.deps.validMs - nowMs);
   }
 
-  /** The end of the last interruption. It is `nowMs` while the interruption lasts. */
+  /** The end of the last interruption, or `nowMs` while it is ongoing. */
   private resumedAt(nowMs: number): number {
     const interrupted = nowMs - this.confirmedMs > interruptionShare * this.deps.validMs;
     return interrupted ? nowMs : this.resumedMs;
   }
 
-  /** This node's clock: the wall clock, but never set back. */
+  /** This node's clock, which follows the wall clock but never goes backwards. */
   private get clockMs(): number {
     const { clock } = this.deps;
     const elapsedMs = clock.monotonicMs() - this.base.monotonicMs;
@@ -106,7 +109,7 @@ export class Heartbeat {
     return Math.ceil(Math.max(clock.nowMs(), leastMs));
   }
 
-  /** Call it before this node takes over. Its clock is not below `floorMs` from then on. */
+  /** Call before this node takes over. From then on, its clock is at least `floorMs`. */
   raiseClock(floorMs: number): void {
     this.floorMs = Math.max(this.floorMs, floorMs);
     const clockMs = Math.max(this.clockMs, floorMs);
@@ -115,8 +118,8 @@ export class Heartbeat {
   }
 
   /**
-   * Call it before this node resigns. Until the next takeover, `ceilingMs` stays at `usedMs`, and
-   * each renewal has at least that clock.
+   * Call before this node resigns. Until the next takeover, `ceilingMs` stays at `usedMs`, and each
+   * renewal publishes at least that time.
    */
   endClock(usedMs: number): void {
     const endMs = Math.min(usedMs, this.ceilingMs);
@@ -124,12 +127,12 @@ export class Heartbeat {
     this.endMs = endMs;
   }
 
-  /** Upper limit for the clock of a leader. The next leader's clock begins at least there. */
+  /** Upper limit for a leader's clock. The next leader's clock starts no earlier than this. */
   get ceilingMs(): number {
     return Math.min(this.sent.clockMs + this.deps.validMs, this.endMs);
   }
 
-  /** Holds if etcd still has the liveness record that this process created. */
+  /** A comparison that succeeds if etcd still has the liveness record that this process created. */
   get exists(): RevisionComparison {
     const { incarnation, createRevision } = this;
     const key = this.deps.keys.liveness(incarnation);
@@ -137,8 +140,8 @@ export class Heartbeat {
   }
 
   /**
-   * Reads the clocks for a renewal. Call it before the transaction with `put` is sent, and pass
-   * `sent` to `renewed` if it succeeds.
+   * Reads the clocks for a renewal. Call before the transaction with `put` is sent, and pass `sent`
+   * to `renewed` if it succeeds.
    */
   prepare(): { sent: SentRenewal; put: Operation } {
     const { clock, keys, self, livenessKeys, validMs } = this.deps;
@@ -160,7 +163,7 @@ export class Heartbeat {
     if (sent.monotonicMs > this.sent.monotonicMs) this.sent = sent;
   }
 
-  /** Draws the id of a new liveness record. The next call of `renew` creates it. */
+  /** Generates the id of a new liveness record, which the next call to `renew` creates. */
   private reset(): void {
     this.createRevision = 0;
     this.revision = 0;
@@ -184,7 +187,7 @@ export class Heartbeat {
       const { succeeded, revision, ranges } = await this.deps.channel.transact(
         {
           compare: [writtenAt(key, this.revision)],
-          // A late copy of the creation must not claim that a store holds anything.
+          // A delayed duplicate of the creation must not claim that the store holds anything.
           success: createRevision === 0 ? [put] : [put, synced],
           failure: [{ kind: "get", key }],
         },
@@ -195,7 +198,7 @@ export class Heartbeat {
         this.renewed(sent, revision);
         return true;
       }
-      // An attempt without an answer may have created or renewed it.
+      // An earlier attempt whose response was lost may have created or renewed it.
       const found = ranges[0]?.found[0];
       const same = createRevision === 0 || found?.createRevision === createRevision;
       if (found === undefined || !same) {
@@ -207,7 +210,7 @@ export class Heartbeat {
     }
   }
 
-  /** Ends the period in which this node may serve reads. */
+  /** Ends the leader lease, so that this node no longer serves reads. */
   stop(): void {
     this.sent = never;
   }

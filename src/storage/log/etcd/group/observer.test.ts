@@ -1,5 +1,5 @@
 // Goal: a node on a slow link gets a view of its group, however long the log is.
-// Method: a channel whose long answers time out.
+// Method: a channel on which large responses time out.
 import { expect, test } from "vitest";
 import { Signal } from "../../../../base/signal.ts";
 import { GrpcError, grpcStatus } from "../../../../platform/net/grpc.ts";

@@ -1,7 +1,7 @@
 /**
- * Keeps this node's view of the group up to date: reads everything in one transaction, then watches
- * from the next revision. Hazard: a watch can end, fall silent or lose events without an error. The
- * node's own renewals cause events all the time, so a silent watch is broken.
+ * Keeps this node's view of the group up to date by reading everything in one transaction and then
+ * watching from the next revision. Hazard: a watch can end, fall silent or lose events without an
+ * error. The node's own renewals cause events all the time, so a silent watch must be broken.
  * @module
  */
 import type { Clock, Scheduler } from "../../../../base/ports.ts";
@@ -22,7 +22,7 @@ import type { LogTail } from "./tail.ts";
 import type { GroupView } from "./view.ts";
 
 export interface ObserverDeps {
-  /** For reads, and for the watch. */
+  /** Used for reads and for the watch. */
   readonly channels: { readonly control: EtcdChannel; readonly watch: EtcdChannel };
   readonly keys: GroupKeys;
   readonly view: GroupView;
@@ -38,7 +38,7 @@ export interface ObserverDeps {
 
 const timeoutMs = 1500;
 const retryMs = 30;
-/** Number of keys in one read of the log's end. A retry takes few, because the link may be slow. */
+/** Number of keys per read of the log's tail. A retry reads fewer, because the link may be slow. */
 const pageKeys = { first: 1000, retry: 32 } as const;
 /** More entries than can be in flight, so the log has no gap this far before its newest entry. */
 const gapMax = 16;
@@ -49,7 +49,7 @@ export class Observer {
   private next: Promise<void> | null = null;
   private endWatch: () => void = () => {};
   private heardMs = 0;
-  /** When the log had no gap. */
+  /** The last time at which the log had no gap. */
   private completeMs = 0;
   private reading = false;
   private stopped = false;
@@ -59,8 +59,8 @@ export class Observer {
   }
 
   /**
-   * Reads everything again, and begins a new watch. Resolves after a read that began after the
-   * call, or after `stop`.
+   * Rereads everything and starts a new watch. Resolves after a read that started after the call,
+   * or after `stop`.
    */
   refresh(): Promise<void> {
     this.next ??= this.running.then(() => {
@@ -71,7 +71,7 @@ export class Observer {
     return this.next;
   }
 
-  /** Call it regularly: replaces a watch that has fallen silent or has lost an entry. */
+  /** Replaces a watch that has gone silent or lost an entry. Must be called regularly. */
   check(): void {
     const { clock, channels, tail, validMs } = this.deps;
     const nowMs = clock.monotonicMs();
@@ -122,7 +122,7 @@ export class Observer {
       ];
       const result = await readGroup(channels.control, keys, operations, timeoutMs);
       const [oldest, , end] = result.ranges.slice(4) as [RangeResult, RangeResult, RangeResult];
-      // The log ends before `from` now. Without a second read, it would look empty.
+      // The log now ends before `from`. Without a second read, it would appear empty.
       if (end.found.length === 0 && from > 1 && oldest.found.length > 0) {
         from = 1;
         continue;
@@ -132,10 +132,10 @@ export class Observer {
         if (tail.last !== last && !tail.owned) return this.read(limit);
         return this.loaded(result);
       }
-      // This node is far behind. The number of entries tells where the log ends.
+      // This node is far behind, so use the number of entries to find where the log ends.
       const first = indexIn((oldest.found[0] ?? end.found[0]).key);
       const nearEnd = Math.max(first, first + oldest.count - gapMax);
-      // Somebody has put more than a page of entries behind a gap. The next leader deletes them.
+      // More than a page of entries has been written after a gap. The next leader deletes them.
       if (nearEnd === from) return this.loaded(result);
       from = nearEnd;
     }

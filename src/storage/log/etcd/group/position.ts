@@ -1,6 +1,7 @@
 /**
  * Compares the entries that a node holds with the log in etcd. Hazard: a node that does not hold
- * the log's whole past must never lead, because it would delete or repeat entries.
+ * the log's entire history must never become the leader, because it would delete or duplicate
+ * entries.
  * @module
  */
 import type { EtcdChannel } from "../client/channel.ts";
@@ -8,7 +9,7 @@ import type { RangeResult } from "../client/responses.ts";
 import { type GroupKeys, indexIn } from "../format/keys.ts";
 import { readGroup } from "./read.ts";
 
-/** The newest entry that the caller has taken over, with all before it. */
+/** The newest entry that the caller has received, along with all earlier ones. */
 export interface Held {
   /** 0 if there is none. */
   readonly index: number;

@@ -1,6 +1,6 @@
 /**
- * Reads ranges of a group's keys. Hazard: somebody else may have put keys with other names into
- * these ranges. They would be taken for entries or liveness records, or fill a page. So a node
+ * Reads ranges of a group's keys. Hazard: another etcd client may have put unrelated keys into
+ * these ranges. They could be mistaken for entries or liveness records, or fill a page, so the node
  * deletes them.
  * @module
  */
@@ -9,10 +9,10 @@ import type { Operation } from "../client/requests.ts";
 import type { TransactionResult } from "../client/responses.ts";
 import type { GroupKeys } from "../format/keys.ts";
 
-/** Fewer than etcd takes in one transaction by default. */
+/** Below etcd's default limit for operations per transaction. */
 const deletionsMax = 100;
 
-/** Runs the reads in one transaction. Its result has no stray key. @throws GrpcError. */
+/** Runs the reads in one transaction. The result contains no stray keys. @throws GrpcError. */
 export async function readGroup(
   channel: EtcdChannel,
   keys: GroupKeys,

@@ -1,5 +1,5 @@
 // Goal: the log ends before the first gap, whatever the order in which entries become known.
-// Method: compare with a set of indexes, for random orders; then each kind of change alone.
+// Method: compare with a set of indexes, for random orders; then each kind of change separately.
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { type KnownEntry, LogTail } from "./tail.ts";

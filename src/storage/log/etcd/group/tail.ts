@@ -1,7 +1,7 @@
 /**
  * Tracks where the group's log in etcd begins and ends. Several appends are in flight at once, and
- * etcd may commit a later one first. So the log ends before the first gap: an entry behind it was
- * not acknowledged, and the next leader may delete it.
+ * etcd may commit a later one first. The log therefore ends before the first gap: an entry after it
+ * was not acknowledged, and the next leader may delete it.
  * @module
  */
 
@@ -17,7 +17,7 @@ export interface KnownEntry extends EntryKey {
   readonly value: Buffer | null;
 }
 
-/** Values of entries that nobody has read yet are kept up to this size. */
+/** Maximum total size of the values that are cached for entries not yet read. */
 const keptBytesMax = 32 << 20;
 
 export class LogTail {
@@ -30,23 +30,23 @@ export class LogTail {
   held: EntryKey = { index: 0, revision: 0 };
   /** Changes if the log may no longer continue the entries that this node has seen. */
   generation = 0;
-  /** While this node leads, only its own appends move the end. */
+  /** While this node is the leader, only its own appends advance the end of the log. */
   owned = false;
-  /** Entries behind a gap. */
+  /** Entries after a gap. */
   private readonly ahead = new Map<number, KnownEntry>();
-  /** Entries up to `last` that came with the watch, in order. */
+  /** Entries up to `last` that the watch delivered, in order. */
   private readonly unread = new Map<number, KnownEntry>();
   private keptBytes = 0;
 
-  /** True if there are entries behind a gap. */
+  /** True if there are entries after a gap. */
   get hasGap(): boolean {
     return this.ahead.size > 0;
   }
 
   /**
-   * Takes over the result of a read.
+   * Applies the result of a read.
    * @param first - The oldest entry; 0 if the log is empty.
-   * @param end - All entries from a certain one on, which is not behind a gap.
+   * @param end - The tail of the log, starting at an entry that is not after a gap.
    * @param continues - True if the entry at `last` is still the same.
    */
   load(first: number, end: readonly EntryKey[], continues: boolean): void {
@@ -67,8 +67,8 @@ export class LogTail {
   }
 
   /**
-   * A new entry.
-   * @returns false if the index was taken: somebody has replaced the log.
+   * Adds a new entry.
+   * @returns false if the index was already in use, which means that the log was replaced.
    */
   added(entry: KnownEntry): boolean {
     if (this.owned) return true;
@@ -78,20 +78,23 @@ export class LogTail {
     return true;
   }
 
-  /** @returns false if it was the newest entry, which truncation keeps: the log was replaced. */
+  /**
+   * @returns false if it was the newest entry, which truncation always keeps, so the log must have
+   *   been replaced.
+   */
   removed(index: number): boolean {
     if (index > this.last) this.ahead.delete(index);
     else this.first = Math.max(this.first, index + 1);
     return index !== this.last || this.owned;
   }
 
-  /** A term began at this revision: its leader deletes older entries behind a gap. */
+  /** A term started at this revision, and its leader deletes older entries that follow a gap. */
   termBegan(revision: number): void {
     for (const { index, revision: written } of this.ahead.values())
       if (written < revision) this.ahead.delete(index);
   }
 
-  /** An append of this node was acknowledged. */
+  /** Records that one of this node's appends was acknowledged. */
   acknowledged(index: number, revision: number): void {
     this.last = index;
     this.lastRevision = revision;
@@ -112,7 +115,7 @@ export class LogTail {
     }
   }
 
-  /** Returns an entry that came with the watch, and forgets it and all earlier ones. */
+  /** Returns an entry that the watch delivered, and evicts it along with all earlier ones. */
   take(index: number): KnownEntry | null {
     const found = this.unread.get(index) ?? null;
     for (const entry of this.unread.values()) {

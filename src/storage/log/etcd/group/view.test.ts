@@ -1,5 +1,5 @@
-// Goal: a new leader's clock begins above every time that an earlier leader used, and no higher.
-// Method: the changes of keys that a follower sees.
+// Goal: a new leader's clock starts above every time that an earlier leader used, and no higher.
+// Method: the key changes that a follower sees.
 
 import { expect, test } from "vitest";
 import { systemClock } from "../../../../platform/process/clock.ts";

@@ -1,9 +1,8 @@
 /**
- * Remembers the leader and the members of the group, as this node has seen them in etcd. The
- * silence of a member begins when this node last saw a change of the member's key. This node
- * measures it on its own monotonic clock. Hazard: anybody may have written these keys. Only a
- * liveness record with a valid MAC is a member. Takeovers use all liveness records, so that they
- * never wait for a key.
+ * Tracks the group's leader and members as this node has observed them in etcd. A member's silence
+ * is measured on this node's monotonic clock, from the last time that it saw the member's key
+ * change. Hazard: these keys are untrusted, so only a liveness record with a valid MAC counts as a
+ * member. Takeovers consider all liveness records, so that they never have to wait for a peer key.
  * @module
  */
 import type { LogIndex } from "../../../../base/brand.ts";
@@ -17,7 +16,7 @@ import { checkLiveness, decodeLiveness, type LivenessRecord } from "../format/li
 export interface SeenLiveness extends LivenessRecord {
   readonly createRevision: number;
   readonly modRevision: number;
-  /** Revision of the last renewal or busy sign. */
+  /** Revision of the last renewal or busy signal. */
   readonly signRevision: number;
   /** When this node saw that revision, on its monotonic clock. */
   readonly seenMs: number;
@@ -27,39 +26,44 @@ export interface SeenLiveness extends LivenessRecord {
   readonly provedMs: number;
 }
 
-/** A liveness record is silent after this many times the period for which a renewal is valid. */
+/** A liveness record is considered silent after this multiple of the lease duration. */
 export const silenceFactor = 1.1;
 
-/** No liveness record raises the clock of this node further above its wall clock. */
+/** The furthest that a liveness record can push this node's clock ahead of its wall clock. */
 export const clockAheadMsMax = 300_000;
-/** The nodes learn of a new peer key at different times. A member has this long, plus `validMs`. */
+/**
+ * Nodes learn about a new peer key at different times, so a member has a grace period of this long,
+ * plus `validMs`.
+ */
 const rotationMs = 3000;
 
 export class GroupView {
-  /** The `leader` key. Its revision is the term. The incarnation is empty if nobody leads. */
+  /** The `leader` key. Its revision is the term. The incarnation is empty if there is no leader. */
   leader = { incarnation: "", revision: 0 };
-  /** True if a node found that the log had lost entries. Nobody may lead. */
+  /** True if a node has found that the log lost entries. No node may lead. */
   lost = false;
   /** By incarnation. */
   readonly livenessRecords = new Map<string, SeenLiveness>();
-  /** Index up to which the store of an incarnation is durable; -1 while its node waits. */
+  /** Index up to which the store of an incarnation is durable; -1 while its node is waiting. */
   readonly synced = new Map<string, number>();
-  /** The greatest clock in another liveness record, or that an earlier leader may have used. */
+  /** The latest time in another node's liveness record, or that an earlier leader may have used. */
   private clockMs = 0;
-  /** The liveness record that the `leader` key named last, and the upper limit of its clock. */
+  /**
+   * The liveness record that the `leader` key last referred to, and the upper limit of its clock.
+   */
   private named = { incarnation: "", ceilingMs: 0 };
   private readonly keys: LivenessKeys | null;
   private readonly clock: Clock;
   private readonly self: { readonly incarnation: string };
 
-  /** @param keys - Null: every readable liveness record is a member. */
+  /** @param keys - If null, every readable liveness record counts as a member. */
   constructor(clock: Clock, self: { readonly incarnation: string }, keys: LivenessKeys | null) {
     this.keys = keys;
     this.clock = clock;
     this.self = self;
   }
 
-  /** Replaces everything by the result of a read. */
+  /** Replaces everything with the result of a read. */
   load(found: {
     leader: KeyValue | undefined;
     lost: KeyValue | undefined;
@@ -80,7 +84,7 @@ export class GroupView {
     this.leader = leaderIn(entry);
     const { incarnation, revision } = this.leader;
     if (incarnation === this.named.incarnation) return;
-    // A leader that resigns puts the last clock that it used into its liveness record.
+    // A resigning leader writes the last time that it used into its liveness record.
     const hasTold =
       (this.livenessRecords.get(this.named.incarnation)?.modRevision ?? -1) >= revision;
     if (!hasTold) this.clockMs = Math.max(this.clockMs, this.named.ceilingMs);
@@ -93,7 +97,7 @@ export class GroupView {
     const incarnation = nameIn(key);
     const before = this.livenessRecords.get(incarnation);
     const isKnown = before?.modRevision === modRevision;
-    // This node may have got the key of a known liveness record in the meantime.
+    // This node may have received the key for a known liveness record in the meantime.
     if (isKnown && before.isMember) return;
     const record = decodeLiveness(value);
     const seenMs = isKnown ? before.seenMs : this.clock.monotonicMs();
@@ -131,8 +135,8 @@ export class GroupView {
   }
 
   /**
-   * No clock of another leader was above this, in milliseconds since 1970, unless it was more than
-   * `clockAheadMsMax` ahead of this node's.
+   * An upper bound for every other leader's clock, in milliseconds since 1970, unless that clock
+   * was more than `clockAheadMsMax` ahead of this node's.
    */
   get newestClockMs(): number {
     const newestMs = Math.max(this.clockMs, this.named.ceilingMs);

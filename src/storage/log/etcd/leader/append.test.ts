@@ -1,5 +1,5 @@
-// Goal: an append whose answer is lost is neither repeated nor taken for a refusal.
-// Method: a channel that executes transactions on a map, and loses the answer of one.
+// Goal: an append whose response is lost is neither duplicated nor mistaken for a refusal.
+// Method: a channel that executes transactions on a map, and loses one response.
 import { expect, test } from "vitest";
 import { GrpcError } from "../../../../platform/net/grpc.ts";
 import { systemClock } from "../../../../platform/process/clock.ts";

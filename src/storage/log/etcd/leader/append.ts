@@ -1,8 +1,9 @@
 /**
- * Appends entries. Each one is a transaction that names the term, the newest acknowledged entry and
- * the new key, so that a late copy of it never has an effect. Up to four are in flight. They are
- * acknowledged in the order of their indexes, because etcd may commit a later one first. An entry
- * without an answer is sent again through another member until its outcome is known.
+ * Appends entries. Each append is a transaction that is conditional on the term, the newest
+ * acknowledged entry and the new key, so a delayed duplicate never has any effect. Up to four
+ * appends are in flight. They are acknowledged in index order, although etcd may commit a later one
+ * first. If there is no response, the entry is resent through another member until its outcome is
+ * known.
  * @module
  */
 import type { LogIndex } from "../../../../base/brand.ts";
@@ -63,7 +64,7 @@ export class Appender {
   private queue = new Queue<PendingEntry>();
   /** The entries of `queue` that are not confirmed, by index. */
   private readonly pending = new Map<number, PendingEntry>();
-  /** Size of all entries that were acknowledged to this node. */
+  /** Total size of the entries that etcd has acknowledged to this node. */
   appendedBytes = 0;
   private pendingBytes = 0;
   private lastIndex = 0;
@@ -106,20 +107,20 @@ export class Appender {
     if (bytes === 0 || bytes > entryBytesMax)
       return new StrongroomError("LOG_ENTRY_SIZE", `${bytes} bytes; the limit is ${entryBytesMax}`);
     if (this.pendingBytes > 0 && this.pendingBytes + bytes > pendingBytesMax)
-      return new StrongroomError("LOG_BUSY", `${this.pendingBytes} bytes are waiting`);
+      return new StrongroomError("LOG_BUSY", `${this.pendingBytes} bytes are pending`);
     return null;
   }
 
-  /** Index of the oldest entry whose outcome is open; 0 if there is none. */
+  /** Index of the oldest entry whose outcome is unknown; 0 if there is none. */
   get oldest(): number {
     return this.queue.first?.index ?? 0;
   }
 
-  /** Sends as many entries as allowed. Call it also when `inFlightMax` has grown. */
+  /** Sends as many entries as allowed. Must also be called when `inFlightMax` increases. */
   pump(): void {
     const { tail, inFlightMax } = this.deps;
-    // No other entry may be in flight before the log has one, because there is nothing to name.
-    // On a slow link, entries would delay each other.
+    // Only one entry may be in flight while the log is empty, because there is no entry to compare
+    // against. On a slow link, entries would delay each other.
     const upTo = tail.last + (tail.last === 0 || this.timeout.doublings > 1 ? 1 : inFlightMax());
     for (let index = tail.last + 1; index <= upTo; index++) {
       const entry = this.pending.get(index);
@@ -151,7 +152,7 @@ export class Appender {
     }
   }
 
-  /** All entries in flight share the link, so all count for the time-out. */
+  /** All entries in flight share the link, so they all count toward the timeout. */
   private readonly transact = async (transaction: EtcdTransaction): Promise<TransactionResult> => {
     const { channel, clock } = this.deps;
     const { timeout, pendingBytes } = this;
@@ -180,7 +181,7 @@ export class Appender {
       const place = { transact, keys, index, term, partBytesMax: limits.partBytesMax };
       const list = await writeParts(value, place, () => this.conditions(index), entry);
       if (list === null) {
-        // An earlier attempt without an answer may have completed the entry.
+        // An earlier attempt whose response was lost may have completed the entry.
         const read = await transact({ success: failure });
         return { ...read, succeeded: false };
       }
@@ -202,9 +203,9 @@ export class Appender {
   }
 
   /**
-   * Another node leads, or has truncated entries that were not acknowledged to this one, or the log
-   * was restored, or somebody else has written the entry's key. In each case this node must read
-   * the log before it does anything else.
+   * Another node has become the leader or has truncated entries that were not acknowledged to this
+   * node, the log was restored, or another client has written the entry's key. In each case this
+   * node must read the log before it does anything else.
    */
   private async standDown(result: TransactionResult, term: number): Promise<void> {
     const { leadership } = this.deps;
@@ -236,15 +237,15 @@ export class Appender {
     for (const wake of this.waiting.splice(0)) wake();
   }
 
-  /** Resolves when the outcome of all entries is known, or nobody waits for it any more. */
+  /** Resolves when the outcome of every entry is known or is no longer awaited. */
   finished(): Promise<void> {
     if (this.queue.length === 0) return Promise.resolve();
     return new Promise((resolve) => this.waiting.push(resolve));
   }
 
-  /** Forgets all entries. Their outcome is open. */
+  /** Abandons all entries, leaving their outcome unknown. */
   abandon(): void {
-    // Their requests would still take the link.
+    // Their requests would otherwise still occupy the link.
     if (this.pending.size > 0) this.deps.channel.moveOn();
     this.queue = new Queue();
     this.pending.clear();
@@ -260,8 +261,8 @@ export class Appender {
 }
 
 /**
- * The revision that wrote the entry, maybe in an earlier attempt; 0 if it was refused. Somebody
- * else may have written the key, so only the value shows that it is this entry.
+ * The revision that wrote the entry, possibly in an earlier attempt; 0 if it was refused. Another
+ * client may have written the key, so only the value proves that it is this entry.
  */
 function revisionOf(result: TransactionResult, term: number, { written }: PendingEntry): number {
   if (result.succeeded) return result.revision;

@@ -1,7 +1,6 @@
 /**
- * Confirms that this node leads, for reads outside the period of a renewal. The transaction also
- * reads the `leader` key: without a read, a member of etcd that is cut off from the others would
- * answer from old data.
+ * Confirms that this node is the leader, for reads outside the leader lease. The transaction also
+ * reads the `leader` key, because otherwise a partitioned etcd member would answer from stale data.
  * @module
  */
 import { StrongroomError } from "../../../../base/errors.ts";
@@ -22,13 +21,13 @@ export interface BarrierDeps {
 
 const timeoutMs = 1000;
 const retryMs = 30;
-/** A client gets an error if etcd does not answer for this long. */
+/** A client receives an error if etcd does not respond within this time. */
 const retryDeadlineMs = 5000;
 
 export class Barrier {
   private readonly deps: BarrierDeps;
   private running: Promise<void> = Promise.resolve();
-  /** Not sent yet, so it also serves reads that arrive now. */
+  /** The next barrier has not been sent yet, so it also covers reads that arrive now. */
   private next: Promise<void> | null = null;
 
   constructor(deps: BarrierDeps) {

@@ -1,7 +1,7 @@
 /**
  * Deletes the end of a log that no node can apply. See `ClusterLog.discard`. Hazard: another node
- * may have continued the log meanwhile. So the transaction names the present term and the revision
- * of the last entry that this node has read.
+ * may have extended the log in the meantime, so the transaction is conditional on the current term
+ * and on the revision of the last entry that this node read.
  * @module
  */
 import { StrongroomError } from "../../../../base/errors.ts";
@@ -37,7 +37,7 @@ export async function discardFrom(
   ];
   const success: Operation[] = [
     { kind: "delete", ...keys.entriesFrom(index) },
-    // A new revision: candidates must compare their position with the log again.
+    // Create a new revision, so that candidates compare their position with the log again.
     { kind: "put", key: keys.leader, value: Buffer.alloc(0) },
   ];
   const liveness = view.livenessRecords.get(incarnation);

@@ -1,5 +1,5 @@
-// Goal: a node that resigns never keeps the leadership, also if etcd does not answer at first. A
-// candidate that loses does not move its clock.
+// Goal: a node that resigns never keeps the leadership, even if etcd does not respond at first. A
+// candidate that loses does not advance its clock.
 // Method: channels that the test controls.
 
 import { expect, test } from "vitest";

@@ -1,7 +1,8 @@
 /**
- * Takes and gives up the leadership of a group. Hazards: a leader that does not hold every
+ * Acquires and releases the leadership of a group. Hazards: a leader that does not hold every
  * acknowledged entry, two leaders that serve reads at the same time, and an old transaction that
- * arrives late. Every transaction therefore names the revisions on which its decision rests.
+ * arrives late. Every transaction is therefore conditional on the revisions that its decision was
+ * based on.
  * @module
  */
 
@@ -35,42 +36,52 @@ export interface LeadershipDeps {
 
 const timeoutMs = 1000;
 const retryMs = 50;
-/** A leader that resigns tries for this long to tell etcd. */
+/** How long a resigning leader keeps trying to notify etcd. */
 const retryDeadlineMs = 3000;
-/** Candidates wait up to this part of `validMs` longer, so that they rarely collide. */
+/**
+ * Candidates wait an additional random delay of up to this fraction of `validMs`, so that they
+ * rarely collide.
+ */
 const jitterShareMax = 0.03;
 /**
- * In the `leader` key, this precedes the incarnation that should lead next. The key then names no
- * liveness record, so any node may take over. The others wait for a part of `validMs` first.
+ * In the `leader` key, this precedes the incarnation that should lead next. The key then refers to
+ * no liveness record, so any node may take over, but the others first wait for a fraction of
+ * `validMs`.
  */
 const successorMark = ">";
 const successorShare = 0.25;
 /**
- * A node that would refuse writes waits this multiple of `validMs` longer than the others. That is
- * more than the rest of a leader that has resigned.
+ * A node that would refuse writes waits this multiple of `validMs` longer than the others. This
+ * exceeds the time that a leader sits out after resigning.
  */
 const deferralShare = 1.5;
 
 export class EtcdLeader {
-  /** Revision of the `leader` key from a complete takeover until the node is deposed; else 0. */
+  /**
+   * Revision of the `leader` key from the completion of a takeover until the node is deposed;
+   * otherwise 0.
+   */
   term = 0;
   /** True while this node may append. */
   leads = false;
-  /** True while this node gives up its leadership. It serves no reads then. */
+  /** True while this node is resigning, during which it serves no reads. */
   resigning = false;
-  /** Called when a term of this node ends, for whatever reason. */
+  /** Called when this node's term ends, for whatever reason. */
   onDeposed: () => void = () => {};
   /** True while this node should let the others take over first. */
   defers: () => boolean = () => false;
   private readonly deps: LeadershipDeps;
-  /** Since when this node could replace the leader of a revision; null: it cannot. */
+  /**
+   * The time since which this node has been able to replace the leader of a revision; null if it
+   * cannot.
+   */
   private vacancy: { readonly revision: number; readonly sinceMs: number } | null = null;
   private endedTerm = 0;
   private restsUntilMs = Number.NEGATIVE_INFINITY;
   private jitterMs = 0;
   /** The last revision of the `leader` key that `check` has seen, and when. */
   private seen = { revision: 0, atMs: 0 };
-  /** True while `takeOver` runs. */
+  /** True while `takeOver` is running. */
   private trying = false;
   private stopped = false;
 
@@ -78,7 +89,7 @@ export class EtcdLeader {
     this.deps = deps;
   }
 
-  /** Holds while this node leads the term. */
+  /** A comparison that succeeds while this node is the leader for the term. */
   get mine(): Comparison {
     return this.isTerm(this.term);
   }
@@ -102,12 +113,13 @@ export class EtcdLeader {
     return this.defers() ? Math.max(0, this.vacancy.sinceMs + deferralShare * validMs - nowMs) : 0;
   }
 
-  /** Milliseconds until a healthy node in the place of this one could try to take over. */
+  /** Milliseconds until this node could try to take over if it were healthy. */
   get vacantInMs(): number {
     const { view, heartbeat, clock } = this.deps;
     const { incarnation } = view.leader;
     if (view.lost || heartbeat.createRevision === 0) return Number.POSITIVE_INFINITY;
-    // The answer to an earlier attempt was lost, or this node could not tell that it resigned.
+    // The response to an earlier attempt was lost, or this node was unable to announce its
+    // resignation.
     const own = incarnation === heartbeat.incarnation;
     const liveness = own ? undefined : view.livenessRecords.get(incarnation);
     const silentMs =
@@ -122,7 +134,7 @@ export class EtcdLeader {
   }
 
   /**
-   * Tries to take over. Call it when `waitMs` is 0.
+   * Tries to take over. Call when `waitMs` is 0.
    * @param held - The caller's newest entry.
    * @returns true if it succeeded. `last` of the tail is then final, and `begin` must follow.
    */
@@ -149,10 +161,11 @@ export class EtcdLeader {
     const { channel, keys, view, heartbeat } = this.deps;
     const { incarnation, revision } = view.leader;
     const liveness = view.livenessRecords.get(incarnation);
-    // Another node may take over during the wait. Its limit would put this clock seconds ahead.
+    // Another node may take over during the wait. Its clock limit would push this node's clock
+    // seconds ahead.
     const { newestClockMs } = view;
     if (!(await this.continues(held))) return 0;
-    // Before the transaction, because a renewal may follow it before its answer is here.
+    // Do this before the transaction, because a renewal may be sent before its response arrives.
     heartbeat.raiseClock(newestClockMs);
     const { sent, put } = heartbeat.prepare();
     const compare: Comparison[] = [
@@ -201,8 +214,8 @@ export class EtcdLeader {
 
   /**
    * Deletes entries that were never acknowledged. Nothing may be appended before this is confirmed:
-   * a late copy of the deletion must find only entries of the new term, or none.
-   * @returns false if the term has ended, or somebody else has written an entry in it.
+   * a delayed duplicate of the deletion must find only entries of the new term, or none.
+   * @returns false if the term has ended, or another client has written an entry in it.
    */
   private async deleteBehindGap(term: number): Promise<boolean> {
     const { channel, keys, tail } = this.deps;
@@ -218,7 +231,7 @@ export class EtcdLeader {
     return succeeded;
   }
 
-  /** Begins to lead, after the caller has received every entry of the log. */
+  /** Starts leading, after the caller has received every entry of the log. */
   begin(): void {
     const { tail, observer, changed } = this.deps;
     assert(this.term !== 0, "begin without a term");
@@ -229,12 +242,12 @@ export class EtcdLeader {
     changed.notify();
   }
 
-  /** Call it whenever the `leader` key or the `lost` key may have changed. */
+  /** Must be called whenever the `leader` key or the `lost` key may have changed. */
   check(): void {
     const { view, heartbeat, clock } = this.deps;
     const { incarnation, revision } = view.leader;
     if (revision !== this.seen.revision) this.seen = { revision, atMs: clock.monotonicMs() };
-    // A restored etcd counts revisions from an older one on, so the same number may return.
+    // A restored etcd resumes counting from an older revision, so the same number may occur again.
     const same = revision === this.term && incarnation === heartbeat.incarnation;
     if (this.term !== 0 && (!same || view.lost)) this.depose();
   }
@@ -253,8 +266,9 @@ export class EtcdLeader {
   }
 
   /**
-   * Lets another node lead. This one is no candidate for a while.
-   * @param finished - Resolves when the appends in progress have ended. They get a few seconds.
+   * Lets another node become the leader. This node does not stand for election for a while.
+   * @param finished - Resolves when the appends in progress have finished. They are given a few
+   *   seconds.
    * @param successor - Incarnation of the node that should lead.
    * @param usedMs - The latest time that this node has used. Default: its ceiling.
    */
@@ -272,9 +286,9 @@ export class EtcdLeader {
   }
 
   /**
-   * Gives the term back. Tries until the outcome is known, or until `stop`. Hazard: a node that has
-   * halted renews its liveness record, so nobody else could lead while the key names it. Once the
-   * liveness record is deleted, any node may take over.
+   * Relinquishes the term, retrying until the outcome is known or `stop` is called. Hazard: a
+   * halted node keeps renewing its liveness record, so no other node could lead while the key
+   * refers to it. Once the liveness record is deleted, any node may take over.
    */
   private async empty(term: number, successor?: string): Promise<void> {
     const { channel, keys, view, heartbeat, scheduler } = this.deps;
@@ -284,7 +298,7 @@ export class EtcdLeader {
       try {
         const compare = [this.isTerm(term), heartbeat.exists];
         const own = heartbeat.incarnation;
-        // The renewal tells the next leader where the clock of this term ended.
+        // The renewal tells the next leader the last time that was used in this term.
         const renewal = heartbeat.prepare();
         const { succeeded, revision } = await channel.transact(
           { compare, success: [renewal.put, put] },
@@ -300,7 +314,7 @@ export class EtcdLeader {
     }
   }
 
-  /** Resolves with the end of the log once another term follows the last one of this node. */
+  /** Resolves with the end of the log once a new term has followed this node's last one. */
   async settled(): Promise<number> {
     const { observer, view, tail, changed } = this.deps;
     while (!this.stopped) {

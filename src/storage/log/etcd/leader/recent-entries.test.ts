@@ -1,5 +1,5 @@
-// Goal: a node that was away for a short time finds the entries that it missed.
-// Method: samples of a log that grows, with an entry of 10 bytes a second.
+// Goal: a node that was briefly offline finds the entries that it missed.
+// Method: samples of a log that grows by one 10-byte entry per second.
 import { expect, test } from "vitest";
 import { RecentEntries } from "./recent-entries.ts";
 

@@ -1,6 +1,6 @@
 /**
- * Remembers which entries are recent. They stay in the log although all live nodes have them, so
- * that a node that was away for a moment can go on without a snapshot.
+ * Tracks which entries are recent. They are retained even when all live nodes have them, so that a
+ * node that was briefly offline can catch up without a snapshot.
  * @module
  */
 
@@ -24,7 +24,7 @@ export class RecentEntries {
   }
 
   /**
-   * Call it about once a second.
+   * Call about once a second.
    * @returns the newest entry that is not recent; 0 if there is none.
    */
   note(now: Sample): number {
@@ -36,7 +36,7 @@ export class RecentEntries {
     return last < 0 ? 0 : this.samples[0].index;
   }
 
-  /** Another leader may have appended entries: all of them count as recent. */
+  /** Another leader may have appended entries, so all of them count as recent. */
   reset(): void {
     this.samples = [];
   }

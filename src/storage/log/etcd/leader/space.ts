@@ -1,7 +1,8 @@
 /**
- * Keeps etcd below its quota. A full etcd refuses every write, also renewals and takeovers, so the
- * writes of clients stop long before. Appends never stop: a node that returns needs an entry to
- * register, and only then can the leader delete entries. docs/operations/etcd.md.
+ * Keeps etcd below its quota. A full etcd refuses every write, including renewals and takeovers, so
+ * client writes are stopped well before that point. Appends themselves never stop, because a
+ * returning node needs an entry to register, and only then can the leader delete entries. See
+ * docs/operations/etcd.md.
  * @module
  */
 
@@ -29,7 +30,7 @@ export interface SpaceDeps {
   readonly leadership: EtcdLeader;
   readonly clock: Clock;
   readonly self: { readonly nodeId: string };
-  /** Asks another node for the index up to which its store is durable. Rejects after a while. */
+  /** Asks another node for the index up to which its store is durable. Rejects after a timeout. */
   readonly durable: (member: Member) => Promise<LogIndex>;
   /** Size of all entries that this node has appended. */
   readonly appendedBytes: () => number;
@@ -43,12 +44,15 @@ const timeoutMs = 2000;
 const defragmentEveryMs = 60_000;
 /** The delay between two attempts to free a full etcd. */
 const rescueBackoff = exponentialBackoff(1000, 8000);
-/** etcd answers nothing during a defragmentation, so the pause is also this many times as long. */
+/**
+ * etcd does not respond during a defragmentation, so the delay is at least this multiple of the
+ * last attempt's duration.
+ */
 const rescuePauseFactor = 3;
 
-/** Shares of the quota. */
+/** Fractions of the quota. */
 const pressedShare = 0.25;
-/** A group that cannot delete its entries stops first, so that the other groups go on. */
+/** A group that cannot delete its entries stops first, so that the other groups can continue. */
 const stoppedShare = { stuck: 0.5, others: 0.6 } as const;
 /** No single request may fill etcd beyond this. */
 const filledShareMax = 0.8;
@@ -61,7 +65,7 @@ export class Space implements LogSpace {
   /** True from a renewal that etcd refused for lack of space until one succeeds. */
   isFull = false;
   private readonly deps: SpaceDeps;
-  /** Infinite until etcd has told its status. */
+  /** Infinite until etcd has reported its status. */
   private quotaBytes = Number.POSITIVE_INFINITY;
   /** `appendedBytes` when etcd was asked for `usedBytes`. */
   private checkedBytes = 0;
@@ -93,14 +97,14 @@ export class Space implements LogSpace {
   }
 
   shortage(): StrongroomError {
-    const used = `${Math.round(this.usedShare * 100)} % of its quota are used`;
+    const used = `${Math.round(this.usedShare * 100)} % of its quota is used`;
     if (this.isFull) return new StrongroomError("LOG_ETCD_FULL");
     if (this.obstacle !== null)
       return new StrongroomError("LOG_NOT_TRUNCATED", `${used}, and ${this.obstacle}`);
     return new StrongroomError("LOG_ETCD_SPACE", used);
   }
 
-  /** True if nodes that lag are left behind, because etcd needs the space. */
+  /** True if lagging nodes are left behind because etcd needs the space. */
   get pressed(): boolean {
     return this.usedShare >= pressedShare;
   }
@@ -110,7 +114,7 @@ export class Space implements LogSpace {
     return this.pressed ? inFlight.pressed : inFlight.normal;
   }
 
-  /** Reads how full etcd is. The leader also defragments it if that helps. @throws GrpcError. */
+  /** Reads etcd's space usage. The leader also defragments it if that helps. @throws GrpcError. */
   async check(): Promise<void> {
     const { channel, clock, leadership, appendedBytes, obstacle } = this.deps;
     const checkedBytes = appendedBytes();
@@ -127,15 +131,16 @@ export class Space implements LogSpace {
     await defragment(channel.servers, (member) => hasSlack(member, quota));
   }
 
-  /** Call it after each renewal that etcd has accepted. */
+  /** Call after each renewal that etcd accepts. */
   accepted(): void {
     this.isFull = false;
     this.rescues = { count: 0, nextMs: 0, revision: 0 };
   }
 
   /**
-   * Frees space in a full etcd, whoever led last. Call it regularly while `isFull`. The node with
-   * the lowest id tries first. The others follow, because that node may fail.
+   * Frees space in a full etcd, regardless of which node was the last leader. Call regularly while
+   * `isFull` is true. The node with the lowest id tries first. The others follow, because that node
+   * may fail.
    * @throws GrpcError.
    */
   async rescue(): Promise<void> {
@@ -158,7 +163,7 @@ export class Space implements LogSpace {
   /** Renewals fail in a full etcd, so the nodes ask each other what their stores hold. */
   private async askStores(): Promise<{ nodeId: string; index: number }[]> {
     const { view, heartbeat, self, durable } = this.deps;
-    // The index of a waiting node may stand for other entries.
+    // A waiting node's index may refer to entries of a different history.
     if (heartbeat.waits) return [];
     const others = new Map(view.members.map((member) => [member.nodeId, member]));
     others.delete(self.nodeId);
@@ -184,7 +189,7 @@ export class Space implements LogSpace {
   }
 }
 
-/** True if defragmentation makes a file much smaller that is close to the quota. */
+/** True if a file is close to the quota and defragmentation would shrink it substantially. */
 function hasSlack({ fileBytes, usedBytes }: StatusResult, quota: number): boolean {
   return fileBytes > fileShareMax * quota && usedBytes < fileBytes / 2;
 }

@@ -1,7 +1,7 @@
 /**
- * Decides when a leader with a slow link lets another node lead. Its small renewals may still pass,
- * so nobody would replace it. Hazard: all links may be slow. The leader therefore waits twice as
- * long before each further handover, until some leader has enough time.
+ * Decides when a leader with a slow link lets another node lead. Its small renewals may still get
+ * through, so it would never be replaced. Hazard: all links may be slow. The leader therefore waits
+ * twice as long before each further handover, until some leader has enough time.
  * @module
  */
 import { exponentialBackoff } from "../../../../base/retry.ts";
@@ -19,8 +19,9 @@ export class StallWatch {
   }
 
   /**
-   * Call it regularly.
-   * @param index - The oldest entry without an outcome; 0 if there is none, or no other node runs.
+   * Must be called regularly.
+   * @param index - The oldest entry without an outcome; 0 if there is none, or no other node is
+   *   running.
    * @returns true if the leader should hand over now.
    */
   isDue(index: number, nowMs: number): boolean {

@@ -1,8 +1,8 @@
 /**
- * Deletes entries that enough stores hold, as the leader. Hazard: a node restarts or loses its
- * disk, and its old liveness record still names an index. So only the newest liveness record of a
- * node counts, and only while it is renewed, and its node does not wait. The newest entry always
- * stays: appends name it.
+ * Runs on the leader, and deletes entries that are in enough stores. Hazard: after a node restarts
+ * or loses its disk, its old liveness record still claims an index. Therefore only a node's newest
+ * liveness record counts, and only while it is being renewed and the node is not waiting. The
+ * newest entry is always kept, because appends refer to it.
  * @module
  */
 import type { Clock } from "../../../../base/ports.ts";
@@ -34,25 +34,31 @@ export interface TruncatorDeps {
 const timeoutMs = 2000;
 const compactionTimeoutMs = 10_000;
 /**
- * etcd answers nothing while it compacts up to 1,000 revisions, which takes seconds if they are
- * large entries. So the leader compacts whenever it has appended this much.
+ * etcd does not respond while it compacts a batch of up to 1,000 revisions, which takes seconds for
+ * large entries. The leader therefore compacts whenever it has appended this many bytes.
  */
 const compactionBytes = 16 << 20;
-/** Stores that lack entries and take none for this long do not count as working. */
+/** A store that is behind and makes no progress for this long is considered stalled. */
 const progressMsMax = 5000;
 
 export class Truncator {
   /** See `ReplicatedLog.keep`. */
   keptFrom = Number.POSITIVE_INFINITY;
   private readonly deps: TruncatorDeps;
-  /** Revision at the last compaction. Watches that are not much slower keep what they need. */
+  /**
+   * Revision at the last compaction. Watches that lag only slightly keep the history that they
+   * need.
+   */
   private revision = 0;
   /** `appendedBytes` at that time. */
   private compactedBytes = 0;
   private readonly recent: RecentEntries;
   /** The term to which `recent` belongs. */
   private term = 0;
-  /** The entry that enough stores hold, and since when they lack later ones. */
+  /**
+   * The last entry that is in enough stores, and the time since which later entries have been
+   * missing from them.
+   */
   private progress = { held: 0, sinceMs: 0 };
 
   constructor(deps: TruncatorDeps) {
@@ -60,7 +66,7 @@ export class Truncator {
     this.recent = new RecentEntries(deps.limits.keptMs, deps.limits.keptBytes);
   }
 
-  /** The newest entry that a node may still need which was away for a short time. */
+  /** The newest entry that a briefly offline node may still need. */
   private notRecent(): number {
     const { leadership, tail, clock, appendedBytes } = this.deps;
     if (this.term !== leadership.term) this.recent.reset();
@@ -72,7 +78,7 @@ export class Truncator {
     });
   }
 
-  /** For each node whose store counts, the index up to which it is durable. Descending. */
+  /** For each node whose store counts, its durable index, in descending order. */
   private durable(): number[] {
     const { view, heartbeat, self } = this.deps;
     const newest = new Map<string, { createRevision: number; synced: number }>();
@@ -88,13 +94,13 @@ export class Truncator {
     return held.sort((one, other) => other - one);
   }
 
-  /** The reason why no entries can be deleted; null if there is none. Call it once a second. */
+  /** The reason why no entries can be deleted; null if there is none. Call once a second. */
   obstacle(): string | null {
     const { tail, clock, limits } = this.deps;
     const { storesMin } = limits;
     const durable = this.durable();
     if (durable.length < storesMin)
-      return `only ${durable.length} of the ${storesMin} nodes that must hold an entry run`;
+      return `only ${durable.length} of the ${storesMin} nodes that must hold an entry are running`;
     const held = durable[storesMin - 1];
     const nowMs = clock.monotonicMs();
     if (held !== this.progress.held || held >= tail.last) this.progress = { held, sinceMs: nowMs };
@@ -102,7 +108,7 @@ export class Truncator {
     return `fewer than ${storesMin} nodes have the entries after ${held} in their stores`;
   }
 
-  /** Number of the group's nodes, also those that do not run. @throws GrpcError. */
+  /** Number of nodes in the group, including those that are not running. @throws GrpcError. */
   private async countNodes(): Promise<number> {
     const { channel, keys } = this.deps;
     const get = { kind: "get", ...keys.nodes, limit: 1, keysOnly: true } as const;
@@ -110,10 +116,11 @@ export class Truncator {
   }
 
   /**
-   * Deletes what no live node needs.
-   * @param pressed - etcd runs out of space: nodes that lag are left behind.
-   * @param keepsRecent - False: nodes that are away for a short time are left behind, too. A
-   *   group with fewer nodes than `storesMin` then needs only the stores of all its nodes.
+   * Deletes the entries that no live node needs.
+   * @param pressed - True if etcd is running out of space, in which case lagging nodes are left
+   *   behind.
+   * @param keepsRecent - If false, briefly offline nodes are also left behind. A group with fewer
+   *   nodes than `storesMin` then needs only the stores of all its nodes.
    */
   async run(pressed: boolean, keepsRecent = true): Promise<void> {
     const { channel, keys, tail, leadership, limits } = this.deps;
@@ -148,7 +155,7 @@ export class Truncator {
     }
   }
 
-  /** Deletes the liveness records of processes that have ended. */
+  /** Deletes the liveness records of processes that have exited. */
   async removeSilent(): Promise<void> {
     const { channel, keys, view, heartbeat, leadership } = this.deps;
     for (const [incarnation, liveness] of view.livenessRecords) {
@@ -162,7 +169,7 @@ export class Truncator {
     }
   }
 
-  /** True if a later compaction would stop etcd for too long. */
+  /** True if compacting any later would block etcd for too long. */
   get hasMuchGarbage(): boolean {
     return this.deps.appendedBytes() - this.compactedBytes >= compactionBytes;
   }

@@ -4,8 +4,8 @@
  * is updated and the old files are deleted. A crash at any point leaves either the old segments or
  * the new one.
  *
- * The hazard is a deleted key that comes back. A tombstone therefore stays as long as any listed
- * segment holds an older copy of its key, and copies keep their sequence numbers.
+ * Hazard: a deleted key could reappear. A tombstone is therefore kept as long as any listed segment
+ * holds an older copy of its key, and copies keep their sequence numbers.
  * @module
  */
 import { detachBuffer } from "../../../../base/bytes.ts";
@@ -63,7 +63,7 @@ export interface CompactionPacing {
   /** Bytes copied per step. */
   readonly stepBytes: number;
   readonly stopping: () => boolean;
-  /** Waits long enough to keep the copy rate. */
+  /** Waits as long as necessary to limit the copy rate. */
   readonly throttle: (bytes: number) => Promise<void>;
   /** Excludes a segment that could not be read from compaction. */
   readonly quarantine: (victim: Segment, error: StrongroomError) => void;
@@ -89,8 +89,8 @@ export class Compaction {
   }
 
   /**
-   * @returns `stopped` or `aside` if nothing changed, except that `aside` has quarantined a
-   *   segment.
+   * @returns `stopped` or `aside` if nothing changed, although `aside` means that a segment was
+   *   quarantined.
    * @throws STORE_DISK_FULL, StaleClearSegment (nothing has changed), STORE_WRITE_FAILED.
    */
   async run(victims: readonly Segment[]): Promise<"done" | "stopped" | "aside"> {
@@ -212,7 +212,7 @@ export class Compaction {
     return this.parts.flusher.durable.commitTs;
   }
 
-  /** Appends the live control records. Their numbers follow those of the other records. */
+  /** Appends the live control records. They are numbered after the other records. */
   private addControls(source: Source, copied: number[]): void {
     const { controls } = this.parts.storeState;
     for (const [place, { offset, length, body }] of source.hint.controls.entries()) {

@@ -11,7 +11,7 @@ export interface CompactorOptions {
   readonly bytesPerSecond: number;
   /** Bytes copied per second when re-encrypting segments of inactive keys in the background. */
   readonly backgroundBytesPerSecond: number;
-  /** A segment is due for compaction when this share of its records is dead. */
+  /** A segment is due for compaction when this fraction of its records is dead. */
   readonly deadShareMin: number;
   /**
    * Below this store size in bytes, only segments that are at least 95% dead are compacted. A small
@@ -26,13 +26,16 @@ export interface CompactorOptions {
   readonly alarm: Alarm;
 }
 
-/** Limits of compactions while disk space is scarce. */
+/** Compaction limits while disk space is scarce. */
 export interface DiskShortage {
   /** Replaces `CompactorOptions.deadShareMin` if it is lower. */
   readonly deadShareMin: number;
   /** Bytes that one compaction may write. */
   readonly roomBytes: number;
-  /** True while writers wait for space, or get errors: copy at the highest rate. */
+  /**
+   * True while writers are waiting for space or failing. Compaction then copies at the highest
+   * rate.
+   */
   readonly urgent: boolean;
 }
 

@@ -30,13 +30,15 @@ import { type RewriteProgress, type RewriteRequest, RewriteRequests } from "./re
 const busyShare = 1 / 2;
 const victimsMax = 32;
 const urgencyMax = 8;
-/** A segment with this share of dead records is due even in a small store. */
+/** A segment with this fraction of dead records is compacted even in a small store. */
 const idleShareMin = 0.95;
 /** Merge small segments, which restarts leave behind, once there are this many. */
 const smallMax = 16;
-/** Pause in milliseconds after STORE_DISK_FULL. */
+/** Delay in milliseconds after STORE_DISK_FULL. */
 const fullPauseMs = 200;
-/** Longest single throttle pause in milliseconds. It bounds the time that a stop takes. */
+/**
+ * Maximum length of a single throttling pause, in milliseconds. It bounds how long stopping takes.
+ */
 const pauseMsMax = 50;
 
 /** A compaction to run, and its reason, which determines the copy rate. */
@@ -56,8 +58,8 @@ export class Compactor {
   compactions = 0;
   compactedBytes = 0;
   /**
-   * Called before the first copy from an older key to the active one. Resolves when the store has
-   * all earlier deletions, so that no deleted data reaches the new key.
+   * Called before the first copy from an older key to the active one. Resolves when the store
+   * contains all earlier deletions, so that no deleted data reaches the new key.
    */
   flushDeletions: () => Promise<void> = () => Promise.resolve();
   /** The newest active key for which `flushDeletions` has resolved. */
@@ -70,7 +72,7 @@ export class Compactor {
   private readonly orders = new RewriteRequests();
   /** The running compaction. */
   private current: { readonly work: Work; readonly compaction: Compaction } | null = null;
-  /** The last compaction freed space, so a rewrite request comes next. */
+  /** True if the last compaction freed space, so a rewrite request goes next. */
   private madeRoom = false;
   private readonly expired: ExpiredBytes;
   private readonly aside: Quarantine;
@@ -93,7 +95,7 @@ export class Compactor {
     this.aside = new Quarantine(this.options.alarm);
   }
 
-  /** Frees space more eagerly while there is little. Null: there is enough. */
+  /** Frees space more aggressively while it is scarce. Null means that there is enough. */
   setShortage(shortage: DiskShortage | null): void {
     this.shortage = shortage ?? noShortage;
     if (shortage === null) return;
@@ -142,7 +144,7 @@ export class Compactor {
     return result;
   }
 
-  /** Making room on a full disk does not wait, because a flush may need that room. */
+  /** Freeing space on a full disk does not wait, because a flush may need that space. */
   private awaitsDeletions({ reason, victims }: Work): boolean {
     if (reason === "space" && this.shortage !== noShortage) return false;
     const { keyId } = this.input.keys.active();
@@ -184,7 +186,7 @@ export class Compactor {
       // A withdrawn request also stops a compaction, and other work may be due.
       return outcome !== "stopped" || !this.stopped;
     } catch (error) {
-      // The output was begun unencrypted, and the encryption cutover came first. Try again.
+      // The output was started unencrypted, but the encryption cutover happened first, so retry.
       if (error instanceof StaleClearSegment) return true;
       if (isStrongroomError(error, "STORE_DISK_FULL")) {
         this.wasFull = true;
@@ -207,7 +209,7 @@ export class Compactor {
     return reason === "background" && this.orders.of(keyId)?.paused === true;
   }
 
-  /** Waits long enough to keep the copy rate. The rate may change during the wait. */
+  /** Waits as long as necessary to limit the copy rate, which may change during the wait. */
   private async throttle(work: Work, bytes: number): Promise<void> {
     await this.input.scheduler.yieldNow();
     for (let owed = bytes; owed > 0 && !this.withdrawn(work); ) {
@@ -308,7 +310,7 @@ export class Compactor {
 
   /**
    * Selects segments whose live records fit into one output segment; at least one, unless the disk
-   * has no room for it.
+   * has no space for it.
    */
   private fitting(due: readonly Segment[]): Segment[] {
     const victims: Segment[] = [];
@@ -344,7 +346,7 @@ export class Compactor {
     while (await this.once(pick));
   }
 
-  /** Returns the work left for a key, less the progress of the running compaction. */
+  /** Returns the work left for a key, minus the progress of the running compaction. */
   rewriteProgress(keyId: number): RewriteProgress {
     const progress = { keyId, segmentsLeft: 0, bytesLeft: 0, recordsLeft: 0, corrupted: 0 };
     for (const segment of this.parts.storeState.segments.values()) {
@@ -363,7 +365,7 @@ export class Compactor {
   /**
    * Requests that everything under an inactive key be re-encrypted. Replaces an earlier request for
    * that key. The work continues until nothing is left, and alternates with compactions that free
-   * space. Requests are not durable: the caller repeats them after a restart.
+   * space. Requests are not durable: the caller resubmits them after a restart.
    */
   order(order: RewriteRequest): void {
     this.orders.set(order);
@@ -395,8 +397,9 @@ export class Compactor {
   }
 
   /**
-   * Takes one step to remove the tombstones up to a commit timestamp. With the index key, a
-   * tombstone confirms a guessed name. Call it after a rewrite, when no older copy needs them.
+   * Performs one step toward removing the tombstones up to a commit timestamp. With the index key,
+   * a tombstone would confirm a guessed key name. Call after a rewrite, when no older copy needs
+   * them.
    * @returns the bytes of the closed segments that had such a tombstone before the step.
    * @throws STORE_CLOSED, and the errors of reading a segment.
    */
@@ -432,8 +435,8 @@ export class Compactor {
   }
 
   /**
-   * Compacts every segment that holds an older version of one of these control records, so that no
-   * file contains the old versions any more. Closes the open segment first.
+   * Compacts every segment that holds an older version of one of these control records, so that the
+   * old versions are no longer in any file. Closes the open segment first.
    * @returns Segments that still hold one: quarantined segments, or all if the disk was full.
    */
   async clearControls(rows: readonly ControlName[]): Promise<number[]> {

@@ -1,6 +1,6 @@
 /**
  * Counts the expired bytes of each segment. They are dead, although no write has replaced them. The
- * count is refreshed every 64 flushes, in steps, by the time of the durable commit.
+ * count is refreshed every 64 flushes, incrementally, using the time of the durable commit.
  * @module
  */
 import type { Scheduler } from "../../../../base/ports.ts";
@@ -33,7 +33,7 @@ export class ExpiredBytes {
     this.sinceSweep++;
   }
 
-  /** Counts again if it is due. @param nowMs - Time of the durable commit. */
+  /** Recounts if a refresh is due. @param nowMs - Time of the durable commit. */
   async find(nowMs: number, scheduler: Scheduler, stopping: () => boolean): Promise<void> {
     if (this.index.expiring === 0 || this.sinceSweep < sweepEvery) return;
     this.sinceSweep = 0;

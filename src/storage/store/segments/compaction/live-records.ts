@@ -1,9 +1,9 @@
 /**
  * First step of a compaction: finds the live records of a segment. Commands run at the same time,
- * so a record may die after it was classified. Its copy is then dead, too.
+ * so a record may die after it was classified. Its copy is then dead as well.
  *
- * The hazard is a deleted key that comes back. A tombstone is dead only when no older copy of its
- * key is on disk. An expired record becomes a tombstone while older copies exist.
+ * Hazard: a deleted key could reappear. A tombstone is dead only when no older copy of its key is
+ * on disk. An expired record becomes a tombstone while older copies exist.
  * @module
  */
 import { detachBuffer, readSafe64 } from "../../../../base/bytes.ts";
@@ -86,7 +86,7 @@ function classify(
   const offset = entries.readUInt32BE(at + hintOffsetAt);
   if (!index.isAt(source.segment.header.number, offset)) return recordDead;
   if (entries[at] === kindTombstone) return index.droppable ? recordDead : recordLive;
-  // Only the state machine deletes these, because their pages must go, too.
+  // Only the state machine deletes these, because their pages must be deleted as well.
   if (index.isCollection) return recordLive;
   const expireAt = readSafe64(entries, at + expireAtAt);
   if (expireAt === 0 || expireAt > durableMs()) return recordLive;

@@ -48,7 +48,7 @@ export class Quarantine {
     }
   }
 
-  /** Retries all unreadable segments at once, because a compaction was requested. */
+  /** Retries all unreadable segments immediately, because a compaction was requested. */
   retry(): void {
     for (const { segment } of this.unread.values()) segment.corruption = null;
   }

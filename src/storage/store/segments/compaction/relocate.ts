@@ -20,7 +20,7 @@ const touched = 64;
 export const recordDead = 0;
 export const recordLive = 1;
 export const recordExpired = 2;
-/** The addon could not decide: `classify` does. */
+/** The addon could not decide, so `classify` does. */
 export const fateUndecided = 3;
 /** Set by the addon after it has updated the slot: the record was removed or relocated. */
 const fateDeadFollowed = 4;

@@ -1,6 +1,6 @@
 /**
  * The compactor's requests to re-encrypt everything under a key. They exist in memory only: the
- * caller makes them durable and repeats them after a restart.
+ * caller makes them durable and resubmits them after a restart.
  * @module
  */
 
@@ -17,7 +17,7 @@ export interface RewriteRequest {
 export interface RewriteProgress {
   readonly keyId: number;
   readonly segmentsLeft: number;
-  /** Bytes of those segments, less those already read by the running compaction. */
+  /** Bytes of those segments, minus those already read by the running compaction. */
   readonly bytesLeft: number;
   readonly recordsLeft: number;
   /** Segments in quarantine because they cannot be read completely (quarantine.ts). */

@@ -1,5 +1,5 @@
 // Goal: the addon indexes a batch of records exactly as JavaScript indexes them one by one.
-// Method: runs of random puts, tombstones and control records. Keys repeat, also within a run, with
+// Method: runs of random puts, tombstones and control records. Keys repeat, even within a run, with
 // and without expiry, between marks and dropped keyspaces.
 
 import fc from "fast-check";

@@ -1,7 +1,7 @@
 /**
  * Adds the records of a durable run to the index. A large index does not fit into the CPU caches,
  * so cache misses dominate the cost. Records are therefore indexed in shard order: by the addon in
- * batches, or one by one after their slots were prefetched together.
+ * batches, or one by one after their slots have been prefetched together.
  * @module
  */
 import type { Scheduler } from "../../../../base/ports.ts";
@@ -14,10 +14,10 @@ import { placeRow } from "../worker/run-progress.ts";
 /** Records indexed per event loop tick: less than 1 ms. */
 const manyRecords = 4096;
 const singleRecords = 512;
-/** Integers of a row of `PlaceMany`. */
+/** Number of integers per row of `PlaceMany`. */
 const row = 5;
 
-/** A run and the places of its records. */
+/** A run and the locations of its records. */
 interface IndexedRun {
   readonly segment: Segment;
   /** The frames of the run, from offset 0. */
@@ -31,7 +31,7 @@ interface IndexedRun {
 
 /**
  * @param buffer - The run's memory after the segment writer has processed it.
- * @param places - Places of the frames, from `RunProgress.places`.
+ * @param places - Locations of the frames, from `RunProgress.places`.
  */
 export async function indexRun(
   storeState: StoreState,
@@ -97,7 +97,7 @@ function placeEach(storeState: StoreState, placing: IndexedRun, from: number, en
   }
 }
 
-/** The writer leaves the frames of a sealed run in its memory as they stand in the segment. */
+/** The writer leaves the frames of a sealed run in memory exactly as they appear in the segment. */
 function bodiesOf(segment: Segment, buffer: Buffer, places: Uint32Array): Uint32Array {
   const bodies = new Uint32Array(places.length / placeRow);
   const sealed = segment.header.keyId !== 0;

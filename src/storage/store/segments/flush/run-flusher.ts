@@ -32,8 +32,8 @@ export interface RunFlusherInput extends StoreKeysAndPaths {
 }
 
 /**
- * A minute of commit times. An attacker with access to the disk can remove commits from the end of
- * the open segment if the manifest does not list them.
+ * One minute, in commit time. An attacker with disk access can remove commits from the end of the
+ * open segment if the manifest does not list them.
  */
 const unlistedMax = 60_000n << 16n;
 
@@ -46,14 +46,17 @@ export class RunFlusher {
   flushedBytes = 0;
   /** Number of records sealed. */
   sealed = 0;
-  /** Set after a failed write: until a restart it is unknown which data is durable. */
+  /** Set after a failed write, because it is then unknown which data is durable until a restart. */
   failure: StrongroomError | null = null;
   private open: Segment | null = null;
   /** Records sealed with the open segment's subkey. */
   private sealsUsed = 0;
-  /** Time of the commit that the manifest knows. */
+  /** Time of the last commit that is recorded in the manifest. */
   private listedTs: bigint;
-  /** A run was begun in the open segment and has not landed: no other run may join it. */
+  /**
+   * True while a run has been started in the open segment but not completed. No other run may be
+   * added then.
+   */
   private spoiled = false;
   private readonly input: RunFlusherInput;
   private readonly storeState: StoreState;
@@ -73,7 +76,7 @@ export class RunFlusher {
     this.durableMac = durable.mac;
   }
 
-  /** @throws STORE_DISK_FULL, or STORE_WRITE_FAILED, which all later calls repeat. */
+  /** @throws STORE_DISK_FULL, or STORE_WRITE_FAILED, which all later calls also throw. */
   async job(job: Job): Promise<Done> {
     if (this.failure !== null) throw this.failure;
     const outcome = await this.input.executor.run(job);
@@ -144,10 +147,10 @@ export class RunFlusher {
 
   /**
    * Handles a failed part of a stream. The records already taken are plaintext again, and the rest
-   * of the run is moved behind them.
+   * of the run is moved to follow them.
    */
   private reopenRun(run: SegmentRun, { failure, handed }: StreamedRun): StrongroomError {
-    assert(failure !== null, "a stream that has failed");
+    assert(failure !== null, "the stream has failed");
     run.buffer.copyWithin(failure.end, handed, run.bytes);
     run.shorten(run.bytes - (handed - failure.end));
     return this.latch(errorOf(failure));
@@ -202,7 +205,7 @@ export class RunFlusher {
       } catch (error) {
         this.storeState.segments.delete(number);
         await this.input.executor.run({ type: "abandon", number });
-        // The failed manifest may be durable or not. Delete the file only after a manifest that
+        // The failed manifest may or may not be durable. Delete the file only after a manifest that
         // lists the segment as retired is durable.
         if (begun || !(await this.leftNothing(segment, error)))
           this.manifestWriter.retired.add(number);
@@ -217,7 +220,10 @@ export class RunFlusher {
     });
   }
 
-  /** Durably removes the file of a segment whose header found no room. Returns true on success. */
+  /**
+   * Durably removes the file of a segment for whose header there was no space. Returns true on
+   * success.
+   */
   private async leftNothing({ path }: Segment, error: unknown): Promise<boolean> {
     if (!isStrongroomError(error, "STORE_DISK_FULL")) return false;
     const { executor, directory } = this.input;
@@ -251,7 +257,10 @@ export class RunFlusher {
     this.open = null;
   }
 
-  /** Closes the open segment. The next run starts a new one under the key active then. */
+  /**
+   * Closes the open segment. The next run starts a new one under the key that is active at that
+   * time.
+   */
   closeOpenSegment(): Promise<void> {
     return this.manifestWriter.exclusive(async () => {
       if (this.failure !== null) throw this.failure;

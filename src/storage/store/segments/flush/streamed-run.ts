@@ -50,7 +50,7 @@ export class StreamedRun {
     this.place.catch(() => {});
   }
 
-  /** Allows the writer to take the records added so far. They must not change any more. */
+  /** Allows the writer to take the records added so far. They must no longer be modified. */
   advance(): void {
     this.ready = this.run.bytes;
     this.feeding ??= this.feed().finally(() => {
@@ -73,7 +73,7 @@ export class StreamedRun {
     if (!outcome.ok) this.failure = outcome;
   }
 
-  /** Hands over no more records. Resolves when the writer has finished the current part. */
+  /** Stops handing over records. Resolves when the writer has finished the current part. */
   async stop(): Promise<void> {
     this.ready = this.handed;
     await this.feeding;

@@ -21,7 +21,7 @@ export const saltBytes = 32;
 
 export interface SegmentHeader {
   readonly number: number;
-  /** 0: the segment is unencrypted. */
+  /** 0 if the segment is unencrypted. */
   readonly keyId: number;
   readonly node16: number;
   /** 0 in an unencrypted segment. */
@@ -67,7 +67,7 @@ export function encodeSegmentHeader(
   return encodeFileHeader(segmentKind, writer.bytes(headerMac(place, header, key)).view());
 }
 
-/** Input for a writer to begin a segment. Can be cloned between threads. */
+/** Input for a writer to start a segment. Can be cloned between threads. */
 export interface SegmentPlan {
   readonly path: string;
   readonly hintPath: string;

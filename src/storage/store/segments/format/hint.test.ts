@@ -1,5 +1,5 @@
 // Goal: hints of segments with many records are identical, whether they come from writing the
-// segment, from reading it at start or from a compaction.
+// segment, from reading it at startup or from a compaction.
 import { expect, test } from "vitest";
 import { MemoryDisk } from "../../../../platform/testing/memory-disk.ts";
 import { commitAt, putText, readText } from "../../suite.ts";

@@ -1,7 +1,7 @@
 /**
  * The hint of a closed segment: every record without its body, sorted by physical key. With a hint,
- * a start does not have to read the segment. A hint that is missing or corrupted is rebuilt from
- * the segment.
+ * the segment need not be read at startup. A hint that is missing or corrupted is rebuilt from the
+ * segment.
  *
  *   magic 8 | version u8 | key_id u32 | number u32 | segment length u64 | last commit MAC 32
  *   | records u32 | controls u32 | record 54 * records | (offset u32 | length u32) * controls
@@ -74,7 +74,7 @@ export class HintEntries {
     this.records++;
   }
 
-  /** Takes the entries added since `mark()` back: their run has no commit. */
+  /** Removes the entries added since `mark()`, because their run has no commit. */
   reset(mark: { readonly records: number; readonly controls: number }): void {
     this.records = mark.records;
     this.used = mark.records * hintEntryBytes;
@@ -114,8 +114,9 @@ function hintMac(key: MacKey, signed: Buffer, controls: readonly HintControl[]):
 }
 
 /**
- * Sorts the entries by the first 32 bits of the physical key, so that a start fills the index in
- * order. Sequential writes to the index cause fewer cache misses than sequential reads of the hint.
+ * Sorts the entries by the first 32 bits of the physical key, so that the index is filled in order
+ * at startup. Sequential writes to the index cause fewer cache misses than sequential reads of the
+ * hint.
  */
 function sortInto(hint: HintEntries, target: Buffer, at: number): void {
   const entries = viewOf(hint.view());
@@ -142,7 +143,7 @@ export interface DecodedHint {
 
 const noProofs = Buffer.alloc(0);
 
-/** A control record of the segment: the place of its frame and its body. */
+/** A control record of the segment: the location of its frame and its body. */
 export interface HintControl {
   readonly offset: number;
   readonly length: number;
@@ -219,7 +220,7 @@ export function toDecodedHint(hint: HintEntries, proofs: Buffer = noProofs): Dec
   return { records: hint.records, entries: hint.view(), controls: readControls(hint), proofs };
 }
 
-/** Restores the Buffers: structured cloning turns them into Uint8Arrays. */
+/** Restores the Buffers, which structured cloning turns into Uint8Arrays. */
 export function asBuffers(hint: DecodedHint): DecodedHint {
   const own = (bytes: Uint8Array) =>
     Buffer.from(bytes.buffer as ArrayBuffer, bytes.byteOffset, bytes.byteLength);

@@ -47,7 +47,7 @@ export interface ManifestState {
   /** All lower numbers have been used and are never reused. */
   readonly nextNumber: number;
   /**
-   * 0: unencrypted segments are allowed. Otherwise only segments with lower numbers may be
+   * 0 if unencrypted segments are allowed. Otherwise only segments with lower numbers may be
    * unencrypted, and no new ones are accepted.
    */
   readonly clearBelow: number;

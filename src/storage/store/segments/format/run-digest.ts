@@ -1,11 +1,11 @@
 /**
  * Computes the MAC of a commit. It covers the previous commit's MAC, the commit itself, and for
  * every frame its length and authenticating data:
- * - sealed put: record header, envelope header, nonce and tag; the tag stands for the ciphertext
+ * - sealed put: record header, envelope header, nonce and tag; the tag authenticates the ciphertext
  * - unencrypted put: a MAC of all its bytes
  * - other records: all bytes
  *
- * A run can therefore not be changed, truncated, reordered or moved within the chain.
+ * A run therefore cannot be changed, truncated, reordered or moved within the chain.
  * @module
  */
 import { detachBuffer } from "../../../../base/bytes.ts";
@@ -23,7 +23,7 @@ import { copyBytes } from "./bytes.ts";
 export class RunDigest {
   private readonly key: MacKey;
   frames = 0;
-  /** What is to be signed, up to `at`. */
+  /** The data to be signed, up to `at`. */
   private scratch = Buffer.allocUnsafeSlow(8 * 1024);
   private at = 0;
 

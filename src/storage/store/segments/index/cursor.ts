@@ -49,7 +49,7 @@ export function scanRoots(
   return scan(index, cursor, count, isWanted, visit);
 }
 
-/** Visits about `count` existing records on disk, also those of pages. @returns as `scanRoots`. */
+/** Visits about `count` existing records on disk, including pages. @returns as `scanRoots`. */
 export function scanRecords(
   index: RecordIndex,
   cursor: bigint,
@@ -95,7 +95,7 @@ function scan(
 }
 
 /**
- * Returns a live root of the keyspace near position `draw` in [0, 1).
+ * Returns a live root of the keyspace near the random position `draw` in [0, 1).
  * @returns A view that is valid until the next scan, or null if the keyspace is empty.
  */
 export function randomRoot(index: RecordIndex, keyspace: number, draw: number): Buffer | null {
@@ -120,7 +120,7 @@ export function randomRoot(index: RecordIndex, keyspace: number, draw: number): 
 export class IndexCursor {
   private readonly index: RecordIndex;
   private shard = 0;
-  /** The key to continue with; null: the first key of the shard. */
+  /** The key to continue from; null for the first key of the shard. */
   private next: Uint32Array | null = null;
 
   constructor(index: RecordIndex) {
@@ -133,7 +133,8 @@ export class IndexCursor {
   }
 
   /**
-   * Visits the roots with an expiry among the next `budget` slots, expired or alive. See `walk`.
+   * Visits the roots that have an expiry among the next `budget` slots, whether or not they have
+   * expired. See `walk`.
    */
   expired(
     nowMs: number,

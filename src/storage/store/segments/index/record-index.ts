@@ -1,5 +1,5 @@
 /**
- * The record index: the place on disk of the newest record of every physical key. It also counts
+ * The record index: the on-disk location of the newest record of every physical key. It also counts
  * older copies that are still on disk, because a tombstone must outlive them, and the live roots of
  * every keyspace. Each change reports the record that became dead; the caller updates the segments'
  * statistics.
@@ -34,14 +34,20 @@ import {
 const copiesShift = 8;
 /** A bit in the results of `IndexRecords`: the record is a collection with pages. */
 const placedCollection = 32;
-/** Two more: the record before was a put, and the new one is. */
+/** Two further bits: whether the previous record was a put, and whether the new one is. */
 const putBefore = 64;
 const putAfter = 128;
-/** A count that reaches this maximum is never reduced. Its tombstone stays until the next start. */
+/**
+ * A count that reaches this maximum is never decremented, so its tombstone is kept until the next
+ * restart.
+ */
 const copiesMax = 0xff_ffff;
 const expirySecondsMax = 0xffff_ffff;
 
-/** Converts milliseconds to seconds, rounded up so that a slot never expires early. 0: never. */
+/**
+ * Converts milliseconds to seconds, rounded up so that a slot never expires early. 0 means no
+ * expiry.
+ */
 export function expirySeconds(expireAt: number): number {
   return expireAt === 0 ? 0 : Math.min(Math.ceil(expireAt / 1000), expirySecondsMax);
 }
@@ -72,7 +78,7 @@ export class RecordIndex {
   readonly keyspaceCounts = new KeyspaceCounts();
   /** Number of slots with an expiry. If it is 0, the expiry sweep is skipped. */
   expiring = 0;
-  /** True if a collection with pages was indexed since the index exists. */
+  /** True if a collection with pages has been indexed since the index was created. */
   hasCollections = false;
   /** The slot found by the last `find`, `place` or `mark`. */
   words: Uint32Array;
@@ -102,8 +108,8 @@ export class RecordIndex {
   }
 
   /**
-   * Brings the slots of `count` keys, one every `stride` bytes, into the CPU's cache, where
-   * the addon is there. Their look-ups then wait for memory together.
+   * Prefetches the slots of `count` keys, one every `stride` bytes, into the CPU cache if the addon
+   * is available, so that the cache misses of their lookups overlap.
    */
   cachePrefetch(keys: Uint8Array, at: number, stride: number, count: number): void {
     const { words, capacity, generation } = this.shards;
@@ -152,7 +158,7 @@ export class RecordIndex {
   get length(): number {
     return this.words[this.at + wordLength];
   }
-  /** Expiry of the newest record on disk in Unix seconds, rounded up; 0: none. */
+  /** Expiry of the newest record on disk in Unix seconds, rounded up, or 0 if it has none. */
   get expiry(): number {
     return this.words[this.at + wordExpiry];
   }
@@ -202,7 +208,7 @@ export class RecordIndex {
   }
 
   /**
-   * Records that a key's record is durable at this place, and clears the marks of `mark`. `dead`
+   * Records that a key's record is durable at this location, and clears the marks of `mark`. `dead`
    * then holds the record that became dead: the previous one, or the new one if it is older,
    * belongs to a dropped keyspace, or is a tombstone without older copies. While loading such
    * tombstones are not reported, because an older copy may still follow.
@@ -298,12 +304,14 @@ export class RecordIndex {
     return this.shadowsNothing();
   }
 
-  /** Returns true if the slot's record is at this place. */
+  /** Returns true if the slot's record is at this location. */
   isAt(segment: number, offset: number): boolean {
     return (this.flags & slotPlaced) !== 0 && this.segment === segment && this.offset === offset;
   }
 
-  /** After `find`: updates the place. The copy of an expired put is a tombstone. */
+  /**
+   * Updates the location of the slot found by `find`. The copy of an expired put is a tombstone.
+   */
   move(segment: number, offset: number, length: number, tombstone: boolean): void {
     const { putLength } = this;
     if (putLength > 0)
@@ -317,19 +325,22 @@ export class RecordIndex {
   }
 
   /**
-   * After `find`: one older copy was deleted. Returns true if the tombstone is no longer needed.
+   * Records that one older copy was deleted, for the slot found by `find`. Returns true if the
+   * tombstone is no longer needed.
    */
   dropCopy(): boolean {
     const copies = this.copies;
-    assert(copies > 0, "more copies go than were counted");
+    assert(copies > 0, "more copies were removed than were counted");
     if (copies === copiesMax) return false;
     this.setFlags(this.flags, copies - 1);
     return this.shadowsNothing();
   }
 
-  /** After `find`: the slot's record was deleted from disk and has no older copies. */
+  /**
+   * Removes the slot found by `find`, whose record was deleted from disk and has no older copies.
+   */
   forget(): void {
-    assert(this.copies === 0, "an older copy would come back");
+    assert(this.copies === 0, "an older copy would reappear");
     this.keyspaceCounts.of(this.keyspace).bytes -= this.putLength;
     this.setExpiry(0);
     const pending = this.flags & (slotPending | slotRoot);
@@ -341,7 +352,7 @@ export class RecordIndex {
     this.shards.remove(this.shard, this.at);
   }
 
-  /** Marks a root as existing or deleted by a change that is not on disk yet. */
+  /** Marks a root as created or deleted by a change that is not yet on disk. */
   mark(key: Uint8Array, at: number, keyspace: number, exists: boolean): void {
     if (this.keyspaceCounts.dropped.has(keyspace)) return;
     this.take(key, at);

@@ -8,8 +8,8 @@
  * bits | expiry in seconds | accesses, for eviction. While loading, two more words hold the
  * record's sequence.
  *
- * The hazard is an unreachable slot. Every change keeps order and gaplessness, and `check` verifies
- * them in tests.
+ * Hazard: a slot could become unreachable. Every change keeps the keys ordered and free of gaps,
+ * which `check` verifies in tests.
  * @module
  */
 import { assert } from "../../../../base/assert.ts";
@@ -32,13 +32,13 @@ export const wordSequence = 11;
 export const slotUsed = 1;
 export const slotRoot = 2;
 export const slotTombstone = 4;
-/** The root exists by a change that is not on disk yet. */
+/** The root exists because of a change that is not yet on disk. */
 export const slotPending = 8;
-/** The root is deleted by a change that is not on disk yet. */
+/** The root was deleted by a change that is not yet on disk. */
 export const slotPendingDelete = 16;
 /** The newest record on disk is the root of a collection with pages. */
 export const slotCollection = 32;
-/** The slot's place holds a record of the key on disk. */
+/** The slot's location refers to a record of the key on disk. */
 export const slotPlaced = 64;
 
 const capacityMin = 8;
@@ -69,7 +69,7 @@ export class Shards {
 
   constructor(stride: number) {
     this.stride = stride;
-    // A shard allocates memory with its first key.
+    // A shard allocates its memory when its first key is added.
     const none = new Uint32Array(0);
     for (let shard = 0; shard < shardCount; shard++) this.words.push(none);
   }
@@ -145,7 +145,7 @@ export class Shards {
     const memory = new ArrayBuffer(shardCount * words * 4);
     this.generation = ++generations;
     for (let shard = 0; shard < shardCount; shard++) {
-      assert(this.capacity[shard] === 0, "memory is reserved before the first key");
+      assert(this.capacity[shard] === 0, "memory must be reserved before the first key is added");
       this.capacity[shard] = homes;
       this.words[shard] = new Uint32Array(memory, shard * words * 4, words);
     }
@@ -178,7 +178,7 @@ export class Shards {
     this.rebuild(shard, Math.max(wanted, capacityMin), this.stride);
   }
 
-  /** Rebuilds a shard with at least `capacity` homes and another stride. */
+  /** Rebuilds a shard with at least `capacity` homes and a different stride. */
   private rebuild(shard: number, capacity: number, stride: number): void {
     const old = this.words[shard];
     for (let homes = capacity; ; homes += (homes >>> 3) + 8) {
@@ -223,12 +223,12 @@ export class Shards {
         if ((words[at + wordFlags] & slotUsed) === 0) continue;
         count++;
         const key = Array.from(words.subarray(at, at + 4)) as [number, number, number, number];
-        assert(this.seek(shard, ...key) === at, "a slot is out of reach or out of order");
+        assert(this.seek(shard, ...key) === at, "a slot is unreachable or out of order");
       }
       assert(count === this.used[shard], "a shard miscounts");
       total += count;
     }
-    assert(total === this.total, "the index miscounts");
+    assert(total === this.total, "the index's counts are wrong");
   }
 
   bytes(): number {

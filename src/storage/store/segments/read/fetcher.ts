@@ -1,16 +1,20 @@
 /**
- * Collects the records that are not in the page cache, and has other threads read them into it.
- * The caller then repeats its work. No bytes come back from the threads, so a record that changes,
- * moves or is corrupted meanwhile is found as by any other read. docs/decisions/0114-cold-reads.md.
+ * Collects the records that are not in the page cache, and has other threads read them into it. The
+ * caller then retries its work. The threads return no data, so a record that changes, moves or is
+ * corrupted in the meantime is handled as in any other read. See docs/decisions/0114-cold-reads.md.
  *
- * The requests take turns, so that a command with many records delays no other for long.
+ * Requests are served round-robin, so that a command with many records does not delay the others
+ * for long.
  * @module
  */
 import { Queue } from "../../../../base/queue.ts";
 import type { Fetcher } from "../../store.ts";
 import type { Segment } from "../state/store-state.ts";
 
-/** Records that wait, for one request and for all. Beyond the second, a request gets one. */
+/**
+ * Maximum number of queued records, per request and in total. Beyond the total, each request may
+ * queue only one.
+ */
 const requestRecordsMax = 1 << 13;
 const recordsMax = 1 << 18;
 

@@ -1,15 +1,15 @@
 /**
  * Reads written segments back into the kernel's page cache. The store writes with direct I/O, which
  * bypasses that cache, but single records are read through it. Reading everything back at once
- * would take disk and CPU time from writers, and many records are dead before anybody reads them.
+ * would take disk and CPU time from writers, and many records are dead before they are ever read.
  * The warmer therefore starts after 64 reads of uncached records, or when few bytes were flushed
  * for a second. It stops when neither condition holds.
  *
  * The kernel may evict cached data again: for other files, because of a container's memory limit,
- * or because nobody used it. Records are then read from disk one at a time, while their clients
- * wait. After some such reads of a segment the warmer reads the whole segment back, provided that
- * the store fits into half of the memory. If this recurs within a minute, twice as many reads are
- * required.
+ * or because it was not used. Records are then read from disk one at a time, while their clients
+ * wait. After several such reads of a segment the warmer reads the whole segment back, provided
+ * that the store fits into half of the memory. If this recurs within a minute, twice as many reads
+ * are required.
  *
  * A single sequential reader lets Linux (readahead) cache the file in large folios. Reads from them
  * cause fewer CPU cache misses than reads from the single pages of posix_fadvise.
@@ -18,7 +18,7 @@
 import type { Segment, StoreState } from "../state/store-state.ts";
 import type { JobExecutor } from "../worker/jobs.ts";
 
-/** Reads of uncached records after which everything is read into the cache. */
+/** Number of uncached reads after which everything is read into the cache. */
 const readsMax = 64;
 /** The warmer also starts if at most `quietBytes` were flushed within `quietMs`. */
 const quietMs = 1000;
@@ -30,11 +30,11 @@ const quietBytes = 8 * 1024 * 1024;
  */
 const stepBytes = 32 * 1024 * 1024;
 
-/** Disk reads of an evicted segment that trigger the first re-read. */
+/** Number of disk reads from an evicted segment that triggers the first re-read. */
 const missesMin = 32;
 /** After this time without a re-read the threshold is reset to `missesMin`. */
 const calmMs = 60_000;
-/** Evicted segments are only read back if the store is smaller than this share of the memory. */
+/** Evicted segments are only read back if the store is smaller than this fraction of the memory. */
 const memoryShareMax = 1 / 2;
 
 /** A range of a file. */
@@ -48,7 +48,7 @@ interface Range {
 interface Loss {
   /** Records read from disk since the last re-read. */
   misses: number;
-  /** Misses that trigger a re-read. */
+  /** Number of misses that triggers a re-read. */
   enough: number;
   /** Monotonic time of the last re-read. */
   givenMs: number;
@@ -64,7 +64,7 @@ export class PageCacheWarmer {
   private readonly lost = new Map<number, Loss>();
   private reads = 0;
   private readonly storeState: Pick<StoreState, "bytes" | "segments">;
-  /** Returns the bytes flushed since the start. */
+  /** Returns the bytes flushed since startup. */
   private readonly flushed: () => number;
   private readonly memoryBytes: number;
   private flushedBefore = 0;
@@ -96,7 +96,7 @@ export class PageCacheWarmer {
     else range.to = to;
   }
 
-  /** The segment's file is deleted. */
+  /** Called when the segment's file is deleted. */
   forget(number: number): void {
     this.notCached.delete(number);
     this.lost.delete(number);

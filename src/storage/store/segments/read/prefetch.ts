@@ -14,7 +14,7 @@ import type { Primitives } from "../../../../platform/crypto/primitives.ts";
 /** Maximum number of prefetched records. */
 export const aheadMax = 16;
 const memoryBytes = 128 * 1024;
-/** Larger records are not prefetched: reading their bytes dominates the cost. */
+/** Records above this size are not prefetched, because reading their bytes dominates the cost. */
 const recordBytesMax = 16 * 1024;
 
 /** A segment opened for reading. `opener` is null if the segment is unencrypted. */
@@ -23,7 +23,7 @@ export interface OpenSegment {
   readonly file: DiskFile;
   readonly opener: RecordOpener | null;
   readonly seed: number;
-  /** Reads on other threads. The file stays open until they have ended. */
+  /** Number of reads running on other threads. The file stays open until they have finished. */
   fetches: number;
 }
 
@@ -46,7 +46,7 @@ export class RecordPrefetch {
   /** Number of prefetched records. */
   count = 0;
   private used = 0;
-  /** False until `run`. `find` then returns -1. */
+  /** False until `run` is called. Until then, `find` returns -1. */
   private ready = false;
   /** Index of the last record found. */
   private met = 0;

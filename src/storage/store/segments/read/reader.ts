@@ -2,8 +2,9 @@
  * Reads single records: one pread into a reused buffer, decrypted in place with the segment's
  * subkey. Files and cipher contexts stay open; the least recently opened ones are closed first.
  *
- * The hazard is a wrong value. The frame must have the expected length, the record must be a put of
- * the requested key, and it must be authentic. In an unencrypted segment its checksum must match.
+ * Hazard: a read could return the wrong value. Therefore the frame must have the expected length,
+ * the record must be a put of the requested key, and it must be authentic. In an unencrypted
+ * segment its checksum must match.
  * @module
  */
 import { detachBuffer, getSafe64, getU32, sameBytes } from "../../../../base/bytes.ts";
@@ -34,14 +35,17 @@ import type { PageCacheWarmer } from "./page-cache-warmer.ts";
 import { type OpenSegment, RecordPrefetch } from "./prefetch.ts";
 
 const scratchBytes = 64 * 1024;
-/** Larger buffers are freed soon after the read. */
+/** Buffers above this size are freed soon after the read. */
 const keptBytesMax = 1024 * 1024;
-/** Limit for a decompressed body: a value of 512 MiB with its name and header fits. */
+/** Maximum size of a decompressed body, which fits a 512 MiB value with its name and header. */
 const unpackedBytesMax = 1024 * 1024 * 1024;
 
-/** Reads that the disk has at a time: twice its threads, so that none of them waits for work. */
+/**
+ * Maximum number of concurrent disk reads. It is twice the number of threads, so that none of them
+ * runs out of work.
+ */
 const fetchesMax = 64;
-/** One object for all misses, because a stack trace costs more than a read. */
+/** A single error object is reused for all misses, because a stack trace costs more than a read. */
 const cold = new StrongroomError("STORE_RECORD_COLD");
 
 export interface ReaderDeps {
@@ -92,7 +96,8 @@ export class SegmentReader {
     this.warmer = warmer;
     this.openMax = shareDescriptors(deps.disk.descriptorsMax).segments;
     this.ahead = new RecordPrefetch(deps.disk, deps.primitives);
-    // One open file is always without a fetch, so that it can make room for another.
+    // One open file always has no fetch in progress, so that it can be closed to make room for
+    // another.
     const runningMax = Math.min(fetchesMax, this.openMax - 1);
     this.fetcher = new RecordFetcher(runningMax, (place, done) => this.startFetch(place, done));
   }
@@ -132,7 +137,7 @@ export class SegmentReader {
     if (entry.fetches === 0) entry.file.close();
   }
 
-  /** A segment that is gone counts as read: its records are in another one. */
+  /** A segment that no longer exists counts as read, because its records are in another segment. */
   private startFetch({ segment, offset, bytes }: Place, done: (isWhole: boolean) => void): void {
     const { number } = segment.header;
     const isGone = (): boolean => this.isClosed || !this.deps.exists(number);
@@ -157,7 +162,10 @@ export class SegmentReader {
     }
   }
 
-  /** Gives a record to the fetcher unless the page cache has it, or the end of a long one. */
+  /**
+   * Passes a record to the fetcher unless it is in the page cache. For a long record, only the end
+   * is checked.
+   */
   want(segment: Segment, offset: number, length: number): void {
     const bytes = frameHeaderBytes + length;
     const end = this.probe.subarray(0, Math.min(bytes, this.probe.length));
@@ -205,7 +213,7 @@ export class SegmentReader {
   }
 
   /**
-   * Reads the put at this place. The next read overwrites the returned object and its memory.
+   * Reads the put at this location. The next read overwrites the returned object and its memory.
    * @throws STORE_RECORD_DAMAGED, STORE_READ_FAILED, CRYPTO_KEY_UNKNOWN, STORE_RECORD_COLD.
    */
   read(

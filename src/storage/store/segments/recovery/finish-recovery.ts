@@ -4,7 +4,7 @@
  * or never happened. Then the segment is closed, missing hints are written and leftover files are
  * deleted.
  *
- * Until then nothing on disk has changed, so a refused start has no effect. The repair is
+ * Until then nothing on disk has changed, so an aborted startup has no effect. The repair is
  * idempotent and may be repeated after a crash.
  * @module
  */
@@ -43,7 +43,7 @@ function repairDirectory(
   recovered: Recovered,
 ): void {
   const { storeState, tail, leftovers, manifest, durable, durableMac } = recovered;
-  // An earlier attempt that ended with a full disk may have deleted some of them.
+  // An earlier attempt that failed because the disk was full may have deleted some of them.
   for (const path of leftovers) if (disk.status(path) !== null) disk.unlink(path);
   let changed = manifest.pending.length > 0 || manifest.retired.length > 0;
   for (const [segment, entries] of recovered.withoutHint) writeHint(disk, input, segment, entries);

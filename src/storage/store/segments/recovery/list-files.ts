@@ -1,7 +1,7 @@
 /**
- * Lists the files of a store's directory with the key id that each file's own header names. The
- * list does not depend on the state of this process, so it is independent evidence of which keys
- * are in use. Reads headers only and changes nothing. Format: docs/formats/files.md.
+ * Lists the files of a store's directory with the key id from each file's own header. The list does
+ * not depend on the state of this process, so it is independent evidence of which keys are in use.
+ * Reads headers only and changes nothing. Format: docs/formats/files.md.
  * @module
  */
 import { isStrongroomError } from "../../../../base/errors.ts";
@@ -22,7 +22,7 @@ export interface StoreFile {
   readonly kind: FileName["kind"];
   /** Segment number, or 0. */
   readonly number: number;
-  /** Key id in the header, 0: unencrypted, null: not readable. */
+  /** Key id in the header; 0 if the file is unencrypted, and null if it is unreadable. */
   readonly keyId: number | null;
   readonly bytes: number;
 }
@@ -67,7 +67,10 @@ function keyOf(disk: Disk, path: string, kind: FileName["kind"]): number | null 
   return block.length < at + 4 ? null : block.readUInt32BE(at);
 }
 
-/** Links the manifest, and the segments that it lists, with their hints. All must be closed. */
+/**
+ * Hard-links the manifest, the segments that it lists, and their hints. All segments must be
+ * closed.
+ */
 export function linkStoreFiles(
   { disk, directory }: { readonly disk: Disk; readonly directory: string },
   { segments }: Pick<StoreState, "segments">,

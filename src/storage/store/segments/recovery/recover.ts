@@ -38,7 +38,7 @@ export interface Tail {
 export interface Recovered {
   readonly storeState: StoreState;
   readonly manifest: ManifestState;
-  /** Key that signed the manifest; 0: none. */
+  /** Key that signed the manifest; 0 if it is unsigned. */
   readonly manifestKeyId: number;
   readonly fresh: boolean;
   readonly durable: Commit;
@@ -51,7 +51,10 @@ export interface Recovered {
   readonly withoutHint: ReadonlyMap<Segment, HintEntries>;
 }
 
-/** Limit for the memory reserved by the size of hints, which are not verified at that point. */
+/**
+ * Limit on the memory that is reserved based on the size of the hints, which have not been verified
+ * at that point.
+ */
 const reservedKeysMax = 8_000_000;
 /** Hints are added to the index in batches of at least this many bytes. */
 const togetherBytes = 32 << 20;
@@ -67,7 +70,7 @@ const emptyState: ManifestState = {
   segments: [],
 };
 
-/** Never changes the disk. @throws STORE_*, FILE_*, FORMAT_*, CRYPTO_KEY_UNKNOWN. */
+/** Does not modify the disk. @throws STORE_*, FILE_*, FORMAT_*, CRYPTO_KEY_UNKNOWN. */
 export function recover(input: RecoveryInput): Recovered {
   const { primitives, keys, disk, directory, place } = input;
   const read = readState(primitives, keys, disk, directory, place);
@@ -92,7 +95,7 @@ function requireCutoverKnown(directory: string, manifest: ManifestState | null):
   if (manifest.clearBelow === 0)
     throw new StrongroomError(
       "STORE_CLEAR_REFUSED",
-      `${path} is older than the encryption of the store`,
+      `${path} predates the encryption of the store`,
     );
 }
 
@@ -138,7 +141,7 @@ class Recovery {
   private readonly manifest: ManifestState;
   private readonly storeState = new StoreState(true);
   private readonly withoutHint = new Map<Segment, HintEntries>();
-  /** Read, but not in the index yet. */
+  /** Segments that have been read but not yet added to the index. */
   private readonly waiting: LoadedSegment[] = [];
   private waitingBytes = 0;
   private durable: Commit;
@@ -202,7 +205,7 @@ class Recovery {
     if (keyId !== listed.keyId || !equalBytes(read.mac, listed.headerMac))
       throw new StrongroomError(
         "STORE_FOREIGN",
-        `${path}: the manifest lists another segment with this number`,
+        `${path}: the manifest lists a different segment with this number`,
       );
     const { clearBelow } = this.manifest;
     const refused = this.input.requireSealed || (clearBelow !== 0 && number >= clearBelow);

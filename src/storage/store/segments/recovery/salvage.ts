@@ -70,7 +70,7 @@ export function salvageControls(disk: Disk, directory: string): Salvaged | null 
   return { cluster, controls: [...newest.values()].filter(({ deleted }) => !deleted) };
 }
 
-/** Reads the control records of committed runs. Recovery ignores other runs, too. */
+/** Reads the control records of committed runs. Like recovery, it ignores uncommitted runs. */
 function controlsOf(
   disk: Disk,
   directory: string,

@@ -1,7 +1,7 @@
 /**
- * The control records in memory: the newest version of each row, its place on disk, and the number
- * of older copies on disk. The rules are those of the record index: the highest sequence wins, and
- * the tombstone of a deleted row outlives all older copies.
+ * The control records in memory: the newest version of each row, its location on disk, and the
+ * number of older copies on disk. The rules are the same as for the record index: the highest
+ * sequence wins, and the tombstone of a deleted row outlives all older copies.
  * @module
  */
 import { assert } from "../../../../base/assert.ts";
@@ -32,7 +32,7 @@ export class Controls {
   }
 
   /**
-   * Records that a version is durable at this place.
+   * Records that a version is durable at this location.
    * @returns The version that became dead, or null.
    */
   place(
@@ -72,7 +72,7 @@ export class Controls {
 
   /**
    * Updates the counts when a segment is removed.
-   * @param output - Segment of the copy, 0: not copied.
+   * @param output - The segment that holds the copy, or 0 if it was not copied.
    */
   left(slot: ControlSlot, segment: number, output: number): void {
     slot.frames.delete(segment);
@@ -81,7 +81,7 @@ export class Controls {
 
   /** Forgets a deleted row once its segment is gone and no older version is left on disk. */
   forget(record: ControlRecord): void {
-    assert(this.find(record)?.copies === 0, "an older control record would come back");
+    assert(this.find(record)?.copies === 0, "an older control record would reappear");
     this.slots.delete(Controls.key(record));
   }
 

@@ -1,5 +1,5 @@
 // Goal: loading hints in batches gives the same index as adding their records one by one.
-// Method: random records of few keys in several segments, in any order; every word is compared.
+// Method: random records of a few keys in several segments, in any order; every word is compared.
 import { createHash } from "node:crypto";
 import fc from "fast-check";
 import { expect, test } from "vitest";

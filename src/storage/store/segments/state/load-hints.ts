@@ -1,8 +1,8 @@
 /**
  * Adds the records of closed segments to an index that is being loaded. CPU cache misses dominate
- * the time of a start. Hints are therefore sorted by physical key, and many are added together, one
- * index shard at a time. Unsorted hints work as well, only slower: the order does not affect which
- * record wins.
+ * startup time. Hints are therefore sorted by physical key, and many are added together, one index
+ * shard at a time. Unsorted hints also work, only more slowly, because the order does not affect
+ * which record wins.
  * @module
  */
 import { readSafe64 } from "../../../../base/bytes.ts";

@@ -23,7 +23,7 @@ export interface StoreKeysAndPaths {
   readonly keys: StorageKeys;
 }
 
-/** An unencrypted segment was begun before the encryption cutover and finished after it. */
+/** An unencrypted segment was started before the encryption cutover and finished after it. */
 export class StaleClearSegment extends Error {}
 
 export class ManifestWriter {
@@ -37,7 +37,7 @@ export class ManifestWriter {
   private readonly input: StoreKeysAndPaths & { readonly disk: Disk };
   private readonly storeState: StoreState;
   private queue: Promise<unknown> = Promise.resolve();
-  /** Segments that a durable manifest lists as retired. No start needs their files. */
+  /** Segments that a durable manifest lists as retired. Their files are not needed at startup. */
   private readonly doomed = new Set<number>();
   private removing: Promise<void> | null = null;
 
@@ -91,7 +91,7 @@ export class ManifestWriter {
   }
 
   /**
-   * Writes the manifest durably, then deletes the files of retired segments. Call it only inside
+   * Writes the manifest durably, then deletes the files of retired segments. Call only inside
    * `exclusive`.
    * @throws STORE_DISK_FULL, STORE_WRITE_FAILED. The disk then holds either the old or the new
    *   manifest, complete.
@@ -109,7 +109,7 @@ export class ManifestWriter {
 
   /**
    * Deletes the files of retired segments in the background. If that fails, the segment stays
-   * retired, and the next manifest write or start tries again. Never rejects.
+   * retired, and the next manifest write or startup retries. Never rejects.
    */
   removeRetired(executor: JobExecutor): Promise<void> {
     this.removing ??= this.removeAll(executor)
@@ -132,7 +132,7 @@ export class ManifestWriter {
         const path = segmentPath(directory, number);
         if (disk.status(path) !== null) await disk.unlinkInPieces(path);
       }
-      // A failed write of a hint may have left its temporary file.
+      // A failed hint write may have left its temporary file behind.
       const hints = numbers.map((number) => hintPath(directory, number));
       const paths = hints.flatMap((path) => [path, `${path}.tmp`]);
       const outcome = await executor.run({ type: "remove", directory, paths });

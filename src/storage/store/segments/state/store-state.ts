@@ -37,7 +37,8 @@ export interface Segment {
   recordBytes: number;
   deadBytes: number;
   /**
-   * Why the segment is in quarantine, or null. It is not compacted then, so that nothing is lost.
+   * The reason why the segment is quarantined, or null. A quarantined segment is not compacted, so
+   * that nothing is lost.
    */
   corruption: string | null;
   /**
@@ -74,7 +75,7 @@ export class StoreState {
 
   segment(number: number): Segment {
     const segment = this.segments.get(number);
-    assert(segment !== undefined, "a place in a segment that does not exist");
+    assert(segment !== undefined, "a location refers to a segment that does not exist");
     return segment;
   }
 
@@ -83,7 +84,7 @@ export class StoreState {
     this.segment(segment).deadBytes += frameHeaderBytes + length;
   }
 
-  /** Marks the record as dead that the last change of the index has replaced. */
+  /** Marks the record that the last index change replaced as dead. */
   markReplacedDead(): void {
     const { dead } = this.index;
     if (dead.segment !== 0) this.markDead(dead.segment, dead.length);
@@ -142,7 +143,10 @@ export class StoreState {
     this.markReplacedDead();
   }
 
-  /** Accounts for a record that the addon has indexed. @param deadSegment - 0: it replaced none. */
+  /**
+   * Accounts for a record that the addon has indexed. @param deadSegment - 0 if it did not replace
+   * a record.
+   */
   indexed(segment: Segment, length: number, deadSegment: number, deadLength: number): void {
     this.count(segment, length);
     if (deadSegment !== 0) this.markDead(deadSegment, deadLength);

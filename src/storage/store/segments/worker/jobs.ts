@@ -93,7 +93,7 @@ export type Job =
 export type JobOutcome =
   | {
       readonly ok: true;
-      /** The place of each frame, as returned by `RunProgress.places`. */
+      /** The location of each frame, as returned by `RunProgress.places`. */
       readonly places: Uint32Array;
       /** MAC of the commit. */
       readonly mac: Uint8Array;
@@ -106,7 +106,7 @@ export type JobOutcome =
     }
   | {
       readonly ok: false;
-      /** The disk is full. The job may be retried, a run with its new `end`. */
+      /** The disk is full. The job may be retried; a run must use its new `end`. */
       readonly full: boolean;
       readonly code: ErrorCode | null;
       readonly detail: string;
@@ -208,7 +208,7 @@ export class StoreJobs {
 
   private writer(number: number): SegmentWriter {
     const writer = this.writers.get(number);
-    assert(writer !== undefined, "no writer of that segment");
+    assert(writer !== undefined, "that segment has no writer");
     return writer;
   }
 

@@ -1,5 +1,5 @@
-// Goal: corrupted files cause a refused start that changes nothing, or an error when the record is
-// read. They never cause a wrong or silently missing value.
+// Goal: corrupted files either abort startup without changing anything, or cause an error when the
+// record is read. They never cause a wrong or silently missing value.
 // Method: after a clean shutdown, every kind of corruption is applied to every kind of file, many
 // times.
 

@@ -3,9 +3,9 @@
  * them out as a run for the new segment. Records keep their sequence numbers, so a copy never
  * replaces a newer write.
  *
- * The hazard: an attacker changes the segment during the compaction, and the new segment's commit
- * signs the change. The copier therefore compares the bytes that it copies with data from a
- * verified hint or scan. Control records are not read again: they come from that hint or scan.
+ * Hazard: an attacker could modify the segment during the compaction, and the new segment's commit
+ * would then sign the change. The copier therefore compares the bytes that it copies with data from
+ * a verified hint or scan. Control records are not read again: they come from that hint or scan.
  * @module
  */
 import { detachBuffer, putSafe64 } from "../../../../base/bytes.ts";
@@ -54,7 +54,7 @@ export interface CopyList {
 }
 
 export const copyRowWords = 3;
-/** Copy the record unchanged, or replace an expired put by a tombstone. */
+/** Copy the record unchanged, or replace an expired put with a tombstone. */
 export const copyWhole = 0;
 export const copyExpired = 1;
 
@@ -138,7 +138,7 @@ export class CopyReader {
     return to;
   }
 
-  /** Replaces the window by an empty one. The window for a large record is not kept. */
+  /** Replaces the window with an empty one. The window for a large record is not kept. */
   private widen(bytes: number): void {
     detachBuffer(this.window);
     this.window = Buffer.allocUnsafeSlow(bytes);

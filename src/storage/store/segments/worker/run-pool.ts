@@ -5,7 +5,7 @@
  */
 import { type RunMemory, SegmentRun } from "./run.ts";
 
-/** More memory than this is kept only while runs use it. */
+/** Memory beyond this size is kept only while runs use it. */
 const keptBytesMax = 64 * 1024 * 1024;
 
 export class RunPool {
@@ -19,7 +19,7 @@ export class RunPool {
     this.bytesMin = bytesMin;
   }
 
-  /** Returns an empty run with room for `bytes`. */
+  /** Returns an empty run with space for `bytes`. */
   acquire(bytes: number): SegmentRun {
     const wanted = Math.max(bytes, this.bytesMin);
     const { kept } = this;

@@ -1,6 +1,6 @@
 /**
  * Progress of a run that is being written to a segment: the frames taken from its memory, their
- * places in the segment, and the blocks already on disk.
+ * locations in the segment, and the blocks already on disk.
  * @module
  */
 import { detachBuffer } from "../../../../base/bytes.ts";
@@ -19,7 +19,7 @@ export class RunProgress {
   readonly compress: boolean;
   /** Number of hint entries before the run. */
   readonly mark: { readonly records: number; readonly controls: number };
-  /** Sequence number of the next record; null: the records already have theirs. */
+  /** Sequence number of the next record, or null if the records are already numbered. */
   sequence: number | null;
   /** End of the frames taken from `source`. */
   taken = 0;
@@ -27,7 +27,7 @@ export class RunProgress {
   at = 0;
   /** Bytes written to disk; always whole blocks. */
   written = 0;
-  /** The places of the frames, up to `used`. */
+  /** The locations of the frames, up to `used`. */
   words = new Uint32Array(2048);
   used = 0;
 

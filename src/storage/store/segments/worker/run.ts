@@ -64,7 +64,10 @@ export class SegmentRun implements RunBuilder {
   busy = false;
   /** Expected size in bytes, from `reserve`. */
   expected = 0;
-  /** True once the run is written while it is being filled. Its memory must not move then. */
+  /**
+   * True once the run is being written while it is still being filled. Its memory must not move
+   * after that.
+   */
   streamed = false;
   /** Bytes of the memory that earlier runs have written to. */
   touched = 0;
@@ -124,7 +127,7 @@ export class SegmentRun implements RunBuilder {
   }
 
   written(end: number, frames: number): void {
-    assert(!this.busy && end >= this.bytes && end <= this.room, "frames outside of their run");
+    assert(!this.busy && end >= this.bytes && end <= this.room, "frames lie outside their run");
     this.bytes = end;
     this.records += frames;
     this.puts += frames;
@@ -144,7 +147,7 @@ export class SegmentRun implements RunBuilder {
   }
 
   private grow(needed: number): void {
-    assert(!this.streamed, "a run must not move while it is written");
+    assert(!this.streamed, "a run must not move while it is being written");
     if (needed > runBytesMax) throw new StrongroomError("STORE_RECORD_SIZE", "a run exceeds 2 GiB");
     const larger = this.memory.alignedBuffer(alignUp(Math.max(needed, this.buffer.length * 2)));
     this.buffer.copy(larger, 0, 0, this.bytes);

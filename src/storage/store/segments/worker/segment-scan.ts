@@ -50,8 +50,8 @@ export function scanTarget(
 export interface ScanResult {
   readonly entries: HintEntries;
   /**
-   * For an unencrypted segment: per entry the MAC of a put (run-digest.ts), or zeros for a
-   * tombstone.
+   * For an unencrypted segment, one value per entry: the MAC of a put (run-digest.ts), or zeros for
+   * a tombstone.
    */
   readonly proofs: Buffer;
   /** Number of commits, and the last one, or null. */
@@ -64,7 +64,7 @@ export interface ScanResult {
 }
 
 export interface ScanVisitor {
-  /** A put, perhaps of a run without a commit. The visitor may decrypt its body in place. */
+  /** A put, possibly from a run without a commit. The visitor may decrypt its body in place. */
   put?(buffer: Buffer, bodyAt: number, length: number, offset: number): void;
   commit?(commit: CommitFields, mac: Buffer): void;
 }
@@ -152,7 +152,7 @@ class SegmentScan {
 
   /**
    * Handles a complete frame that breaks the commit chain. It is a leftover of a failed write,
-   * unless a later frame proves that this position had been synced. Then it is corruption.
+   * unless a later frame proves that this position had been synced, in which case it is corruption.
    */
   private broken(scanner: FrameScanner): void {
     const { position } = scanner;
@@ -193,7 +193,7 @@ export function* scanInSteps(
   return { entries, proofs: scan.proofs.view(), commits, last, lastMac, lastRun, end };
 }
 
-/** Scans without pauses. @throws The errors of `scanInSteps`. */
+/** Scans without yielding. @throws The errors of `scanInSteps`. */
 export function scanSegment(
   disk: Disk,
   target: ScanTarget,
@@ -203,7 +203,7 @@ export function scanSegment(
   return runSteps(scanInSteps(disk, target, mac, visitor));
 }
 
-/** Runs a generator to its end and returns the result. */
+/** Runs a generator to completion and returns its result. */
 export function runSteps<T>(steps: Generator<unknown, T>): T {
   for (;;) {
     const step = steps.next();

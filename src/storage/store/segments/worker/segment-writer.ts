@@ -3,10 +3,11 @@
  * makes the run durable with one sync. Each segment has exactly one writer, which counts its
  * nonces, and is never opened for writing again.
  *
- * A run may be written in parts while it is being filled. The hazard is an incomplete run: only
- * runs that end in a commit count. If the disk is full, the run is decrypted in memory so that it
- * can be written to another segment. This segment accepts no more runs: two records would otherwise
- * be sealed for the same location, and an attacker with access to the disk could swap them.
+ * A run may be written in parts while it is being filled. Because a run may be left incomplete,
+ * only runs that end in a commit count. If the disk is full, the run is decrypted in memory so that
+ * it can be written to another segment. This segment then accepts no more runs, because two records
+ * would otherwise be sealed for the same location, and an attacker with access to the disk could
+ * swap them.
  * @module
  */
 
@@ -50,13 +51,13 @@ const writeBytesMax = 512 * 1024;
 export interface RunImage {
   readonly buffer: Buffer;
   end: number;
-  /** Sequence number of the first record; null: the records already have theirs. */
+  /** Sequence number of the first record, or null if the records are already numbered. */
   readonly sequence: number | null;
   readonly compress: boolean;
 }
 
 export interface WrittenRun {
-  /** The place of each frame, as returned by `RunProgress.places`. */
+  /** The location of each frame, as returned by `RunProgress.places`. */
   readonly places: Uint32Array;
   readonly mac: Buffer;
   /** New size of the segment in bytes. */
@@ -80,7 +81,7 @@ export class SegmentWriter {
   private readonly seed: number;
   private lastMac: Buffer;
   private clearBuffer: Buffer | null = null;
-  /** The run written in part, or null. */
+  /** The partially written run, or null. */
   private progress: RunProgress | null = null;
 
   /**
@@ -128,7 +129,7 @@ export class SegmentWriter {
   private removeQuietly(): void {
     try {
       this.disk.unlink(this.plan.path);
-    } catch {} // The file holds only a header, and the next start deletes it.
+    } catch {} // The file holds only a header, and it is deleted at the next startup.
   }
 
   /**
@@ -271,7 +272,10 @@ export class SegmentWriter {
     progress.at = to;
   }
 
-  /** Adds the checksums of the frames from `first` on, and adds them to digest, hint and places. */
+  /**
+   * Adds the checksums of the frames from `first` on, and adds them to the digest, the hint and the
+   * locations.
+   */
   private enter(progress: RunProgress, first: number): void {
     for (let at = first; at < progress.at; ) at = this.enterOne(progress, at);
   }
@@ -349,7 +353,7 @@ export class SegmentWriter {
       this.disk.replaceFile(hintPath, encoded);
       detachBuffer(encoded);
     } catch (error) {
-      // Without a hint the next start reads the segment.
+      // Without a hint, the segment is read at the next startup.
       if (!isDiskFull(error)) throw error;
     } finally {
       this.dispose();
