@@ -49,6 +49,8 @@ test("recovery: keys whose entries are lost give way to new keys with the same i
   for (const { node } of killed) await node.checkpoint();
   const { keyId } = await killed[0].node.keys.rotate(fresh(), "storage", 0);
   await inStep(killed);
+  // The follower's manifest is now signed with the key that will be lost.
+  await killed[1].node.keys.registerWriter(fresh());
   await Promise.all(killed.map((one) => lost.kill(one)));
   const cluster = new TestCluster();
   cluster.group.truncates = false;
