@@ -22,6 +22,9 @@ PFMERGE m n|PFDEBUG ENCODING k|INCREX k|DIGEST k|DELEX k IFEQ x|MSETEX 1 k 20000
   .split(/[|\n]/)
   .map((line) => line.split(" "));
 
+/** Otherwise the counts drop by one whenever the clock reaches a full minute. */
+const noDecay = ["lfu-decay-time", "0"];
+
 async function countsAfter(client: RawClient, args: string[]): Promise<string[]> {
   for (const line of ["FLUSHALL", "SET k 50000", "SET l 70000", "GET k"])
     await client.call(...line.split(" "));
@@ -32,7 +35,8 @@ async function countsAfter(client: RawClient, args: string[]): Promise<string[]>
 
 test("accesses: OBJECT FREQ counts the same look-ups as in Redis", async () => {
   const policy = ["maxmemory", "1gb", "maxmemory-policy", "allkeys-lfu", "lfu-log-factor", "0"];
-  for (const client of [redis.client, node.client]) await client.call("CONFIG", "SET", ...policy);
+  for (const client of [redis.client, node.client])
+    await client.call("CONFIG", "SET", ...policy, ...noDecay);
   const all = async (client: RawClient): Promise<string[]> => {
     const lines: string[] = [];
     for (const args of commands)
@@ -52,10 +56,12 @@ test("accesses: RESTORE sets them, and the policy decides which of them is known
     const payload = dump.subarray(dump.indexOf("\n") + 1, -2);
     for (const policy of ["volatile-lfu", "noeviction"])
       for (const option of ["FREQ", "IDLETIME"]) {
-        await client.call("CONFIG", "SET", "maxmemory-policy", policy);
+        await client.call("CONFIG", "SET", "maxmemory-policy", policy, ...noDecay);
         replies.push(await client.call("RESTORE", "k", "0", payload, "REPLACE", option, "100"));
         replies.push(await client.call("OBJECT", "FREQ", "k"));
-        replies.push(await client.call("OBJECT", "IDLETIME", "k"));
+        // The idle time grows while the test runs, so it is compared in steps of ten seconds.
+        const idle = String(await client.call("OBJECT", "IDLETIME", "k"));
+        replies.push(Buffer.from(idle.replace(/^(:\d*)\d/, "$1_")));
       }
     return replies.map(String);
   };
@@ -65,6 +71,7 @@ test("accesses: RESTORE sets them, and the policy decides which of them is known
 test("accesses: after CLIENT NO-TOUCH, only TOUCH counts among the reads", async () => {
   const seen = async (client: RawClient): Promise<string[]> => {
     await client.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lfu", "lfu-log-factor", "0");
+    await client.call("CONFIG", "SET", ...noDecay);
     await client.call("SET", "quiet", "v");
     const counts: string[] = [];
     const lines = "CLIENT NO-TOUCH ON|GET quiet|STRLEN quiet|TOUCH quiet|CLIENT NO-TOUCH OFF";

@@ -30,17 +30,28 @@ test.for(seeds(1))("commands: long strings equal those of Redis, seed %i", async
   expect(await differenceIn(pair, steps, { seed, resp3: false })).toBe(null);
 });
 
+/** Whether a reply in seconds differs from the recorded one only by the time that has passed. */
+function isAged(line: string, reply: string, recorded: string, elapsedSeconds: number): boolean {
+  if (!/^:\d+$/.test(reply) || !/^:\d+$/.test(recorded)) return false;
+  const growth = Number(reply.slice(1)) - Number(recorded.slice(1));
+  if (line.startsWith("OBJECT IDLETIME ")) return growth > 0 && growth <= elapsedSeconds;
+  return /^H?TTL /.test(line) && growth < 0 && -growth <= elapsedSeconds;
+}
+
 for (const family of families)
   test(`commands: the recorded replies for ${family} match this Redis`, async () => {
     for (const resp3 of [false, true]) {
       await redis.client.call("HELLO", resp3 ? "3" : "2");
       for (const script of scriptsOf(family)) {
         await redis.client.call("FLUSHALL");
+        const startMs = performance.now();
         for (const row of script.rows) {
           const isList = row.line.startsWith("LIST ");
           const args = isList ? [Buffer.from("RPUSH"), row.args[1], Buffer.from("x")] : row.args;
           const reply = await redis.client.send(args as Buffer[]);
           const expected = isList ? ":1" : resp3 ? row.resp3 : row.resp2;
+          const elapsedSeconds = Math.ceil((performance.now() - startMs) / 1000);
+          if (isAged(row.line, showReply(reply), expected, elapsedSeconds)) continue;
           expect([row.line, showReply(reply)]).toEqual([row.line, expected]);
         }
       }
