@@ -15,7 +15,7 @@ const batchKiB = [4, 64, 256, 800];
 const fileBytes = 64 * 1024 * 1024;
 const measureMs = 500;
 
-export interface LogBenchRow {
+interface LogBenchRow {
   readonly kib: number;
   readonly direct: boolean;
   readonly perSecond: number;

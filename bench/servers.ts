@@ -280,7 +280,7 @@ export async function closeAll(servers: readonly Server[], folder: string): Prom
   rmSync(folder, { recursive: true, force: true });
 }
 
-export interface Servers {
+interface Servers {
   readonly ours: Server;
   readonly redis: Server;
   /** Redis with `appendfsync everysec`, which can lose acknowledged writes. */

@@ -12,7 +12,7 @@ export interface SqsTarget {
 }
 
 /** The members of the replies that the benchmark reads. */
-export interface SqsResult {
+interface SqsResult {
   readonly QueueUrl?: string;
   readonly Messages?: readonly { readonly Body: string; readonly ReceiptHandle: string }[];
   readonly Failed?: readonly unknown[];

@@ -21,7 +21,7 @@ const runRecords = 8192;
 const runs = 32;
 const reads = 100_000;
 
-export interface StoreBenchRow {
+interface StoreBenchRow {
   readonly what: string;
   readonly value: number;
   readonly unit: string;

@@ -57,7 +57,7 @@ function shuffled(count: number): number[] {
   return order;
 }
 
-export interface Comparison {
+interface Comparison {
   /** Requests per second during its turns. */
   readonly rate: number;
   /**

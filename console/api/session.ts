@@ -12,7 +12,7 @@ import { sessionEvents } from "./problem.ts";
 /** As in `GetSessionResponse`. */
 export type Right = "user" | "status" | "admin" | "operator";
 
-export interface Session {
+interface Session {
   /** Name of the ACL user; empty if there is none. */
   readonly user: string;
   readonly defaultIsOpen: boolean;

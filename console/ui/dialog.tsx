@@ -43,7 +43,7 @@ export function Dialog({ title, onClose, children }: DialogProps) {
   );
 }
 
-export interface ChangeProps extends DialogProps {
+interface ChangeProps extends DialogProps {
   /** Text of the button that makes the change. */
   verb: string;
   /** For a destructive change: the name that the user must type. */

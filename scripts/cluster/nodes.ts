@@ -20,7 +20,7 @@ function keyFile(directory: string): string {
   return path;
 }
 
-export interface NodeService extends Service {
+interface NodeService extends Service {
   /**
    * This node should be its group's initial leader, so that the leaders are on different machines.
    */

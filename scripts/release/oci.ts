@@ -11,7 +11,7 @@ import { type Arch, archive, cpus, put, type Release, run, sha256Of } from "./to
 /** The user and group of the containers. */
 export const userId = 10_001;
 
-export interface Image {
+interface Image {
   /** Without a registry and a tag. */
   readonly name: string;
   readonly arch: Arch;

@@ -44,7 +44,7 @@ export function parseLine(line: string): ChainedLine | null {
 }
 
 /** The file that records the newest line, so that truncation of the log is detected. */
-export const headPathOf = (path: string): string => `${path}.head`;
+const headPathOf = (path: string): string => `${path}.head`;
 
 /** Null if there is no readable head file. */
 export function readHead(disk: Disk, path: string): Link | null {

@@ -14,7 +14,7 @@ export const oldFilesMax = 4;
 const waitingBytesMax = 2 ** 20;
 const retryMs = 5000;
 
-export interface AuditFileOptions {
+interface AuditFileOptions {
   readonly disk: Disk;
   readonly scheduler: Scheduler;
   readonly path: string;

@@ -11,7 +11,7 @@ import { AuditLog, type AuditLogOptions } from "./log.ts";
 const off = "off";
 const fileName = "audit.jsonl";
 
-export interface AuditPlace {
+interface AuditPlace {
   readonly dataDir: string;
   /** Empty if there is no state directory. */
   readonly stateDir: string;

@@ -10,7 +10,7 @@ export interface AuditText {
   readonly text: string;
 }
 
-export interface AuditExpectations {
+interface AuditExpectations {
   /** The newest line according to the head file; null if there is none. */
   readonly head: Link | null;
   /** Hashes that the operator has saved. Each must match a line. */

@@ -7,7 +7,7 @@
 import { hash } from "node:crypto";
 import type { Disk } from "../base/ports.ts";
 
-export interface DrillPlace {
+interface DrillPlace {
   readonly stateDir: string;
   readonly destination: string;
   readonly timeline: string;

@@ -19,10 +19,7 @@ const retiredName = (keyId: number): string => `retired:${keyId}`;
  * start its own timeline next to the others. With writer epoch 0, the timeline may not have a
  * record yet.
  */
-export type TimelineRow =
-  | "none"
-  | "new"
-  | { readonly timeline: string; readonly writerEpoch: number };
+type TimelineRow = "none" | "new" | { readonly timeline: string; readonly writerEpoch: number };
 
 type Group = Pick<BackupReplica, "databases" | "proposer">;
 

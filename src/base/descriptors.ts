@@ -11,7 +11,7 @@ const ownMax = 64;
 const share = 16;
 const leastOfShare = 8;
 
-export interface DescriptorShares {
+interface DescriptorShares {
   /** Store segments that stay open for reading. */
   readonly segments: number;
   /** Connections of the admin port. */

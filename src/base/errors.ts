@@ -19,8 +19,6 @@ import { queueErrors } from "./errors/queues.ts";
 import { restoreErrors } from "./errors/restore.ts";
 import { toolErrors } from "./errors/tools.ts";
 
-export type { ErrorRow } from "./errors/row.ts";
-
 /** Maps each code to its meaning, what is safe, what to do, and whether a retry can help. */
 export const errorTable = {
   ...keyErrors,

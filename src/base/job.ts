@@ -45,7 +45,7 @@ export type JobScope = () => AbortSignal | null;
 /** One run of a job. It should return or throw soon after `signal` is aborted. */
 export type JobRun = (signal: AbortSignal, job: Job) => Promise<unknown>;
 
-export interface JobDeps {
+interface JobDeps {
   readonly clock: Pick<Clock, "monotonicMs">;
   readonly alarm: Alarm;
   /** Describes an expected failure. Returns null for a bug, whose message may quote user data. */

@@ -23,7 +23,7 @@ import { type ClosedLog, closeEtcdLogs } from "../storage/log/etcd/close.ts";
 import { openEtcdGroups } from "../storage/log/etcd/groups.ts";
 import { openEtcdRoot } from "../storage/log/etcd/open.ts";
 
-export interface Cluster extends ClusterParts {
+interface Cluster extends ClusterParts {
   readonly network: PeerConnections;
 }
 

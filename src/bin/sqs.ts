@@ -10,7 +10,7 @@ import { SqsListener } from "../servers/net/sqs-listener.ts";
 import type { TlsFiles } from "../servers/net/tls-listener.ts";
 import { SqsService } from "../servers/sqs/service/service.ts";
 
-export interface SqsParts {
+interface SqsParts {
   readonly node: StrongroomNode;
   readonly audit: Audit;
   readonly report: (error: unknown) => void;

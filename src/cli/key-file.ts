@@ -90,7 +90,7 @@ export function defaultKeyPath({ home }: CliContext): string | null {
   return home === "" ? null : join(home, ".strongroom", "kek");
 }
 
-export interface DefaultKey {
+interface DefaultKey {
   readonly path: string;
   readonly made: boolean;
 }

@@ -9,14 +9,14 @@ import { StrongroomError } from "../base/errors.ts";
 import type { Disk } from "../base/ports.ts";
 
 /** One search string in one encoding. */
-export interface Pattern {
+interface Pattern {
   /** Number of the search string, starting at 1. The string itself is never printed. */
   readonly text: number;
   readonly form: string;
   readonly bytes: Buffer;
 }
 
-export interface Finding {
+interface Finding {
   readonly text: number;
   readonly form: string;
   /** Relative to the directory. */

@@ -81,7 +81,7 @@ export function peerSecretOf(keystore: Keystore, keyId: number): Buffer {
   return keystore.macKey(keyId, "peers");
 }
 
-export interface DocumentKeys {
+interface DocumentKeys {
   readonly keystore: Keystore;
   readonly primitives: Primitives;
 }
@@ -161,7 +161,7 @@ export interface AcceptedDocument {
   readonly secret: Buffer;
 }
 
-export interface AcceptDeps {
+interface AcceptDeps {
   readonly keks: readonly Kek[];
   readonly primitives: Primitives;
 }

@@ -11,7 +11,7 @@ import type { GroupSide } from "./slots/group-side.ts";
 
 const retryMs = 1000;
 
-export interface IntroductionDeps {
+interface IntroductionDeps {
   readonly jobs: ReplicaJobs;
   sideOf(group: number): GroupSide;
   /** All groups that this node knows, including its own. */

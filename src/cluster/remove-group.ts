@@ -19,7 +19,7 @@ import type { GroupSide } from "./slots/group-side.ts";
 
 type Side = Pick<GroupSide, "state" | "change">;
 
-export interface RemovalDeps {
+interface RemovalDeps {
   /** The groups of the cluster. */
   readonly groups: readonly number[];
   /** The groups with at least one running node. */

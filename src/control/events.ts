@@ -10,7 +10,7 @@ import type { Purpose, WrappedKey } from "../formats/codec/wrapped-keys.ts";
 import { type ControlEvent, detailText, type EventKind } from "./history.ts";
 import type { ControlState, KeyRow } from "./state.ts";
 
-export interface EventFacts {
+interface EventFacts {
   readonly index: number;
   readonly stamp: Stamp;
   readonly proposer: FullNodeId;

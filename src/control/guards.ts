@@ -16,7 +16,7 @@ import type { KeyringFileDocument, ReadKeyringFile } from "./document.ts";
  */
 export type Encryption = "on" | "off" | "migrate";
 
-export interface Found {
+interface Found {
   /** False if another process holds the directory lock. */
   readonly locked: boolean;
   /** Directory entries that this program does not recognize. */
@@ -30,7 +30,7 @@ export interface Found {
   readonly nodeId: string | null;
 }
 
-export type StartPlan =
+type StartPlan =
   /** A new directory: create the keys, or a plaintext index key if encryption is off. */
   | { readonly kind: "first" }
   /** Unwrap the keyring file's keys, verify its MAC, open the store, and compare both. */

@@ -18,7 +18,7 @@ import type { Primitives } from "../platform/crypto/primitives.ts";
 import { type ControlEntry, halt, type Outcome } from "./outcome.ts";
 
 /** Kinds of MAC keys that are derived from a DEK. */
-export type ControlMacKind = "control" | "sidecar" | "proof" | "document";
+type ControlMacKind = "control" | "sidecar" | "proof" | "document";
 
 export interface MacSource {
   /**
@@ -29,7 +29,7 @@ export interface MacSource {
 }
 
 /** The source of the derived keys: the keystore. */
-export interface MacKeys {
+interface MacKeys {
   /** @throws CRYPTO_KEY_UNKNOWN if the DEK is not in the keystore. */
   macKey(keyId: KeyId, kind: ControlMacKind): Buffer;
 }

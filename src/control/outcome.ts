@@ -17,7 +17,7 @@ export interface ControlEntry {
   readonly body: Buffer;
 }
 
-export type NoopReason =
+type NoopReason =
   /** A duplicate with the same content, which is normal after a crash. */
   | "replayed"
   | "already-active"
@@ -49,13 +49,13 @@ export type Outcome =
   | { readonly kind: "halt"; readonly code: ErrorCode; readonly detail: string };
 
 /** A refused registration of an incarnation. If the salt is this node's own, the node stops. */
-export interface RefusedRegistration {
+interface RefusedRegistration {
   readonly registration: Registration;
   readonly code: ErrorCode;
   readonly detail: string;
 }
 
-export interface ControlEffects {
+interface ControlEffects {
   /** These DEKs must be unwrapped and in the keystore before the entry counts as applied. */
   readonly unwrap: readonly KeyId[];
   /** The keyring file must then be made durable with the state after the entry. */

@@ -159,7 +159,7 @@ function planRegistration(
   return { dek, fullNodeId: node.fullNodeId, epoch: epoch as Epoch, salt };
 }
 
-export interface RotationPlan {
+interface RotationPlan {
   readonly purpose: Purpose;
   readonly keyId: KeyId;
   readonly previous: KeyId;
@@ -220,7 +220,7 @@ export function pendingRotation(
   return null;
 }
 
-export interface ActivationPlan {
+interface ActivationPlan {
   readonly epochs: ReadonlyMap<number, number>;
   readonly registration: Registration;
   /** For a log key: the session that the entry opens. It continues with seq 1. */

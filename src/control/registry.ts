@@ -13,7 +13,7 @@ import { node16Of, type Registration, sessionIdOf } from "../formats/codec/regis
 import type { Purpose } from "../formats/codec/wrapped-keys.ts";
 import { type ControlState, type Incarnation, type KeyRow, placeOf } from "./state.ts";
 
-export type Verdict =
+type Verdict =
   | { readonly verdict: "insert" | "advance" | "replay" }
   | { readonly verdict: "refuse"; readonly code: ErrorCode; readonly detail: string };
 
@@ -83,7 +83,7 @@ export function proposerOf(state: ControlState, header: EntryTurn): FullNodeId {
   return row?.fullNodeId ?? (0n as FullNodeId);
 }
 
-export interface SessionChanges {
+interface SessionChanges {
   readonly opened: SessionId[];
   readonly closed: SessionId[];
 }

@@ -24,12 +24,7 @@ import { type MacSource, signControl } from "./macs.ts";
 import type { IncarnationPlan } from "./planning.ts";
 import { type ControlState, placeOf } from "./state.ts";
 
-export type StartStep =
-  | "clear-index-key"
-  | "bootstrap"
-  | "register-log"
-  | "register-storage"
-  | "serve";
+type StartStep = "clear-index-key" | "bootstrap" | "register-log" | "register-storage" | "serve";
 
 /** An entry to propose, before its log position is known. */
 export interface Proposal {

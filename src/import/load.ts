@@ -15,8 +15,7 @@ import { type Route, requireDatabase } from "./target.ts";
 
 const recordMs = 1000;
 
-export interface Load
-  extends Pick<LoaderOptions, "input" | "findings" | "from" | "shiftsExpiries"> {
+interface Load extends Pick<LoaderOptions, "input" | "findings" | "from" | "shiftsExpiries"> {
   readonly client: RedisClient;
   readonly route: Route;
   readonly record: ImportRecord;

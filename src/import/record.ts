@@ -9,7 +9,7 @@ import type { RedisClient } from "./client.ts";
 export const recordKey = "strongroom:import";
 
 /** How much of a change the target has applied. */
-export interface PartialChange {
+interface PartialChange {
   /** The number of its commands that are complete. */
   readonly commands: number;
   /** The number of elements of the next command that are done. */

@@ -17,7 +17,7 @@ import { renewIncarnation } from "./registration.ts";
 import { KeyRequests } from "./requests.ts";
 import { Rotation } from "./rotation.ts";
 
-export interface Limits {
+interface Limits {
   /** Milliseconds since the key became active, by the proposer's clock. */
   readonly ageMs: number;
   /**
@@ -35,7 +35,7 @@ export interface Limits {
 /** The peer key is rotated only on request. */
 type DataPurpose = "storage" | "log";
 
-export type RotationPolicy = Readonly<Record<DataPurpose, Limits>>;
+type RotationPolicy = Readonly<Record<DataPurpose, Limits>>;
 
 const never: Limits = {
   ageMs: Number.POSITIVE_INFINITY,

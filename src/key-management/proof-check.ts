@@ -14,7 +14,7 @@ import type { Primitives } from "../platform/crypto/primitives.ts";
 import type { Proof } from "../replica/api/key-api.ts";
 import { verifyProof } from "./proof.ts";
 
-export interface ProofCheckDeps {
+interface ProofCheckDeps {
   readonly disk: Disk;
   readonly primitives: Primitives;
   readonly keks: readonly Kek[];

@@ -17,7 +17,7 @@ import type { PendingRequest } from "../replica/keystate/request-log.ts";
 import type { Replica } from "../replica/replica.ts";
 
 /** The maximum time that a caller waits. The work continues, or the next start completes it. */
-export const operationMsMax = 30_000;
+const operationMsMax = 30_000;
 const attemptsMax = 3;
 
 /** @throws KEY_REQUEST_INVALID. */
@@ -28,7 +28,7 @@ export function requestBytesOf(request: RequestId): Buffer {
   return bytes;
 }
 
-export interface EntryPlan {
+interface EntryPlan {
   readonly stamp: Stamp;
   readonly make: (stamp: Stamp) => Proposal;
   /** The session that the entry opens. By default, the entry belongs to the current session. */
@@ -40,7 +40,7 @@ export interface EntryPlan {
 }
 
 /** A skip entry in the log that takes effect at the next start. */
-export interface AwaitedSkip {
+interface AwaitedSkip {
   readonly request: Buffer;
   readonly index: number;
   readonly appliedIndex: number;

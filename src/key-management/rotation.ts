@@ -24,7 +24,7 @@ import type { Applied, RequestId } from "../replica/api/key-api.ts";
 import { requireHeld } from "./members.ts";
 import { doneBefore, type KeyRequests, reused } from "./requests.ts";
 
-export type Rotated = Applied & { readonly keyId: number };
+type Rotated = Applied & { readonly keyId: number };
 
 export class Rotation {
   private readonly requests: KeyRequests;

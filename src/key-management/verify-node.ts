@@ -21,7 +21,7 @@ import {
 } from "../formats/codec/log-entry.ts";
 import type { Replica } from "../replica/replica.ts";
 
-export interface VerifyFinding {
+interface VerifyFinding {
   /** A code from the error table. */
   readonly code: string;
   /** A file and offset, or an entry's index. Contains no user data. */

@@ -69,7 +69,7 @@ export function restoreRows(
 }
 
 /** The entries of a log, either from `ReplicatedLog` or read directly from its files. */
-export interface LogEntries extends Pick<ReplicatedLog, "first" | "last"> {
+interface LogEntries extends Pick<ReplicatedLog, "first" | "last"> {
   follow(from: LogIndex, to: LogIndex): AsyncIterable<LogEntry> | Iterable<LogEntry>;
 }
 

@@ -45,7 +45,7 @@ import { salvageControls } from "../storage/store/segments/recovery/salvage.ts";
 const epochJump = 16;
 const noLog = { first: 1, last: 0 } as const;
 
-export interface RebuildInput {
+interface RebuildInput {
   readonly disk: Disk;
   readonly dataDir: string;
   readonly primitives: Primitives;

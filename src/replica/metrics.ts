@@ -11,7 +11,7 @@ import type { Replica } from "./replica.ts";
 import { statusOf } from "./status.ts";
 
 /** Number of envelopes sealed and opened since startup. */
-export interface EnvelopeCounts {
+interface EnvelopeCounts {
   readonly seals: number;
   readonly opens: number;
 }

@@ -35,7 +35,7 @@ const stepMessagesMax = 100;
 /** Messages per second of a task without a limit. */
 const rateDefault = 5000;
 
-export interface MaintenanceDeps {
+interface MaintenanceDeps {
   readonly node: Pick<NodeContext, "scheduler" | "random" | "observers">;
   readonly engine: CommandEngine;
   readonly jobs: ReplicaJobs;

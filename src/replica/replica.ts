@@ -69,7 +69,7 @@ import { ErasureRows } from "./shared/erasure-rows.ts";
 import { statusOf } from "./status.ts";
 
 /** The opened files and keys of a group. */
-export type ReplicaDeps = Pick<
+type ReplicaDeps = Pick<
   Replica,
   "place" | "control" | "session" | "storageKeys" | "keys" | "store" | "log" | "cluster"
 > & {

@@ -25,7 +25,7 @@ import type { NodeContext } from "./node-context.ts";
 import type { Proposer } from "./propose/proposer.ts";
 
 /** The parts of a group that the status needs. */
-export interface StatusSource {
+interface StatusSource {
   readonly node: Pick<
     NodeContext,
     "build" | "keeper" | "primitives" | "keystore" | "kekSet" | "trust"

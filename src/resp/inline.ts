@@ -6,7 +6,7 @@
  */
 
 /** The arguments of one line, one after the other in `buffer`. */
-export interface InlineArguments {
+interface InlineArguments {
   readonly buffer: Buffer;
   readonly starts: number[];
   readonly ends: number[];

@@ -7,7 +7,7 @@
  */
 
 /** The number digits * 10^exponent. */
-export interface Decimal {
+interface Decimal {
   readonly digits: string;
   readonly exponent: number;
 }

@@ -44,7 +44,7 @@ interface Region {
 }
 
 /** Takes over a region. Must return the chunk to the pool after use. */
-export type Receive = (chunk: Chunk, from: number, to: number) => void;
+type Receive = (chunk: Chunk, from: number, to: number) => void;
 
 /** Checks the size of the pending output whenever a chunk is full. */
 export interface OutputGuard {

@@ -8,7 +8,7 @@ import { describeDifference, sameReply } from "./compare.ts";
 import { randomCommand } from "./generator.ts";
 import { Choices } from "./random.ts";
 
-export interface Trial {
+interface Trial {
   readonly seed: number;
   readonly commands: number;
   readonly resp3: boolean;

@@ -31,7 +31,7 @@ interface Row {
 /** After `unknown`, the connection is no longer usable. */
 type Outcome = "done" | "refused" | "unknown" | { readonly movedTo: string };
 
-export interface ClientsOptions {
+interface ClientsOptions {
   readonly choices: Choices;
   /** Keys and values begin with it. */
   readonly marker: string;

@@ -11,7 +11,7 @@ export const program = join(import.meta.dirname, "../../.faults/faults");
 /** As on a network with jumbo frames. */
 const packetBytesMax = 9000;
 
-export interface Traffic {
+interface Traffic {
   /** Between all machines except that of the clients. */
   readonly carriedBytes: number;
   /** Packets with the marker. */

@@ -12,7 +12,7 @@ const digestMsMax = 120_000;
 /** A busy machine needs a minute to start all processes. */
 const equalMsMax = 180_000;
 
-export interface NodeState {
+interface NodeState {
   /** Log index of the last entry that the node has applied. */
   readonly applied: number;
   readonly digest: string;

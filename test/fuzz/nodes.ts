@@ -46,7 +46,7 @@ const observing = {
   "notify-keyspace-events": "KEAmn",
 };
 
-export interface FuzzNode {
+interface FuzzNode {
   readonly node: StrongroomNode;
   readonly replica: Replica;
   readonly peers: PeerConnections;

@@ -10,7 +10,7 @@ import { freePort, root, Server } from "../support/server.ts";
 
 /** The maximum number of restarts that each fault may cost one node. */
 export const restartsMax = { exception: 1, overrun: 1, loop: 1, oom: 2, segfault: 2 } as const;
-export type Fault = keyof typeof restartsMax;
+type Fault = keyof typeof restartsMax;
 
 export class TestBuild extends Server {
   sqsPort = 0;
@@ -108,7 +108,7 @@ export const requests = {
   },
 } as const satisfies Record<string, Request>;
 
-export type Place = keyof typeof requests;
+type Place = keyof typeof requests;
 
 /** Each fault in each place. */
 export const allCases = Object.keys(restartsMax).flatMap((fault) =>

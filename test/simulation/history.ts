@@ -18,7 +18,7 @@ export interface Operation {
   length: number;
 }
 
-export interface Allowances {
+interface Allowances {
   /** True if the loss of etcd may have taken this write away. */
   readonly mayBeLost: (push: Operation) => boolean;
   /** False if the history may have forked. Reads can be stale then. */

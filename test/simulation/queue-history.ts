@@ -5,7 +5,7 @@
  */
 import { Finding } from "./world.ts";
 
-export interface Delivery {
+interface Delivery {
   readonly copy: string;
   /** Of the receive. */
   readonly beganMs: number;
@@ -15,7 +15,7 @@ export interface Delivery {
   readonly place: number;
 }
 
-export interface Deletion {
+interface Deletion {
   readonly copy: string;
   readonly beganMs: number;
   /** Infinity unless it was acknowledged. */

@@ -17,7 +17,7 @@ import { QueueClients } from "./queue-clients.ts";
 import { replaceSockets } from "./sockets.ts";
 import { Finding, type Trace, World } from "./world.ts";
 
-export interface Outcome {
+interface Outcome {
   readonly seed: number;
   readonly mode: Mode;
   readonly finding: Finding | null;

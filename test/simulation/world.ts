@@ -22,7 +22,7 @@ export class Finding extends Error {
 }
 
 /** Also serves as the handle of a global timer. */
-export class Event {
+class Event {
   cancelled = false;
   atMs = 0;
   order = 0;

@@ -25,7 +25,7 @@ export const adminUrl = (dataDir: string): string =>
   findNode(new NodeDisk(), stateDir, dataDir).url;
 
 /** The address that `strongroom console` prints, but without a separate process. */
-export async function loginUrl(dataDir: string): Promise<string> {
+async function loginUrl(dataDir: string): Promise<string> {
   const target = findNode(new NodeDisk(), stateDir, dataDir);
   return `${target.url}/#token=${(await createLoginToken(target)).token}`;
 }

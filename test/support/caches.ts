@@ -54,7 +54,7 @@ async function valuesOf(client: Reader): Promise<string> {
   return JSON.stringify(await Promise.all<unknown>(found));
 }
 
-export interface CachingReader {
+interface CachingReader {
   readonly port: number;
   /** Reads from the node of this port, even if it does not lead. */
   readonly readonly: boolean;

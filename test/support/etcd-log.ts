@@ -30,7 +30,7 @@ export interface TestLog {
   readonly network: Network;
 }
 
-export type TestLogOptions = Partial<Omit<EtcdRootOptions, "servers">> & {
+type TestLogOptions = Partial<Omit<EtcdRootOptions, "servers">> & {
   readonly servers?: Partial<EtcdServers>;
   readonly livenessKeys?: LivenessKeys;
 };

@@ -15,7 +15,7 @@ const program = join(root, ".etcd/etcd");
 const readyMsMax = 30_000;
 const connect = (url: string, tls: GrpcTls) => new GrpcConnection(url, tls);
 
-export interface EtcdOptions {
+interface EtcdOptions {
   readonly members?: number;
   /** Additional flags of each member. */
   readonly flags?: readonly string[];

@@ -22,7 +22,7 @@ import type { EtcdCluster } from "./etcd.ts";
 import { newRoot } from "./etcd-log.ts";
 import { freePort } from "./server.ts";
 
-export interface NodePlace {
+interface NodePlace {
   readonly group?: number;
   /** As `--groups`. */
   readonly count?: number;

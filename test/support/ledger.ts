@@ -30,7 +30,7 @@ const nonceInEnvelope = 6;
 /** `use | key id | salt or session | nonce` → digest of the ciphertext. */
 export type Ledger = Map<string, string>;
 
-export interface LedgerResult {
+interface LedgerResult {
   /** Number of pairs in this directory. */
   readonly pairs: number;
   /** Pairs that were already used for other bytes. */

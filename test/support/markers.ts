@@ -16,7 +16,7 @@ import { python } from "./python.ts";
 import { root, temporaryFolder, writeKek } from "./server.ts";
 
 /** Runs a command. The result is any text that has the strings of its reply. */
-export type Run = (name: string, ...args: string[]) => Promise<string>;
+type Run = (name: string, ...args: string[]) => Promise<string>;
 
 interface Found {
   /** The markers in the records, and in the key names that a record confirms. Sorted. */

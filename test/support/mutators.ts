@@ -12,7 +12,7 @@ import type { KeyInfo, KeyringInfo, RewriteInfo } from "../../src/replica/api/ke
 import type { AdminClient, Done } from "../../src/servers/admin/client.ts";
 import { type Server, writeKek } from "./server.ts";
 
-export type Ask = (client: AdminClient, request: string) => Promise<Done>;
+type Ask = (client: AdminClient, request: string) => Promise<Done>;
 
 export interface Step {
   readonly ask: Ask;

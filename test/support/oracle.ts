@@ -6,7 +6,7 @@
  */
 
 /** The value of each key of a unit; null if the key does not exist. */
-export type State = readonly (string | null)[];
+type State = readonly (string | null)[];
 
 const same = (one: State, other: State) => one.every((value, at) => value === other[at]);
 

@@ -63,7 +63,7 @@ export function runProgram(
   return process_.ended;
 }
 
-export interface ProcessOptions {
+interface ProcessOptions {
   readonly environment?: Record<string, string>;
   readonly folder?: string;
 }
@@ -257,7 +257,7 @@ export class Server {
   }
 }
 
-export interface KeyRow {
+interface KeyRow {
   readonly id: number;
   readonly purpose: string;
   readonly state: string;

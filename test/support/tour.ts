@@ -146,14 +146,7 @@ const last: Row[] = [
   ["DBSIZE", 0],
 ];
 
-export const tour: readonly Row[] = [
-  ...strings,
-  ...bits,
-  ...keys,
-  ...server,
-  ...transactions,
-  ...last,
-];
+const tour: readonly Row[] = [...strings, ...bits, ...keys, ...server, ...transactions, ...last];
 
 /** Sends every row and compares the reply. Errors are compared by their text. */
 export async function takeTour(send: (words: string[]) => Promise<unknown>): Promise<void> {

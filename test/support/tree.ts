@@ -21,7 +21,7 @@ function bring(path: string, tree: string): void {
 }
 
 /** An entry of `packages` in the lock file, by the folder of the package. */
-export interface LockedPackage {
+interface LockedPackage {
   readonly dev?: boolean;
 }
 

@@ -14,7 +14,7 @@ import { commands } from "../../src/state/commands/table.ts";
 import { stateHash } from "../../src/state/machine/testing/state-hash.ts";
 import { Client } from "../support/resp.ts";
 
-export interface StoredLog {
+interface StoredLog {
   /** The reply of DEBUG DIGEST. */
   readonly digest: string;
   /** The digest that also covers scripts and queues. */

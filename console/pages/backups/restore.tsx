@@ -11,7 +11,7 @@ import { Badge, Banner, Card } from "../../ui/layout.tsx";
 
 type Listed = Plain<ListBackupResponse>;
 export type Timeline = Listed["timelines"][number] & { readonly isWritten: boolean };
-export type Backup = Omit<Listed, "timelines"> & { readonly timelines: readonly Timeline[] };
+type Backup = Omit<Listed, "timelines"> & { readonly timelines: readonly Timeline[] };
 
 const gapsShownMax = 3;
 

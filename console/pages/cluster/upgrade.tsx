@@ -7,7 +7,7 @@ import { ChangeDialog, Opener } from "../../ui/dialog.tsx";
 import { Card } from "../../ui/layout.tsx";
 
 /** Both levels are 0 for a node that does not respond. */
-export interface Levels {
+interface Levels {
   readonly nodeId: string;
   /** Null for a single node. */
   readonly group: number | null;

@@ -25,7 +25,7 @@ export interface PageRequest {
   readonly isReversed: boolean;
 }
 
-export interface Rows {
+interface Rows {
   readonly rows: readonly Row[];
   /** Null on the last page. */
   readonly next: Bytes | null;

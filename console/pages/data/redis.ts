@@ -30,7 +30,7 @@ export interface Change {
   readonly otherwise?: string;
 }
 
-export interface RunOptions {
+interface RunOptions {
   readonly group?: number;
   readonly stringBytesMax?: number;
   readonly confirmed?: boolean;

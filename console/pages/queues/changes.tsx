@@ -15,7 +15,7 @@ const bodyBytesMax = 60 * 1024;
 export const messagesIn = ({ visible, inFlight, delayed }: Queue): bigint =>
   visible + inFlight + delayed;
 
-export interface QueueChange {
+interface QueueChange {
   queue: Queue;
   onDone: () => void;
   onClose: () => void;

@@ -16,7 +16,7 @@ import { Args } from "../../state/commands/args.ts";
 import { addKeys, type EntryBatch } from "./history.ts";
 
 /** `args` is valid only during the call. */
-export type VisitCommand = (code: number, database: number, args: Args) => void;
+type VisitCommand = (code: number, database: number, args: Args) => void;
 
 /** The group number used in a node's files and entries, regardless of its number in a cluster. */
 const { group } = keyringGroup("");

@@ -15,7 +15,7 @@ import { historyAfter } from "./history.ts";
 import type { Overview } from "./overview.ts";
 import { checkSignal } from "./source.ts";
 
-export interface Search {
+interface Search {
   /** The commands, by code. */
   readonly specs: ReadonlyMap<number, CommandAccess>;
   /** Null: any. */

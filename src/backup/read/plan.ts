@@ -69,7 +69,7 @@ async function restorable(timelines: Timelines, names: readonly TimelineName[]) 
  * @param isClosed - Use only the specified timelines, if there are any.
  * @throws BACKUP_NOT_FOUND, BACKUP_TIMELINE_*, and as `overviewOf`.
  */
-export async function chooseTimelines(
+async function chooseTimelines(
   timelines: Timelines,
   ids: readonly string[],
   isClosed: boolean,

@@ -18,7 +18,7 @@ import { openStream, type Stream } from "../../state/keyspace/streams/stream.ts"
 export const chunkBytes = 1 << 20;
 const chunkElementsMax = 4096;
 
-export interface RdbValue {
+interface RdbValue {
   readonly type: number;
   /** The first RDB version that supports this type, or 0 if all do. */
   readonly version: number;

@@ -30,7 +30,7 @@ export interface RdbSink {
   requireVersion(version: number): void;
 }
 
-export interface ExportedState {
+interface ExportedState {
   readonly replica: BackupReplica;
   /** Keys that have expired by this time are omitted. */
   readonly timeMs: number;

@@ -36,7 +36,7 @@ export interface BackupSource extends Tolerance {
   notify?(text: string): void;
 }
 
-export const retryMsDefault = 600_000;
+const retryMsDefault = 600_000;
 const backoff = exponentialBackoff(100, 5000);
 /** An outage is first reported after a short delay, and then at regular intervals. */
 const noticeMs = { first: 500, every: 30_000 } as const;

@@ -52,7 +52,7 @@ export interface OpenedRecord {
 }
 
 /** A key object. It has a key, or an error, or neither if its KEK is not configured. */
-export interface WriterEpochKey {
+interface WriterEpochKey {
   readonly name: string;
   /** Null if it cannot be decoded. */
   readonly object: KeyObject | null;

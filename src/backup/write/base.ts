@@ -21,7 +21,7 @@ const partBytes = 4 << 20;
 /** While the entries lag, each part waits up to this long to leave them the bandwidth. */
 const yieldMsMax = 1000;
 
-export interface BasePlan {
+interface BasePlan {
   /** If false, the current writer epoch continues when no KEK responds. */
   readonly needsWriterEpoch: boolean;
   readonly keepMs: number;

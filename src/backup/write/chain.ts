@@ -37,7 +37,7 @@ interface OwnWriterEpoch {
  * `optional` gives up quickly if no KEK responds. `skip` continues after the last applied entry,
  * which starts a timeline or a gap.
  */
-export type WriterEpochMode = "optional" | "needed" | "skip";
+type WriterEpochMode = "optional" | "needed" | "skip";
 
 /** Resolves when the group's row is durable. */
 export function noteInRow(

@@ -36,7 +36,7 @@ const checksPerNote = 60;
 const entryBytesGuess = 256;
 
 /** The parts of an upload attempt that has started a writer epoch. */
-export interface UploadAttempt {
+interface UploadAttempt {
   readonly chain: Chain;
   readonly shipper: Shipper;
 }

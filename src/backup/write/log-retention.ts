@@ -19,7 +19,7 @@ const etcdShareMax = 0.2;
 const freeReservesMin = 2;
 
 /** A point in time, and how much had been logged by then. */
-export interface Mark {
+interface Mark {
   readonly atMs: number;
   readonly loggedBytes: number;
 }

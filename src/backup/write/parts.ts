@@ -10,7 +10,7 @@ import type { Scope } from "./context.ts";
 
 const uploadsMax = 3;
 
-export interface PartsPlan {
+interface PartsPlan {
   readonly place: TimelineName;
   readonly kind: "data" | "entries";
   readonly writerEpoch: number;

@@ -22,7 +22,7 @@ export function isBaseDue(ageMs: number, bytes: number, keepMs: number): boolean
   return bytes >= replayBytesMax || ageMs >= dueMs;
 }
 
-export interface Kept {
+interface Kept {
   readonly bases: readonly BasePlace[];
   readonly gaps: readonly Gap[];
 }

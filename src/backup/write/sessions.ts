@@ -18,7 +18,7 @@ import { wallTimeOf } from "./wall-time.ts";
 const carriedMax = 64;
 
 /** The facts that the backup needs about an unencrypted entry. */
-export interface ControlFacts {
+interface ControlFacts {
   /** The key whose wrapped copies the entry contains, or 0 if there is none. */
   readonly wrappedKey: number;
   readonly registrations: readonly Registration[];

@@ -67,7 +67,7 @@ async function opens(kek: Kek, object: KeyObject, key: Buffer): Promise<boolean>
   return isSame;
 }
 
-export interface WrappedKeyChange {
+interface WrappedKeyChange {
   /** The KEKs that must wrap each backup key. */
   readonly keks: readonly Kek[];
   /**

@@ -11,7 +11,7 @@ import { addSettingFlags, collect } from "../flags.ts";
 import type { StopRequest } from "../serve/stop.ts";
 import type { Session } from "./session.ts";
 
-export interface BackupCli {
+interface BackupCli {
   readonly context: CliContext;
   readonly stop: StopRequest;
   /** Sets the exit status. */

@@ -12,7 +12,7 @@ import { isSystemError } from "../../platform/disk/path-errors.ts";
 
 const version = 1;
 
-export interface PlanFile {
+interface PlanFile {
   /** Keyed by timeline. */
   readonly targets: ReadonlyMap<string, Target>;
   /** The value of `--time` or `--before` that it was made for. */

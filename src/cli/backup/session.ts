@@ -22,7 +22,7 @@ import { settingsOf } from "../settings/read.ts";
 import type { Settings } from "../settings/resolve.ts";
 import { keksOf } from "../verify/command.ts";
 
-export interface Invoked {
+interface Invoked {
   readonly context: CliContext;
   readonly stop: StopRequest;
   readonly options: Options;

@@ -22,7 +22,7 @@ import { allMembers } from "./members.ts";
 /** A comparison gives up after this many steps without progress. */
 const stallsMax = 60;
 
-export interface Diagnosis {
+interface Diagnosis {
   readonly problems: string[];
   readonly etcd: EtcdReport;
   /** With `--deep`: one for each group. */

@@ -21,7 +21,7 @@ const pollMs = 300;
  */
 const attemptsMax = 5;
 
-export interface Migration extends PlannedMove {
+interface Migration extends PlannedMove {
   readonly force: boolean;
 }
 

@@ -8,7 +8,7 @@ import type { Endpoint } from "../../import/client.ts";
 import type { CliContext } from "../context.ts";
 
 /** The sources of passwords and certificates. */
-export interface Secrets {
+interface Secrets {
   readonly disk: Pick<CliContext["disk"], "readFile">;
   readonly environment: CliContext["environment"];
 }
@@ -16,7 +16,7 @@ export interface Secrets {
 type Options = Readonly<Record<string, unknown>>;
 
 /** Prefix of the options of one side, in camel case, and its environment variable. */
-export interface SideOptions {
+interface SideOptions {
   readonly prefix: "source" | "to";
   readonly variable: string;
 }

@@ -20,7 +20,7 @@ const heldByBackup =
   "object versions need a lifecycle rule on the bucket";
 
 /** The lines of the output. */
-export function renderProof(view: Proof): string[] {
+function renderProof(view: Proof): string[] {
   const facts = [
     ["key", `${view.keyId} (${view.purpose || "plaintext"}), ${view.state}`],
     ["cluster", view.clusterId],

@@ -85,7 +85,7 @@ function writerRows(view: KeyringInfo): string[] {
 }
 
 /** The lines of the output. */
-export function renderKeyring(view: KeyringInfo): string[] {
+function renderKeyring(view: KeyringInfo): string[] {
   const { active } = view;
   const facts = [
     ["cluster", view.clusterId],

@@ -97,7 +97,7 @@ export interface AdminPort {
   close(): Promise<void>;
 }
 
-export interface AttachedNode {
+interface AttachedNode {
   readonly backend: AdminBackend;
   /** True once clients can connect. */
   readonly listens: () => boolean;
@@ -109,7 +109,7 @@ export interface AttachedNode {
   readonly queues: () => QueueOperations | null;
 }
 
-export interface AdminPortInput {
+interface AdminPortInput {
   readonly settings: Settings;
   readonly dataDir: string;
   readonly auditLog: AuditLog | null;

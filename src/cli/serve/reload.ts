@@ -16,7 +16,7 @@ type Commit = () => void;
  * them, and is called only if no component has rejected them. Only the last component may make
  * changes during validation.
  */
-export type Reloadable = (settings: Settings) => Promise<Commit>;
+type Reloadable = (settings: Settings) => Promise<Commit>;
 
 const reloaded: readonly SettingName[] = ["kek", "log-level", "tls-cert", "tls-key", "tls-ca"];
 /** These files can be replaced by others, but adding or removing them requires a restart. */

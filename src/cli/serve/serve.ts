@@ -83,7 +83,7 @@ export interface ServeParts<Node extends ServedNode> {
   readonly onHangup?: (reload: () => void) => void;
 }
 
-export interface ServeRequest {
+interface ServeRequest {
   readonly settings: Settings;
   /** Reads the settings again, from flags, environment and file. */
   readonly reread: () => Settings;

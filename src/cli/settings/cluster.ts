@@ -6,7 +6,7 @@ import { parseBind, splitAddress } from "../../base/address.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Settings } from "./resolve.ts";
 
-export interface ClusterAddresses {
+interface ClusterAddresses {
   /** Address on which the node listens for others; null: all addresses. */
   readonly peerHost: string | null;
   /** `HOST:PORT` for other nodes and for clients. */

@@ -52,7 +52,7 @@ type CamelCase<Name> = Name extends `${infer First}-${infer Rest}`
   : Name;
 
 /** The options of `open` that take milliseconds, or a string such as `5m`. */
-export type DurationOption = "backupKeep" | "eraseWithin" | "lockWithoutKek";
+type DurationOption = "backupKeep" | "eraseWithin" | "lockWithoutKek";
 
 /** The options of `open` that reach the node unchanged. */
 export type SharedOption =

@@ -63,7 +63,7 @@ export function settingsOf(context: CliContext, options: Record<string, unknown>
 }
 
 /** Replaces the defaults that would not fit into the memory of a small machine or container. */
-export function fitDefaults(
+function fitDefaults(
   { settings, origins }: ReturnType<typeof resolveSettings>,
   bytes: number,
 ): Settings {

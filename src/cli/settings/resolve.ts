@@ -77,9 +77,9 @@ export function hasPassword({ requirepass, file }: Settings): boolean {
 }
 
 /** The source of each setting that has no default value. */
-export type Origins = ReadonlyMap<SettingName, Origin>;
+type Origins = ReadonlyMap<SettingName, Origin>;
 
-export interface Sources {
+interface Sources {
   /** Values from the command line, by name. */
   readonly flags: Readonly<Record<string, string | readonly string[]>>;
   /** Secrets are deleted from it after they are read. */

@@ -24,7 +24,7 @@ export interface VerifyParts {
   untrustedDisk(dataDir: string): Disk & Disposable;
 }
 
-export interface VerifyRequest {
+interface VerifyRequest {
   readonly settings: Settings;
   readonly texts: readonly string[];
   readonly json: boolean;

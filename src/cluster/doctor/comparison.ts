@@ -9,7 +9,7 @@ import type { Comparison, DigestReport } from "../../replica/api/doctor-api.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
 import { inTime } from "./examination.ts";
 
-export interface ComparisonDeps {
+interface ComparisonDeps {
   readonly members: readonly Member[];
   readonly digest: (member: Member, index: number) => Promise<DigestReport>;
   readonly scheduler: Scheduler;

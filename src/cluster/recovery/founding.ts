@@ -10,7 +10,7 @@ import { StrongroomError } from "../../base/errors.ts";
 import type { Clock, Scheduler } from "../../base/ports.ts";
 import type { LogCondition, LogRecovery } from "../../storage/log/cluster-recovery.ts";
 
-export interface FoundingDeps {
+interface FoundingDeps {
   readonly recovery: LogRecovery;
   readonly peerAddress: string;
   /** The number of nodes in the group. If undefined, this node never creates a database. */

@@ -29,7 +29,7 @@ import type { LogRecovery } from "../../storage/log/cluster-recovery.ts";
 import { claimedGeneration, lineageOf } from "./log-match.ts";
 import type { Waiting } from "./waiting.ts";
 
-export interface RecoveryDeps {
+interface RecoveryDeps {
   readonly recovery: LogRecovery;
   /** The node and its membership, which are replaced whenever it reopens its group. */
   readonly present: () => { readonly node: NodeContext; readonly log: ClusterLog };

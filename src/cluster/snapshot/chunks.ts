@@ -24,7 +24,7 @@ const textAt = aadBytes + nonceBytes;
 /** Plaintext bytes of a full chunk. */
 export const chunkTextBytes = 1 << 20;
 
-export interface SnapshotHeader {
+interface SnapshotHeader {
   readonly cluster: Buffer;
   readonly group: number;
   /** The snapshot is the state after this entry, and the log up to that entry has this digest. */

@@ -10,7 +10,7 @@ import type { ControlRow } from "../records.ts";
 
 export const dataDir = "/data";
 
-export interface StoreImage {
+interface StoreImage {
   applied: number;
   logDigest: Uint8Array;
   records: Map<string, ControlRow>;

@@ -120,7 +120,7 @@ export function appendEntry(disk: MemoryDisk, entry: Buffer): number {
   return index;
 }
 
-export interface NodeSetup {
+interface NodeSetup {
   readonly disk: MemoryDisk;
   readonly random: Random;
   readonly keks: readonly Kek[];

@@ -15,13 +15,13 @@ import { absoluteSpec, splitSpec } from "./spec.ts";
 export type OpenKek = (spec: string) => Promise<KekProvider>;
 
 /** A configured KEK that could not be opened. */
-export interface BrokenKek {
+interface BrokenKek {
   readonly spec: string;
   readonly provider: string;
   readonly error: StrongroomError;
 }
 
-export interface ProbeDeps {
+interface ProbeDeps {
   readonly clock: Clock;
   readonly random: Random;
   /**

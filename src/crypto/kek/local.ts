@@ -24,7 +24,7 @@ const idBytes = 8;
 const unnamed = { provider: "local", reread: null } as const;
 
 /** Reads the key again from its source: 32 bytes, which the caller must zero. */
-export type Reread = () => Buffer;
+type Reread = () => Buffer;
 
 export class LocalKek implements KekProvider {
   readonly id: string;

@@ -13,7 +13,7 @@ import {
 const secretBytesMax = 64 * 1024;
 
 /** Requirements for a credential file. */
-export interface SecretRules {
+interface SecretRules {
   /**
    * Permits read access for group and others, as needed for tokens provided by a platform such as
    * Kubernetes.

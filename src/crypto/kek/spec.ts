@@ -7,7 +7,7 @@
 
 import { resolve } from "node:path";
 
-export interface KekScheme {
+interface KekScheme {
   readonly scheme: string;
   /** The syntax shown in `--help`. */
   readonly form: string;

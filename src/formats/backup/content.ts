@@ -96,7 +96,7 @@ export interface Author {
  * Introduces a new backup key. It contains every data key that the records under this writer epoch
  * need.
  */
-export interface WriterEpoch extends Progress {
+interface WriterEpoch extends Progress {
   readonly kind: "writer-epoch";
   readonly keys: readonly DataKey[];
   readonly author: Author;

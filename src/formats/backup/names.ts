@@ -32,7 +32,7 @@ export interface ObjectId {
   readonly id: string;
 }
 
-export type ParsedName = TimelineName &
+type ParsedName = TimelineName &
   (
     | ({ readonly kind: EpochObjectKind } & ObjectId)
     | { readonly kind: "log"; readonly number: number }

@@ -24,7 +24,7 @@ import { type Content, decodeContent, writeContent } from "./content.ts";
 import { recordName, type TimelineName } from "./names.ts";
 import { decodeObject, readPlace, type TimelinePlace, writePlace } from "./place.ts";
 
-export const recordHeaderBytes = 119;
+const recordHeaderBytes = 119;
 export const recordSaltBytes = 32;
 /** `previous` of a timeline's first record. */
 export const noRecordDigest: Uint8Array = new Uint8Array(hashBytes);

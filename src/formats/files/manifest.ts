@@ -33,7 +33,7 @@ export interface ManifestKey {
   sign(data: Uint8Array): Uint8Array;
 }
 
-export interface Manifest {
+interface Manifest {
   /**
    * Id of the key that signed it, or 0 if it has no MAC. The caller must check whether that is
    * allowed.

@@ -20,7 +20,7 @@ import {
   plausibleFrame,
 } from "./framing.ts";
 
-export interface ScanOptions {
+interface ScanOptions {
   /** `fileSeed` of the file's number. */
   readonly seed: number;
   /** File offset of the first batch, a multiple of the block size. Default: after the header. */

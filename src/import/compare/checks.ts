@@ -30,7 +30,7 @@ export interface Check {
   accepts(reply: Value): boolean;
 }
 
-export type Ask = (check: Check) => Promise<void> | null;
+type Ask = (check: Check) => Promise<void> | null;
 
 /** True if the target may have deleted a key or field with this expiry. */
 export const isDue = (at: number): boolean => at > 0 && at <= Date.now() + skewMs;

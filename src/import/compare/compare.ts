@@ -26,7 +26,7 @@ const linesMax = 1000;
 const otherData = /^(WRONGTYPE|NOGROUP|ERR no such key|ERR DB index)/;
 
 /** Calls `read` with the data of each source in turn. */
-export type Snapshots = (
+type Snapshots = (
   read: (input: RdbInput, source: Pick<Shard, "slots">) => Promise<void>,
 ) => Promise<void>;
 

@@ -59,7 +59,7 @@ export async function logsOf(files: readonly SourceFile[], end: number): Promise
     .filter(({ file, from }) => from < file.size);
 }
 
-export interface Reading {
+interface Reading {
   readonly target: Target;
   readonly survey: Survey;
   readonly findings: Findings;

@@ -23,7 +23,7 @@ import { type Route, Target, takenOver, together } from "../target.ts";
 import { beginsWithRdb, type Contents, type Log, logsOf, readContents } from "./contents.ts";
 import { partsOf, type SourceFile, withFiles } from "./files.ts";
 
-export interface FileRequest extends ImportRequest {
+interface FileRequest extends ImportRequest {
   readonly path: string;
 }
 

@@ -20,7 +20,7 @@ import { withShiftedExpiry } from "./shifted-expiry.ts";
 import { forClients } from "./stream-commands.ts";
 
 /** A position in the replication stream, and the database that is selected there. */
-export interface ChangePosition {
+interface ChangePosition {
   readonly position: number;
   readonly database: number;
 }

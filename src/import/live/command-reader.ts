@@ -10,7 +10,7 @@ const lineBytesMax = 1024;
 const [arrayMark, stringMark, commentMark] = Buffer.from("*$#");
 
 /** @param words - Empty for a comment. @param bytes - The command's size in the input. */
-export type TakeCommand = (words: Buffer[], bytes: number) => void;
+type TakeCommand = (words: Buffer[], bytes: number) => void;
 
 const invalid = () => corrupted("a command is malformed");
 

@@ -26,7 +26,7 @@ const changesMax = 20;
 const fetchesAtOnce = 200;
 const failedFetchesMax = 3;
 
-export interface FollowRequest {
+interface FollowRequest {
   readonly master: Shard;
   readonly target: ChangesTarget;
   readonly findings: Findings;

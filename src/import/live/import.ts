@@ -27,7 +27,7 @@ const retryMs = 1000;
 /** If a record does not change for this long, no process is applying changes. */
 const stallMsMax = 10_000;
 
-export interface LiveRequest extends ImportRequest {
+interface LiveRequest extends ImportRequest {
   readonly source: Endpoint;
   readonly finishes: boolean;
 }

@@ -11,7 +11,7 @@ import { timedHashPayload, timedLayoutOf } from "../../state/commands/rdb/timed-
 import { fieldExpireAtMax } from "../../state/keyspace/pages/field-value.ts";
 import { keptTime, shiftedTime } from "../times.ts";
 
-export interface Shifting {
+interface Shifting {
   /** Used for relative times, which only sources older than Redis 7.0 send. */
   readonly nowMs: number;
   /** Called for a time that the target cannot store. */

@@ -20,7 +20,7 @@ export interface StreamPosition {
   readonly position: number;
 }
 
-export interface Sync extends StreamPosition {
+interface Sync extends StreamPosition {
   /** True if all keys follow as RDB data. */
   readonly isFull: boolean;
 }

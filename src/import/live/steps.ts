@@ -9,13 +9,13 @@ import type { Value } from "../../resp/values.ts";
 import { partByRank } from "../../state/commands/sortedsets/parts.ts";
 import { optionsOf } from "./stream-commands.ts";
 
-export interface Step {
+interface Step {
   readonly words: readonly Word[];
   /** The number of elements done after this step, or null if the command is complete. */
   readonly done: number | null;
 }
 
-export interface StepRequest {
+interface StepRequest {
   readonly words: readonly Word[];
   /** The number of elements that earlier steps have changed. */
   readonly done: number;

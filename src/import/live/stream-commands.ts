@@ -7,7 +7,7 @@ import type { Word } from "../../resp/requests.ts";
 import { messageOf } from "../../state/commands/streams/producing.ts";
 import type { Budget } from "../../state/keyspace/budget.ts";
 
-export interface StreamOptions {
+interface StreamOptions {
   /** MAXLEN or MINID, an optional operator, and the threshold. Empty if nothing is trimmed. */
   trim: Word[];
   /** KEEPREF, DELREF or ACKED, if given. */

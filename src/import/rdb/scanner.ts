@@ -94,7 +94,7 @@ export interface ScanOptions {
   readonly from?: { readonly database: number; readonly version: number } | undefined;
 }
 
-export interface Visitor {
+interface Visitor {
   /** Must read the value from the input. */
   key(entry: Entry): Promise<void>;
   library(source: Buffer): Promise<void> | null;

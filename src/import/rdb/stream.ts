@@ -17,12 +17,12 @@ export type Id = bigint;
 
 export const idText = (id: Id): string => `${id >> 64n}-${BigInt.asUintN(64, id)}`;
 
-export interface StreamEntry {
+interface StreamEntry {
   readonly id: Id;
   readonly fields: Buffer[];
 }
 
-export interface PendingEntry {
+interface PendingEntry {
   readonly id: Id;
   readonly deliveredMs: bigint;
   readonly deliveries: bigint;
@@ -38,7 +38,7 @@ export interface StreamGroup {
   readonly released: readonly PendingEntry[];
 }
 
-export interface Producers {
+interface Producers {
   readonly seconds: number;
   readonly countMax: number;
   readonly messages: readonly { producer: Buffer; name: Buffer; id: Id }[];

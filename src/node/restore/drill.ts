@@ -14,13 +14,13 @@ import { removeTree } from "./new-directory.ts";
 import { restore } from "./restore.ts";
 import { type RestoreDeps, type RestoreOptions, withSystems } from "./system.ts";
 
-export interface DrillRequest extends Omit<RestoreOptions, "dataDir" | "stateDir" | "nodeId"> {
+interface DrillRequest extends Omit<RestoreOptions, "dataDir" | "stateDir" | "nodeId"> {
   readonly cuts: readonly Cut[];
   /** The existing directory in which the temporary one is created. */
   readonly workDir: string;
 }
 
-export interface Drilled {
+interface Drilled {
   readonly keys: number;
   /** Durations, in milliseconds. */
   readonly restoreMs: number;

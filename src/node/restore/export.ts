@@ -19,13 +19,13 @@ import { NewDirectory, removeTree, suspended } from "./new-directory.ts";
 import { withReplayed } from "./replay.ts";
 import { type RestoreDeps, type RestoreOptions, withSystems } from "./system.ts";
 
-export interface ExportRequest extends Omit<RestoreOptions, "dataDir"> {
+interface ExportRequest extends Omit<RestoreOptions, "dataDir"> {
   readonly cuts: readonly Cut[];
   readonly file: string;
   readonly dialect: Dialect;
 }
 
-export interface Exported {
+interface Exported {
   readonly keys: number;
   readonly libraries: number;
   readonly bytes: number;

@@ -38,7 +38,7 @@ import { type Close, closeAll } from "../checks.ts";
 import { openGroup } from "../open-group.ts";
 import { removeTree } from "./new-directory.ts";
 
-export interface Replay {
+interface Replay {
   /** Its options specify the directory. */
   readonly system: NodeSystem;
   readonly kekSet: KekSet;

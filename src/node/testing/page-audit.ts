@@ -55,7 +55,7 @@ function partsOf(node: StrongroomNode): Parts {
   };
 }
 
-export interface PageCounts {
+interface PageCounts {
   /** Collections that have pages of their own. */
   readonly collections: number;
   readonly pages: number;

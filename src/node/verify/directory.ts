@@ -25,7 +25,7 @@ import { verifyHistory } from "./history.ts";
 import { verifyLog } from "./log.ts";
 import { verifyStore } from "./store.ts";
 
-export interface VerifyDeps {
+interface VerifyDeps {
   readonly disk: Disk;
   readonly random: Random;
   readonly primitives: Primitives;

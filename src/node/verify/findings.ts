@@ -6,7 +6,7 @@ import { isAbsolute, relative } from "node:path";
 import { StrongroomError } from "../../base/errors.ts";
 
 /** One instance of corruption or inconsistency. */
-export interface Corruption {
+interface Corruption {
   /** Relative to the data directory. */
   readonly path: string;
   /** Offset in the file; -1 for the whole file. */

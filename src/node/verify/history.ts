@@ -45,7 +45,7 @@ import { checkLogMatchesStore } from "../checks.ts";
 import type { KeyMaterial } from "../key-material.ts";
 import type { Findings } from "./findings.ts";
 
-export interface HistoryInput {
+interface HistoryInput {
   readonly group: GroupId;
   readonly disk: Disk;
   readonly primitives: Primitives;

@@ -40,7 +40,7 @@ import type { RecoveredLog } from "../../storage/log/segments/recover.ts";
 import type { Findings } from "./findings.ts";
 import type { IncarnationRow } from "./store.ts";
 
-export interface LogInput {
+interface LogInput {
   readonly disk: Disk;
   readonly directory: string;
   readonly place: SealedPlace;

@@ -28,7 +28,7 @@ import { verifySegment } from "../../storage/store/segments/recovery/verify.ts";
 import { runSteps, type ScanResult } from "../../storage/store/segments/worker/segment-scan.ts";
 import type { Findings } from "./findings.ts";
 
-export interface VerifiedStore {
+interface VerifiedStore {
   /** Registered incarnations in the store, which are needed to decrypt the log. */
   readonly incarnations: readonly IncarnationRow[];
   /** The recovered state; null if startup would fail. */

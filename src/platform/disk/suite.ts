@@ -8,7 +8,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { Disk, DiskFile } from "../../base/ports.ts";
 import { directAlignment } from "./aligned.ts";
 
-export interface DiskUnderTest {
+interface DiskUnderTest {
   readonly disk: Disk;
   /** An existing, empty, writable directory. */
   readonly directory: string;

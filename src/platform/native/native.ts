@@ -127,7 +127,7 @@ export type EncodeRecords = (
 ) => number;
 
 /** The addon's file reads. Positions and lengths are in bytes. */
-export interface NativeIo {
+interface NativeIo {
   /** pread(2) into `target[targetAt, +length)`. Returns the bytes read, or a negated errno. */
   pread(fd: number, target: Uint8Array, targetAt: number, length: number, position: number): number;
   /**

@@ -7,7 +7,7 @@
 import { request as requestHttp } from "node:http";
 import { request as requestHttps } from "node:https";
 
-export interface HttpRequest {
+interface HttpRequest {
   readonly method: "GET" | "POST" | "PUT";
   /** `https:` or `http:`. */
   readonly url: URL;

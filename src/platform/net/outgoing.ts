@@ -13,7 +13,7 @@ export interface OutgoingTls {
   readonly key?: Buffer;
 }
 
-export interface OutgoingPlace {
+interface OutgoingPlace {
   readonly host: string;
   readonly port: number;
   /** Null disables TLS. */

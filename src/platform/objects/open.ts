@@ -15,7 +15,7 @@ import { type S3Destination, S3Objects } from "./s3.ts";
  */
 export type Destination = { readonly kind: "directory"; readonly url: string } | S3Destination;
 
-export interface DestinationOptions {
+interface DestinationOptions {
   /** Defaults to the process's environment. The credentials are removed from it. */
   readonly environment?: Record<string, string | undefined>;
   /** The value of `--backup-endpoint`. It overrides the environment. */

@@ -41,9 +41,9 @@ export type Operation =
   | "syncDirectory";
 
 /** Operations that change nothing and are not counted: opening an existing file, and reading. */
-export type Access = "open" | "read";
+type Access = "open" | "read";
 
-export interface MemoryDiskOptions {
+interface MemoryDiskOptions {
   /** Supports O_DIRECT and enforces its alignment. Default true. */
   readonly direct?: boolean;
   /** Can map files, as with the addon. Default true. */

@@ -14,7 +14,7 @@ import {
   within,
 } from "../objects/objects.ts";
 
-export type ObjectCall = Exclude<keyof ObjectStore, "url" | "close">;
+type ObjectCall = Exclude<keyof ObjectStore, "url" | "close">;
 
 /**
  * `down`, `refused` and `full` fail without an effect. `lost` has its effect, and then fails like

@@ -42,7 +42,7 @@ export async function listenOn(
   return { listener, port };
 }
 
-export class Recorder implements SocketEvents {
+class Recorder implements SocketEvents {
   readonly parts: Buffer[] = [];
   readonly happened: string[] = [];
   bytes = 0;

@@ -7,7 +7,7 @@ import type { Encryption } from "../../control/guards.ts";
 import type { BackupStatus } from "./backup-api.ts";
 import type { ErasureSummary } from "./erasure-api.ts";
 
-export type AppendFsync = "always" | "everysec";
+type AppendFsync = "always" | "everysec";
 
 /** Settings of a node. Sizes are in bytes. Each setting is a flag of `serve` with the same name. */
 export interface NodeOptions {

@@ -36,7 +36,7 @@ export interface DigestReport {
   readonly result: { readonly keys: number; readonly digest: string } | null;
 }
 
-export interface ComparedReplica {
+interface ComparedReplica {
   readonly nodeId: string;
   readonly scanned: number;
   readonly keys: number;

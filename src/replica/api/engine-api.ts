@@ -426,7 +426,7 @@ export interface CommandEngine {
 }
 
 /** Status, settings and maintenance of a replica. */
-export interface EngineControl {
+interface EngineControl {
   readonly settings: EngineSettings;
   readonly memoryLimits: MemoryLimits;
   readonly sharedSettings: SharedSettings;

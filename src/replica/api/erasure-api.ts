@@ -6,7 +6,7 @@
  */
 import type { Applied, RequestId } from "./key-api.ts";
 
-export interface EraseRequest {
+interface EraseRequest {
   /**
    * Prefixes must not be empty. Without prefixes, the request only asks for a cycle and its
    * certificate.

@@ -12,8 +12,9 @@ import type { KekHealth } from "../../crypto/kek/health.ts";
 import type { KeyPurpose } from "../../crypto/keystore.ts";
 
 export type { KeyPurpose };
+
 /** `clear` is key 0: records written before the storage cutover, unencrypted. */
-export type KeyViewState = "active" | "decrypt-only" | "fenced" | "retired" | "clear";
+type KeyViewState = "active" | "decrypt-only" | "fenced" | "retired" | "clear";
 
 /** Identifies an operation permanently: 16 random bytes as 32 hex digits. */
 export type RequestId = string;

@@ -101,7 +101,7 @@ export interface ClusterMembership extends ClusterView {
 }
 
 /** The calls to the leader of any group. They throw CLUSTER_NO_LEADER, SLOTS_GROUP_UNKNOWN. */
-export interface SlotCalls {
+interface SlotCalls {
   state(): Promise<SlotState>;
   /**
    * Starts a slot migration to another group.

@@ -4,7 +4,7 @@
  * @module
  */
 
-export interface PeerCallProperties {
+interface PeerCallProperties {
   /**
    * True if running the handler twice has the same effect and result as running it once. Only such
    * a call is retried after an unknown outcome.
@@ -22,7 +22,7 @@ export interface PeerCallProperties {
  * @throws StrongroomError, whose code and detail reach the caller. A remote caller sees any other
  *   error as ADMIN_INTERNAL.
  */
-export type PeerHandler<Context, Request, Result> = (
+type PeerHandler<Context, Request, Result> = (
   context: Context,
   request: Request,
   signal: AbortSignal,
@@ -34,7 +34,7 @@ export interface PeerCall<Context, Request, Result> extends Required<PeerCallPro
 }
 
 /** Long enough for one flush of the store. */
-export const callMsMax = 60_000;
+const callMsMax = 60_000;
 /** For calls that may read or copy large parts of the store. */
 export const longCallMsMax = 600_000;
 

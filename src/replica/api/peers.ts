@@ -36,7 +36,7 @@ export interface Topology extends Pick<ClusterLog, "self" | "members" | "leader"
   readonly groups: ClusterGroups | null;
 }
 
-export interface PeerCallOptions {
+interface PeerCallOptions {
   /** How long `atLeader` and `atGroup` wait for a leader. Default: 5 seconds. 0: one attempt. */
   readonly waitMs?: number;
   /** Overrides the timeout of the call's definition. */

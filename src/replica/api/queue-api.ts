@@ -46,7 +46,7 @@ export interface PeekedMessage {
   readonly attributes: readonly { name: string; type: string; value: string }[];
 }
 
-export interface AccessKeyInfo {
+interface AccessKeyInfo {
   readonly id: string;
   readonly user: string;
   readonly createdMs: number;

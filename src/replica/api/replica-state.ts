@@ -8,7 +8,7 @@ import { assert } from "../../base/assert.ts";
 import { StrongroomError } from "../../base/errors.ts";
 
 /** The node's part in its group. `error` says why it is not the leader, or refuses writes. */
-export type RoleState =
+type RoleState =
   /** Replays its own log, and registers. */
   | { readonly kind: "starting" }
   /** Compares its store with the log of the cluster. */
@@ -29,7 +29,7 @@ export type RoleState =
  * `halted` and `stopping` keep the role, and it may still change: a halted leader uploads its
  * backup and resigns, and a halted follower forwards requests.
  */
-export type ReplicaState =
+type ReplicaState =
   | RoleState
   | { readonly kind: "halted"; readonly role: RoleState; readonly error: StrongroomError }
   | {
@@ -86,7 +86,7 @@ function nextRole(role: RoleState, event: RoleEvent): RoleState {
 }
 
 /** @throws AssertionError if the transition is not allowed. */
-export function nextState(state: ReplicaState, event: StateEvent): ReplicaState {
+function nextState(state: ReplicaState, event: StateEvent): ReplicaState {
   let role = roleOf(state);
   let error = haltOf(state);
   if (event.kind === "halt") {

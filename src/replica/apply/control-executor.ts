@@ -45,7 +45,7 @@ const fullCodes = {
 
 /** Reports to the operator. The message never contains keys or user data. */
 
-export interface ControlExecutorDeps {
+interface ControlExecutorDeps {
   readonly state: ControlState;
   readonly keystore: Keystore;
   readonly keeper: KeyringFileKeeper;

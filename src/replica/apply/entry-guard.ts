@@ -29,7 +29,7 @@ import { verdictOn } from "./verdict.ts";
  * CPU time limit for an entry with the maximum budget. It is several times what such an entry
  * needs.
  */
-export const entryCpuMsMax = 60_000;
+const entryCpuMsMax = 60_000;
 /** The limit for small budgets, which do not bound the work on large arguments. */
 const entryCpuMsMin = 5000;
 /**
@@ -48,7 +48,7 @@ const pollMs = 100;
 const ofNewerVersion = ["ENTRY_COMMAND_UNKNOWN", "ENTRY_OPCODE_UNKNOWN", "FORMAT_VERSION"] as const;
 
 /** `read-on`: decide again when the log has delivered another entry. */
-export type Decision = "apply" | "omit" | "read-on";
+type Decision = "apply" | "omit" | "read-on";
 
 export interface EntryGuardDeps {
   readonly progress: ProgressFile;

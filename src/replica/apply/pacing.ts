@@ -6,7 +6,7 @@
 import { StrongroomError } from "../../base/errors.ts";
 import type { Clock, Scheduler } from "../../base/ports.ts";
 
-export interface PacingDeps {
+interface PacingDeps {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly stopping: () => boolean;

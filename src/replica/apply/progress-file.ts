@@ -14,7 +14,7 @@ import type { Disk, DiskFile, WatchdogMark } from "../../base/ports.ts";
 import { isSystemError } from "../../platform/disk/path-errors.ts";
 
 /** How an attempt to apply an entry ended. `crash`: the process died without a trigger. */
-export const causes = ["crash", "exception", "budget", "watchdog"] as const;
+const causes = ["crash", "exception", "budget", "watchdog"] as const;
 export type Cause = (typeof causes)[number];
 
 /** The failed attempts of this node to apply one entry. */
@@ -33,7 +33,7 @@ export interface Failure {
   readonly user: number;
 }
 
-export interface ProgressPlace {
+interface ProgressPlace {
   readonly disk: Disk;
   readonly path: string;
   /** Null if the system has no boot id, in which case only triggers are counted. */

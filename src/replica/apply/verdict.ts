@@ -20,7 +20,7 @@ import type { LogEntry } from "../../storage/log/log.ts";
 import type { CommittedEntry } from "../propose/logged-entry.ts";
 
 /** `open`: the log ends too early to tell. */
-export type Verdict = "stands" | "dropped" | "open";
+type Verdict = "stands" | "dropped" | "open";
 
 function isBatchOf(session: bigint, header: EntryHeader, entry: Buffer): boolean {
   const isControl = header.keyId === 0 && isControlOpcode(entry[entryHeaderBytes]);

@@ -38,7 +38,7 @@ const deadShareMax = 0.05;
  */
 const stuckMs = 3000;
 
-export interface MemoryLimitDeps extends DataSizeDeps, VictimsDeps {
+interface MemoryLimitDeps extends DataSizeDeps, VictimsDeps {
   readonly machine: StateMachine;
   readonly proposer: Proposer;
   readonly flusher: DataSizeDeps["flusher"] & { readonly flushes: number; tick(): void };

@@ -9,7 +9,7 @@ import type { StateMachine } from "../../state/machine/machine.ts";
 import type { Flusher } from "./flusher.ts";
 import type { PageReclaimer } from "./page-reclaimer.ts";
 
-export interface DeletionDeps {
+interface DeletionDeps {
   readonly node: { readonly scheduler: Scheduler };
   readonly machine: StateMachine;
   readonly flusher: Flusher;

@@ -57,7 +57,7 @@ export function reserveBytesFor(segmentBytes: number, logFileBytes: number): num
 }
 
 /** `short`: only commands that free space are accepted. */
-export type Shortage = "none" | "scarce" | "short";
+type Shortage = "none" | "scarce" | "short";
 
 export interface DiskSpaceDeps {
   readonly disk: Disk;

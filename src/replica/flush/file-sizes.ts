@@ -7,7 +7,7 @@ import type { Disk } from "../../base/ports.ts";
 import type { NodeOptions } from "../api/api.ts";
 import { fileBytesFor, reserveBytesFor } from "./disk-space.ts";
 
-export interface FileSizes {
+interface FileSizes {
   readonly segmentBytes: number;
   readonly logFileBytes: number;
   /** Size of the reserve (flush/disk-space.ts). */

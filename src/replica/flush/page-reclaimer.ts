@@ -20,7 +20,7 @@ const pagesPerStep = 2000;
 const pageBytesMin = 1024;
 
 /** Reads the record of a key from the store. */
-export interface RootReader {
+interface RootReader {
   loadPhysical(
     physical: Uint8Array,
     at: number,

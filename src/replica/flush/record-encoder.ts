@@ -30,7 +30,7 @@ const orderEnd = 1;
 const orderAt = 2;
 const orderAtMax = 3;
 
-export interface EncoderDeps {
+interface EncoderDeps {
   readonly databases: Databases;
   readonly store: Store;
   readonly keys: PhysicalKeys;

@@ -14,7 +14,7 @@ import {
 import type { SegmentStore } from "../../storage/store/segments/store.ts";
 import { folders } from "../api/data-directory.ts";
 
-export interface UsageSource {
+interface UsageSource {
   readonly store: SegmentStore;
   readonly log: GroupLog;
 }
@@ -69,14 +69,14 @@ export function usageOf(source: UsageSource, keyId: number): KeyUsageOf {
 }
 
 /** One kind of place that may hold data under a key. Same shape as `ProofCount`. */
-export interface Surface {
+interface Surface {
   readonly surface: string;
   readonly count: number;
   readonly bytes: number;
   readonly files: readonly string[];
 }
 
-export interface Evidence {
+interface Evidence {
   readonly surfaces: readonly Surface[];
   readonly filesExamined: number;
 }

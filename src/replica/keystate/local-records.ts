@@ -17,7 +17,7 @@ import { ByteReader, ByteWriter } from "../../base/bytes.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { rowText, rowValue } from "../../control/row-text.ts";
 
-export const tableLocal = 0x30;
+const tableLocal = 0x30;
 const rowVersion = 1;
 const nodeKey = Buffer.from("node", "latin1");
 const rewritePrefix = Buffer.from("rewrite|", "latin1");
@@ -34,7 +34,7 @@ export interface LocalRow {
   readonly value: Buffer;
 }
 
-export const rewriteStates = ["running", "paused", "done", "cancelled"] as const;
+const rewriteStates = ["running", "paused", "done", "cancelled"] as const;
 export type RewriteState = (typeof rewriteStates)[number];
 
 export interface RewriteRow {
@@ -47,7 +47,7 @@ export interface RewriteRow {
 }
 
 /** In the order of their numbers on disk, from 1. */
-export const requestKinds = ["start", "pause", "resume", "throttle", "cancel", "resync"] as const;
+const requestKinds = ["start", "pause", "resume", "throttle", "cancel", "resync"] as const;
 export type RequestKind = (typeof requestKinds)[number];
 
 /** A completed request that changed only this node. */

@@ -16,7 +16,7 @@ import {
 } from "./local-records.ts";
 
 /** Identifies a request and its operation. */
-export interface RequestKey {
+interface RequestKey {
   /** 16 bytes. */
   readonly request: Buffer;
   readonly kind: RequestKind;

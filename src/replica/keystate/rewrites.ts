@@ -14,11 +14,11 @@ import { type LocalRow, type RewriteRow, type RewriteState, rewriteRow } from ".
 import { type ClearingDeps, purgeLog } from "./purge.ts";
 import type { PendingRequest } from "./request-log.ts";
 
-export const bytesPerSecondMax = 2 ** 40;
+const bytesPerSecondMax = 2 ** 40;
 /** The speed is the average over this time. */
 const windowMs = 5000;
 
-export interface RewritesDeps extends ClearingDeps {
+interface RewritesDeps extends ClearingDeps {
   readonly state: ControlState;
   readonly clock: Clock;
   readonly alarm: Alarm;

@@ -29,12 +29,12 @@ export const repeatsMax = 12;
 const upcomingMax = 128;
 
 /** The keyspace events that have not been delivered yet. */
-export interface Undelivered {
+interface Undelivered {
   readonly mark: number;
   retract(mark: number): void;
 }
 
-export type Request = Pick<QueuedCommand, "spec" | "db" | "args">;
+type Request = Pick<QueuedCommand, "spec" | "db" | "args">;
 
 export class ColdReads {
   readonly named: NamedRecords;

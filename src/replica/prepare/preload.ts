@@ -105,7 +105,7 @@ const transactionShare = 1 / 2;
 const scriptsShare = 1 / 8;
 
 /** Tracks submitted writes that have not been applied yet. */
-export interface PendingWrites extends Pending {
+interface PendingWrites extends Pending {
   /** Marks the open batch: it may contain a SWAPDB. */
   swaps(): void;
   /** Marks the open batch: the pages that it needs are in memory, and must stay there. */

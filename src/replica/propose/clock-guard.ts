@@ -27,7 +27,7 @@ export const clockGapMsMax = 24 * hourMs;
 /** Forward steps smaller than this are accepted without a check. */
 const glanceMs = 10_000;
 
-export interface ClockGuardDeps {
+interface ClockGuardDeps {
   readonly clock: Clock;
   /** Highest applied timestamp in milliseconds; 0 if there is none. */
   readonly machineMs: () => number;

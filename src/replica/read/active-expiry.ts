@@ -30,7 +30,7 @@ const newShare = 0.05;
 const visitsMax = 4096;
 
 /** Proposes deleting whichever of these keys have expired. */
-export interface ExpiryProposer {
+interface ExpiryProposer {
   expire(db: number, keys: readonly Buffer[], code?: number): void;
 }
 

@@ -31,9 +31,9 @@ const entriesPerMark = 64;
 const stepKeys = 10_000;
 
 /** `flushing`: ids of the entries in the current flush. */
-export type Flushing = { readonly flushing: Int32Array };
+type Flushing = { readonly flushing: Int32Array };
 
-export interface DirectoryDeps {
+interface DirectoryDeps {
   readonly store: Store;
   readonly source: RecordLoader;
   readonly keys: PhysicalKeys;

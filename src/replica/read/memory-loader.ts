@@ -19,7 +19,7 @@ const shareMax = 0.75;
 /** Number of calls to skip after a failure, before the next attempt. */
 const pauseSteps = 100_000;
 
-export interface MemoryLoaderDeps {
+interface MemoryLoaderDeps {
   readonly databases: Databases;
   readonly store: Store;
   readonly source: RecordLoader;

@@ -26,12 +26,12 @@ import type { CommandTimer } from "./command-timer.ts";
 import type { KeyEventQueue } from "./key-events.ts";
 
 /** Runs the reads of a transaction in order with its writes. */
-export interface Reader extends Pick<Engine, "read" | "noteProgress"> {
+interface Reader extends Pick<Engine, "read" | "noteProgress"> {
   readonly observers: Pick<Observers, "failed">;
 }
 
 /** Records the running request, in case its entry fails. */
-export interface Blame {
+interface Blame {
   /** @param user - A `userTag`; 0 if unknown. */
   blame(command: number, user: number): void;
 }

@@ -13,7 +13,7 @@ import type { Client } from "../api/engine-api.ts";
 import type { CommandProbe } from "../counters/latency-probe.ts";
 import type { PendingBatch } from "../propose/pending-batch.ts";
 
-export interface StopwatchDeps {
+interface StopwatchDeps {
   readonly probe: CommandProbe;
   readonly clock: Pick<Clock, "monotonicMs">;
 }

@@ -14,7 +14,7 @@ import { groupHeader } from "./find.ts";
 import type { AdminRequest } from "./http-server.ts";
 import type { Principal } from "./rights.ts";
 
-export type Caller = Pick<AuditEvent, "who" | "user" | "from" | "port">;
+type Caller = Pick<AuditEvent, "who" | "user" | "from" | "port">;
 
 export const callerKey = createContextKey<Caller>({});
 

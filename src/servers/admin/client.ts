@@ -38,7 +38,7 @@ export type ExaminedNode = Plain<proto.ExaminedNode>;
 export type SlotGroup = Plain<proto.SlotGroup>;
 export type SlotMove = Plain<proto.SlotMove>;
 
-export interface AdminStatus {
+interface AdminStatus {
   readonly node: NodeStatus;
   readonly keyring: KeyringInfo;
 }
@@ -79,7 +79,7 @@ export type AdminClient = { readonly [Name in keyof Methods]: Call<Methods[Name]
 };
 
 /** A new request id. Keep it until the result of the change is known. */
-export function drawRequestId(): string {
+function drawRequestId(): string {
   return randomBytes(16).toString("hex");
 }
 

@@ -7,7 +7,7 @@
 import { type HttpLimits, type HttpServer, openHttpServer } from "./http-server.ts";
 import { type Page, type Pages, pageOf, sendPage } from "./pages.ts";
 
-export interface HealthPortOptions {
+interface HealthPortOptions {
   readonly host: string;
   readonly port: number;
   /** Whether `/metrics` is served, too. */

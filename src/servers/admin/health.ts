@@ -10,7 +10,7 @@ import type { KeyOperations, KeyringInfo } from "../../replica/api/key-api.ts";
 import { shortageCodes } from "../../replica/prepare/shared-space.ts";
 import type { Page, Pages } from "./pages.ts";
 
-export interface HealthSource {
+interface HealthSource {
   readonly keys: Pick<KeyOperations, "keyring" | "capability">;
   status(): NodeStatus | Promise<NodeStatus>;
 }

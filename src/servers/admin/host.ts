@@ -9,7 +9,7 @@ import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { StrongroomError } from "../../base/errors.ts";
 
-export interface OwnNames {
+interface OwnNames {
   /** The name or address that the server listens on. */
   readonly host: string;
   /** The server's certificate, PEM. Clients may use the names in it. */

@@ -61,9 +61,9 @@ const isKnown = (access: Access): boolean => access === "reader" || access === "
 /**
  * @returns the client's access level. An unauthenticated client is disconnected after the response.
  */
-export type HttpListener = (request: AdminRequest, response: AdminResponse) => Access;
+type HttpListener = (request: AdminRequest, response: AdminResponse) => Access;
 
-export interface HttpAddress {
+interface HttpAddress {
   /** `*` means all addresses. */
   readonly host: string;
   /** 0 selects any free port. */

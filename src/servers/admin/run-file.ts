@@ -10,7 +10,7 @@ import { statSync } from "node:fs";
 import { join } from "node:path";
 import type { Disk } from "../../base/ports.ts";
 
-export interface RunFile {
+interface RunFile {
   readonly pid: number;
   readonly url: string;
   /** The admin port's PEM certificate, if it uses TLS. Commands accept no other certificate. */

@@ -48,7 +48,7 @@ const limits = {
   requireHostHeader: false,
 } as const;
 
-export interface SqsSockets extends TlsFiles {
+interface SqsSockets extends TlsFiles {
   /** Addresses to listen on, as in redis.conf. */
   readonly bind: readonly string[];
   /** With port 0, the system chooses a port. Without a port, the server does not listen. */

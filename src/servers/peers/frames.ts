@@ -29,14 +29,14 @@ export const frameTypes = {
 } as const;
 export type FrameType = (typeof frameTypes)[keyof typeof frameTypes];
 
-export const frameHeaderBytes = 9;
+const frameHeaderBytes = 9;
 /** The largest messages come from PUBLISH. */
 const payloadBytesMax = 1 << 30;
 
 const nothing = Buffer.alloc(0);
 
 /** @param payload - Valid during the call. */
-export type OnFrame = (type: number, stream: number, payload: Buffer) => void;
+type OnFrame = (type: number, stream: number, payload: Buffer) => void;
 
 /** Finds the frames in received bytes. */
 export class FrameReader {

@@ -8,7 +8,7 @@ import { StrongroomError } from "../../base/errors.ts";
 
 const version = 2;
 
-export interface Greeting {
+interface Greeting {
   readonly version: number;
   /** Ids of the node that connects, and of the node that it wants to reach. */
   readonly from: string;

@@ -30,7 +30,7 @@ import { PeerTls, serverOptions } from "./tls.ts";
  */
 const connectionsMax = 1024;
 
-export interface PeerOptions {
+interface PeerOptions {
   /** The address on which other nodes connect, or null for all addresses. */
   readonly host: string | null;
   readonly port: number;

@@ -14,7 +14,7 @@ import { PeerLink } from "./link.ts";
 import { handshakeMsMax, type PeerTls } from "./tls.ts";
 
 /** The address on which another node listens. */
-export interface RemoteAddress {
+interface RemoteAddress {
   readonly nodeId: string;
   readonly host: string;
   readonly port: number;

@@ -21,7 +21,7 @@ export interface AclFile {
   write(text: string): Promise<void>;
 }
 
-export interface ParsedFile {
+interface ParsedFile {
   readonly users: ReadonlyMap<string, User>;
   /** One sentence per problem, worded as in Redis. */
   readonly errors: readonly string[];

@@ -5,9 +5,9 @@
  */
 import type { Denial } from "../../state/acl/selector.ts";
 
-export type AclContext = "toplevel" | "multi" | "lua" | "module";
+type AclContext = "toplevel" | "multi" | "lua" | "module";
 
-export interface Refusal {
+interface Refusal {
   readonly reason: Denial["reason"] | "auth";
   readonly context: AclContext;
   /** Name of the command, key or channel, as latin1 text. */

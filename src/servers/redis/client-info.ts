@@ -5,7 +5,7 @@
  */
 import type { Call, ClientConnection, ServerContext } from "./context.ts";
 
-export type ClientType = "normal" | "pubsub" | "master" | "replica";
+type ClientType = "normal" | "pubsub" | "master" | "replica";
 
 export function typeOf(client: ClientConnection): ClientType {
   const { channels, patterns, shardChannels } = client.session;

@@ -150,7 +150,7 @@ export interface ClientConnection {
 }
 
 /** Statistics of one command for INFO commandstats. */
-export interface CommandStats {
+interface CommandStats {
   calls: number;
   /** The number of reads that have run, which determines the ones that are timed. */
   runs: number;

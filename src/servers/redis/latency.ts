@@ -9,7 +9,7 @@ import { DurationHistogram } from "./duration-histogram.ts";
 /** As in latency.h of Redis 7.0. */
 const samplesMax = 160;
 
-export interface Sample {
+interface Sample {
   readonly unixSeconds: number;
   ms: number;
 }

@@ -12,7 +12,7 @@ import { parseMemory } from "./memory-size.ts";
 /** Unread output in bytes at which the connection stops serving commands until the client reads. */
 export const outputBytesHigh = 1024 * 1024;
 
-export interface OutputLimit {
+interface OutputLimit {
   /** 0 means no limit. */
   readonly hardBytes: number;
   readonly softBytes: number;
@@ -90,7 +90,7 @@ export class OutputLimits {
 }
 
 /** The part of a connection that `TotalOutput` needs. */
-export interface OutputHolder {
+interface OutputHolder {
   /** Bytes that the client has not read; 0 after `dropOutput`. */
   readonly unreadBytes: number;
   /** Discards the output, and closes the connection at the end of the tick. */

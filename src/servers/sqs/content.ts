@@ -22,7 +22,7 @@ type GivenAttributes = ReadonlyMap<string, Input<typeof valueMembers>>;
 /** The value of a binary attribute is base64. */
 export type Attribute = readonly [name: string, type: string, value: string];
 
-export interface Envelope {
+interface Envelope {
   /** The body's digest. */
   readonly md5: string;
   /** The access key that sent the message. */

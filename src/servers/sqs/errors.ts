@@ -40,7 +40,7 @@ const table = {
   UnsupportedOperation: [400, `${old}UnsupportedOperation`],
 } as const satisfies Record<string, readonly [number, string?]>;
 
-export type SqsCode = keyof typeof table;
+type SqsCode = keyof typeof table;
 
 /** A message quotes at most this many characters of a value. */
 const quotedMax = 1024;

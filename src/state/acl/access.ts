@@ -17,14 +17,14 @@ import { findListed } from "./catalog.ts";
 export type ChannelUse = "first" | "all" | "patterns";
 
 /** The parts of a command's definition that say which keys and channels it accesses. */
-export interface AccessRules
+interface AccessRules
   extends Partial<Pick<CommandSpec, "keys" | "keySpecs" | "findKeys" | "keyFlags">> {
   readonly channels?: ChannelUse;
   /** See `CommandDefinition`. */
   readonly readsOtherKeys?: CommandSpec["readsOtherKeys"];
 }
 
-export interface FoundKey {
+interface FoundKey {
   /** Position in the arguments after the command name (and subcommand). */
   readonly at: number;
   /** Such as "RW access update". */

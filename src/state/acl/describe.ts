@@ -5,7 +5,7 @@
  */
 import type { Selector } from "./selector.ts";
 
-export interface SelectorText {
+interface SelectorText {
   readonly keys: string;
   readonly channels: string;
   readonly commands: string;

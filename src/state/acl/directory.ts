@@ -52,7 +52,7 @@ export interface SharedUsers {
 }
 
 /** Signs requests to the SQS port. A signature needs the secret itself, not a digest. */
-export interface AccessKey {
+interface AccessKey {
   readonly id: string;
   readonly user: string;
   readonly secret: string;

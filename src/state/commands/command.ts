@@ -219,13 +219,13 @@ export interface Waits<Parsed> {
   serve?(context: CommandContext, parsed: Parsed, key: Buffer, reply: Reply): void;
 }
 
-export interface BlockingVariant {
+interface BlockingVariant {
   readonly spec: CommandSpec;
   isMeant(args: Args): boolean;
 }
 
 /** Hints for estimating the work of a command, and the memory that a write needs. */
-export interface CostHints<Parsed> {
+interface CostHints<Parsed> {
   /**
    * How a write changes values. `replaces`: nothing of the old values remains. `copies`: it writes
    * a whole value under another key. Absent: it changes the value of its first key in place.
@@ -251,7 +251,7 @@ export interface CostHints<Parsed> {
 }
 
 /** Hints for loading the records of a write before it is proposed (replica/prepare/preload.ts). */
-export interface PreloadHints<Parsed> {
+interface PreloadHints<Parsed> {
   /**
    * Names all keys that `run` may access, because a key that cannot be read when the log entry is
    * applied would halt the node. Default: the command's `keys` in the selected database. Must not

@@ -51,8 +51,6 @@ export const keyOverheadBytes = 64;
 /** Units to look up an element in a Map, and more to keep it there if it is new. */
 export const mapUnits = (length: number): number => price.search + length * price.examinedByte;
 export const keptTextUnits = (length: number): number => price.kept + length * price.textByte;
-/** Units to keep a view of an element, and so the page that it lies in. */
-export const keptViewUnits = (length: number): number => price.kept + length / 2;
 
 /** Units to sort `count` elements with a total size of `bytes`. */
 export function sortingUnits(count: number, bytes: number): number {

@@ -11,7 +11,7 @@ import type { LuaInstance } from "./instance.ts";
 const decimal = 10;
 
 /** The functions of the C library that these call. */
-export interface Originals {
+interface Originals {
   readonly tonumber: HostFunction;
   readonly loadstring: HostFunction;
 }

@@ -32,7 +32,7 @@ const fieldNames = ["callback", "redis", "@user_function"];
 const compileFuel = 1_000_000_000;
 /** Fuel for the code of a library, about half a second as in Redis. */
 const libraryFuel = 100_000_000;
-export const fuelMax = 2 ** 31 - 1;
+const fuelMax = 2 ** 31 - 1;
 /** Fuel to create a new instance, after a script that crashed or used a lot of memory. */
 const renewalFuel = 1_000_000;
 /** Fuel to begin a run or a compilation, besides the copy of the memory. */
@@ -65,7 +65,7 @@ export interface ScriptCall {
 }
 
 /** The limits of a run, other than its fuel. */
-export interface ScriptBudget {
+interface ScriptBudget {
   /** In bytes. */
   readonly memory: { readonly scriptHeapMax: number; readonly scriptReplyMax: number };
   /** Null for a script in the log. */

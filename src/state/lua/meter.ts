@@ -10,7 +10,7 @@
  */
 import { refuseModule, type Section, sectionId, sectionsOf, WasmReader } from "./wasm-reader.ts";
 
-export interface MeterOptions {
+interface MeterOptions {
   /** Name of the import that a counter calls at its limit. */
   readonly stop: string;
   /** Code positions of the functions that can call themselves, directly or indirectly. */

@@ -46,7 +46,7 @@ const togetherMin = 4;
 const togetherPause = 16;
 
 /** Returns the implementation of an opcode; undefined if there is none. */
-export type CommandsByCode = (code: number) => CommandSpec<unknown> | undefined;
+type CommandsByCode = (code: number) => CommandSpec<unknown> | undefined;
 
 export class StateMachine {
   readonly databases: Databases;

@@ -26,7 +26,7 @@ import type { StateMachine } from "./machine.ts";
 export const tableKeyspaces = 0x20;
 export const tableTime = 0x21;
 export const tableDeletions = 0x22;
-export const tableDropped = 0x23;
+const tableDropped = 0x23;
 export const tableLimits = 0x24;
 const recordVersion = 1;
 const limitsVersion = 2;

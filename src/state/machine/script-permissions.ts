@@ -22,7 +22,7 @@ export interface ScriptDenial {
 }
 
 /** Records a client's denials. */
-export interface DenialLog {
+interface DenialLog {
   denied?(denial: ScriptDenial): void;
 }
 

@@ -10,7 +10,7 @@ import { pause, until } from "../../platform/testing/wait.ts";
 import type { ClusterLog } from "./cluster-log.ts";
 import { numbered } from "./suite.ts";
 
-export interface ClusterHarness {
+interface ClusterHarness {
   /** Opens the log of the current test as a new process of a node. */
   open(nodeId: string): Promise<ClusterLog>;
   /** Simulates a process that dies. */

@@ -8,7 +8,7 @@ import type { LogIndex } from "../../base/brand.ts";
 import { sized } from "../../platform/testing/sized.ts";
 import type { ReplicatedLog } from "./log.ts";
 
-export interface LogHarness {
+interface LogHarness {
   /** Opens the log of the current test, again if it was closed or killed before. */
   open(): Promise<ReplicatedLog>;
   /** Simulates a killed process: abandons an open log. Data that is not durable may be lost. */
@@ -17,7 +17,7 @@ export interface LogHarness {
   reset(): Promise<void>;
 }
 
-export interface LogCapabilities {
+interface LogCapabilities {
   /** Maximum number of the suite's entries that may remain after truncating all of them. */
   readonly keptAfterTruncateMax: number;
   /** Size of the largest entry that must be accepted. */
@@ -39,7 +39,7 @@ export function appendOne(log: ReplicatedLog, entry: Uint8Array): Promise<Outcom
 }
 
 /** Copies the entries from..to. Default: all of them. */
-export async function followed(
+async function followed(
   log: ReplicatedLog,
   from: number = log.first,
   to?: number,

@@ -10,7 +10,7 @@ import { expect, test } from "vitest";
 import { keyRecord, pageRecord } from "../../formats/codec/record.ts";
 import type { CommitMeta, RunBuilder, Store } from "./store.ts";
 
-export interface StoreHarness {
+interface StoreHarness {
   /** Opens the store with the data of the previous one, or an empty store. */
   open(): Promise<Store>;
   /** Runs a compaction, if the store has one. */

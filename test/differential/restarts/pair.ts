@@ -24,7 +24,7 @@ export interface Subject {
   close(): void;
 }
 
-export interface Difference {
+interface Difference {
   /** Position of the step. */
   readonly at: number;
   readonly redis: Buffer;

@@ -35,14 +35,14 @@ export interface TestCalls {
   durable(nodeId: string): number;
 }
 
-export interface Question {
+interface Question {
   readonly kind: "question";
   readonly id: number;
   readonly name: string;
   readonly argument: unknown;
 }
 
-export interface Answer {
+interface Answer {
   readonly kind: "answer";
   readonly id: number;
   readonly value: unknown;

@@ -24,7 +24,7 @@ export const shortNames = {
 export type Role = keyof typeof shortNames;
 export type Names = Readonly<Record<Role, string | Buffer>>;
 
-export interface Shape {
+interface Shape {
   /** Number of elements, groups or consumers. */
   readonly count: number;
   readonly names: Names;

@@ -14,7 +14,7 @@ import { Finding } from "../world.ts";
 
 export const guests = [..."012345"].map((n) => `${secret}guest${n}`);
 
-export interface State {
+interface State {
   /** The digest of all keys except those in `guests`. */
   readonly hash: string;
   readonly guests: readonly string[];

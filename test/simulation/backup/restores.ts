@@ -32,13 +32,13 @@ export function depsOf({ world }: Cluster, actor: Actor, disk: MemoryDisk) {
   return { ...world.portsOf(actor), ...own } satisfies NodeDeps;
 }
 
-export interface Restored {
+interface Restored {
   readonly disk: MemoryDisk;
   readonly timeline: string;
   readonly wanted: Recorded;
 }
 
-export interface Wish {
+interface Wish {
   readonly timeline: string;
   readonly isNewest: boolean;
   /** True: the directory of a member. */

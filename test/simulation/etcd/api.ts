@@ -17,7 +17,7 @@ import {
 } from "./store.ts";
 
 /** The member that answers. */
-export interface Answering {
+interface Answering {
   readonly store: EtcdStore;
   readonly member: number;
   readonly quotaBytes: number;

@@ -14,7 +14,7 @@ export interface Version {
 }
 
 /** `end` is exclusive. If it is empty, only `key` is meant. */
-export interface Range {
+interface Range {
   key: string;
   end: string;
 }
@@ -41,7 +41,7 @@ export interface Transaction {
   readonly failure: Request[];
 }
 
-export interface Found {
+interface Found {
   readonly request: Request;
   readonly versions: readonly Version[];
 }

@@ -6,7 +6,7 @@
  */
 import { checkParameters, endpointIn, type Refuse, refuserOf } from "../parameters.ts";
 
-export interface GcpEndpoint {
+interface GcpEndpoint {
   readonly protocol: "http" | "https";
   readonly hostname: string;
   readonly port: number;

@@ -6,7 +6,7 @@
  */
 import { checkParameters, fileIn, isGuarded, type Refuse, refuserOf } from "../parameters.ts";
 
-export type VaultAuth = "token" | "approle" | "kubernetes" | "jwt";
+type VaultAuth = "token" | "approle" | "kubernetes" | "jwt";
 
 export interface VaultSpec {
   /** `vault` or `openbao`: they only differ in the names of environment variables. */

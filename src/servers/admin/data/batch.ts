@@ -12,7 +12,7 @@ import { errorOf, errorReply, type Reply, type ReplyLimits } from "./replies.ts"
 import { type Parsed, parseCommand, refusalOf, withoutForeignKeys } from "./rules.ts";
 
 /** The limits for a whole call. */
-export const replyLimits: ReplyLimits = {
+const replyLimits: ReplyLimits = {
   stringBytesMax: 2 ** 20,
   totalBytesMax: 2 * 2 ** 20,
   itemsMax: 20_000,

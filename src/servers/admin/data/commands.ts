@@ -20,7 +20,7 @@ const callMsMax = 15_000;
 const retriesMsMax = 8000;
 const retryMs = 200;
 
-export interface CommandRoutes {
+interface CommandRoutes {
   readonly server: RedisServer;
   /** Runs `runBatch` in a group. */
   run(group: number, request: RunCommandsRequest, share: Share): Promise<Reply[]>;

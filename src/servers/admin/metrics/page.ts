@@ -30,7 +30,7 @@ const misnamed = [
   "nodejs_active_resources_total",
 ] as const;
 
-export interface MetricsSource {
+interface MetricsSource {
   readonly keys: Pick<KeyOperations, "keyring" | "capability" | "probeKeks">;
   metrics(): NodeMetrics;
 }

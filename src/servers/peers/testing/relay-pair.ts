@@ -19,7 +19,7 @@ function member(name: string): Member {
 }
 
 /** A view that the test changes. */
-export class FakeView implements ClusterView {
+class FakeView implements ClusterView {
   readonly changeUsers = async (): Promise<boolean> => false;
   readonly groups = null;
   readonly members = [member("a"), member("b")];

@@ -9,11 +9,11 @@ import { parseMemory } from "../memory-size.ts";
 import { OutputLimits } from "../output-limits.ts";
 
 /** The value as CONFIG GET shows it, or the error text. */
-export type Taken = { readonly text: string } | { readonly error: string };
+type Taken = { readonly text: string } | { readonly error: string };
 export type Kind = (value: string) => Taken;
 
 export const int32Max = 2 ** 31 - 1;
-export const int64Max = 2n ** 63n - 1n;
+const int64Max = 2n ** 63n - 1n;
 
 type Bound = number | bigint;
 

@@ -9,7 +9,7 @@ import type { Kind } from "./kinds.ts";
 import { canonical, effective, inert, inertOfReplicas, shared } from "./parameters.ts";
 
 /** `text` is the value in the form of CONFIG GET. */
-export type Meaning =
+type Meaning =
   /** CONFIG SET accepts the value. With `inert`, its only effect is that CONFIG GET shows it. */
   | { readonly use: "effective" | "inert"; readonly text: string }
   /** The node always works like this, or ignores the line. */

@@ -70,7 +70,7 @@ export function unknownCommand(
 }
 
 /** The reason why a command cannot run. */
-export interface Refusal {
+interface Refusal {
   readonly entry: TableEntry;
   readonly text: string;
 }

@@ -31,7 +31,7 @@ export function recheckWait(server: ConnectionServer, client: ClientConnection):
 }
 
 /** When the command is checked: before it runs, before MULTI queues it, or by EXEC. */
-export type Moment = "run" | "queue" | "exec";
+type Moment = "run" | "queue" | "exec";
 
 /** The error text; null if the user may run the command. */
 export function permissionError(

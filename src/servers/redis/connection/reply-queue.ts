@@ -36,7 +36,7 @@ export function waitingCommand(
 }
 
 /** A recorded reply, or a read that runs when it reaches the front of the queue. */
-export interface Deferred {
+interface Deferred {
   /** The number of submissions that must complete before this item runs. */
   readonly after: number;
   readonly recorded: RecordedReply | null;

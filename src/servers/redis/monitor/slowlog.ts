@@ -11,7 +11,7 @@ import { isSecret, redacted } from "./redaction.ts";
 const argumentsMax = 32;
 const textMax = 128;
 
-export interface Slow {
+interface Slow {
   readonly id: number;
   readonly client: ClientConnection;
   readonly entry: TableEntry;

@@ -3,7 +3,7 @@
  * over full columns of `|`, an empty row, and the labels from top to bottom.
  * @module
  */
-export interface Point {
+interface Point {
   readonly value: number;
   readonly label: string;
 }

@@ -31,7 +31,7 @@ function nameIn(arn: string | undefined, parameter: string): string {
 }
 
 /** A queue's tasks, newest first. @throws SqsError. */
-export function tasksOf(call: Call, name: string): Promise<MoveTask[]> {
+function tasksOf(call: Call, name: string): Promise<MoveTask[]> {
   call.permit(name);
   return readInternal(call.parts.engine(), (db) => {
     const catalog = new Catalog(db);

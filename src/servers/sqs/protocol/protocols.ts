@@ -13,7 +13,7 @@ import { errorXml, resultXml } from "./xml.ts";
 /** A result in the JSON protocol's form. Undefined members are omitted. */
 export type Result = Readonly<Record<string, unknown>> | undefined;
 
-export interface Decoded {
+interface Decoded {
   readonly action: string;
   input<Value>(shape: Shape<Value>): Value;
 }

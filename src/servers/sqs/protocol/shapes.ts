@@ -20,7 +20,7 @@ export interface Shape<Value> {
   fromQuery(node: QueryNode, name: string): Value;
 }
 
-export type ValueOf<Of> = Of extends Shape<infer Value> ? Value : never;
+type ValueOf<Of> = Of extends Shape<infer Value> ? Value : never;
 export type Members = Readonly<Record<string, Shape<unknown>>>;
 /** The action checks which parameters it requires. */
 export type Input<Of extends Members> = { readonly [Name in keyof Of]?: ValueOf<Of[Name]> };

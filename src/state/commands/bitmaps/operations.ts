@@ -12,7 +12,7 @@ import { syntaxError } from "../errors.ts";
 import { type FieldType, fitField, type Overflow, readField, writeField } from "./field.ts";
 import { bitOffset, byteOf } from "./offset.ts";
 
-export interface Operation {
+interface Operation {
   readonly kind: "get" | "set" | "incrby";
   readonly type: FieldType;
   readonly offset: number;

@@ -49,7 +49,7 @@ const flags = {
 } as const;
 
 /** Index in args of the last STORE or STOREDIST destination, or -1. */
-export function storeIndex(args: Args): number {
+function storeIndex(args: Args): number {
   let found = -1;
   for (let at = 4; at + 1 < args.count; at++)
     if (args.is(at, "store") || args.is(at, "storedist")) found = ++at;

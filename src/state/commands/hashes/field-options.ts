@@ -15,7 +15,7 @@ import {
   unknownArgument,
 } from "./named-fields.ts";
 
-export interface FieldOptions {
+interface FieldOptions {
   readonly range: FieldRange;
   /** In ms since 1970. 0: PERSIST. `keptExpiry`: KEEPTTL. Null: no such option. */
   readonly expireAt: number | null;

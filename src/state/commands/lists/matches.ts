@@ -11,7 +11,7 @@ import type { Args } from "../args.ts";
 /** Units for a position in the result. */
 const foundUnits = 20;
 
-export interface Search {
+interface Search {
   /** From the last element to the first. */
   readonly backwards: boolean;
   /** Number of matches to skip. */

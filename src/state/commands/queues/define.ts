@@ -36,7 +36,7 @@ export const movedBytesMax = 1 << 20;
 
 const malformed = (): CommandError => new CommandError("ERR malformed write to a queue");
 
-export interface QueueWrite<Head extends Layout, Each extends Layout> {
+interface QueueWrite<Head extends Layout, Each extends Layout> {
   readonly name: string;
   readonly fields: Fields<Head>;
   readonly entries: readonly Fields<Each>[];

@@ -36,7 +36,7 @@ export interface Message extends MessageKey {
   readonly source: string;
 }
 
-export const keyBytes = 12;
+const keyBytes = 12;
 export const idBytes = 16;
 const idAt = 30;
 const groupAt = idAt + idBytes + 1;

@@ -42,7 +42,7 @@ const sequenceKey = Buffer.of(0);
 const settingsKey = Buffer.of(1);
 
 /** How long a FIFO queue remembers a deduplication id or a receive attempt id. */
-export const rememberMs = 300_000;
+const rememberMs = 300_000;
 
 /** The error reply of a command whose queue does not exist. */
 export const noQueue = "NOQUEUE the queue does not exist";

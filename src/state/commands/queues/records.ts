@@ -7,7 +7,7 @@ import type { StreamView } from "../../keyspace/collections.ts";
 export const noBytes = Buffer.alloc(0);
 export const latin1 = (text: string): Buffer => Buffer.from(text, "latin1");
 
-export interface TreeRecord {
+interface TreeRecord {
   readonly key: Buffer;
   readonly value: Buffer;
 }

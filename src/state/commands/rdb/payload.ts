@@ -7,7 +7,7 @@ import { crc64 } from "./crc64.ts";
 import { encodeString } from "./strings.ts";
 
 /** A payload gets the lowest version that supports its type, so that most servers accept it. */
-export const versionOf = (type: number): number =>
+const versionOf = (type: number): number =>
   type === rdbType.setListpack || type === rdbType.activeStream ? 11 : 10;
 export const footerBytes = 10;
 

@@ -98,7 +98,7 @@ function encodeGroup(group: Group, hasActiveTimes: boolean): Buffer[] {
 }
 
 /** A node, and the id of the one after it. */
-export type NodeSpan = readonly [node: StreamNode, next: Buffer | null];
+type NodeSpan = readonly [node: StreamNode, next: Buffer | null];
 
 function spansOf(stream: Stream): NodeSpan[] {
   const nodes: StreamNode[] = [];

@@ -15,7 +15,7 @@ import { decodeListpack, listpackOf } from "./listpack.ts";
 import { sealPayload } from "./payload.ts";
 import { encodeLength, encodeLong, encodeString, type RdbReader } from "./strings.ts";
 
-export const timedHashType = { valkey: 22, table: 24, listpack: 25 } as const;
+const timedHashType = { valkey: 22, table: 24, listpack: 25 } as const;
 /** The first RDB versions with these types: Redis 7.4 and Valkey 9.0. */
 export const timedHashVersion = { redis: 12, valkey: 80 } as const;
 

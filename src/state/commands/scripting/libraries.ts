@@ -24,7 +24,7 @@ export interface Library {
   readonly functions: ReadonlyMap<string, LibraryFunction>;
 }
 
-export interface FoundFunction {
+interface FoundFunction {
   readonly isReadOnly: boolean;
   readonly library: string;
 }

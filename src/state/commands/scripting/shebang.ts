@@ -9,7 +9,7 @@ import { flagNames } from "../../lua/register-function.ts";
 /** A longer line is not treated as a shebang. Splitting it could exhaust memory. */
 export const shebangBytesMax = 10_000;
 
-export interface Shebang {
+interface Shebang {
   /** Options after the name of the engine, such as "name=lib". */
   readonly options: readonly string[];
   readonly engine: string;

@@ -47,7 +47,7 @@ export interface InputCall {
 }
 
 /** The options of a command. ZDIFF has neither weights nor an aggregate. */
-export interface Allowed {
+interface Allowed {
   readonly weights: boolean;
   readonly withScores: boolean;
 }

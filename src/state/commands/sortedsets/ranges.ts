@@ -18,13 +18,13 @@ import { type Limit, noLimit, type Part, partByRank, partByScore } from "./parts
 import { formOf, writePart } from "./writing.ts";
 
 /** The option that each command already implies. Null if the arguments decide. */
-export interface Implied {
+interface Implied {
   readonly by: "rank" | "score" | "member" | null;
   readonly reverse: boolean | null;
 }
 
 /** The ends of a range, in ascending order except for ranks. */
-export type Ends =
+type Ends =
   | { readonly by: "rank"; readonly start: number; readonly stop: number }
   | { readonly by: "score"; readonly min: ScoreBound; readonly max: ScoreBound }
   | { readonly by: "member"; readonly min: MemberBound; readonly max: MemberBound };

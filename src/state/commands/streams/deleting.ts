@@ -16,7 +16,7 @@ import { syntaxError } from "../errors.ts";
 import { idsFrom } from "./ids.ts";
 import { ruleAt } from "./trimming.ts";
 
-export interface DeleteCall {
+interface DeleteCall {
   /** Redis checks the ids only if the key and the group exist. */
   readonly args: Args;
   readonly idsAt: number;

@@ -26,7 +26,7 @@ export function consumerOf(db: Database, key: Buffer, group: Group, name: Buffer
   return added;
 }
 
-export interface Delivery {
+interface Delivery {
   readonly key: Buffer;
   readonly group: Group;
   /** Name of the consumer. */

@@ -28,7 +28,7 @@ export interface Places {
 }
 
 /** Decimal texts. */
-export interface Outcome {
+interface Outcome {
   readonly value: string;
   readonly added: string;
   /** The sum is out of bounds, and the value is unchanged. */

@@ -20,7 +20,7 @@ export interface Row {
   readonly resp3: string;
 }
 
-export interface Script {
+interface Script {
   readonly name: string;
   readonly rows: readonly Row[];
 }
@@ -40,7 +40,7 @@ export const families = [
   "types",
   "wrongtype",
 ] as const;
-export type Family = (typeof families)[number];
+type Family = (typeof families)[number];
 
 /** Arguments of a line as a person types it. */
 function argumentsOf(line: string): Buffer[] {

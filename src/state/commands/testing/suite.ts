@@ -11,7 +11,7 @@ import { runCommand } from "../dispatch.ts";
 import { commandNamed } from "../table.ts";
 import { families, type Row, scriptsOf, showReply } from "./script.ts";
 
-export interface Subject {
+interface Subject {
   readonly keyspace: Keyspace;
   /** Undefined if the keyspace has strings only. */
   putList?(key: Buffer): void;

@@ -11,7 +11,7 @@ import type { Pending } from "./renamed.ts";
 const namesMax = 10_000;
 
 /** The part of a value that the keyspace does not have yet. */
-export class Carried extends ValueSize {
+class Carried extends ValueSize {
   /** The current value no longer counts. */
   isReplaced = false;
   /** Number of the last write that has changed it. */

@@ -65,7 +65,7 @@ export interface CommandSpan {
 }
 
 /** Log position and time of an entry. Every key that its commands change is stamped with them. */
-export interface LogPosition {
+interface LogPosition {
   readonly index: number;
   /** Position of the first command in the entry. */
   readonly ordinal: number;

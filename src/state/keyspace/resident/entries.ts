@@ -86,7 +86,7 @@ const countFreeIds = 2;
 let generations = 0;
 
 /** All memory of the entries, in the form that the addon takes. */
-export interface EntryTables {
+interface EntryTables {
   /** Shards, entry fields, used slots per shard, free ids and counts; then the arena's tables. */
   readonly words: readonly Int32Array[];
   readonly pieces: readonly Buffer[];

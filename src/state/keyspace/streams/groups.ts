@@ -34,7 +34,7 @@ export interface Consumer {
 }
 
 /** An entry that a consumer has received and not acknowledged. */
-export interface Delivered {
+interface Delivered {
   /** Number of the consumer, or `noConsumer`. */
   readonly consumer: number;
   readonly deliveredMs: number;

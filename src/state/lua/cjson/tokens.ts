@@ -4,7 +4,7 @@
  */
 
 /** The token's name, or what is wrong with it, and the position to report. */
-export interface Token {
+interface Token {
   readonly name: string;
   readonly at: number;
 }

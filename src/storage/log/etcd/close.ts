@@ -8,7 +8,7 @@ import { transactWithRetries } from "./client/retry.ts";
 import { ClusterKeys, nameIn } from "./format/keys.ts";
 import { EtcdRecovery, type EtcdRecoveryPorts } from "./recovery.ts";
 
-export interface CloseOptions extends EtcdRecoveryPorts {
+interface CloseOptions extends EtcdRecoveryPorts {
   readonly servers: EtcdServers;
   /** Prefix of all the cluster's keys, without a trailing slash. */
   readonly root: string;

@@ -25,7 +25,7 @@ import type { LogTail } from "./group/tail.ts";
 import type { GroupView } from "./group/view.ts";
 import type { EtcdLeader } from "./leader/lead.ts";
 
-export interface FollowerDeps {
+interface FollowerDeps {
   readonly channel: EtcdChannel;
   /** Used for pages and parts, which would delay renewals on the other connection. */
   readonly pages: EtcdChannel;

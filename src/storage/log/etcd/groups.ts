@@ -18,7 +18,7 @@ import { transactWithRetries } from "./client/retry.ts";
 import { ClusterKeys } from "./format/keys.ts";
 import { GroupView } from "./group/view.ts";
 
-export interface EtcdGroupsOptions {
+interface EtcdGroupsOptions {
   readonly servers: EtcdServers;
   /** Prefix of all the cluster's keys, without a trailing slash: `/strongroom/NAME`. */
   readonly root: string;

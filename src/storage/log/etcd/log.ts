@@ -35,7 +35,7 @@ import { Space } from "./leader/space.ts";
 import { StallWatch } from "./leader/stall.ts";
 import { Truncator } from "./leader/truncate.ts";
 
-export interface EtcdLogOptions {
+interface EtcdLogOptions {
   readonly servers: EtcdServers;
   readonly clock: Clock;
   readonly random: Random;

@@ -44,7 +44,7 @@ export interface OpenFile {
   blocked: boolean;
 }
 
-export interface FilesOptions {
+interface FilesOptions {
   readonly disk: Disk;
   readonly directory: string;
   readonly identity: LogIdentity;

@@ -62,7 +62,7 @@ export function freeFileName(number: number): string {
   return `${String(number).padStart(10, "0")}.free`;
 }
 
-export type NamedFile =
+type NamedFile =
   | { readonly kind: "log" | "free"; readonly number: number }
   | { readonly kind: "manifest" | "temporary" | "unknown" };
 

@@ -23,7 +23,7 @@ import type { InlineWritePolicy } from "./inline-writes.ts";
 import type { SegmentLogLimits } from "./limits.ts";
 import type { Preallocator } from "./preallocate.ts";
 
-export interface WriterOptions {
+interface WriterOptions {
   readonly files: SegmentFiles;
   readonly memory: BatchBufferPool;
   readonly prewriter: Preallocator;

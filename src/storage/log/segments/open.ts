@@ -22,7 +22,7 @@ import { type LogKeyUsage, usageOfFiles } from "./usage.ts";
 /** Milliseconds between checks whether the log can switch away from the active file. */
 const leaveMs = 2;
 
-export interface SegmentLogOptions extends LogIdentity {
+interface SegmentLogOptions extends LogIdentity {
   readonly disk: Disk;
   /** Must contain only this log. The caller must hold the lock on the data directory. */
   readonly directory: string;

@@ -180,7 +180,7 @@ class SharedRecovery implements LogRecovery {
   }
 }
 
-export class SharedRoot implements ClusterRoot {
+class SharedRoot implements ClusterRoot {
   readonly place = { root: "/test", group: 0 };
   readonly recovery: LogRecovery;
   private readonly storage: SharedStorage;

@@ -39,7 +39,7 @@ import { InlineExecutor, type JobExecutor } from "./worker/jobs.ts";
 import { SegmentRun } from "./worker/run.ts";
 import { RunPool } from "./worker/run-pool.ts";
 
-export const segmentBytesDefault = 64 * 1024 * 1024;
+const segmentBytesDefault = 64 * 1024 * 1024;
 const runBytesDefault = 1024 * 1024;
 const sweepSlots = 4096;
 

@@ -16,7 +16,7 @@ export const faultKinds = [
   "duplicate-file",
   "old-file",
 ] as const;
-export type FaultKind = (typeof faultKinds)[number];
+type FaultKind = (typeof faultKinds)[number];
 
 const blockBytes = 4096;
 

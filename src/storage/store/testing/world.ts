@@ -44,7 +44,7 @@ export function openTestStore(
 export const nameCount = 12;
 const controlCount = 3;
 
-export interface OracleState {
+interface OracleState {
   readonly values: ReadonlyMap<string, string>;
   readonly controls: ReadonlyMap<string, string>;
 }

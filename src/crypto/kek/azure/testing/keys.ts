@@ -18,7 +18,7 @@ import { signPss, verifyPss } from "./pss.ts";
 
 export type Body = Readonly<Record<string, string | undefined>>;
 
-export interface KeyVersion {
+interface KeyVersion {
   readonly version: string;
   readonly pair: KeyPairKeyObjectResult;
   readonly secret: Buffer;

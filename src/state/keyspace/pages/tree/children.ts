@@ -22,7 +22,7 @@ import {
 import { deleteOverflow } from "../page/overflow.ts";
 import type { PageStore } from "../ports.ts";
 
-export interface Child {
+interface Child {
   readonly page: number;
   readonly count: number;
 }

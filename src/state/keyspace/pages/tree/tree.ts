@@ -46,7 +46,7 @@ const missesMax = 8192;
 const isCold = (error: unknown): boolean => isStrongroomError(error, "STORE_RECORD_COLD");
 
 /** Return false to end the walk. Other collections may be used and changed during the call. */
-export type Visitor = (element: Element) => unknown;
+type Visitor = (element: Element) => unknown;
 
 /** Makes `element` the one with this index. It may be called for the same index more than once. */
 export type ElementSource = (index: number, element: Element) => void;

@@ -16,7 +16,7 @@ import {
 } from "./requests.ts";
 import { decodeToken, decodeTransaction, type TransactionResult } from "./responses.ts";
 
-export type GrpcConnect = (url: string, tls: GrpcTls) => GrpcConnection;
+type GrpcConnect = (url: string, tls: GrpcTls) => GrpcConnection;
 
 export interface EtcdServers {
   readonly connect: GrpcConnect;

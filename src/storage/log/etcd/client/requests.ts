@@ -43,7 +43,7 @@ export function writtenAt(key: Buffer, revision: number): RevisionComparison {
   return { key, revision: "modified", is: "equal", to: revision };
 }
 
-export interface Put {
+interface Put {
   readonly kind: "put";
   readonly key: Buffer;
   readonly value: Uint8Array;
@@ -61,7 +61,7 @@ export interface Delete extends EtcdKeyRange {
 }
 
 /** Gives an existing key a new revision without changing its value. */
-export interface Touch {
+interface Touch {
   readonly kind: "touch";
   readonly key: Buffer;
 }

@@ -47,7 +47,7 @@ export interface EtcdAlarm {
   kind: number;
 }
 
-export interface EtcdMember {
+interface EtcdMember {
   id: bigint;
   /** Empty for a member that has been added but has not started yet. */
   name: string;

@@ -16,10 +16,10 @@ export interface LivenessRecord extends LocalMember {
   readonly clockMs: number;
 }
 
-export type LivenessVerdict = "valid" | "invalid" | "unsigned";
+type LivenessVerdict = "valid" | "invalid" | "unsigned";
 
 /** The maximum `validMs`, which bounds how long any liveness record can delay a takeover. */
-export const validMsMax = 30_000;
+const validMsMax = 30_000;
 const livenessBytesMax = 4096;
 const macFields = /,"keyId":([1-9]\d{0,9}),"mac":"([0-9a-f]{64})"\}$/;
 

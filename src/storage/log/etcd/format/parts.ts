@@ -14,7 +14,7 @@ import type { GroupKeys } from "./keys.ts";
 /** Sends a transaction with a timeout that is adapted to the link speed. */
 export type Transact = (transaction: EtcdTransaction) => Promise<TransactionResult>;
 
-export interface PartPlace {
+interface PartPlace {
   readonly transact: Transact;
   readonly keys: GroupKeys;
   readonly index: number;

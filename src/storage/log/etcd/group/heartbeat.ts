@@ -14,7 +14,7 @@ import { type Operation, type RevisionComparison, writtenAt } from "../client/re
 import { type GroupKeys, waitsMark } from "../format/keys.ts";
 import { encodeLiveness } from "../format/liveness.ts";
 
-export interface HeartbeatDeps {
+interface HeartbeatDeps {
   readonly channel: EtcdChannel;
   readonly keys: GroupKeys;
   readonly clock: Clock;
@@ -39,7 +39,7 @@ const interruptionShare = 0.5;
 const graceShare = 0.25;
 
 /** The clock readings when a renewal was sent. */
-export interface SentRenewal {
+interface SentRenewal {
   readonly monotonicMs: number;
   readonly wallMs: number;
   /** The time that the renewal published to the other nodes. */

@@ -21,7 +21,7 @@ import { readGroup } from "./read.ts";
 import type { LogTail } from "./tail.ts";
 import type { GroupView } from "./view.ts";
 
-export interface ObserverDeps {
+interface ObserverDeps {
   /** Used for reads and for the watch. */
   readonly channels: { readonly control: EtcdChannel; readonly watch: EtcdChannel };
   readonly keys: GroupKeys;

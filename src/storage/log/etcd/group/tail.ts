@@ -6,7 +6,7 @@
  */
 
 /** An entry's key without its value. */
-export interface EntryKey {
+interface EntryKey {
   readonly index: number;
   /** The revision that wrote it. */
   readonly revision: number;

@@ -13,7 +13,7 @@ import type { KeyValue } from "../client/responses.ts";
 import { nameIn, waitsMark } from "../format/keys.ts";
 import { checkLiveness, decodeLiveness, type LivenessRecord } from "../format/liveness.ts";
 
-export interface SeenLiveness extends LivenessRecord {
+interface SeenLiveness extends LivenessRecord {
   readonly createRevision: number;
   readonly modRevision: number;
   /** Revision of the last renewal or busy signal. */
@@ -30,7 +30,7 @@ export interface SeenLiveness extends LivenessRecord {
 export const silenceFactor = 1.1;
 
 /** The furthest that a liveness record can push this node's clock ahead of its wall clock. */
-export const clockAheadMsMax = 300_000;
+const clockAheadMsMax = 300_000;
 /**
  * Nodes learn about a new peer key at different times, so a member has a grace period of this long,
  * plus `validMs`.

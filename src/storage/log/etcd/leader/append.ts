@@ -23,7 +23,7 @@ import { writeParts } from "../format/parts.ts";
 import type { LogTail } from "../group/tail.ts";
 import type { EtcdLeader } from "./lead.ts";
 
-export interface AppenderDeps {
+interface AppenderDeps {
   readonly channel: EtcdChannel;
   readonly keys: GroupKeys;
   readonly tail: LogTail;

@@ -10,7 +10,7 @@ import type { EtcdChannel } from "../client/channel.ts";
 import type { GroupKeys } from "../format/keys.ts";
 import type { EtcdLeader } from "./lead.ts";
 
-export interface BarrierDeps {
+interface BarrierDeps {
   readonly channel: EtcdChannel;
   readonly keys: GroupKeys;
   readonly leadership: EtcdLeader;

@@ -13,7 +13,7 @@ import type { LogTail } from "../group/tail.ts";
 import type { GroupView } from "../group/view.ts";
 import type { EtcdLeader } from "./lead.ts";
 
-export interface DiscardDeps {
+interface DiscardDeps {
   readonly channel: EtcdChannel;
   readonly keys: GroupKeys;
   readonly view: GroupView;

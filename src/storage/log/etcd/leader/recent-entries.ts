@@ -4,7 +4,7 @@
  * @module
  */
 
-export interface Sample {
+interface Sample {
   /** Index of the newest entry. */
   readonly index: number;
   /** Size of all entries that this leader has appended. */

@@ -21,7 +21,7 @@ import type { LogTail } from "../group/tail.ts";
 import type { GroupView } from "../group/view.ts";
 import type { EtcdLeader } from "./lead.ts";
 
-export interface SpaceDeps {
+interface SpaceDeps {
   readonly channel: EtcdChannel;
   readonly keys: GroupKeys;
   readonly view: GroupView;

@@ -17,7 +17,7 @@ import type { GroupView } from "../group/view.ts";
 import type { EtcdLeader } from "./lead.ts";
 import { RecentEntries } from "./recent-entries.ts";
 
-export interface TruncatorDeps {
+interface TruncatorDeps {
   readonly channel: EtcdChannel;
   readonly keys: GroupKeys;
   readonly view: GroupView;

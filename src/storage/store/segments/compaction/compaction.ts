@@ -59,7 +59,7 @@ export interface StoreParts {
 }
 
 /** Pacing and cancellation, provided by the compactor. */
-export interface CompactionPacing {
+interface CompactionPacing {
   /** Bytes copied per step. */
   readonly stepBytes: number;
   readonly stopping: () => boolean;

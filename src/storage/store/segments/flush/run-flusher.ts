@@ -20,7 +20,7 @@ import type { SegmentRun } from "../worker/run.ts";
 import { indexRun } from "./index-run.ts";
 import { StreamedRun, type StreamPlace } from "./streamed-run.ts";
 
-export interface RunFlusherInput extends StoreKeysAndPaths {
+interface RunFlusherInput extends StoreKeysAndPaths {
   readonly scheduler: Scheduler;
   readonly random: Random;
   readonly executor: JobExecutor;
@@ -37,7 +37,7 @@ export interface RunFlusherInput extends StoreKeysAndPaths {
  */
 const unlistedMax = 60_000n << 16n;
 
-export type Done = Extract<JobOutcome, { ok: true }>;
+type Done = Extract<JobOutcome, { ok: true }>;
 
 export class RunFlusher {
   durable: Commit;

@@ -15,7 +15,7 @@ export interface StreamPlace {
   readonly sequence: number;
 }
 
-export interface StreamInput {
+interface StreamInput {
   /** Called once earlier flushes are done. */
   readonly begin: () => Promise<StreamPlace>;
   readonly execute: (job: Job) => Promise<JobOutcome>;

@@ -144,14 +144,14 @@ export interface DecodedHint {
 const noProofs = Buffer.alloc(0);
 
 /** A control record of the segment: the location of its frame and its body. */
-export interface HintControl {
+interface HintControl {
   readonly offset: number;
   readonly length: number;
   readonly body: Buffer;
 }
 
 /** Reads from the hint's segment, like `DiskFile.read`. */
-export interface SegmentBytes {
+interface SegmentBytes {
   read(target: Uint8Array, position: number): number;
 }
 

@@ -19,7 +19,7 @@ import {
 } from "./shard.ts";
 
 /** Receives the 16 bytes of a physical key, which are valid only during the call. */
-export type Visit = (physical: Buffer) => void;
+type Visit = (physical: Buffer) => void;
 
 const physical = Buffer.alloc(16);
 

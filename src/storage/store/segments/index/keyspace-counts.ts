@@ -3,7 +3,7 @@
  * @module
  */
 
-export interface KeyspaceCount {
+interface KeyspaceCount {
   /** Roots that exist: on disk and not deleted, or marked as pending. */
   live: number;
   /** Records on disk, including dead ones. 0 means that nothing is left of the keyspace. */

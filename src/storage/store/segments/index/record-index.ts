@@ -66,7 +66,7 @@ export function isLiveRoot(flags: number): boolean {
   return (flags & (slotPlaced | slotTombstone | slotPendingDelete)) === slotPlaced;
 }
 
-export interface RecordLocation {
+interface RecordLocation {
   segment: number;
   offset: number;
   /** Bytes of the frame's body. */

@@ -12,7 +12,7 @@ import { type RecordOpener, RecordsOpener } from "../../../../formats/sealed/rec
 import type { Primitives } from "../../../../platform/crypto/primitives.ts";
 
 /** Maximum number of prefetched records. */
-export const aheadMax = 16;
+const aheadMax = 16;
 const memoryBytes = 128 * 1024;
 /** Records above this size are not prefetched, because reading their bytes dominates the cost. */
 const recordBytesMax = 16 * 1024;

@@ -48,7 +48,7 @@ const fetchesMax = 64;
 /** A single error object is reused for all misses, because a stack trace costs more than a read. */
 const cold = new StrongroomError("STORE_RECORD_COLD");
 
-export interface ReaderDeps {
+interface ReaderDeps {
   readonly disk: Disk;
   readonly primitives: Primitives;
   readonly keys: StorageKeys;

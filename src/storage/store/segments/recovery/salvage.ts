@@ -22,7 +22,7 @@ import { FrameScanner } from "../../../../formats/files/scanner.ts";
 import { manifestKind, manifestPath, segmentPath } from "../format/file-names.ts";
 import { decodeManifestEntries, type ManifestState } from "../format/manifest.ts";
 
-export interface Salvaged {
+interface Salvaged {
   /** The cluster id in the manifest, 16 bytes. */
   readonly cluster: Buffer;
   /** The newest version of each row, without deleted rows. */

@@ -15,7 +15,7 @@ import {
 } from "../worker/segment-scan.ts";
 import type { StoreFiles } from "./segment-files.ts";
 
-export type VerifyDeps = Omit<StoreFiles, "directory">;
+type VerifyDeps = Omit<StoreFiles, "directory">;
 
 export interface VerifyVisitor {
   /** A put was decrypted. In an unencrypted segment: its checksum matches. */

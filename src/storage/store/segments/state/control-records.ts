@@ -13,7 +13,7 @@ export interface ControlName {
   readonly key: Uint8Array;
 }
 
-export interface ControlSlot {
+interface ControlSlot {
   record: ControlRecord;
   segment: number;
   offset: number;

@@ -47,7 +47,7 @@ export class SegmentRecords {
 }
 
 /** Receives the segment and length of every record that a newer one replaces. */
-export type Died = (segment: number, length: number) => void;
+type Died = (segment: number, length: number) => void;
 
 /** @throws FORMAT_RANGE if a sequence or expiry is not a safe integer. */
 export function loadRecords(index: RecordIndex, all: readonly SegmentRecords[], died: Died): void {

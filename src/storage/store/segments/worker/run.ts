@@ -26,7 +26,7 @@ import { compressText } from "../../../../formats/sealed/compress.ts";
 import type { RunBuilder } from "../../store.ts";
 
 export const markPlain = 0;
-export const markCompressible = 1;
+const markCompressible = 1;
 export const markCompressed = 2;
 
 /** Space after the records for the commit frame and the padding to a block. */

@@ -63,7 +63,7 @@ export interface ScanResult {
   readonly end: number;
 }
 
-export interface ScanVisitor {
+interface ScanVisitor {
   /** A put, possibly from a run without a commit. The visitor may decrypt its body in place. */
   put?(buffer: Buffer, bodyAt: number, length: number, offset: number): void;
   commit?(commit: CommitFields, mac: Buffer): void;

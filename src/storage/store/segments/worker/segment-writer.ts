@@ -48,7 +48,7 @@ import { RunProgress } from "./run-progress.ts";
 const writeBytesMax = 512 * 1024;
 
 /** Frames of a run in memory, from offset 0 to `end`. */
-export interface RunImage {
+interface RunImage {
   readonly buffer: Buffer;
   end: number;
   /** Sequence number of the first record, or null if the records are already numbered. */
@@ -56,7 +56,7 @@ export interface RunImage {
   readonly compress: boolean;
 }
 
-export interface WrittenRun {
+interface WrittenRun {
   /** The location of each frame, as returned by `RunProgress.places`. */
   readonly places: Uint32Array;
   readonly mac: Buffer;

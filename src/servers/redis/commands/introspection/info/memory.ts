@@ -10,7 +10,7 @@ import type { ServerContext } from "../../../context.ts";
 export type Field = readonly [name: string, value: string | number];
 export type Figure = readonly [name: string, value: number];
 
-export function clientBytes(server: ServerContext): number {
+function clientBytes(server: ServerContext): number {
   let bytes = 0;
   for (const client of server.clients.values()) bytes += memoryOf(client);
   return bytes;

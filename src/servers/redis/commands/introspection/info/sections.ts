@@ -12,7 +12,7 @@ import { erasureFields } from "./erasure.ts";
 import { type Field, memorySection } from "./memory.ts";
 import { replicationSection } from "./replication.ts";
 
-export type Section = (server: ServerContext) => Field[];
+type Section = (server: ServerContext) => Field[];
 
 function serverSection(server: ServerContext): Field[] {
   const { host, runId, startMs, settings, nowMs, engine, cluster } = server;
