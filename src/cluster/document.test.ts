@@ -15,6 +15,7 @@ import {
   compareDocuments,
   type ExpectedDocument,
   encodeDocument,
+  peekDocument,
 } from "./document.ts";
 
 const keks = [new TestKek(7)];
@@ -45,6 +46,12 @@ test("document: it is valid only at its place, for its cluster and from the floo
   expect(await verdict(moved, { place: { ...place, group: 2 } })).toBe(refused);
   // Anybody with a backup has a keyring file.
   expect(await verdict(encodeKeyringFile(document, macSource(keystore, primitives)))).toBe(refused);
+});
+
+test("document: its location is checked even when it is read without authentication", () => {
+  expect(peekDocument(bytes, place).cluster).toEqual(document.cluster);
+  expect(() => peekDocument(bytes, { ...place, group: 2 })).toThrow(refused);
+  expect(() => peekDocument(bytes, { ...place, root: "/s" })).toThrow(refused);
 });
 
 test("document: that of a restored copy of the database is refused", async () => {

@@ -1,4 +1,5 @@
 // Goal: no request of the data service is expensive to decode, and slow ones hold little memory.
+import { Readable } from "node:stream";
 import { create, toBinary, toJsonString } from "@bufbuild/protobuf";
 import { expect, onTestFinished, test } from "vitest";
 import { ByteWriter } from "../../../base/bytes.ts";
@@ -45,6 +46,15 @@ test("body: a wrong wire type hides no fields", async () => {
   ]);
   const read = new Bodies().read(schema, "application/proto", arriving(bytes));
   await expect(read.next()).rejects.toThrow("ADMIN_REQUEST_INVALID");
+});
+
+test("body: a well-formed request is refused if it exceeds the size limit", async () => {
+  const { bytesMax } = bodyLimits;
+  const read = (...chunks: Buffer[]) =>
+    new Bodies().read(schema, "application/json", Readable.from(chunks)).next();
+  const largest = Buffer.from("{}".padEnd(bytesMax));
+  expect((await read(largest)).value?.length).toBe(bytesMax);
+  await expect(read(largest, Buffer.from(" "))).rejects.toThrow(`at most ${bytesMax} bytes`);
 });
 
 test("body: incomplete large requests share a limit, which small ones do not need", async () => {
