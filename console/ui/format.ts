@@ -40,7 +40,7 @@ export function duration(amount: Amount): string {
   return `${Math.round(ms / 86_400_000)} days`;
 }
 
-/** "5 min ago"; a dash for 0. @param ms - Since 1970. */
+/** Formats a time as "5 min ago", or as a dash if it is 0. @param ms - Milliseconds since 1970. */
 export function ago(ms: Amount): string {
   if (Number(ms) === 0) return "–";
   const pastMs = Date.now() - Number(ms);

@@ -1,5 +1,5 @@
 /*
- * The addon's entry point and the checks of its arguments. It is loaded once per environment. Keys
+ * The addon's entry point and the argument validation. It is loaded once per environment. Keys
  * belong to the environment's own table. They are zeroed when JavaScript disposes or collects them,
  * or when the thread ends.
  */
@@ -143,7 +143,7 @@ void key_free(struct key *key) {
   else mac_free(key);
 }
 
-/* Finds the first free place or grows the table. Keys are few and rarely created. */
+/* Finds the first free slot or grows the table. Keys are few and rarely created. */
 static bool find_place(struct state *state, size_t *place) {
   for (size_t at = 0; at < state->key_count; at++) {
     if (state->keys[at] != NULL) continue;

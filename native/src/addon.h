@@ -45,7 +45,7 @@ struct entry_cache;
 /* One per environment, so that worker threads share nothing. */
 struct state {
   struct key **keys;
-  size_t key_count; /* size of `keys`, including free places */
+  size_t key_count; /* size of `keys`, including free slots */
   struct sockets *sockets; /* NULL until opened; freed by its own hook */
   struct fetches *fetches; /* NULL until first used; freed by its own hook */
   struct shard_cache *shards; /* NULL until first used */

@@ -237,7 +237,7 @@ export class JobRunner {
     return jobs.flatMap(({ name, problem }) => (problem === "" ? [] : [{ name, problem }]));
   }
 
-  /** Starts the jobs that are due, and raises alarms. Call it a few times per second. */
+  /** Starts the jobs that are due, and raises alarms. Must be called a few times per second. */
   tick(): void {
     for (const job of this.jobs.values()) job.tick();
     this.raiseAlarms();

@@ -98,7 +98,7 @@ export class ControlState {
   readonly sessions = new Map<bigint, Incarnation>();
   /** The open session of each node, by full node id. */
   readonly current = new Map<bigint, Incarnation>();
-  /** Entries after this index are sealed; 0: the envelope is off. */
+  /** Entries after this index are sealed. 0 means that the envelope is off. */
   storageCutover = 0;
   logCutover = 0;
   /** Index and SHA-256 of the bootstrap; 0 and empty before it. */

@@ -41,7 +41,7 @@ export interface VerifyProgress {
   readonly failures: number;
   /** Contains at most 100 items. */
   readonly findings: readonly VerifyFinding[];
-  /** True in the phase `done` if everything was verified. */
+  /** True if the phase is `done` and everything was verified. */
   readonly clean: boolean;
 }
 

@@ -116,7 +116,7 @@ interface StringReplies<A extends Words>
     All<"MSET" | "PSETEX" | "SETEX" | "PFMERGE" | "PFSELFTEST", Done> {
   BITFIELD: (Integer | null)[];
   BITFIELD_RO: Integer[];
-  /** Strings with BYFLOAT. */
+  /** Both elements are strings if BYFLOAT is given. */
   INCREX: [value: Integer | string, added: Integer | string];
   LCS: If<Has<A, "IDX", 2>, Info, If<Has<A, "LEN", 2>, number, string>>;
   MGET: Text[];

@@ -129,7 +129,7 @@ type Look = Omit<QueuedCommand, "local">;
 
 export class GroupEngine implements Engine {
   checkpointing = false;
-  /** Duration of one read in `sampleMask + 1`. */
+  /** The duration of a sampled read. One in every `sampleMask + 1` reads is timed. */
   readonly reads = new Histogram();
   private readCount = 0;
   readonly settings: EngineSettings;

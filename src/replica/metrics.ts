@@ -29,7 +29,7 @@ export interface NodeMetrics {
   /** Time from the append of a batch until its commands were answered, counted per command. */
   readonly writes: Histogram;
   readonly batches: number;
-  /** Duration of one read in 256. */
+  /** The duration of a sampled read. One in every 256 reads is timed. */
   readonly reads: Histogram;
   /** Number of keys, by database. */
   readonly databases: readonly { readonly db: number; readonly keys: number }[];

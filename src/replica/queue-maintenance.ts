@@ -1,7 +1,7 @@
 /**
- * The work on queues that no client asks for. The leader deletes messages after their retention
- * period, and proposes the steps of move tasks. It needs no SQS port. A new leader continues,
- * because all progress is in the replicated state.
+ * Background maintenance of queues. The leader deletes messages after their retention period, and
+ * proposes the steps of move tasks. This does not require an SQS port. All progress is in the
+ * replicated state, so a new leader can resume the work.
  * @module
  */
 
@@ -22,24 +22,22 @@ import type { QueueTotals } from "./api/queue-api.ts";
 import type { ReplicaJobs } from "./jobs.ts";
 import type { NodeContext } from "./node-context.ts";
 
-/** The pause after a visit of all queues, and after each page of them. */
+/** The delays after a pass over all queues, and after each page of queues. */
 const roundMs = 1000;
 const pageMs = 50;
 const pageQueues = 50;
-/**
- * A queue with more old messages continues in the next round, so that the others get their turn.
- */
+/** Maximum number of expiry writes per queue and round, so that no queue starves the others. */
 const expiresMax = 200;
 const moveTickMs = 200;
 const stepMessagesMax = 100;
-/** Messages per second of a task without a limit. */
+/** The rate of a task that specifies no limit, in messages per second. */
 const rateDefault = 5000;
 
 interface MaintenanceDeps {
   readonly node: Pick<NodeContext, "scheduler" | "random" | "observers">;
   readonly engine: CommandEngine;
   readonly jobs: ReplicaJobs;
-  /** True while the group has queues, and the proposals of this node reach the log. */
+  /** True while the group has queues, and this node's proposals can reach the log. */
   isActive(): boolean;
 }
 
@@ -54,7 +52,7 @@ function requireExpected(error: unknown): Error {
 export class QueueMaintenance {
   private last = noTotals;
   private readonly deps: MaintenanceDeps;
-  /** The database time up to which the move tasks have had their share of messages. */
+  /** The database time up to which the move tasks have moved their quota of messages. */
   private movedMs = 0;
 
   constructor(deps: MaintenanceDeps) {
@@ -94,7 +92,7 @@ export class QueueMaintenance {
     return call(this.deps.engine, spec, 0, args, { late }).then(unlessError);
   }
 
-  /** A failure of one queue does not hold up the others. @throws the first one, at the end. */
+  /** A failing queue does not block the others. @throws the first error, after the whole pass. */
   private async visitAll(writesMax: number, signal?: AbortSignal): Promise<void> {
     const totals = { ...noTotals };
     const errors: Error[] = [];
@@ -117,7 +115,7 @@ export class QueueMaintenance {
     for (let writes = 0; ; writes++) {
       const { retentionMs, isDue, counts, ageMs } = await this.read((db) => {
         const queue = new Queue(db, name);
-        // A client may raise the period at any time.
+        // A client may increase the retention period at any time.
         const retentionMs = new Catalog(db).get(name)?.retentionMs ?? 0;
         const ageMs = db.nowMs - (queue.oldest(1)[0]?.sentMs ?? db.nowMs);
         return { retentionMs, isDue: queue.hasExpired(retentionMs), counts: queue.counts, ageMs };
@@ -140,7 +138,7 @@ export class QueueMaintenance {
     for (const observer of this.deps.node.observers.all) observer.queueChanged?.(name);
   }
 
-  /** Moves each task's share of messages for the time since the last run. @throws as `visitAll`. */
+  /** Moves each task's quota of messages for the time since the last run. @throws as `visitAll`. */
   private async moveAll(signal: AbortSignal): Promise<void> {
     // Tasks record their start in database time. The system clock may be up to an hour behind it.
     const toMs = await this.read((db) => db.nowMs);
@@ -158,7 +156,7 @@ export class QueueMaintenance {
   }
 
   private async move(name: string, fromMs: number, toMs: number): Promise<void> {
-    // A task waits while the first message of each FIFO group is in flight. A step would end it.
+    // A task waits while the first message of each FIFO group is in flight: a step would end it.
     const newest = () =>
       this.read((db) => {
         const queue = new Queue(db, name);

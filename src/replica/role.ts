@@ -24,7 +24,7 @@ export class Role {
     this.blocks = blocks;
   }
 
-  /** Ends the start. A single node then leads, and a cluster member follows. */
+  /** Completes startup. A single node becomes the leader, and a cluster member a follower. */
   serve(): void {
     this.state.change({ kind: "serve" });
   }

@@ -140,7 +140,7 @@ export class RespParser {
     this.heldEnd = this.chunkAt = this.chunkEnd = this.argc = 0;
   }
 
-  /** Parses the next command. False: more bytes are needed, or `error` is set. */
+  /** Parses the next command. Returns false if more bytes are needed, or if `error` is set. */
   next(): boolean {
     if (this.error !== null) return false;
     if (this.left < 0) this.forget();

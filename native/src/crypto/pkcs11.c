@@ -4,7 +4,7 @@
  * re-inserted token therefore needs no recovery.
  *
  * The hazard is a library that hangs or takes seconds. Each call therefore has its own detached
- * thread, which nobody waits for at exit. JavaScript receives the failed step and the library's
+ * thread, which is not joined at exit. JavaScript receives the failed step and the library's
  * error code, and interprets them.
  */
 #include "addon.h"

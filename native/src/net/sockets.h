@@ -1,5 +1,5 @@
 /*
- * The set of sockets of one environment: sockets.c keeps it, sockets_io.c moves bytes,
+ * The set of sockets of one environment: sockets.c manages it, sockets_io.c moves bytes,
  * sockets_listen.c accepts connections, sockets_poll.c polls them in the event loop.
  */
 #ifndef STRONGROOM_SOCKETS_H
@@ -15,7 +15,7 @@
 #define WATCH_WRITE 2u
 
 struct slot {
-  int fd; /* -1: free */
+  int fd; /* -1 if the slot is free. */
   uint32_t generation;
   uint32_t watch;
   /* Number of the sendMany call in which the socket's send buffer was full. */
@@ -42,10 +42,10 @@ struct sockets {
   uint32_t handles; /* Number of these handles that are not closed yet. */
   void (*after_close)(struct sockets *);
   enum polling polling;
-  uint32_t turns;      /* With events, since `polling` changed. */
-  uint32_t busy_after; /* Number of turns after which POLLING_BUSY begins. */
-  bool begins;         /* It began in this very turn. */
-  uint32_t found; /* Events of this turn that stand in `events` and were not received yet. */
+  uint32_t turns;      /* Ticks with events since `polling` changed. */
+  uint32_t busy_after; /* Number of ticks after which POLLING_BUSY begins. */
+  bool begins;         /* True if it began in the current tick. */
+  uint32_t found; /* This tick's entries in `events` that have not been received yet. */
   struct epoll_event events[EVENTS_MAX];
   napi_env env;
   napi_ref callback;
@@ -54,7 +54,7 @@ struct sockets {
   struct slot *slots;
   uint32_t slot_count;
   uint32_t top; /* All slots from here on are free. */
-  uint32_t first_free; /* slot_count: none */
+  uint32_t first_free; /* Equals slot_count if there is none. */
   uint32_t used;
   uint32_t send_call;
 };
@@ -69,8 +69,8 @@ struct slot *call_slot(struct call *call, size_t index, struct sockets *sockets,
  * a negated errno. */
 int64_t sockets_put(struct sockets *sockets, int fd);
 /*
- * Tells the kernel which events to watch for on a slot's socket. Returns 0, or a negated errno;
- * then nothing has changed.
+ * Tells the kernel which events to watch for on a slot's socket. Returns 0, or a negated errno,
+ * in which case nothing has changed.
  */
 int sockets_tell(struct sockets *sockets, uint32_t place);
 
@@ -85,7 +85,7 @@ struct received {
   size_t count, filled;
 };
 
-/* Returns how much may be received from the next socket; 0: the buffer is full. */
+/* Returns how much may be received from the next socket, or 0 if the buffer is full. */
 size_t received_room(const struct received *into);
 /* Adds a row: slot, writable, offset of the data, result. Result: number of bytes, 0 at the end of
  * the stream, or -errno. */
@@ -93,7 +93,7 @@ void received_row(struct received *into, uint32_t place, bool writable, int32_t 
 /* Receives from a socket. Adds a row if there was data or the socket is writable. */
 void received_from(struct received *into, const struct slot *slot, uint32_t place, bool writable);
 
-/* Handles of the environment's loop. False: nothing was made. */
+/* Creates handles in the environment's loop. Returns false if none were created. */
 bool turns_open(struct sockets *sockets, uv_loop_t *loop);
 /* Starts or stops polling. While it is started it keeps the loop alive. Returns 0 or libuv's error.
  */

@@ -98,7 +98,7 @@ napi_value sockets_receive(napi_env env, napi_callback_info info) {
     throw_range(env, "no room to receive");
     return NULL;
   }
-  /* A busy turn has asked already. */
+  /* A busy tick has already queried the kernel. */
   uint32_t found = sockets->found != 0 ? sockets->found : sockets_ask(sockets);
   sockets->found = 0;
   struct received into = {.input = input.data, .length = input.length, .bytes_max = bytes_max,

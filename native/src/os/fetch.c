@@ -27,7 +27,7 @@ struct fetch {
 
 struct fetches {
   napi_threadsafe_function answer;
-  /* Reads without an answer. Only the thread of the environment uses it. */
+  /* Number of outstanding reads. Used only by the environment's thread. */
   size_t open;
   pthread_t threads[THREADS_MAX];
   size_t thread_count;
@@ -124,7 +124,7 @@ static struct fetches *pool_of(napi_env env, struct state *state) {
   return state->fetches = pool;
 }
 
-/* The new thread takes no signals. If it cannot start, the others do its work. */
+/* The new thread blocks all signals. If it cannot start, the others do its work. */
 static void add_thread(struct fetches *pool) {
   pthread_attr_t attributes;
   sigset_t all, before;

@@ -9,7 +9,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-/* mallinfo2(3) exists since glibc 2.33. A release is built for older ones, so it is weak. */
+/* mallinfo2(3) needs glibc 2.33. Releases support older versions, so the symbol is weak. */
 struct heap_info {
   size_t others[8];
   size_t free_bytes;

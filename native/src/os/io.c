@@ -44,7 +44,7 @@ static bool read_cached(int fd, uint8_t *target, uint32_t length, off_t position
 #endif
 }
 
-/* Returns the bytes read or a negated errno: -EAGAIN if the read is known to wait for the disk. */
+/* Returns the bytes read or a negated errno: -EAGAIN if the read would wait for the disk. */
 static ssize_t read_unless_waiting(int fd, uint8_t *target, uint32_t length, off_t position) {
   int error;
   if (length > READ_BYTES_MAX) length = READ_BYTES_MAX;

@@ -14,7 +14,7 @@
 #define ENTRY_BYTES (HEADER_BYTES + 8)
 #define OFFSET_AT HEADER_BYTES
 
-/* The fates in relocate.ts. */
+/* The record outcomes (`fates`) defined in relocate.ts. */
 #define DEAD 0u
 #define COPIED 1u
 #define UNDECIDED 3u
@@ -65,7 +65,7 @@ static uint32_t *slot_of(struct records *records, uint32_t n, uint32_t end, bool
   return slots_find(&records->slots, &records->ring[n % AHEAD]);
 }
 
-/* Like RecordIndex.isAt, for the place in the entry. */
+/* Like RecordIndex.isAt, for the location in the entry. */
 static bool is_here(const struct records *records, const uint32_t *slot, const uint8_t *entry) {
   return (slot[WORD_FLAGS] & PLACED) != 0 &&
          slot[WORD_SEGMENT] == records->order[ORDER_SEGMENT] &&
@@ -114,7 +114,7 @@ static uint32_t follow(const struct records *records, uint32_t *slot, const uint
     return COPY_FOLLOWED;
   }
   if (fate != DEAD || here) return fate;
-  /* The tombstone's last older copy goes, so the tombstone is dead, too. The caller must record
+  /* The tombstone's last older copy is removed, so it is dead, too. The caller must record
    * that. */
   if ((flags & TOMBSTONE) != 0 && copies == 1) return fate;
   if (copies > 0 && copies < COPIES_MAX) slot[WORD_FLAGS] = flags - (1u << COPIES_SHIFT);

@@ -184,7 +184,7 @@ static void run(struct placing *placing, volatile uint32_t *rows, uint32_t count
 
 /*
  * indexRecords(shards, capacities, generation, run, segment, rows, count): indexes the records
- * whose bodies are in `run` at their places in this segment, and fills in the rows.
+ * whose bodies are in `run` at their offsets in this segment, and fills in the rows.
  */
 napi_value slots_place_many(napi_env env, napi_callback_info info) {
   struct call call;

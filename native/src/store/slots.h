@@ -48,7 +48,7 @@ struct slots {
 
 /* A key whose slot is being prefetched. */
 struct sought {
-  const uint8_t *body; /* for the caller; NULL: not a put or a tombstone */
+  const uint8_t *body; /* for the caller; NULL unless it is a put or a tombstone */
   uint32_t key[4];
   uint32_t shard;
   size_t home; /* in words */

@@ -18,7 +18,7 @@ import { checkSignal } from "./source.ts";
 interface Search {
   /** The commands, by code. */
   readonly specs: ReadonlyMap<number, CommandAccess>;
-  /** Null: any. */
+  /** Null matches any. */
   readonly key: Buffer | null;
   /** Milliseconds since 1970. */
   readonly sinceMs: number;

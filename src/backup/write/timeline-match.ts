@@ -35,7 +35,7 @@ export async function otherTimelines(
 ): Promise<string | null> {
   const [first] = await timelinesOf(reader, group);
   if (first === undefined) return null;
-  return `${reader.objects.url} has the timeline ${first.timeline}, which belongs to other data`;
+  return `${reader.objects.url} has timeline ${first.timeline} from a different data set`;
 }
 
 /** The digest of the log up to an entry, or null if the log has been truncated past it. */

@@ -157,7 +157,7 @@ export class BackupWriter implements GroupBackup {
     leaderBackup.bases.refuse(error);
     this.leaderBackup = null;
     context.capture.dropBefore(Number.POSITIVE_INFINITY);
-    // The next leadership retains all entries until it knows the head.
+    // The next leader retains all entries until it knows the head of the timeline.
     if (replica.cluster !== null) replica.log.keep(0);
   }
 

@@ -120,7 +120,7 @@ export const controlErrors = {
   },
   WRITER_SESSION_TAKEN: {
     retryable: true,
-    what: "the random session id of this start is already in use",
+    what: "the random session id generated at startup is already in use",
     kept: "this process encrypted nothing",
     todo: "restart the node, which will generate a new session id",
   },

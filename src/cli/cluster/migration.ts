@@ -1,7 +1,7 @@
 /**
  * Carries out one slot migration for `cluster move` and `cluster balance`. The nodes undo a
  * migration if a leader changes, so it is started again. Hazard: a request without a response may
- * have started it. So each attempt first checks the state of both groups.
+ * have started it. Each attempt therefore checks the state of both groups.
  * @module
  */
 

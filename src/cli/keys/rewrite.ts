@@ -114,7 +114,7 @@ export function addKeysRewrite(
         "The node resumes after a restart. Repeat the command to resume or to change the rate.",
     )
     .argument("<id>", "id of the old key, or 0 for unencrypted data")
-    .option("--throttle <bytes>", "maximum bytes per second, such as 50mb; 0: no limit")
+    .option("--throttle <bytes>", "maximum bytes per second, such as 50mb; 0 means no limit")
     .option("--wait", "show the progress until the rewrite is complete")
     .option("--pause", "pause the rewrite")
     .option("--resume", "resume a paused rewrite")

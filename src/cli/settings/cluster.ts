@@ -7,7 +7,7 @@ import { StrongroomError } from "../../base/errors.ts";
 import type { Settings } from "./resolve.ts";
 
 interface ClusterAddresses {
-  /** Address on which the node listens for others; null: all addresses. */
+  /** Address on which the node listens for other nodes, or null for all addresses. */
   readonly peerHost: string | null;
   /** `HOST:PORT` for other nodes and for clients. */
   readonly peerAddress: string;

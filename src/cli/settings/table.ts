@@ -19,7 +19,7 @@ export const settingTable = {
     min: 0,
     max: 65_535,
     default: 6380,
-    help: "TCP port without TLS; 0: off",
+    help: "TCP port without TLS; 0 disables it",
   },
   bind: {
     kind: "list",
@@ -153,21 +153,21 @@ export const settingTable = {
     min: 0,
     max: 65_535,
     default: 0,
-    help: "TCP port with TLS; 0: off",
+    help: "TCP port with TLS; 0 disables it",
   },
   "sqs-port": {
     kind: "count",
     min: 0,
     max: 65_535,
     default: 0,
-    help: "port for Amazon SQS clients, without TLS, such as 9324; 0: off",
+    help: "port for Amazon SQS clients, without TLS, such as 9324; 0 disables it",
   },
   "sqs-tls-port": {
     kind: "count",
     min: 0,
     max: 65_535,
     default: 0,
-    help: "port for Amazon SQS clients, with the TLS of --tls-cert; 0: off",
+    help: "port for Amazon SQS clients, with the TLS of --tls-cert; 0 disables it",
   },
   "sqs-url": {
     kind: "text",
@@ -222,14 +222,14 @@ export const settingTable = {
     min: 0,
     max: 2 ** 31 - 1,
     default: 0,
-    help: "disconnect clients that are idle for this many seconds; 0: never",
+    help: "disconnect clients that are idle for this many seconds; 0 disables the timeout",
   },
   "tcp-keepalive": {
     kind: "count",
     min: 0,
     max: 2 ** 31 - 1,
     default: 300,
-    help: "seconds between TCP keepalive probes; 0: off",
+    help: "seconds between TCP keepalive probes; 0 disables them",
   },
   "enable-debug-command": {
     kind: "choice",
@@ -249,7 +249,7 @@ export const settingTable = {
     min: 0,
     max: Number.MAX_SAFE_INTEGER,
     default: 0,
-    help: "limit on the data set size, in memory or on disk, as in Redis; 0: none",
+    help: "limit on the data set size, in memory or on disk, as in Redis; 0 means no limit",
   },
   "maxmemory-policy": {
     kind: "choice",
@@ -355,7 +355,7 @@ export const settingTable = {
     min: 0,
     max: Number.MAX_SAFE_INTEGER,
     default: 5000,
-    help: "milliseconds after which a read or a read-only script fails with an error; 0: no limit",
+    help: "milliseconds after which a read or a read-only script fails; 0 means no limit",
   },
   clock: {
     kind: "choice",
@@ -396,7 +396,9 @@ export const settingTable = {
     min: 0,
     max: 65_535,
     default: undefined,
-    help: "port for admin commands, console, metrics and health; 0: any free; default 6381 if free",
+    help:
+      "port for admin commands, the console, metrics and health checks; 0 picks any free port; " +
+      "the default is 6381 if it is free",
   },
   "admin-bind": {
     kind: "text",
@@ -427,7 +429,7 @@ export const settingTable = {
     min: 0,
     max: 65_535,
     default: 0,
-    help: "port for /healthz, /readyz and /leaderz, without TLS or credentials; 0: off",
+    help: "port for /healthz, /readyz and /leaderz, without TLS or credentials; 0 disables it",
   },
   "health-bind": {
     kind: "text",

@@ -36,7 +36,7 @@ export async function verifyOnline(context: CliContext, settings: Settings): Pro
     for await (const progress of client.verify({ bytesPerSecond: 0 })) last = progress;
   } catch (cause) {
     if (!isStrongroomError(cause, "ADMIN_NOT_RUNNING")) throw cause;
-    throw new StrongroomError("VERIFY_RUNNING", "the process does not respond", { cause });
+    throw new StrongroomError("VERIFY_RUNNING", "the process is not responding", { cause });
   }
   if (last?.phase !== "done") throw new StrongroomError("ADMIN_STREAM_BROKEN");
   return resultOf(last);

@@ -38,7 +38,7 @@ interface RecoveryDeps {
 
 /**
  * Tells a waiting node to continue the closed log with its data.
- * @throws RECOVERY_INTERRUPTED if the closure or the node's position has changed meanwhile.
+ * @throws RECOVERY_INTERRUPTED if the closure or the node's position has changed in the meantime.
  */
 export const adoptCall = definePeerCall(
   "adopt",

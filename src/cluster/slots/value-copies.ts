@@ -95,7 +95,7 @@ export class ValueCopies {
     this.unfinished.add(large);
   }
 
-  /** Continues with a large collection. @returns false if all are complete. */
+  /** Continues copying a large collection. @returns false if all copies are complete. */
   copyMore(db: Database): boolean {
     const [large] = this.unfinished;
     if (large === undefined) return false;

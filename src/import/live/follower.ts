@@ -21,7 +21,7 @@ import type { SuspectKeys } from "./suspect-keys.ts";
 const pollMs = 500;
 /** The source may be unreachable for this long, for example during a restart. */
 const outageMsMax = 300_000;
-/** The number of polls allowed for a source that keeps changing when the import should finish. */
+/** Maximum number of polls at the end of an import, in case the source keeps changing. */
 const changesMax = 20;
 const fetchesAtOnce = 200;
 const failedFetchesMax = 3;

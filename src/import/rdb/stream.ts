@@ -31,7 +31,7 @@ interface PendingEntry {
 export interface StreamGroup {
   readonly name: Buffer;
   readonly lastId: Id;
-  /** -1: unknown. */
+  /** -1 if unknown. */
   readonly entriesRead: bigint;
   readonly consumers: readonly { readonly name: Buffer; readonly pending: PendingEntry[] }[];
   /** The entries released by XNACK, in order. */

@@ -8,7 +8,7 @@ import { loadNative } from "../native/native.ts";
 
 const native = loadNative();
 
-/** CRC-32 of `data[at, at + length)`, continued from the CRC `start` (0: a new one). */
+/** CRC-32 of `data[at, at + length)`, continued from the CRC `start`. Pass 0 to start a new CRC. */
 export const crc32Of: (data: Uint8Array, at: number, length: number, start: number) => number =
   native === null
     ? (data, at, length, start) => crc32(data.subarray(at, at + length), start)

@@ -18,7 +18,7 @@ interface OutgoingPlace {
   readonly port: number;
   /** Null disables TLS. */
   readonly tls: OutgoingTls | null;
-  /** Milliseconds without traffic after which the connection fails; 0: no limit. */
+  /** Milliseconds without traffic after which the connection fails, or 0 for no limit. */
   readonly idleMsMax: number;
 }
 

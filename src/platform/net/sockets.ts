@@ -127,7 +127,7 @@ export class NativeSocket {
 
 /** Events of a listening socket. */
 export interface ListenEvents {
-  /** Idle seconds before keepalive probes of the next connection; 0: none. */
+  /** Idle seconds before keepalive probes of the next connection, or 0 to disable them. */
   keepAliveSeconds(): number;
   /** A new connection. Accept it by calling `join` with its slot, or close it with `refuse`. */
   accepted(slot: number): void;
@@ -195,7 +195,7 @@ export class NativeSockets {
   }
 
   /**
-   * Accepts connections of a listening stream socket through a duplicate of its descriptor. The
+   * Accepts connections on a listening stream socket, using a duplicate of its descriptor. The
    * caller closes the original. @returns null if that is not possible.
    */
   listen(fd: number, events: ListenEvents): NativeSocket | null {

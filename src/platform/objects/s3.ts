@@ -31,7 +31,7 @@ export interface S3Destination {
   /** Empty, or ends with `/`. */
   readonly path: string;
   readonly region: string;
-  /** Null: AWS. */
+  /** Null for AWS. */
   readonly endpoint: string | null;
   /**
    * If null, the SDK uses its default credential sources, such as a profile or the instance role.

@@ -108,7 +108,7 @@ export interface RewriteInfo {
   readonly bytesTotal: number;
   readonly bytesDone: number;
   readonly recordsDone: number;
-  /** 0: unthrottled. */
+  /** 0 means unthrottled. */
   readonly bytesPerSecond: number;
   /** Average over the last seconds. */
   readonly currentBytesPerSecond: number;

@@ -37,7 +37,7 @@ export interface Topology extends Pick<ClusterLog, "self" | "members" | "leader"
 }
 
 interface PeerCallOptions {
-  /** How long `atLeader` and `atGroup` wait for a leader. Default: 5 seconds. 0: one attempt. */
+  /** How long `atLeader` and `atGroup` wait for a leader (default: 5 s). 0 disables retries. */
   readonly waitMs?: number;
   /** Overrides the timeout of the call's definition. */
   readonly timeoutMs?: number;
@@ -176,7 +176,7 @@ export class Peers {
     return Promise.all(results) as Promise<(Result | Substitute)[]>;
   }
 
-  /** `atGroup` for the group of this node. */
+  /** Like `atGroup`, for this node's own group. */
   atLeader<Request, Result>(
     call: Call<Request, Result>,
     ...params: Params<NoInfer<Request>>

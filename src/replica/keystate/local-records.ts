@@ -42,7 +42,7 @@ export interface RewriteRow {
   state: RewriteState;
   bytesTotal: number;
   recordsTotal: number;
-  /** 0: unthrottled. */
+  /** 0 means unthrottled. */
   bytesPerSecond: number;
 }
 

@@ -15,7 +15,7 @@ import { type ClearingDeps, purgeLog } from "./purge.ts";
 import type { PendingRequest } from "./request-log.ts";
 
 const bytesPerSecondMax = 2 ** 40;
-/** The speed is the average over this time. */
+/** The time window over which the speed is averaged. */
 const windowMs = 5000;
 
 interface RewritesDeps extends ClearingDeps {

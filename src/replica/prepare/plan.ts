@@ -39,7 +39,7 @@ export interface WriteSizes {
   inTransaction: boolean;
   /** Bytes of the values and pages under all keys that the request has named so far. */
   namedBytes: number;
-  /** Resident entry of a collection that is large or may have pages on disk; 0: none. */
+  /** Resident entry of a collection that is large or may have pages on disk, or 0 for none. */
   pagedEntry: number;
   /** True if the command or one of its values calls for a dry run, even without such pages. */
   needsDryRun: boolean;

@@ -255,7 +255,7 @@ export class BatchReplies implements BatchSink {
     return this.beginWaiter(waiter);
   }
 
-  /** The changes so far are those of the command that serves the waiter, and precede its reply. */
+  /** Delivers pending events first, because they belong to the command that unblocks the waiter. */
   private beginWaiter(waiter: Waiter): Reply {
     this.events.deliver(this.last);
     this.waiterReply = this.blocked.replyTo(waiter);

@@ -19,7 +19,8 @@ export async function slotGroups({
   const groups = cluster?.groups ?? null;
   if (cluster === null || groups === null) throw new StrongroomError("CLUSTER_NONE");
   await groups.refresh();
-  // A node that has not joined knows no groups, and this call throws the reason.
+  // A node that has not joined does not know any groups, so this call throws an error that says
+  // why.
   if (groups.all.length === 0) cluster.slotsOf(groups.own);
   return Promise.all(
     groups.all.map(async ({ group, slots, leader }) => {

@@ -11,7 +11,7 @@ import type { Call, ClientConnection, TableEntry } from "./context.ts";
 /** Receives the text of the error reply; null if the command succeeded. */
 export type AuditOutcome = (error: string | null) => void;
 
-/** @param user - Null if nobody has logged in. */
+/** @param user - Null if no user has logged in. */
 function sourceOf(client: ClientConnection, user: User | null = userOf(client)) {
   return {
     who: `client ${client.id}`,
@@ -57,7 +57,7 @@ export class ClientAudit {
     this.audit.note({ event: "command", what: name, ...failureIn(error), ...sourceOf(client) });
   }
 
-  /** Prepares the record of a server command and reads its arguments. Null: it is not recorded. */
+  /** Prepares a server command's record from its arguments. Returns null if it is not audited. */
   begins({ name, server }: TableEntry, call: Omit<Call, "reply">): AuditOutcome | null {
     if (server?.audited === undefined) return null;
     const found = server.audited(call);

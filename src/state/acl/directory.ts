@@ -184,7 +184,7 @@ export class UserDirectory {
     return [...this.users.values()].sort((one, other) => (one.name < other.name ? -1 : 1));
   }
 
-  /** Sets the password of the default user on this node. @param digest - null: no password. */
+  /** Sets the default user's password on this node. @param digest - Null for no password. */
   require(digest: Buffer | null): void {
     this.required = digest?.toString("hex") ?? "";
     this.refresh(defaultName);

@@ -32,7 +32,7 @@ export class Args {
     return Args.from(values.map((v) => (typeof v === "string" ? Buffer.from(v) : v)));
   }
 
-  /** The same for a list. A spread call with this many arguments could exceed the stack. */
+  /** The same for an array, which may have too many elements to spread into a call. */
   static from(parts: readonly Uint8Array[]): Args {
     const args = new Args();
     args.buffer = Buffer.concat(parts);

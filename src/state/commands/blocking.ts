@@ -21,9 +21,9 @@ export interface Blocking {
 }
 
 /**
- * Serves the command, if that is possible now.
- * @returns false if it is not. In that case nothing was written.
- * @throws CommandError WRONGTYPE for a key of another type before that key.
+ * Serves the command if it can be served immediately.
+ * @returns false if it cannot, in which case nothing was written.
+ * @throws CommandError WRONGTYPE if a key of another type precedes the first key with elements.
  */
 export function serveFirst<Parsed>(
   waits: Waits<Parsed>,

@@ -2,7 +2,7 @@
  * The interface of a data command. `parse` and `run` are pure: they use no clock, no randomness and
  * no I/O. A command with a code is a write: it becomes part of a log entry, and runs on every
  * replica with the time of the entry. It must not depend on `keyspace.directory` or other
- * node-local results. A command without a code runs on one node, at once.
+ * node-local results. A command without a code runs immediately, on a single node.
  * @module
  */
 
@@ -29,7 +29,7 @@ export type CommandFlag =
   | "no_mandatory_keys"
   | "allow_busy";
 
-/** The ACL categories, in the order in which replies name them. "array" has no commands here. */
+/** The ACL categories, in the order in which replies list them. "array" has no commands here. */
 export const categories = [
   ...["keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "array", "bitmap"],
   ...["hyperloglog", "geo", "stream", "pubsub", "admin", "fast", "slow", "blocking", "dangerous"],
@@ -46,15 +46,15 @@ export type Group =
 export interface CommandDocs {
   /** "generic" stands for keys of any type. */
   readonly group: Group;
-  /** The first version of Redis with the command. Absent: Redis does not have it. */
+  /** The Redis version that introduced the command. Omitted if Redis does not have it. */
   readonly since?: string;
   /** One short line in our own words, without a full stop. */
   readonly summary: string;
   /** The cost in this server. N stands for the length of the collection. */
   readonly complexity?: string;
-  /** In the notation of syntax.ts, such as "key@0 field*". redis-cli makes its hints from it. */
+  /** In the notation of syntax.ts, such as "key@0 field*". redis-cli builds its hints from it. */
   readonly arguments?: string;
-  /** The version of Redis that advises against the command, and the command to use instead. */
+  /** The Redis version that deprecated the command, and its replacement. */
   readonly deprecated?: { readonly since: string; readonly use: string };
   /** Meant for servers and tests, not for applications. */
   readonly isSystem?: true;
@@ -69,9 +69,9 @@ export interface KeyRange {
   readonly step: number;
 }
 
-/** Keys after an argument that contains their number, such as `numkeys` of ZUNION. */
+/** Keys that are preceded by a count, such as `numkeys` of ZUNION. */
 export interface CountedKeys {
-  /** Position of the number. */
+  /** Position of the count. */
   readonly countAt: number;
   /** Arguments from one key to the next. Default: 1. */
   readonly step?: number;
@@ -81,7 +81,10 @@ export interface CountedKeys {
 export interface KeywordKeys {
   /** In upper case. */
   readonly keyword: string;
-  /** First position where the option may be. Negative: the last one, counted from the end. */
+  /**
+   * The first position at which the option may appear. If negative, the last such position, counted
+   * from the end.
+   */
   readonly startFrom: number;
   /** The first half of the arguments after the option are keys (STREAMS of XREAD). */
   readonly half?: true;
@@ -93,7 +96,7 @@ export interface KeywordKeys {
 export interface KeySpec {
   /** Flags in Redis's format, such as "RW access update". */
   readonly flags: string;
-  /** Absent: all keys of the command. Null: the positions depend on the other arguments. */
+  /** Defaults to all of the command's keys. Null if the positions depend on the other arguments. */
   readonly keys?: KeyRange | CountedKeys | KeywordKeys | null;
 }
 
@@ -101,49 +104,49 @@ export interface CommandContext {
   readonly keyspace: Keyspace;
   /** The selected database. */
   readonly db: Database;
-  /** Absent: no command can run others here. */
+  /** Omitted if commands cannot run other commands in this context. */
   readonly inner?: InnerCommands;
 }
 
 /** The permissions of the user who runs a script. */
 export interface CallerPermissions {
   /**
-   * Returns the error if the user may not run the command, and notes it in ACL LOG. Also returns an
-   * error for keys that belong to other groups of the cluster. Else null.
+   * Returns the error if the user may not run the command, and records it in ACL LOG. Also returns
+   * an error for keys that belong to other groups of the cluster. Otherwise returns null.
    * @param name - In lower case, without subcommand.
-   * @param spec - Null: the command has no definition, like PUBLISH.
+   * @param spec - Null if the command has no definition, like PUBLISH.
    */
   refusal(name: string, spec: CommandSpec | null, args: Args): string | null;
-  /** The same as a question, which is not noted. */
+  /** The same check, without recording a refusal. */
   allows(name: string, spec: CommandSpec | null, args: Args): boolean;
 }
 
 /**
- * Runs commands inside of another one, as scripts do. They take its place in the log, and all
+ * Runs commands inside another command, as scripts do. They share its position in the log, and all
  * limits, events and statistics apply to each of them.
  */
 export interface InnerCommands {
   readonly scripts: ScriptRuntime;
-  /** A script ends after so many units, even if its request has more. */
+  /** The maximum number of work units for a script, even if its request has a larger budget. */
   readonly fuelMax?: number;
-  /** The leader found the data above `maxmemory` when it proposed the script. */
+  /** True if memory use exceeded `maxmemory` when the leader proposed the script. */
   readonly isOutOfMemory?: boolean;
-  /** The subscribers when the leader proposed the script. Absent: none. */
+  /** The subscribers at the time the leader proposed the script. Omitted if there were none. */
   readonly subscribers?: SubscribersByChannel;
-  /** True while `run` runs a command. */
+  /** True while `run` is executing a command. */
   readonly isInside?: boolean;
   /** Writes are refused. */
   readonly isRead: boolean;
   readonly permissions: CallerPermissions;
   /**
-   * Finds a command, and moves `args` behind the name of its subcommand. Undefined: there is no
-   * such command. Null: the server runs it only for clients.
+   * Finds a command, and advances `args` past the name of its subcommand. Returns undefined if
+   * there is no such command, and null if the server runs it only for clients.
    * @param name - In lower case.
    */
   find(name: string, args: Args): CommandSpec | null | undefined;
   /** Runs a command in a database and writes one reply. @returns the error reply, or null. */
   run(spec: CommandSpec, database: number, args: Args, reply: Reply): string | null;
-  /** The script has ended with an error that `run` has not returned. */
+  /** Reports that the script failed with an error that did not come from `run`. */
   failed?(error: string): void;
   /** Sends a message to the subscribers of a channel after the outer command. */
   publish(channel: Buffer, message: Buffer, isShard: boolean): void;
@@ -156,7 +159,7 @@ export interface KeyPreload {
   /** The write at most deletes the key, so it needs only to know whether the key exists. */
   deletes(db: Database, key: Buffer): void;
   /**
-   * The write accesses keys that follow from the data, so it must have a dry run.
+   * The write accesses keys that depend on the data, so it needs a dry run.
    * @param onlyLoads - These keys add little work. No dry run is needed if they are in memory.
    */
   requestDryRun(onlyLoads?: boolean): void;
@@ -170,38 +173,41 @@ export const always = (): boolean => true;
  * new result each time, because a waiting client keeps it.
  */
 export interface Waits<Parsed> {
-  /** Keys of other types are no reason to wake the client. */
+  /** Keys of other types do not wake the client. */
   readonly type: "list" | "zset" | "stream";
   /** The first of these keys that has elements serves the command. */
   keys(parsed: Parsed): readonly Buffer[];
-  /** Milliseconds, at most 2^63; 0: no limit. */
+  /** In milliseconds, at most 2^63. 0 means no limit. */
   timeoutMs(parsed: Parsed): number;
   /**
-   * Serves the command, at once or after a wait. Absent: from the first key that has elements.
-   * @returns false if there is nothing to reply. Nothing was written then.
+   * Serves the command, either immediately or after a wait. By default, it is served from the first
+   * key that has elements.
+   * @returns false if there is nothing to reply with, in which case nothing was written.
    * @throws CommandError before any change.
    */
   begin?(context: CommandContext, parsed: Parsed, reply: Reply): boolean;
   /** Replaces arguments whose meaning changes while the client waits: `$` of XREAD. */
   settled?(context: CommandContext, parsed: Parsed, args: readonly Buffer[]): Buffer[];
   /**
-   * Whether a client gets a reply after a change of `key`. Absent: if the key has a value of
-   * `type`.
+   * Whether a client gets a reply after `key` has changed. By default, true if the key holds a
+   * value of `type`.
    */
   isServed?(context: CommandContext, parsed: Parsed, key: Buffer): boolean;
   /**
-   * Milliseconds after which `isServed` becomes true without a change of `key`; null: never. The
-   * client's node then proposes to look at the key again.
+   * Milliseconds until `isServed` becomes true without a change to `key`, or null if it never does.
+   * The client's node then proposes a recheck of the key.
    */
   dueInMs?(context: CommandContext, parsed: Parsed, key: Buffer): number | null;
   /** Must be true if `dueInMs` can return a number. */
   isTimed?(parsed: Parsed): boolean;
-  /** For clients that take nothing away. One is served if `top` is greater than its `after`. */
+  /**
+   * For clients that consume nothing. Such a client is served if `top` is greater than its `after`.
+   */
   readonly reads?: {
     after(parsed: Parsed, key: Buffer): string;
     top(context: CommandContext, key: Buffer): string;
   };
-  /** Name that clients share if they compete for the same entries. Absent: `type`. */
+  /** A name shared by the clients that compete for the same entries. Defaults to `type`. */
   rivals?(parsed: Parsed): string;
   /** The client also gets a reply when the key is deleted or replaced. */
   readonly endsWithKey?: true;
@@ -209,11 +215,12 @@ export interface Waits<Parsed> {
   target?(parsed: Parsed): Buffer;
   /**
    * Reads the records that `serve` will need, before another client's write that wakes this one.
-   * Absent: those of the key and of `target` are enough.
+   * May be omitted if the records of the key and of `target` are sufficient.
    */
   preload?(context: CommandContext, parsed: Parsed, key: Buffer): void;
   /**
-   * In place of `begin`: takes elements from `key`, which has some, and writes the reply.
+   * An alternative to `begin`. Removes elements from `key`, which is not empty, and writes the
+   * reply.
    * @throws CommandError
    */
   serve?(context: CommandContext, parsed: Parsed, key: Buffer, reply: Reply): void;
@@ -228,7 +235,7 @@ interface BlockingVariant {
 interface CostHints<Parsed> {
   /**
    * How a write changes values. `replaces`: nothing of the old values remains. `copies`: it writes
-   * a whole value under another key. Absent: it changes the value of its first key in place.
+   * a whole value under another key. By default, it changes the value of its first key in place.
    */
   readonly changes?: "replaces" | "copies";
   /**
@@ -253,7 +260,7 @@ interface CostHints<Parsed> {
 /** Hints for loading the records of a write before it is proposed (replica/prepare/preload.ts). */
 interface PreloadHints<Parsed> {
   /**
-   * Names all keys that `run` may access, because a key that cannot be read when the log entry is
+   * Lists all keys that `run` may access, because a key that cannot be read when the log entry is
    * applied would halt the node. Default: the command's `keys` in the selected database. Must not
    * throw.
    */
@@ -277,17 +284,23 @@ interface PreloadHints<Parsed> {
 export interface CommandDefinition<Parsed = unknown> extends CommandDocs {
   /** In lower case. */
   readonly name: string;
-  /** Permanent u16 that identifies the command in log entries. Never reused. 0: not a write. */
+  /**
+   * Permanent u16 that identifies the command in log entries. Never reused. 0 if the command is not
+   * a write.
+   */
   readonly code: number;
   /** As in Redis: counts the name; a negative number is a minimum. */
   readonly arity: number;
   readonly flags: readonly CommandFlag[];
   readonly keys: KeyRange;
-  /** Absent: `keys` are read ("RO access") or, by a write, changed ("RW access update"). */
+  /**
+   * By default, `keys` are read ("RO access"), or modified if the command is a write ("RW access
+   * update").
+   */
   readonly keySpecs?: readonly KeySpec[];
   /**
-   * The audit log records each call; `database`: with the selected database. Only for a write that
-   * replies OK or an error.
+   * The audit log records each call, and with `database` also the selected database. Only for
+   * writes that reply with OK or an error.
    */
   readonly audited?: "server" | "database";
   readonly cost?: CostHints<Parsed>;
@@ -303,14 +316,17 @@ export interface CommandDefinition<Parsed = unknown> extends CommandDocs {
   readonly runsScripts?: true;
   /** The result depends on this node, so scripts cannot call the command. */
   readonly isLocal?: true;
-  /** False: reading a key with this command does not count as an access (OBJECT IDLETIME). */
+  /** If false, reading a key with this command does not count as an access (OBJECT IDLETIME). */
   readonly touches?: false;
-  /** ACL categories in place of the one of `group`. Those that follow from `flags` are added. */
+  /**
+   * ACL categories that replace the one implied by `group`. Those implied by `flags` are still
+   * added.
+   */
   readonly categories?: readonly Category[];
   /**
    * Checks the arguments. The result contains views of them, and the next `parse` of the same
-   * command may reuse it. Run it at once. Checks that Redis makes only after looking up the key
-   * belong in `run`.
+   * command may reuse it, so it must be run immediately. Checks that Redis makes only after looking
+   * up the key belong in `run`.
    * @throws CommandError with the reply of Redis.
    */
   parse(args: Args): Parsed;
@@ -319,19 +335,20 @@ export interface CommandDefinition<Parsed = unknown> extends CommandDocs {
    * entry. @throws CommandError that `run` would throw.
    */
   changesNothing?(context: CommandContext, parsed: Parsed): boolean;
-  /** True if this call counts as if the command had the flag "denyoom". @throws CommandError */
+  /** True if this call is treated as if the command had the flag "denyoom". @throws CommandError */
   deniesOom?(context: CommandContext, parsed: Parsed): boolean;
   /**
    * Runs the command and writes exactly one reply. Databases and views charge the budget for their
-   * work, and the command charges for its own loops. The budget stops a read anywhere, but never a
-   * write. So a write whose arguments do not bound its work reads inside `budget.reading`, and asks
-   * with `budget.need`, `db.reserve` or a view's `need…` before its reply and its first change.
+   * work, and the command charges for its own loops. The budget can abort a read at any point, but
+   * never a write. A write whose arguments do not bound its work therefore reads inside
+   * `budget.reading`, and checks the budget with `budget.need`, `db.reserve` or a view's `need…`
+   * before its reply and its first change.
    * @throws CommandError before any change.
    */
   run(context: CommandContext, parsed: Parsed, reply: Reply): void;
   /**
-   * For a blocking command. `run` never waits: in a transaction, Redis replies nil at once. Outside
-   * of one, the state machine uses `waits` instead of `run`.
+   * For a blocking command. `run` never waits: in a transaction, Redis replies with nil
+   * immediately. Outside of one, the state machine uses `waits` instead of `run`.
    */
   readonly waits?: Waits<Parsed>;
   /**
@@ -350,7 +367,7 @@ export interface CommandDefinition<Parsed = unknown> extends CommandDocs {
    * Indices of the keys in args, for commands with "movablekeys". All but the first are written.
    */
   findKeys?(args: Args): number[];
-  /** Access flags of the keys for these arguments, in place of those of the key spec. */
+  /** Access flags of the keys for these arguments, overriding those in the key spec. */
   keyFlags?(args: Args): string;
   /**
    * The first option with which the command reads keys that are not among its arguments, such as
@@ -366,8 +383,8 @@ export interface CommandSpec<Parsed = unknown> extends CommandDefinition<Parsed>
 }
 
 /**
- * True if calls become part of the log. Redis's flag "write" does not say so: PFCOUNT lacks it, but
- * it caches its result in the value.
+ * True if calls become part of the log. Redis's flag "write" does not indicate this: PFCOUNT does
+ * not have it, yet it caches its result in the value.
  */
 export function isWrite(spec: CommandSpec | null | undefined): boolean {
   return spec !== null && spec !== undefined && spec.code !== 0;

@@ -38,7 +38,7 @@ export function runCommand(
 }
 
 /**
- * Begins a command by charging for the work that is linear in its arguments. A write may change an
+ * Starts a command by charging for the work that is linear in its arguments. A write may change an
  * element for each of them, and store their bytes.
  * @throws OverBudget
  */

@@ -9,7 +9,7 @@ import { chunkBytes } from "../keyspace/pages/chunks.ts";
 
 export const stringBytesMax = 512 * 1024 * 1024;
 
-/** `resultBytesMin` for short writes before the offset `end`. A gap takes no memory. */
+/** `resultBytesMin` for short writes below the offset `end`. Gaps use no memory. */
 export const editedBytes = (end: number, writes = 1): number => Math.min(end, writes * chunkBytes);
 
 /** @throws CommandError if a string of `offset + added` bytes exceeds the limit. */

@@ -1,5 +1,5 @@
 /**
- * Lets code outside of the commands read data through the engine.
+ * Lets code other than commands read data through the engine.
  * @module
  */
 import { type CommandSpec, defineCommand } from "./command.ts";

@@ -9,7 +9,7 @@ import { timeoutMsAt } from "./blocking.ts";
 export interface ReplicationWait {
   /** Number of other nodes. */
   readonly count: number;
-  /** 0: no limit. */
+  /** 0 means no limit. */
   readonly timeoutMs: number;
 }
 

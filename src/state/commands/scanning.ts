@@ -11,7 +11,7 @@ import { matchesAll, paidMatch } from "./glob.ts";
 
 export interface ScanOptions {
   readonly count: number;
-  /** Null: everything matches. */
+  /** If null, everything matches. */
   readonly pattern: Buffer | null;
   /** In lower case. Only for SCAN. */
   readonly type: string | null;

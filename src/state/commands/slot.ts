@@ -28,7 +28,7 @@ export function slotIn(buffer: Uint8Array, start: number, end: number): number {
   return crc % slotCount;
 }
 
-/** Position of the next such byte; `end` if there is none. */
+/** Position of the next occurrence of the byte, or `end` if there is none. */
 function find(buffer: Uint8Array, byte: number, start: number, end: number): number {
   for (let at = start; at < end; at++) if (buffer[at] === byte) return at;
   return end;

@@ -22,7 +22,7 @@ export function addend(args: Args, i: number): number | bigint {
  * Adds to a stored number.
  * @param value - Null counts as 0.
  * @param by - A number of at most 15 digits, or a bigint.
- * @param invalid - Error text if the value is not an integer.
+ * @param invalid - Error message if the value is not an integer.
  * @throws CommandError on overflow too.
  */
 export function sumOf(value: Buffer | null, by: number | bigint, invalid: string): number | bigint {

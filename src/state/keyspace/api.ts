@@ -34,7 +34,10 @@ export interface Modified {
 }
 
 export interface SetOptions {
-  /** Absolute expiry in ms since 1970; 0: none. Default: none, or the old one with `keepTtl`. */
+  /**
+   * Absolute expiry in ms since 1970, or 0 for none. By default there is none, unless `keepTtl`
+   * preserves the old one.
+   */
   readonly expireAt?: number;
   readonly keepTtl?: boolean;
   /** The value is derived from the old one, as with INCR, so it is not reported as overwritten. */
@@ -52,9 +55,9 @@ export interface BulkReply {
 
 /** Accesses of a key on this node. Depending on `maxmemory-policy`, only one number is known. */
 export interface Accesses {
-  /** Whole seconds since the last access (OBJECT IDLETIME); null: accesses are counted. */
+  /** Whole seconds since the last access (OBJECT IDLETIME), or null under an LFU policy. */
   readonly idleSeconds: number | null;
-  /** Logarithmic counter, 0 to 255 (OBJECT FREQ); null: accesses are not counted. */
+  /** Logarithmic counter from 0 to 255 (OBJECT FREQ), or null if accesses are not counted. */
   readonly frequency: number | null;
 }
 
@@ -95,7 +98,7 @@ export interface Database {
   typeOf(key: Uint8Array): ValueType | null;
   /** Removes the key. @returns whether it existed. */
   delete(key: Uint8Array): boolean;
-  /** 0: no expiry. -1: the key does not exist. */
+  /** Returns 0 if the key has no expiry, and -1 if it does not exist. */
   expireAt(key: Uint8Array): number;
   /**
    * Sets the expiry; 0 removes it. A time at or before nowMs deletes the key. Returns false if
@@ -131,7 +134,7 @@ export interface Database {
   setString(key: Uint8Array, value: Uint8Array, options?: SetOptions): void;
 
   /**
-   * Views of strings and collections. src/state/keyspace/collections.ts.
+   * Views of strings and collections. See src/state/keyspace/collections.ts.
    * @throws CommandError WRONGTYPE for a key of another type.
    */
   string(key: Uint8Array): StringView;
@@ -170,7 +173,7 @@ export interface Database {
 
 /** One page of SCAN. */
 export interface ScanPage {
-  /** 0n: the iteration is complete. Otherwise below 2^32, so that Lua can hold it. */
+  /** 0n if the iteration is complete. Otherwise it is below 2^32, so that Lua can represent it. */
   readonly cursor: bigint;
   readonly keys: Buffer[];
 }
@@ -184,8 +187,8 @@ export interface KeyCatalog {
   /** Keys with an expiry. Expired keys that are not deleted yet are included. */
   expiring(database: number): number;
   /**
-   * Visits at least `count` slots, or fewer at the end. Expired keys are left out, and so are
-   * corrupted records, except with `isStrict`.
+   * Visits at least `count` slots, or fewer at the end. Expired keys are skipped, and so are
+   * corrupted records unless `isStrict` is set.
    */
   scan(database: number, cursor: bigint, count: number, isStrict?: boolean): ScanPage;
   /**
@@ -195,7 +198,7 @@ export interface KeyCatalog {
   step(database: number, cursor: bigint, count: number): ScanPage;
   /**
    * Visits the names of all unexpired keys, in a node-specific order.
-   * @returns false, without a visit, if some keys are only on disk.
+   * @returns false, without visiting any key, if some keys are only on disk.
    */
   eachInMemory?(database: number, visit: MemberVisitor): boolean;
   /** RANDOMKEY. */

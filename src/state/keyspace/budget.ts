@@ -2,9 +2,9 @@
  * Measures and limits what requests do: their work, and the bytes that they change. Hazard: a write
  * is logged before it runs, so a write that never finishes would also block every later start.
  *
- * Both counts decide replies, so they must be the same on every replica. They follow from
+ * Both counts affect replies, so they must be the same on every replica. They are derived from
  * arguments, keys and elements, never from pages, the cache, replies or events. Only databases,
- * views and commands charge. See docs/decisions/0103-work-budget.md.
+ * views and commands charge the budget. See docs/decisions/0103-work-budget.md.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -30,7 +30,9 @@ export const price = {
   visit: 16,
   /** An element that is added, replaced or removed. */
   change: 150,
-  /** An element that a command collects in memory. One request gets fewer than 2^24 of them. */
+  /**
+   * An element that a command collects in memory. One request can afford fewer than 2^24 of them.
+   */
   kept: 160,
   /** A comparison while elements are sorted. */
   comparison: 8,
@@ -48,7 +50,7 @@ export const keyUnits = (length: number): number => price.key + 2 * length * pri
 /** Bytes that a key takes in memory and in a flush, besides its name and value. */
 export const keyOverheadBytes = 64;
 
-/** Units to look up an element in a Map, and more to keep it there if it is new. */
+/** Units for looking up an element in a Map, and additional units for inserting a new one. */
 export const mapUnits = (length: number): number => price.search + length * price.examinedByte;
 export const keptTextUnits = (length: number): number => price.kept + length * price.textByte;
 
@@ -117,7 +119,7 @@ export class Budget {
   /** Digests of the scripts whose compilation has been charged, and the bytes of their code. */
   readonly compiled = new Set<string>();
   compiledBytes = 0;
-  /** Work that no request reaches unless a command forgets to pay in advance. */
+  /** A work limit that no request reaches unless a command fails to pay in advance. */
   ceiling = Number.POSITIVE_INFINITY;
   /** The limit that most recently stopped a command. */
   reached: OverBudget | null = null;
@@ -162,7 +164,7 @@ export class Budget {
     this.changedMax = bytesMax;
   }
 
-  /** Runs a part of the request that may change at most `bytes` more. */
+  /** Runs part of the request, allowing it to change at most `bytes` additional bytes. */
   changingAtMost<Result>(bytes: number, run: () => Result): Result {
     const { changedMax } = this;
     this.changedMax = Math.min(changedMax, this.changed + bytes);
@@ -249,7 +251,8 @@ export class Budget {
 
   /**
    * Checks that the request can afford the changes that follow. Call before the first change and
-   * the first byte of the reply. It counts nothing: the changes do.
+   * the first byte of the reply. It charges nothing itself, because the changes are charged when
+   * they are made.
    * @param units - Excluding the work to write `bytes`.
    * @throws OverBudget
    */

@@ -2,7 +2,7 @@
  * The elements of collections and the records of streams, as commands see them.
  * `Database.hash(key)` and the similar methods return a view of one key. A view of an absent key
  * has length 0. Its first element creates the key, and the key disappears with its last element.
- * The expiry stays.
+ * The expiry is preserved.
  *
  * A view is valid until the end of the command, or until its key changes in another way (DEL,
  * RENAME, a second view of the same key). A returned Buffer and the positions that a visitor
@@ -67,7 +67,7 @@ export interface StringView {
 export const keptExpiry = -1;
 
 interface Collection<Visitor> {
-  /** Number of elements; 0: the key does not exist. */
+  /** Number of elements, or 0 if the key does not exist. */
   readonly length: number;
   /** Visits `count` elements from position `from` on, or fewer at the end. */
   visit(from: number, count: number, visitor: Visitor): void;
@@ -83,8 +83,8 @@ interface Collection<Visitor> {
 
 interface Fillable {
   /**
-   * Gives an absent key at least one element, with the same result as adding them one by one. Call
-   * `Database.reserve` first. Except in a list, the members must be distinct.
+   * Fills an absent key with at least one element, with the same result as adding them one by one.
+   * Call `Database.reserve` first. Except in a list, the members must be distinct.
    */
   fill(members: Members): void;
 }
@@ -96,7 +96,7 @@ interface Scannable<Visitor> extends Collection<Visitor> {
    * @param cursor - 0n starts the iteration.
    * @param count - Approximate number of elements. A collection in its compact encoding is visited
    *   as a whole.
-   * @returns the next cursor; 0n: the iteration is complete.
+   * @returns the next cursor, or 0n if the iteration is complete.
    */
   scan(cursor: bigint, count: number, visitor: Visitor): bigint;
 }
@@ -109,14 +109,17 @@ export interface HashView extends Scannable<FieldVisitor> {
   readonly firstExpireAt: number;
   visit(from: number, count: number, visitor: FieldVisitor, needsValue?: ValueFilter): void;
   scan(cursor: bigint, count: number, visitor: FieldVisitor, needsValue?: ValueFilter): bigint;
-  /** 0: no expiry. -1: no such field. */
+  /** Returns 0 if the field has no expiry, and -1 if there is no such field. */
   expireAt(field: Uint8Array): number;
   get(field: Uint8Array): Buffer | null;
-  /** Length of the field's value in bytes; -1: no such field. */
+  /** Length of the field's value in bytes, or -1 if there is no such field. */
   valueLength(field: Uint8Array): number;
   /** Call before a series of changes, with the length of the longest field or value. */
   beginSets(bytesMax: number): void;
-  /** @param expireAt - 0, the default: none; or `keptExpiry`. @returns whether the field is new. */
+  /**
+   * @param expireAt - A time, `keptExpiry`, or 0 (the default) for no expiry.
+   * @returns whether the field is new.
+   */
   set(field: Uint8Array, value: Uint8Array, expireAt?: number): boolean;
   /** @returns whether the field existed. */
   delete(field: Uint8Array): boolean;
@@ -151,13 +154,13 @@ export interface ListView extends Collection<MemberVisitor>, Fillable {
 
 /** Ordered by score, then by the bytes of the member. */
 export interface SortedSetView extends Scannable<ScoredVisitor>, Fillable {
-  /** NaN: no such member. */
+  /** NaN if there is no such member. */
   score(member: Uint8Array): number;
   /** @param score - Not NaN. @returns whether the member is new. */
   set(member: Uint8Array, score: number): boolean;
   /** @returns whether the member existed. */
   delete(member: Uint8Array): boolean;
-  /** Position of a member, from 0; -1: no such member. */
+  /** Zero-based position of a member, or -1 if there is no such member. */
   rank(member: Uint8Array): number;
   /** Number of elements with a lower score; with `orEqual`, with a lower or equal score. */
   countBelow(score: number, orEqual: boolean): number;

@@ -32,7 +32,7 @@ export const firstIdOf = (number: number): number =>
 const remappingUnits = 20_000;
 
 export class Databases implements Keyspace, SharedState {
-  /** All keys that this node knows. */
+  /** All keys known to this node. */
   private readonly catalog: KeyCatalog;
   /** The same for scripts in log entries. */
   readonly scriptCatalog: ScriptCatalog;
@@ -49,9 +49,7 @@ export class Databases implements Keyspace, SharedState {
   nextId = databasesDefault + 1;
   /** Ids that FLUSHDB replaced. Their records are not reclaimed yet. */
   droppedKeyspaces: number[] = [];
-  /**
-   * True after a change of the mapping. The node makes the mapping durable, then clears the flag.
-   */
+  /** True if the mapping has changed. The node makes the mapping durable, then clears the flag. */
   changed = true;
   /** True if the next command is the first one of the current entry. Set before each command. */
   firstInEntry = false;
@@ -68,8 +66,8 @@ export class Databases implements Keyspace, SharedState {
   /** Replicated data that no command can reach. */
   readonly internal: ResidentDatabase;
   /**
-   * Called after SWAPDB with the two databases, and after FLUSHDB with one, twice. Null if no
-   * client is blocked.
+   * Called after SWAPDB with the two databases, and after FLUSHDB with the same database as both
+   * arguments. Null if no client is blocked.
    */
   remappedKeys: ((one: number, other: number) => void) | null = null;
 

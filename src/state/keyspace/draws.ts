@@ -1,6 +1,6 @@
 /**
- * Pseudorandom numbers for commands such as SPOP. In a write they follow from the position in the
- * log, so all replicas draw the same numbers. They also depend on a secret, so clients cannot
+ * Pseudorandom numbers for commands such as SPOP. In a write they are derived from the position in
+ * the log, so all replicas draw the same numbers. They also depend on a secret, so clients cannot
  * predict them.
  * @module
  */

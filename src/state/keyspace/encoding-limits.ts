@@ -31,7 +31,7 @@ export const databasesDefault = 16;
 
 export type LimitName = (typeof limitNames)[number];
 
-/** A larger compact collection is converted in any case, because it is one record. */
+/** A larger compact collection is always converted, because it is stored as one record. */
 export const compactBytesMax = 1 << 20;
 
 /** A page stores a score's low word before a member, and an expiry before a value. */
@@ -62,7 +62,7 @@ export class EncodingLimits {
   };
   /** True if the store does not have these values yet. */
   changed = false;
-  /** Limits for the code: entries, and bytes of a field, value or member. */
+  /** The effective limits: the number of entries, and the bytes of a field, value or member. */
   hashEntries = 0;
   hashValue = 0;
   sortedSetEntries = 0;

@@ -192,7 +192,7 @@ export class ImpliedEvents {
       const id = resident.lookup(keyspace, buffer, start, end, 0);
       if (id !== 0) expireAt = resident.entries.expireAt(id);
     } catch (error) {
-      // The key counts as deleted, and its record is lost.
+      // The key is treated as deleted, and its record is lost.
       if (!isStrongroomError(error, ...unreadable)) throw error;
     }
     if (expireAt === 0 || expireAt > nowMs) return;

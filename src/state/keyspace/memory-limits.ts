@@ -1,9 +1,9 @@
 /**
- * The memory that one request may use. All limits follow from `--value-bytes-max`, whose default is
- * a share of the node's memory. Hazard: the kernel kills a process that exceeds the limit of its
- * container, and a logged write would exceed it again at each start.
+ * The memory that one request may use. All limits are derived from `--value-bytes-max`, whose
+ * default is a share of the node's memory. Hazard: the kernel kills a process that exceeds the
+ * limit of its container, and a logged write would exceed it again at each start.
  *
- * The limits decide replies, so a log entry carries the value of the node that proposed it, and the
+ * The limits affect replies, so a log entry carries the value of the node that proposed it, and the
  * formulas are part of the log's format. See docs/decisions/0103-work-budget.md.
  * @module
  */

@@ -44,7 +44,7 @@ const typeNames = [null, "string", "list", "set", "zset", "hash", "stream"] as c
 
 const noKey = Buffer.alloc(0);
 
-/** A shorter string counts each time that it is replaced, which saves a lookup. */
+/** A shorter string is counted every time it is replaced, which saves a lookup. */
 const recountedBytes = 256;
 /** A change this small never fails. It may follow other changes by its command. */
 const uncheckedBytesMax = 64 * 1024;

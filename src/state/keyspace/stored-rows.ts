@@ -6,7 +6,7 @@
  */
 import type { HashView } from "./collections.ts";
 
-/** Names and texts are latin1, one character per byte. */
+/** Names and values are latin1, one character per byte. */
 export interface TextRows {
   readonly all: ReadonlyMap<string, string>;
   /** Must be called only from a write. @param text - "" deletes the row. */
@@ -15,7 +15,7 @@ export interface TextRows {
 
 export interface RowChange {
   readonly name: string;
-  /** The text that the row must still have, or "" if the row must not exist. */
+  /** The value that the row must still have, or "" if the row must not exist. */
   readonly from: string;
   readonly to: string;
 }
@@ -41,7 +41,7 @@ export class StoredRows implements TextRows {
     this.begin = begin;
   }
 
-  /** Reads the hash at the first call. */
+  /** Reads the hash on the first call. */
   get all(): Map<string, string> {
     if (this.rows !== null) return this.rows;
     const rows = new Map<string, string>();

@@ -241,7 +241,7 @@ export class LuaEngine {
     return fuel - this.lua.fuel;
   }
 
-  /** Sets a function in the library `redis`, or removes it if `code` is 0. */
+  /** Sets a function in the `redis` library, or removes it if `code` is 0. */
   private setRedisField(name: string, code: number): void {
     const { lua } = this;
     const { api, main: L } = lua;

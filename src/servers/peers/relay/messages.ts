@@ -2,7 +2,7 @@
 //
 //   to the leader    commands  0 | complete commands, perhaps in several messages
 //                    session   1 | a RelayedSession in JSON, for the commands that follow
-//                    ended     2 | the client has closed its side: it waits for nothing any more
+//                    ended     2 | the client has closed its side: it expects no more replies
 //   to the follower  replies   0 | replies, or the end of one
 //                    answered  1 | number of `commands` messages u32 | database u16
 //                    part      2 | parts of replies; more follows

@@ -15,7 +15,8 @@ import {
 import type { SubscriptionKind } from "../context.ts";
 
 /**
- * Up to this many channels are all listed for each script, because it may build their names itself.
+ * If there are at most this many channels, each script is told about all of them, because it may
+ * construct their names itself.
  */
 const unnamedMax = 8;
 /** Arguments of a script that may be channels. */

@@ -48,7 +48,7 @@ export const bitfield = defineCommand<Operations>({
     stringEnd: ({ bytesNeeded }) => bytesNeeded,
   },
   run({ keyspace, db }, { key, list, bytesNeeded, writes }, reply) {
-    // GETs alone need no space in the string.
+    // GET operations never extend the string.
     keyspace.counting = bytesNeeded === 0;
     const value = db.string(key);
     value.requireWriteBudget(writes, bytesNeeded);

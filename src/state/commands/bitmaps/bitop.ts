@@ -70,7 +70,10 @@ function exactlyOne(db: Database, sources: readonly Buffer[], length: number): B
   return result;
 }
 
-/** Holds only a piece of one source at a time, so that memory does not grow with their number. */
+/**
+ * Holds only one chunk of one source at a time, so that memory use does not grow with the number of
+ * sources.
+ */
 function combine(db: Database, { operation, sources }: Parsed, length: number): Buffer {
   if (operation === "and") return merged(db, "and", zeros(length).fill(0xff), sources);
   if (operation === "one") return exactlyOne(db, sources, length);
@@ -102,7 +105,7 @@ function compute(keyspace: Keyspace, db: Database, call: Parsed): Buffer {
   db.budget.pay((bytes + length) * 2 * bytePrice);
   // Flushing the result needs another copy.
   db.budget.hold((call.operation === "one" ? 3 : 2) * length);
-  // These lookups also counted as the accesses.
+  // These lookups have already counted as accesses.
   keyspace.accesses.noting = false;
   // A dry run ends at `reserve`, and must have read the chunks by then.
   for (const key of long) db.string(key).visit(0, length, () => true);

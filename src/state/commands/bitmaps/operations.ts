@@ -84,7 +84,7 @@ export function parseOperations(args: Args): Operations {
   return { key: args.bytes(0), list, bytesNeeded, writes };
 }
 
-/** The result of an operation. Null: OVERFLOW FAIL prevents the write. */
+/** The result of an operation, or null if OVERFLOW FAIL prevents the write. */
 function resultOf({ kind, type, value, overflow }: Operation, old: bigint): bigint | null {
   if (kind === "get") return old;
   return kind === "set"

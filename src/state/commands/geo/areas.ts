@@ -37,7 +37,7 @@ interface Bounds {
 /** Half the side of a Mercator map, in metres. */
 const mapSize = 20037726.37;
 
-/** Columns and rows from the centre to each searched cell, in Redis's order. */
+/** Column and row offsets from the centre to each searched cell, in Redis's order. */
 const directions = [
   [0, 0],
   [0, 1],
@@ -53,7 +53,7 @@ const directions = [
 function boundsOf({ centre, unit, radius, width, height }: Shape): Bounds {
   const { longitude, latitude } = centre;
   const up = toDegrees((unit * (radius ?? height / 2)) / earthRadius);
-  // A degree of longitude is shorter near the poles, so the end towards the pole counts.
+  // A degree of longitude is shorter near the poles, so the edge nearest to the pole is used.
   const widest = latitude < 0 ? latitude - up : latitude + up;
   const across = unit * (radius ?? width / 2);
   const side = toDegrees(across / earthRadius / cosine(toRadians(widest)));

@@ -53,7 +53,7 @@ export function cellOf(
   return { column, row, step };
 }
 
-/** Number of a cell in the order of scores, plus `after`. */
+/** The cell's index in score order, plus `after`. */
 export function numberOf({ column, row }: Cell, after = 0): number {
   const low = (spread(row) | (spread(column) << 1)) >>> 0;
   const high = (spread(row >>> 16) | (spread(column >>> 16) << 1)) >>> 0;

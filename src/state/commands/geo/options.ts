@@ -34,7 +34,7 @@ export interface Search {
   withPosition: boolean;
   /** 0 means no limit. */
   count: number;
-  /** Any members, not the nearest ones. */
+  /** Return any matching members, not necessarily the nearest ones. */
   any: boolean;
   order: "none" | "asc" | "desc";
   /** The stored scores are distances. */
@@ -125,7 +125,7 @@ class SearchParser {
     return 4;
   }
 
-  /** Each method returns the index after the option, or 0 for another option. */
+  /** Each method returns the index after the option, or 0 if it does not recognize the option. */
   private common(at: number): number {
     const { args, search } = this;
     for (const [word, flag] of Object.entries(flags))

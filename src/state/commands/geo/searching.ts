@@ -16,7 +16,7 @@ import { type Grammar, readSearch, type Search, type SearchCall } from "./option
 import { type Points, pointsWithin } from "./points.ts";
 import { distanceText, writePosition } from "./replies.ts";
 
-/** Units of work to write the coordinates of a point, and its other numbers. */
+/** Units of work for writing a point's coordinates, and for writing its other numbers. */
 const positionUnits = 800;
 const numberUnits = 60;
 
@@ -76,7 +76,7 @@ function writePoints(
   }
 }
 
-/** @param command - Name in upper case, for error texts. */
+/** @param command - Name in upper case, for error messages. */
 export function runSearch(
   { keyspace, db }: CommandContext,
   { key, target, args }: SearchCall,

@@ -22,7 +22,7 @@ const nestedPair: FieldVisitor = (name, nameStart, nameEnd, buffer, start, end) 
   pair(name, nameStart, nameEnd, buffer, start, end);
 };
 
-/** Writes `count` fields from position `from` on. */
+/** Writes `count` fields starting at position `from`. */
 export function writeFields(hash: HashView, from: number, count: number, reply: Reply): void {
   target = reply;
   hash.visit(from, count, field, never);
@@ -34,7 +34,7 @@ export function writeValues(hash: HashView, reply: Reply): void {
   hash.visit(0, hash.length, value);
 }
 
-/** Writes `count` fields from position `from` on, each followed by its value. */
+/** Writes `count` fields starting at position `from`, each followed by its value. */
 export function writePairs(hash: HashView, from: number, count: number, reply: Reply): void {
   target = reply;
   hash.visit(from, count, pair);

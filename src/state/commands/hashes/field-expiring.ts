@@ -40,7 +40,7 @@ export const fieldExpiring = {
 export const conditionAndFields =
   "condition?{nx=|xx=|gt=|lt=} fields=FIELDS{numfields:integer field*}";
 
-/** Whether the expiry `old` (0: none) may become `wanted`. */
+/** Whether the expiry `old` (0 if there is none) may be changed to `wanted`. */
 type Condition = (old: number, wanted: number) => boolean;
 
 const conditions: Readonly<Record<string, Condition>> = {

@@ -17,7 +17,10 @@ import {
 
 interface FieldOptions {
   readonly range: FieldRange;
-  /** In ms since 1970. 0: PERSIST. `keptExpiry`: KEEPTTL. Null: no such option. */
+  /**
+   * In ms since 1970. It is 0 for PERSIST, `keptExpiry` for KEEPTTL, and null if no expiry option
+   * was given.
+   */
   readonly expireAt: number | null;
   /** FXX: true. FNX: false. */
   readonly mustExist: boolean | null;

@@ -14,7 +14,7 @@ import { writeFields, writeNestedPairs, writePairs } from "./elements.ts";
 
 interface Parsed {
   readonly key: Buffer;
-  /** Null: one field, not in an array. */
+  /** If null, the reply is a single field instead of an array. */
   readonly count: number | null;
   readonly withValues: boolean;
 }

@@ -1,8 +1,8 @@
 /**
  * HSETEX key [FNX | FXX] [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL] FIELDS numfields field value …
  *
- * Reply: 1 if all fields were set. 0 if none was: FNX found one of them, or FXX missed one.
- * https://redis.io/docs/latest/commands/hsetex/
+ * Reply: 1 if all fields were set. 0 if none was set, because one of them exists (FNX) or is
+ * missing (FXX). https://redis.io/docs/latest/commands/hsetex/
  * @module
  */
 

@@ -24,7 +24,7 @@ export const isValueRun = (first: number): boolean => first >= 0x80;
 export const valueOfRun = (first: number): number => (first < 0x80 ? 0 : ((first >> 2) & 31) + 1);
 export const bytesOfRun = (first: number): number => (first >> 6 === 1 ? 2 : 1);
 
-/** Number of registers of the run at `at`. A second byte that is missing counts as 0. */
+/** Number of registers in the run at `at`. A missing second byte counts as 0. */
 export function lengthOfRun(value: Uint8Array, at: number, end: number): number {
   const first = value[at];
   if (first >= 0x80) return (first & 3) + 1;
@@ -33,7 +33,7 @@ export function lengthOfRun(value: Uint8Array, at: number, end: number): number 
 }
 
 /**
- * Raises each of the `registers` to that of the value, if that is greater.
+ * Sets each of the `registers` to the maximum of itself and the value's corresponding register.
  * @param end - Length of the value in the buffer.
  * @throws CommandError INVALIDOBJ if the sparse encoding does not have all registers.
  */

@@ -37,7 +37,7 @@ const update = { keepTtl: true, isUpdate: true, isRaw: true } as const;
 
 const valueRun = (rank: number, length: number): number => 0x80 | ((rank - 1) << 2) | (length - 1);
 
-/** Registers during the change to the dense encoding. */
+/** Holds the registers during conversion to the dense encoding. */
 const unpacked = new Uint8Array(registerCount);
 
 export class Sketch {

@@ -11,7 +11,7 @@ let target: Reply;
 
 const element: MemberVisitor = (buffer, start, end) => target.bulkFrom(buffer, start, end);
 
-/** Writes `count` elements from position `from` on. */
+/** Writes `count` elements starting at position `from`. */
 export function writeElements(list: ListView, from: number, count: number, reply: Reply): void {
   target = reply;
   list.visit(from, count, element);

@@ -15,7 +15,7 @@ import type { Side } from "./sides.ts";
 
 export interface Pop {
   readonly key: Buffer;
-  /** -1: one element, not in an array. */
+  /** If -1, the reply is a single element instead of an array. */
   readonly count: number;
 }
 

@@ -25,7 +25,7 @@ export interface ListedQueue {
 
 /** Moves the messages of a dead-letter queue. */
 export interface MoveTask {
-  /** Counts the tasks of the queue. */
+  /** The task's sequence number within its queue. */
   readonly number: number;
   /** Random hex digits. */
   readonly id: string;
@@ -48,7 +48,7 @@ function listed(name: string, value: Buffer): ListedQueue {
   return { name, retentionMs: value.readUIntBE(0, 6), target: value.toString("latin1", 6) };
 }
 
-/** Valid for one command. Lists are ordered by name, and start after the name `after`. */
+/** Valid only during one command. Lists are ordered by name, and start after the name `after`. */
 export class Catalog {
   private readonly tree: StreamView;
 

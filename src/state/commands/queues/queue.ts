@@ -78,12 +78,12 @@ const memberKey = ({ group, sequence }: Message): Buffer =>
 /** Maximum number of messages per receive. */
 export const receivedMax = 10;
 /**
- * One receive may move this many dead letters, the next takes as many, and one more becomes the
- * oldest.
+ * One receive may move this many dead letters, the next may take as many again, and one further
+ * message then becomes the oldest.
  */
 const aheadInGroup = 2 * receivedMax + 1;
 
-/** Valid for one command. */
+/** Valid only during one command. */
 export class Queue {
   readonly name: string;
   readonly isFifo: boolean;

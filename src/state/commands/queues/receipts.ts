@@ -7,7 +7,9 @@ import type { Fields } from "./define.ts";
 import type { Message } from "./message.ts";
 import type { Change, Queue } from "./queue.ts";
 
-/** The id is necessary, because keys repeat after a restore, and in a queue of the same name. */
+/**
+ * The id is needed because keys can repeat after a restore, or in a later queue with the same name.
+ */
 export const receiptFields = {
   sentMs: "number",
   sequence: "number",

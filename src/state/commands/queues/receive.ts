@@ -1,7 +1,7 @@
 /**
  * Hides the next messages of a queue until their visibility timeout ends. Messages that are too old
  * are deleted instead, and those with `receivesMax` receives go to the queue `target`, if it
- * exists. So the reply may be empty although more messages are due.
+ * exists. The reply may therefore be empty even though more messages are due.
  *
  * Reply: the number of dead letters, and then `key | state` of each message. The front end reads
  * the contents afterwards, so other replicas never load them.

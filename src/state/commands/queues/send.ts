@@ -8,7 +8,7 @@ import { queueCommand } from "./define.ts";
 import { newMessage, u48 } from "./message.ts";
 import { type Arrival, Queue } from "./queue.ts";
 
-/** The state has one byte for the length, and a zero byte ends the name in keys. */
+/** The state stores the length in one byte, and a zero byte terminates the name in keys. */
 const groupPattern = /^[^\0]{0,255}$/;
 
 export const sendMessages = queueCommand({

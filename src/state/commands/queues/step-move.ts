@@ -1,6 +1,7 @@
 /**
- * Moves the next messages of the running task of a queue: at most one for each entry, which has its
- * new id. A moved message counts as newly sent. Reply: the names of the queues that got messages.
+ * Moves the next messages of the running task of a queue: at most one per entry, each of which
+ * supplies the new id. A moved message counts as newly sent. Reply: the names of the queues that
+ * received messages.
  * @module
  */
 import type { Database } from "../../keyspace/api.ts";
@@ -14,7 +15,10 @@ interface Delivery {
   readonly arrivals: Arrival[];
 }
 
-/** Determines which messages go where. `failure` is the reason why the next one cannot be moved. */
+/**
+ * Determines the destination of each message. `failure` is the reason why the next one cannot be
+ * moved.
+ */
 function plan(db: Database, source: Queue, task: MoveTask, next: Message[], ids: string[]) {
   const deliveries = new Map<string, Delivery>();
   let count = 0;

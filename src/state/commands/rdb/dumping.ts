@@ -138,7 +138,7 @@ export function payloadOf(
   const elements = elementsOf(db, key, type);
   const { values } = elements;
   if (values.length === 0) return null;
-  // Each server misreads one of the two forms, so such a value is not encoded as a listpack.
+  // Each server misreads one of the two forms, so this kind of value is not encoded as a listpack.
   const isPacked = !isTable && !values.some(({ length }) => hasTwoForms(length));
   if (elements.expiries.some((at) => at > 0)) return timedHashPayload(elements, isPacked, dialect);
   if (!isPacked) return tablePayload(db, key, type);

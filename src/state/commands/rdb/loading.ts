@@ -51,7 +51,7 @@ function readNodes(reader: RdbReader, decode: Decode, hasKinds: boolean): Buffer
 }
 
 /**
- * A score as text, after its length. Three lengths stand for special values. Returns NaN if it is
+ * A score as text, after its length. Three lengths denote special values. Returns NaN if it is
  * invalid.
  */
 export function textScore(reader: RdbReader): number {
@@ -204,7 +204,8 @@ export function sizeOf(loaded: LoadedValue, keyBytes: number): ValueSize {
   else
     for (let n = 0; n < values.length; n += 2)
       size.add(values[n].length + values[n + 1].length, "expiries" in loaded ? 2 : 1);
-  // Every field that expires before all earlier ones moves the key in the index of expiring hashes.
+  // Every field that expires before all earlier ones repositions the key in the index of expiring
+  // hashes.
   let first = Number.POSITIVE_INFINITY;
   for (const expireAt of "expiries" in loaded ? loaded.expiries.toReversed() : []) {
     if (expireAt === 0 || expireAt >= first) continue;

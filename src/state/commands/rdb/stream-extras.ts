@@ -1,7 +1,7 @@
 // Follows a stream in a DUMP payload, if the stream has such state. Numbers, strings and lists have
 // the forms of RDB files. See docs/formats/streams.md.
 //
-//   "SRX1" | per group: 1 if its consumer "" is made up, else 0 | list of released ids (16 bytes)
+//   "SRX1" | per group: 1 if its consumer "" is synthetic, else 0 | list of released ids (16 bytes)
 //   | 0, or seconds | count | added | repeated | list of (producer | name | id 16)
 /**
  * The state of a stream that Valkey's format lacks: entries that XNACK has released, and idempotent

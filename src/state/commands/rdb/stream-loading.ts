@@ -121,7 +121,7 @@ export function readNode(id: Buffer, pack: Buffer): LoadedNode {
   return { node: { id, lastId, bytes: pack.length, live, deleted, namesHash }, entries };
 }
 
-/** The nodes to store: none without entries, and several for one that has too many. */
+/** The nodes to store. Empty nodes are dropped, and oversized ones are split. */
 function storedNodes({ node, entries }: LoadedNode): LoadedNode[] {
   if (node.live + node.deleted <= nodeEntriesMax) return node.live > 0 ? [{ node, entries }] : [];
   return Array.from({ length: Math.ceil(node.live / nodeEntriesMax) }, (_, n) => {

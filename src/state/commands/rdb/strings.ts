@@ -11,16 +11,21 @@ import { parseInt64 } from "../args.ts";
 import { stringBytesMax } from "../limits.ts";
 import { lzfCompress, lzfDecompress } from "./lzf.ts";
 
-/** Memory that the decoded values of a payload may take. Compression could hide any amount. */
+/**
+ * Maximum memory for the decoded values of a payload. Without a limit, compressed data could expand
+ * to any size.
+ */
 export const decodedBytesMax = 2 ** 30;
 /** Memory overhead of an element, beyond its bytes. */
 const elementBytes = 128;
-/** Elements of one compact encoding. More would not fit into `decodedBytesMax`. */
+/**
+ * Maximum number of elements in one compact encoding. More would not fit into `decodedBytesMax`.
+ */
 export const elementsMax = decodedBytesMax / elementBytes;
 
 const integerBytesMax = 11;
 const compressedFrom = 21;
-/** The mark of a compressed string, and two lengths. */
+/** The marker of a compressed string, plus two lengths. */
 const packedHeaderBytesMax = 11;
 
 /** Appends values in RDB format. */
@@ -96,7 +101,7 @@ export class RdbReader {
   protected bytes: Buffer;
   /** Offset of the next value. */
   at: number;
-  /** Bytes that further values may take. */
+  /** Remaining memory allowance for further values, in bytes. */
   room: number;
   /** Bytes that `skipString` would have decompressed. */
   unpacked = 0;
@@ -107,7 +112,7 @@ export class RdbReader {
     this.room = room;
   }
 
-  /** Counts decoded elements. @returns false if all of them take too much memory. */
+  /** Counts decoded elements. @returns false if together they use too much memory. */
   admits(count: number, bytes = 0): boolean {
     this.room -= count * elementBytes + bytes;
     return this.room >= 0;

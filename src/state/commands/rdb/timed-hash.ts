@@ -26,7 +26,7 @@ export interface TimedHash {
   readonly type: "hash";
   /** Fields and values. */
   readonly values: Buffer[];
-  /** One for each field; 0: none. */
+  /** One for each field, or 0 if the field does not expire. */
   readonly expiries: number[];
 }
 

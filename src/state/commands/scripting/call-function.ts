@@ -43,7 +43,7 @@ export const functionParts = {
   since: "7.0.0",
   complexity: "That of the function",
   parse: (args: Args): FunctionCall => ({
-    // A longer name cannot exist any more than its prefix does, and may not fit into a string.
+    // A longer name cannot exist, nor can its prefix, and it might not fit into a string.
     name: args.bytes(0).subarray(0, shortNameBytesMax + 1),
     values: valuesOrError(args),
   }),

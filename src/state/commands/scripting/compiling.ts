@@ -1,7 +1,7 @@
 /**
- * Charges for compiling scripts and libraries. Whether a node has the code in memory differs
- * between replicas, so the price cannot depend on it. A log entry pays once for each source, as
- * long as the code of its sources is certain to fit into memory.
+ * Charges for compiling scripts and libraries. The code may be in memory on some replicas and not
+ * on others, so the price cannot depend on it. A log entry pays once for each source, as long as
+ * the code of its sources is certain to fit into memory.
  * @module
  */
 import { type Budget, budgetMax } from "../../keyspace/budget.ts";
@@ -10,7 +10,7 @@ import { ScriptError } from "../../lua/engine.ts";
 import { imageBytes, type MemoryImage } from "../../lua/image.ts";
 import { keptBytesMax } from "../../lua/runtime.ts";
 
-/** Bytes of code that are copied for one unit. */
+/** Bytes of code copied per unit of work. */
 const bytesPerUnit = 8;
 
 /**

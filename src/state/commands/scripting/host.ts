@@ -31,7 +31,7 @@ const errorUnits = 2000;
  * commands until its budget is spent, and pays a multiple that matches their time.
  */
 const commandFactor = 2;
-/** More than the interpreter lets a script overdraw, so that it stops immediately. */
+/** More than a script is allowed to overdraw, so that it stops immediately. */
 const stoppingUnits = 10_000;
 const nameBytesMax = 32;
 /** Caches names that were used before, because creating a string is slower than comparing one. */
@@ -50,7 +50,10 @@ export class ScriptCommands implements ScriptHost, ScriptSession {
   /** SELECT changes it for the rest of the script. */
   database: number;
   private readonly mayWrite: boolean;
-  /** Commands that may add data get OOM. As in Redis, this ends with the script's first write. */
+  /**
+   * Commands that may add data fail with OOM. As in Redis, this applies only until the script's
+   * first write.
+   */
   refusesGrowth = false;
   private readonly args = new Args();
   /** The error of the last command that ran. It has already been counted in the statistics. */

@@ -29,7 +29,7 @@ interface FoundFunction {
   readonly library: string;
 }
 
-/** How new libraries treat stored ones. */
+/** How to handle conflicts between new and stored libraries. */
 export type LibraryPolicy = "append" | "replace" | "flush";
 
 const nameOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString("latin1");

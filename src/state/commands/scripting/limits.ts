@@ -25,7 +25,7 @@ const flag = { isRestricted: 1, lacksReplicas: 2, isOutOfMemory: 4, hasSubscribe
 export interface ScriptLimits {
   /** Records in the index of the proposing node. */
   readonly indexRecords: number;
-  /** Name of the user, as latin1 text; null: the script may call every command. */
+  /** The user's name as latin1 text, or null if the script may call every command. */
   readonly user: string | null;
   /** The script must not write, because of `min-replicas-to-write`. */
   readonly lacksReplicas?: boolean | undefined;

@@ -1,6 +1,6 @@
 // The subscribers in the last argument of a script's entry. See docs/formats/log-entry.md.
 //
-//   count u8 | count × (of the channel u32 | of patterns u32 | of the shard channel u32 |
+//   count u8 | count × (channel subscribers u32 | pattern subscribers u32 | shard subscribers u32 |
 //                       length u8 | name)
 /**
  * The subscriber counts that a script sees. Only the leader knows them, so it writes them into the

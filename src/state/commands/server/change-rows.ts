@@ -1,8 +1,8 @@
 /**
- * Defines the writes that change replicated rows of text: the ACL users, and the slots of a group.
- * Clients cannot call them. Arguments, for each row: name, the text that it must still have, its
- * new text. An empty text stands for no row. If a row has changed in the meantime, nothing changes,
- * and the proposer decides again.
+ * Defines the writes that change replicated text rows: the ACL users, and a group's slots. Clients
+ * cannot call them. The arguments for each row are its name, its expected value and its new value.
+ * An empty value means that the row does not exist. If a row has changed in the meantime, the write
+ * has no effect, and the proposer decides again.
  * @module
  */
 import { StrongroomError } from "../../../base/errors.ts";
@@ -12,7 +12,7 @@ import type { RowChange, TextRows } from "../../keyspace/stored-rows.ts";
 import type { Args } from "../args.ts";
 import { type CommandSpec, defineCommand } from "../command.ts";
 
-/** The reply if a row's text is not the expected one. */
+/** The reply if a row does not have the expected value. */
 export const rowsChanged = "ERR a row has changed in between";
 
 /** @throws StrongroomError FORMAT_RANGE. Replicas must not differ, so the node halts. */

@@ -1,5 +1,5 @@
 /**
- * The writes of an erasure. The leader proposes them, and clients cannot call them.
+ * The writes of an erasure. The leader proposes them, and clients cannot call them. See
  * docs/formats/erasure.md.
  * @module
  */
@@ -65,8 +65,8 @@ export const erasedKeys = defineCommand<ErasedKeys>({
     const slots = new SlotState(keyspace.slots.all);
     const moves = slots.sources.flatMap((source) => slots.incoming(source) ?? []);
     for (const key of number < 0 ? [] : keys) {
-      // The source of a slot migration edits its copies in parts. It deletes them when it erases
-      // its keys.
+      // The source of a slot migration updates its copies incrementally. It deletes them when it
+      // erases its keys.
       if (moves.some((move) => move.state === "receiving" && move.slots[slotOf(key)] === 1))
         continue;
       const db = keyspace.database(number);

@@ -1,7 +1,7 @@
 /**
  * Writes or deletes keys in slots that are migrating between groups. The nodes propose this write.
- * Clients cannot call it. Arguments: name, expected text and new text of a row of the slots; then
- * for each key its name, its expiry in ms since 1970 (0: none) and its payload. Nothing changes if
+ * Clients cannot call it. The arguments are the name, expected value and new value of a slot row,
+ * followed by each key's name, expiry in ms since 1970 (0 for none) and payload. Nothing changes if
  * the row has been modified by then, so a late or duplicate write has no effect.
  * @module
  */
@@ -18,7 +18,7 @@ import { rowsChanged } from "./change-rows.ts";
 /** The state of one key. */
 export interface MovedKey {
   readonly key: Buffer;
-  /** In ms since 1970; 0: none. */
+  /** In ms since 1970, or 0 for no expiry. */
   readonly expireAt: number;
   /** A DUMP payload, or edits of the current value. Empty if the key does not exist. */
   readonly payload: Buffer;

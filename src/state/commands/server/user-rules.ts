@@ -1,6 +1,6 @@
 /**
- * Changes ACL users. ACL SETUSER, DELUSER and LOAD propose this write. A row has the rules of a
- * user.
+ * Changes ACL users. ACL SETUSER, DELUSER and LOAD propose this write. Each row holds one user's
+ * rules.
  * @module
  */
 import { changeRows } from "./change-rows.ts";

@@ -17,7 +17,7 @@ const copy: MemberVisitor = (buffer, start, end) => {
   copied = Buffer.from(buffer.subarray(start, end));
 };
 
-/** Writes `count` members from position `from` on. */
+/** Writes `count` members starting at position `from`. */
 export function writeMembers(set: SetView, from: number, count: number, reply: Reply): void {
   target = reply;
   set.visit(from, count, write);

@@ -17,7 +17,7 @@ import { removeRandom, writeMembers } from "./elements.ts";
 
 interface Parsed {
   key: Buffer;
-  /** -1: one member, not in a set. */
+  /** If -1, the reply is a single member instead of a set. */
   count: number;
 }
 

@@ -14,7 +14,7 @@ import { writeMembers } from "./elements.ts";
 
 interface Parsed {
   readonly key: Buffer;
-  /** Null: one member, not in an array. */
+  /** If null, the reply is a single member instead of an array. */
   readonly count: number | null;
 }
 

@@ -12,7 +12,7 @@ import { CommandError } from "../../keyspace/errors.ts";
 import { Args } from "../args.ts";
 import { syntaxError } from "../errors.ts";
 
-/** Most calls have one score. A longer list is not kept for the next call. */
+/** Most calls have one score. A longer array is not reused for the next call. */
 const scoresKeptMax = 64;
 const words = ["nx", "xx", "gt", "lt", "ch", "incr"] as const;
 type Option = (typeof words)[number];

@@ -55,7 +55,7 @@ interface Allowed {
 /**
  * Parses the number of keys and the keys.
  * @param at - Index of the number in args.
- * @param command - Name for the error text.
+ * @param command - Name for the error message.
  * @throws CommandError
  */
 export function parseInputs(args: Args, at: number, command: string): InputCall {

@@ -5,7 +5,10 @@
 import type { SortedSetView } from "../../keyspace/collections.ts";
 import type { ScoreBound } from "./bounds.ts";
 
-/** `count` elements from position `from` on; with `reverse` towards the first element. */
+/**
+ * `count` elements starting at position `from`, or moving towards the first element if `reverse` is
+ * set.
+ */
 export interface Part {
   readonly from: number;
   readonly count: number;

@@ -14,7 +14,7 @@ import { formOf, writeElements } from "./writing.ts";
 
 interface Parsed {
   readonly key: Buffer;
-  /** Null: one member, not in an array. */
+  /** If null, the reply is a single member instead of an array. */
   readonly count: number | null;
   readonly withScores: boolean;
 }

@@ -31,7 +31,7 @@ interface Delivery {
   readonly group: Group;
   /** Name of the consumer. */
   readonly consumer: Buffer;
-  /** 0: no limit. */
+  /** 0 means no limit. */
   readonly count: number;
   /** The entries do not become pending. */
   readonly acknowledges: boolean;
@@ -49,7 +49,7 @@ export function endDelivery(db: Database, key: Buffer, group: Group, consumer: C
   consumer.activeMs = db.nowMs;
   group.saveConsumer(consumer);
   group.save();
-  // Clients that wait with CLAIM learn when these entries become idle.
+  // Lets clients that are waiting with CLAIM know when these entries become idle.
   if (group.hasAges) db.wake(key);
 }
 
@@ -179,8 +179,8 @@ function readFirst(delivery: Delivery, nowMs: number): number {
 }
 
 /**
- * The same for a stream that the command has already listed. The earlier deliveries decide which
- * entries this one gets, so it reads all that can be pending by then.
+ * The same for a stream that the command has already listed. The earlier deliveries determine which
+ * entries this one receives, so it reads all entries that could be pending by then.
  */
 function readRepeated({ group, count }: Delivery, repeats: number): number {
   const countMax = count === 0 ? Number.POSITIVE_INFINITY : count;
@@ -192,7 +192,7 @@ function readFresh({ stream, lastId }: Group, countMax: number): number {
   return readRange(stream, part(stream.range(idAfter(lastId) ?? maxId), countMax));
 }
 
-/** Reads all pending entries. @returns their number, with the deleted ones. */
+/** Reads all pending entries. @returns their number, including deleted ones. */
 function readPending(group: Group): number {
   const ids = group.pendingFrom(zeroId, Number.POSITIVE_INFINITY);
   for (const id of ids) group.stream.read(id);
@@ -201,7 +201,7 @@ function readPending(group: Group): number {
 
 /** Milliseconds until a pending entry is idle for `claimMs`; null if there is no pending entry. */
 export function idleInMs(group: Group, claimMs: number, nowMs: number): number | null {
-  // Only a stream that has replaced the one of a waiting client lacks the ages.
+  // The ages are missing only if the stream has replaced the one on which the client was waiting.
   if (!group.hasAges) return group.pendingCount() > 0 ? 0 : null;
   for (const { id, deliveredMs } of group.byAge())
     if (group.stream.has(id)) return Math.max(0, deliveredMs + claimMs - nowMs);

@@ -17,7 +17,7 @@ export interface ReadCall {
   readonly keys: readonly Buffer[];
   /** Index of the first id in args. Redis checks each id after it has looked up the key. */
   readonly idsAt: number;
-  /** 0: no limit. */
+  /** 0 means no limit. */
   readonly count: number;
   /** Milliseconds. 0 means no limit, and null means not to wait. */
   readonly blockMs: number | null;

@@ -22,9 +22,12 @@ export interface Found {
   /** Lowest id. */
   readonly start: Buffer;
   readonly count: number;
-  /** Ids that were delivered before. Their entries may be deleted. Null: all from `start` on. */
+  /**
+   * Previously delivered ids, whose entries may have been deleted. If null, all entries from
+   * `start` onward.
+   */
   readonly history: readonly Buffer[] | null;
-  /** With CLAIM: the entries before those from `start` on. */
+  /** With CLAIM, the claimed entries, which precede those from `start` onward. */
   readonly claimed?: readonly Claimed[] | null;
 }
 

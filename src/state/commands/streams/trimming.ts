@@ -14,7 +14,10 @@ import type { Trim } from "../../keyspace/streams/trim.ts";
 import type { Args } from "../args.ts";
 import { idAt } from "./ids.ts";
 
-/** Gives an approximate trim without LIMIT the server's default. Call when the command runs. */
+/**
+ * Applies the server's default LIMIT to an approximate trim that has none. Call when the command
+ * runs.
+ */
 export function withLimit(trim: Trim, limits: EncodingLimits): Trim {
   return trim.limit < 0 ? { ...trim, limit: limits.streamTrimEntries } : trim;
 }
@@ -30,7 +33,7 @@ export const ruleAt = (args: Args, i: number): ReferenceRule | undefined =>
 export class TrimOptions {
   private threshold: Pick<Trim, "maxLength" | "minId"> | null = null;
   private approximate = false;
-  /** -1: not given. */
+  /** -1 if not given. */
   private limit = -1;
   private rule: ReferenceRule | undefined;
 

@@ -1,8 +1,9 @@
 /**
  * XCFGSET key [IDMP-DURATION seconds] [IDMP-MAXSIZE count]
  *
- * Sets for how long, and for how many messages of each producer, XADD recognises a duplicate. A
- * change forgets all messages. Reply: OK. https://redis.io/docs/latest/commands/xcfgset/
+ * Sets for how long, and for how many messages of each producer, XADD recognises a duplicate.
+ * Changing them clears the record of earlier messages. Reply: OK.
+ * https://redis.io/docs/latest/commands/xcfgset/
  * @module
  */
 import { CommandError } from "../../keyspace/errors.ts";

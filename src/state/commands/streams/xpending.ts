@@ -23,7 +23,7 @@ interface Rows {
   readonly start: Buffer;
   readonly end: Buffer;
   readonly count: number;
-  /** Null: all consumers. */
+  /** Null for all consumers. */
   readonly consumer: Buffer | null;
 }
 

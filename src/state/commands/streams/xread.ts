@@ -58,7 +58,7 @@ function read(db: Database, call: ReadCall, reply: Reply): boolean {
   return found.length > 0;
 }
 
-/** With BLOCK the command is in the log, where the budget cannot stop its reply. */
+/** With BLOCK the command is logged, so the budget cannot abort its reply. */
 function readFound({ budget }: Database, found: readonly Found[]): void {
   const { used } = budget;
   budget.reading(() => {

@@ -120,7 +120,7 @@ const xreadgroupBlocking = defineBlocking<ReadCall>({
     preload({ db }, call, key) {
       const group = groupFor(db, call, key);
       const consumer = group?.consumer(call.consumer);
-      // The counter of reads needs the first entry.
+      // The entries-read counter depends on the first entry.
       void group?.stream.firstId;
       if (group && call.claimMs !== null) idleInMs(group, call.claimMs, db.nowMs);
       // New entries become pending after all others.

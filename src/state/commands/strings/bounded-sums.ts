@@ -19,7 +19,7 @@ import {
   sumUnits,
 } from "../long-double.ts";
 
-/** Indices of the increment and of the bounds in the arguments; 0: not given. */
+/** Indices of the increment and the bounds in the arguments, or 0 if not given. */
 export interface Places {
   byAt: number;
   lowerAt: number;
@@ -27,7 +27,7 @@ export interface Places {
   saturates: boolean;
 }
 
-/** Decimal texts. */
+/** Decimal strings. */
 interface Outcome {
   readonly value: string;
   readonly added: string;

@@ -25,7 +25,7 @@ export function digestOf(budget: Budget, value: Buffer): string {
 }
 
 /**
- * An absent key differs from everything.
+ * An absent key never compares equal.
  * @throws CommandError for a digest of the wrong length, if the key exists.
  */
 export function holds(db: Database, key: Buffer, comparison: Comparison, given: Buffer): boolean {

@@ -47,7 +47,7 @@ export const getex = defineCommand<Parsed>({
       db.notify("g", "del", key);
       return;
     }
-    // The budget may refuse the change. The change leaves the value's bytes in place.
+    // The budget may refuse the change, which leaves the value's bytes in place.
     if (expireAt !== undefined) {
       db.setExpireAt(key, expireAt);
       db.notify("g", "expire", key);

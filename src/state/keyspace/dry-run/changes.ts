@@ -12,9 +12,9 @@ const namesMax = 10_000;
 
 /** The part of a value that the keyspace does not have yet. */
 class Carried extends ValueSize {
-  /** The current value no longer counts. */
+  /** True if the current value is to be ignored. */
   isReplaced = false;
-  /** Number of the last write that has changed it. */
+  /** Number of the last write that changed it. */
   write = 0;
 }
 
@@ -34,7 +34,7 @@ export class DryRunChanges {
   readonly pendingRemovals: PendingRemovals;
   private readonly carried = new Map<string, Carried>();
   private readonly pending: Pending;
-  /** Number of the last write that has changed a value. */
+  /** Number of the last write that changed a value. */
   private last = -1;
 
   constructor(pending: Pending) {

@@ -214,11 +214,11 @@ class DryRunDatabase implements Database {
     const { read } = this.changes;
     this.store(key, read !== null && read.bytes > size.bytes ? read : size);
     this.changes.replaces = true;
-    // The rest of the command needs no record. Only a script needs its reply.
+    // The rest of the command needs no records, and its reply is needed only by a script.
     if (!this.changes.isScripted) throw dryRunEnded;
   }
 
-  /** Needs no record that the key's preload has not loaded. */
+  /** Needs only the records that the key's preload has already loaded. */
   delete(key: Uint8Array): boolean {
     this.budget.charge(keyUnits(key.length));
     if (!this.changes.replaces) this.changes.replace(nameOf(this.number, key), new ValueSize());
@@ -232,7 +232,7 @@ class DryRunDatabase implements Database {
   rename(from: Uint8Array, to: Uint8Array): boolean {
     const { changes } = this;
     const carried = changes.find(nameOf(this.number, from));
-    // A short string moves its bytes. Pages stay where they are.
+    // The bytes of a short string are moved. Pages stay where they are.
     const isString = carried?.isReplaced === true && carried.units === 0;
     const bytes =
       isString && carried.bytes <= shortStringBytesMax ? carried.bytes : this.recordBytes(from);
@@ -276,7 +276,7 @@ class DryRunDatabase implements Database {
     const pagesBytes = (elements as CollectionView | null)?.pagesBytes ?? 0;
     const present = carried?.isReplaced === true ? 0 : this.recordBytes(key) + pagesBytes;
     const size = ValueSize.ofString(present + (carried?.bytes ?? 0));
-    // Only a short string has no units.
+    // Only short strings cost no units.
     const isShort = type === null || (type === "string" && pagesBytes === 0);
     if (!isShort || (carried?.units ?? 0) > 0) size.units = size.bytes * price.examinedByte;
     (target as DryRunDatabase).store(to, size);
@@ -342,7 +342,7 @@ export class DryRunKeyspace implements Keyspace {
   beginCommand(): void {
     this.changes.beginCommand();
   }
-  /** The numbers that the write will get are not known yet. */
+  /** The random numbers that the write will get are not known yet. */
   random(): number {
     return 0;
   }

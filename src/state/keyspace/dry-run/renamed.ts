@@ -8,7 +8,7 @@ import { asBuffer } from "../types/view.ts";
 /** Writes that are submitted and not applied yet. */
 export interface Pending {
   readonly writes: number;
-  /** Number of all writes that were ever submitted. */
+  /** Total number of writes submitted so far. */
   readonly written: number;
 }
 

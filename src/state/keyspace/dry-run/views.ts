@@ -41,9 +41,9 @@ interface Loadable {
 }
 
 /**
- * Loads the elements that will be removed. Queues are used at their ends, and each pending write
- * may remove as many elements before. If the farthest of them is in memory, earlier calls have
- * loaded those before it.
+ * Loads the elements that will be removed. Queues are consumed from their ends, and each pending
+ * write may first remove the same number of elements. If the farthest of these is in memory,
+ * earlier calls have already loaded the nearer ones.
  */
 function loadRemoved(view: Loadable, from: number, count: number, aheadWanted: number): void {
   view.load(from, count);

@@ -1,7 +1,7 @@
 /**
  * The form of a long string: a tree of chunks. The prefix of a chunk is its offset in the string, a
- * multiple of `chunkBytes`. A chunk may be short or absent, and then stands for zeros. The string
- * ends with its last chunk. See docs/decisions/0116-long-strings.md.
+ * multiple of `chunkBytes`. A chunk may be short or absent, in which case the missing bytes are
+ * zeros. The string ends with its last chunk. See docs/decisions/0116-long-strings.md.
  * @module
  */
 
@@ -11,7 +11,7 @@
  */
 export const shortStringBytesMax = 64 * 1024;
 
-/** With the entry's own bytes, a chunk fills a slot of 32 KiB. */
+/** Including the entry's overhead, a chunk fills a 32 KiB slot. */
 export const chunkBytes = 32 * 1024 - 64;
 
 /** The offset of the chunk that holds the byte at `offset`. */

@@ -40,7 +40,9 @@ import {
 import type { TreeOwner, TreeState } from "./tree/state.ts";
 import { Tree } from "./tree/tree.ts";
 
-/** Sizes for the product. With the entry's own bytes, a page fills a slot of 2 or 1 KiB. */
+/**
+ * The sizes used in production. Including the entry's overhead, a page fills a 2 KiB or 1 KiB slot.
+ */
 export const pageLimits: PageLimits = {
   leafBytesMax: 2048 - 34,
   innerBytesMax: 1024 - 34,
@@ -58,7 +60,7 @@ export class Collection implements TreeOwner {
   keyspace = 0;
   root = 0;
   isSinglePage = true;
-  /** Change of the content bytes that the root does not contain yet. */
+  /** The change in content bytes that has not been written to the root yet. */
   private addedBytes = 0;
 
   /** @param store - Not shared with another collection in use. */

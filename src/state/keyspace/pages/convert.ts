@@ -43,7 +43,10 @@ function toHashedKind(collection: Collection, secret: HashSecret, newKind: numbe
   });
 }
 
-/** Gives a sorted set its two trees: `tree` maps members to scores, `scores` is in their order. */
+/**
+ * Builds the two trees of a sorted set: `tree` maps members to scores, and `scores` is in score
+ * order.
+ */
 export function toScoreTrees(collection: Collection, secret: HashSecret): void {
   const { keyspace, root, store, tree } = collection;
   const elements = new PageCopy();

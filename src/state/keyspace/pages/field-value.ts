@@ -25,7 +25,7 @@ export function headerBytesOf(buffer: Uint8Array, start: number, end: number): n
   return end > start && buffer[start] === mark ? fieldHeaderBytes : 0;
 }
 
-/** The expiry in a stored value, in ms since 1970; 0: none. */
+/** The expiry in a stored value, in ms since 1970, or 0 for none. */
 export function expiryIn(buffer: Buffer, start: number, end: number): number {
   return headerBytesOf(buffer, start, end) === 0 ? 0 : buffer.readUIntBE(start + 1, 6);
 }

@@ -79,7 +79,7 @@ export class NumberKey {
 
   private set(prefix: number, low: number, member?: Buffer, start = 0, end = 0): void {
     const needed = memberOffset + end - start;
-    // The next key frees the memory of a long member.
+    // The memory of a long member is freed when the next key is built.
     if (needed > this.bytes.length || this.bytes.length > keptBytesMax)
       this.bytes = Buffer.allocUnsafe(Math.max(needed, shortBytes));
     const { bytes } = this;

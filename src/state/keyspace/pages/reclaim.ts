@@ -19,7 +19,7 @@ import {
 } from "./root.ts";
 import { childAt, separatorAt } from "./tree/children.ts";
 
-/** A page that is listed after its pages. */
+/** A page that is listed after the pages it refers to. */
 interface Pending {
   readonly page: number;
   /** Pages that may refer to others. */
@@ -41,7 +41,7 @@ function wantAll(store: PageStore, pages: readonly number[]): void {
 export class DroppedPages {
   private readonly store: PageStore;
   private readonly hasOverflow: boolean;
-  /** From the root down to the page whose pages are being listed. */
+  /** The path from the root to the page whose children are being listed. */
   private readonly pending: Pending[];
 
   /**

@@ -1,6 +1,6 @@
 /**
- * The value of a collection's root record. It is the only page of the collection, or it names its
- * trees:
+ * The value of a collection's root record. It is the only page of the collection, or it refers to
+ * the collection's trees:
  *
  *   0 form u8 128 | 1 flags u8 | 2 collection 12 | 14 next page u48 | 20 content bytes u48
  *   26 per tree: kind u8 | top page u48 | elements u32

@@ -11,8 +11,8 @@ import type { Element } from "./page/element.ts";
 export const cursorMax = 0xffff_ffff;
 
 /**
- * Visits at least `count` elements from a cursor on, or fewer at the end. A collection in a single
- * page is visited as a whole, as Redis does with its compact encodings.
+ * Visits at least `count` elements starting at a cursor, or fewer at the end. A collection in a
+ * single page is visited as a whole, as Redis does with its compact encodings.
  * @returns the next cursor; 0 if the iteration is complete.
  */
 export function scan(

@@ -3,8 +3,8 @@
  * always give exactly the first `copied` elements or chunks. A change among these becomes an edit
  * immediately. A change after them needs none, because the copy reads those elements later.
  *
- * Hazard: a key's value can be replaced, and a value can be renamed. So the copy observes the id of
- * the collection, and the caller checks after each change that the key still has this id.
+ * Hazard: a key's value can be replaced, and a value can be renamed. The copy therefore observes
+ * the id of the collection, and the caller checks after each change that the key still has this id.
  * @module
  */
 import { isStrongroomError } from "../../../base/errors.ts";

@@ -1,7 +1,7 @@
 /**
- * The list of the other groups, which each group replicates in its own log. It records whom the
- * group has accepted, so that the shared storage can neither exchange a group nor bring back an old
- * peer key. The list is part of the rows of the slots (`StoredRows`):
+ * The list of the other groups, which each group replicates in its own log. It records which groups
+ * this group has accepted, so that the shared storage can neither substitute a group nor reinstate
+ * an old peer key. The list is stored with the slot rows (`StoredRows`):
  *
  *   group:NUMBER   "cluster floor": the cluster id, and the highest active peer key so far.
  *                  The word "removed" may follow

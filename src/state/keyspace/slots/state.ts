@@ -1,15 +1,15 @@
 /**
- * The slots of a group and their moves to and from other groups. This state consists of replicated
- * rows of text (`StoredRows`). A step of a move is a list of changes of these rows, and is applied
- * only if all of them still have the expected texts. So a step that comes late or twice has no
- * effect.
+ * A group's slots, and their migrations to and from other groups. This state consists of replicated
+ * text rows (`StoredRows`). Each step of a migration is a list of changes to these rows, and is
+ * applied only if all of them still have the expected values. A late or duplicate step therefore
+ * has no effect.
  *
- *   owned      the slots that the group owns. Absent: all, because there was no other group
+ *   owned      the slots that the group owns. If missing, it owns all slots
  *   out        "number state target slots problem" of the last move to another group
  *   in:GROUP   "number state slots parts" of the last move from that group
- *   leftover   slots that the group does not own, and of which it may still have keys
- *   removed    exists if the group takes no more slots, because it leaves the cluster
- *   queues     exists while the group has queues. It cannot leave the cluster then
+ *   leftover   slots that the group does not own, but in which it may still have keys
+ *   removed    exists if the group accepts no more slots, because it is leaving the cluster
+ *   queues     exists while the group has queues, which prevent it from leaving the cluster
  * @module
  */
 import { StrongroomError } from "../../../base/errors.ts";
@@ -23,7 +23,7 @@ const outgoingStates = ["copying", "given", "undone", "ended"] as const;
 const incomingStates = ["receiving", "complete", "taken", "dropped"] as const;
 
 export interface OutgoingMigration {
-  /** Counts the source's migrations. */
+  /** The sequence number of the migration at the source. */
   readonly number: number;
   /**
    * `copying`: the source owns the slots. `given`: the target owns them, or will. `undone`: it
@@ -39,12 +39,12 @@ export interface OutgoingMigration {
 export interface IncomingMigration {
   readonly number: number;
   /**
-   * `receiving`: the target gets copies of keys. `complete`: it has all. `taken`: it owns the
-   * slots. `dropped`: it never will.
+   * `receiving`: the target is receiving copies of the keys. `complete`: it has received all of
+   * them. `taken`: it owns the slots. `dropped`: it never will.
    */
   readonly state: (typeof incomingStates)[number];
   readonly slots: SlotTable;
-  /** Counts the writes with copies, so that each is applied once. */
+  /** Counts the writes that carry copies, so that each is applied only once. */
   readonly parts: number;
 }
 
@@ -102,7 +102,7 @@ export class SlotState {
     };
   }
 
-  /** The groups from which slots came. */
+  /** The groups from which slots have been migrated. */
   get sources(): number[] {
     return [...this.rows.keys()].flatMap((name) => {
       const [kind, source] = name.split(":");

@@ -4,11 +4,12 @@
  *   source    target      where the keys are
  *   copying   receiving   at the source. The target gets copies
  *   copying   complete    equal on both sides. Clients wait
- *   given     complete    at the target, which must take the slots, whichever nodes lead
+ *   given     complete    at the target, which must take the slots, whichever nodes are the leaders
  *   ended     taken       at the target. The source deletes its own
  *
- * Before `given`, the source can undo the move: `undone`. Then the target notes `dropped`, also if
- * it knows nothing of the move yet. So no late request of this move can have an effect.
+ * Before `given`, the source can roll the migration back (`undone`). The target then records
+ * `dropped`, even if it has not heard of the migration yet, so that no late request can take
+ * effect.
  * @module
  */
 import { difference, union } from "../../../base/slots.ts";
@@ -32,7 +33,7 @@ export function confirmMigration(state: SlotState, migration: OutgoingMigration)
   return [state.setOutgoing(migration)];
 }
 
-/** Source: gives the slots up. The target must be `complete`. */
+/** Source: relinquishes the slots. The target must be `complete`. */
 export function giveSlots(state: SlotState, migration: OutgoingMigration): RowChange[] {
   return [
     state.setOutgoing({ ...migration, state: "given" }),
@@ -53,7 +54,7 @@ export function endMigration(state: SlotState, migration: OutgoingMigration): Ro
   return [state.setOutgoing({ ...migration, state: "ended" })];
 }
 
-/** Target: expects keys. It must not have any of these slots now. */
+/** Target: prepares to receive keys. It must not own any of these slots yet. */
 export function receiveSlots(
   state: SlotState,
   source: number,

@@ -12,12 +12,12 @@ import { section } from "./records.ts";
 import type { Stream } from "./stream.ts";
 
 const numberBytes = 4;
-/** Added to the number of a group for the records that lead from numbers to names of consumers. */
+/** Added to a group's number for the records that map consumer numbers to names. */
 const namesBase = 2 ** 31;
 export const unknownReads = -1n;
-/** In place of a consumer's number: XNACK has released the entry. */
+/** Used instead of a consumer's number if XNACK has released the entry. */
 export const noConsumer = 0;
-/** In place of the active time of a consumer. */
+/** The active time of a consumer that has never been active. */
 export const neverActive = -1;
 
 /** The delivery count after one more delivery. It saturates at the largest i64. */
@@ -47,7 +47,7 @@ export interface Pending extends Delivered {
   readonly turn: number;
 }
 
-/** A position of the records, and the number of records from there on. */
+/** A position in the records, and the number of records starting there. */
 export interface Part {
   readonly from: number;
   readonly count: number;
@@ -100,11 +100,11 @@ export class Group {
   readonly number: number;
   private lastConsumer: number;
   private lastTurn = 0;
-  /** True if the section `ages` has the pending entries. Other groups are spared its cost. */
+  /** True if the `ages` section contains the pending entries. Other groups avoid its cost. */
   hasAges = false;
   /** Id of the last entry that was delivered. */
   lastId: Buffer;
-  /** Number of entries that were read, i64; -1: unknown. */
+  /** Number of entries read (i64), or -1 if unknown. */
   entriesRead: bigint;
 
   constructor(stream: Stream, name: Buffer, number: number, lastId: Buffer, entriesRead: bigint) {

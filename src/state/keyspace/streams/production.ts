@@ -47,7 +47,7 @@ function keyOf(producer: Buffer, ...parts: Buffer[]): Buffer {
 const orderKeyOf = ({ producer, id, name }: Produced): Buffer =>
   keyOf(producer, id, Buffer.of(0), name);
 
-/** The state of a stream that has its own. Otherwise null. */
+/** The stream's own state, or null if it has none. */
 export function storedProduction({ records }: Stream): ProductionState | null {
   const bytes = records.get(section.production, noKey);
   if (bytes === null) return null;
@@ -170,8 +170,8 @@ export class Production {
     const id = this.storedId(message);
     if (id !== null) outdated.push({ ...message, id });
     if (count === 0) return outdated;
-    // A producer may never come back. Checking two other producers removes more than one message
-    // adds.
+    // A producer may never come back. Checking two other producers removes more records than one
+    // message adds.
     for (const turn of [0, 1]) {
       const scattered = Math.imul(2 * this.state.added + turn, 0x9e3779b1) >>> 0;
       const [other] = this.read({ from: from + (scattered % count), count: 1 });

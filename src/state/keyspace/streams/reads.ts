@@ -28,7 +28,7 @@ export class ReadCounter {
     return length > 0 && !isZero(maxDeletedId) && start.compare(maxDeletedId) <= 0;
   }
 
-  /** Number of entries that were ever added up to an id; -1: unknown. */
+  /** Total number of entries added up to an id, or -1 if unknown. */
   addedUpTo(id: Buffer): bigint {
     const { length, header } = this.stream;
     const { entriesAdded, lastId, maxDeletedId } = header;
@@ -53,7 +53,7 @@ export class ReadCounter {
     group.lastId = id;
   }
 
-  /** Number of entries that the group has not read; null: unknown. */
+  /** Number of entries that the group has not read, or null if unknown. */
   lag(group: Group): bigint | null {
     const { entriesAdded, length, maxDeletedId } = this.stream.header;
     if (entriesAdded === 0n || length === 0) return 0n;

@@ -62,7 +62,7 @@ export class StreamHeader {
   static read(bytes: Buffer): StreamHeader {
     const known = written;
     if (known?.record.equals(bytes)) {
-      // Its new owner may change it.
+      // The new owner may modify it.
       written = null;
       return known;
     }

@@ -1,7 +1,7 @@
 /**
  * A stream: its entries, and the state that XINFO STREAM shows. Consumer groups are in groups.ts.
  *
- *   const stream = openStream(db.stream(key));   // null: no such key
+ *   const stream = openStream(db.stream(key));   // null if there is no such key
  *   stream.delete(id); stream.save();
  *
  * Changes of the header reach the keyspace with `save`.
@@ -182,7 +182,7 @@ export class Stream {
       goesOn = visit(readNode(id, value.subarray(valueStart, valueEnd)));
       return goesOn;
     };
-    // Most visits end at the first node. It is full if the last one does not have all entries.
+    // Most visits end at the first node, which is full unless the last node holds all entries.
     const first = header.length > (header.tail?.live ?? 0) ? 1 : 0;
     if (first > 0) records.visit(1, 1, each);
     if (!goesOn) return;
@@ -191,7 +191,10 @@ export class Stream {
     if (goesOn && header.tail !== null) visit(header.tail);
   }
 
-  /** Removes the first `nodes` nodes and the first `entries` entries, which include theirs. */
+  /**
+   * Removes the first `nodes` nodes and the first `entries` entries, including the entries of those
+   * nodes.
+   */
   removeFirst(nodes: number, entries: number): void {
     const { header, records } = this;
     const full = this.fullNodes;

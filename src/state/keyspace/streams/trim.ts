@@ -48,7 +48,7 @@ export function trimStream(stream: Stream, trim: Trim): number {
   return entries;
 }
 
-/** The entries that one node loses. */
+/** The entries to remove from one node. */
 interface Loss {
   readonly node: StreamNode;
   readonly ids: Buffer[];
@@ -117,7 +117,7 @@ export function requireTrimBudget(budget: Budget, stream: Stream, trim: Trim, ad
       const references = new References(stream, trim.rule);
       const losses = lossesOf(stream, trim, references, stream.length + added);
       const count = losses.reduce((sum, { ids }) => sum + ids.length, added);
-      // Finding the entries again costs as much as it did now.
+      // Finding the entries again will cost as much as it just did.
       const seen = losses.reduce((sum, { node }) => sum + node.live, added);
       budget.need(seen * (references.units + 4 * price.search) + count * price.change, 0);
       stream.records.requireChangeBudget(count);

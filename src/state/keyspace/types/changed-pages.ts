@@ -1,7 +1,7 @@
 /**
- * Counts the bytes of pages that the changes of one log entry make dirty. The count decides when an
- * entry has changed too much, so it must be the same on every replica. It therefore follows from
- * elements alone, never from the pages that a replica has. The dry run counts in the same way.
+ * Counts the bytes of pages that the changes of one log entry make dirty. The count determines when
+ * an entry has changed too much, so it must be the same on every replica. It is therefore derived
+ * from elements alone, never from the pages that a replica has. The dry run counts in the same way.
  * @module
  */
 import { type Budget, type CountedPages, elementBytes } from "../budget.ts";

@@ -36,7 +36,8 @@ export function encodingOf(entries: EntryTable, id: number): string {
 }
 
 /**
- * Lists have one form here, so the name follows from their size: "listpack" if one would hold them.
+ * Lists have only one representation here, so the name depends on their size: "listpack" if they
+ * would fit into one.
  * @param limit - `list-max-listpack-size`: a number of elements, or a size class from -1 down.
  */
 export function encodingOfList(list: ListView, limit: number): string {

@@ -92,7 +92,7 @@ export class StoredHash extends CollectionView implements HashView {
     return this.isDue(expiryOf(element)) ? -1 : length - offsetOf(element);
   }
 
-  /** If so, only the value of a field shows whether it exists. */
+  /** If so, only a field's value shows whether the field exists. */
   private get mayHaveDue(): boolean {
     return this.isTimed && (this.collection.isSinglePage || this.dueCount > 0);
   }

@@ -35,7 +35,9 @@ export interface OpenCollection {
   readonly collection: Collection;
   /** The view that uses the collection. */
   owner: object | null;
-  /** Number of visits in progress. Their collection cannot be taken. */
+  /**
+   * Number of visits in progress. While there are any, no other view can take over the collection.
+   */
   visits: number;
   /** See `keep`. */
   version: number;
@@ -59,14 +61,14 @@ export class OpenCollections {
     this.secret = secret;
   }
 
-  /** Returns a collection that no visit uses. The caller must open its key. */
+  /** Returns a collection that is not being visited. The caller must open its key. */
   take(owner: object): OpenCollection {
     const { open } = this;
     this.isUsed = true;
     for (let tries = 0; tries < open.length; tries++) {
       this.next = (this.next + 1) % open.length;
       const taken = open[this.next];
-      // The first views of a command find the collections of earlier commands free.
+      // The collections of earlier commands are free for a command's first views.
       if (taken.visits > 0 || (taken.owner !== null && open.length < sharedMax)) continue;
       taken.owner = owner;
       return taken;

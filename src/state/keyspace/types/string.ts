@@ -21,7 +21,7 @@ const leafBytes = 2048;
 export class StoredString extends CollectionView implements StringView {
   readonly type = typeLongString;
   protected readonly newKind = treeKind.chunks;
-  /** The length of a long string; -1: not known yet. */
+  /** The length of a long string, or -1 if it is not known yet. */
   private knownLength = -1;
 
   override open(keyspace: number, key: Buffer, id: number, nowMs: number): void {

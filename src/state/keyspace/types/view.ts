@@ -122,7 +122,7 @@ export abstract class CollectionView {
     return this.id === 0 ? 0 : this.collection.tree.count;
   }
 
-  /** The maximum number of bytes that changes of the existing elements can make dirty in pages. */
+  /** The maximum number of page bytes that changes to the existing elements can make dirty. */
   get pagesBytes(): number {
     return this.id === 0 ? 0 : allPagesBytes(this.resident.entries, this.id);
   }

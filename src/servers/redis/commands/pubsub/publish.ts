@@ -1,6 +1,6 @@
 /**
- * PUBLISH and SPUBLISH channel message. The number of subscribers on this node.
- * In a cluster the subscribers on other nodes get the message, too.
+ * PUBLISH and SPUBLISH channel message. Replies with the number of subscribers on this node. In a
+ * cluster, subscribers on other nodes also receive the message.
  * @module
  */
 import type { MessageKind } from "../../cluster-api.ts";

@@ -88,7 +88,7 @@ export function sortKeys(args: Args): number[] {
   return store < 0 ? [0] : [0, store];
 }
 
-/** The first BY with a star, or GET, as Redis looks for them: GET # counts, too. */
+/** The first BY with a star, or the first GET. As in Redis, GET # also counts. */
 export function patternOption(args: Args): string | null {
   for (let at = 1; at + 1 < args.count; at++) {
     if (args.is(at, "get")) return "GET";

@@ -1,6 +1,6 @@
 /**
- * The patterns of BY and GET. An element replaces the first star: `weight_*` names a string, and
- * `object_*->price` a field of a hash. `#` is the element itself.
+ * The patterns of BY and GET. An element replaces the first star: `weight_*` refers to a string,
+ * and `object_*->price` a field of a hash. `#` is the element itself.
  * @module
  */
 
@@ -20,7 +20,9 @@ export interface Pattern {
 const none = Buffer.alloc(0);
 const itself: Pattern = { isElement: true, before: none, after: none, field: null };
 
-/** Null for a pattern without a star, which names no key. A zero byte ends the search, as in C. */
+/**
+ * Null for a pattern without a star, which refers to no key. A zero byte ends the search, as in C.
+ */
 export function parsePattern(text: Buffer): Pattern | null {
   const zero = text.indexOf(0);
   const end = zero < 0 ? text.length : zero;

@@ -11,7 +11,7 @@ const clockBytes = 8;
 /** The last time that was returned to a read-only script. */
 let lastRead = 0;
 
-/** @param isRead - Nothing may be written, and the results need not be the same elsewhere. */
+/** @param isRead - If true, nothing may be written, and the results may differ between nodes. */
 export function nextMicros({ internal }: Keyspace, isRead: boolean): number {
   const stored = internal.getString(clock);
   const last = stored === null ? 0 : Number(stored.readBigUInt64BE());

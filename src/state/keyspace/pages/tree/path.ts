@@ -55,7 +55,7 @@ export class Path {
     if (this.leaf === this.passing) this.ids[this.depth] = this.store.find(this.entered);
   }
 
-  /** Leads to the first slot of a tree whose only page is `leaf`. */
+  /** Seeks to the first slot of a tree whose only page is `leaf`. */
   start(leaf: number): void {
     this.ids[0] = leaf;
     this.slots[0] = 0;

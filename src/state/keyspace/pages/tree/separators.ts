@@ -1,7 +1,7 @@
 /**
  * Keeps deleted keys out of inner pages. A split takes a separator from the first bytes of a key.
- * When that key is removed, the separator is taken from the next key instead. So each separator is
- * a prefix of a key that exists.
+ * When that key is removed, the separator is taken from the next key instead. Each separator is
+ * therefore a prefix of a key that exists.
  * @module
  */
 import { Element, Field } from "../page/element.ts";

@@ -37,7 +37,7 @@ export class TreeState {
   count = 0;
   /** Number of the top page; 0 if the tree has no page of its own. */
   top = 0;
-  /** Leads to the element that was found last. */
+  /** The path to the element that was found last. */
   readonly path: Path;
   /** The element that is being written. */
   wanted: Element;

@@ -48,7 +48,10 @@ const isCold = (error: unknown): boolean => isStrongroomError(error, "STORE_RECO
 /** Return false to end the walk. Other collections may be used and changed during the call. */
 type Visitor = (element: Element) => unknown;
 
-/** Makes `element` the one with this index. It may be called for the same index more than once. */
+/**
+ * Sets `element` to the element with this index. It may be called for the same index more than
+ * once.
+ */
 export type ElementSource = (index: number, element: Element) => void;
 
 export class Tree extends TreeState {

@@ -49,7 +49,7 @@ export function headerMac(place: SealedPlace, header: SegmentHeader, key: MacKey
   return signTagged(key, "S", bodyBeforeMac(place, header).view());
 }
 
-/** HMAC over a letter for the purpose, followed by the data. */
+/** Computes the HMAC of the data, prefixed with a letter that identifies its purpose. */
 export function signTagged(key: MacKey, use: "S" | "H" | "C", ...parts: Uint8Array[]): Buffer {
   const tagged = Buffer.concat([Buffer.from(use, "latin1"), ...parts]);
   const mac = Buffer.alloc(macBytes);
@@ -75,7 +75,7 @@ export interface SegmentPlan {
   readonly number: number;
   /** The encoded header block. */
   readonly header: Uint8Array;
-  /** 0: unencrypted. */
+  /** 0 if unencrypted. */
   readonly keyId: number;
   readonly node16: number;
   readonly epoch: number;

@@ -33,7 +33,7 @@ import { macBytes } from "./header.ts";
 export interface ManifestSegment {
   readonly number: number;
   readonly closed: boolean;
-  /** 0: unencrypted. */
+  /** 0 if unencrypted. */
   readonly keyId: number;
   /** Bytes of a closed segment; 0 for an open one. */
   readonly length: number;

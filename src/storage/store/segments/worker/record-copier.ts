@@ -30,7 +30,7 @@ import { markCompressed, markPlain, runTailBytes } from "./run.ts";
 export interface CopySource {
   readonly path: string;
   readonly number: number;
-  /** 0: unencrypted. */
+  /** 0 if unencrypted. */
   readonly keyId: number;
   /** 32 bytes: the segment's subkey, or its MAC key if it is unencrypted. The copier zeroes it. */
   readonly key: Uint8Array;
