@@ -42,7 +42,7 @@ function pems(settings: Settings): TlsPaths {
 /** The settings that CONFIG shows, by their Redis names. */
 function redisSettings(settings: Settings): Omit<ServerOptions, "port" | "bind" | "unixsocket"> {
   const { requirepass, aclfile, "data-dir": dataDir } = settings;
-  const { path, passwordDigest } = settings.file;
+  const { path, passwordDigest, renames } = settings.file;
   return {
     maxclients: settings.maxclients,
     timeout: settings.timeout,
@@ -55,6 +55,7 @@ function redisSettings(settings: Settings): Omit<ServerOptions, "port" | "bind" 
     // In Redis, 0 leaves the mode to the umask.
     unixsocketperm: settings.unixsocketperm === "0" ? "600" : settings.unixsocketperm.slice(-3),
     startNames: settingNames,
+    renames,
     ...(path === "" ? {} : { configFile: openConfigFile(path, settings) }),
     ...(passwordDigest === undefined ? {} : { passwordDigest }),
     ...(aclfile === undefined ? {} : { aclFile: openAclFile(new NodeDisk(), aclfile, dataDir) }),

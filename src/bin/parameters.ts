@@ -32,6 +32,9 @@ export async function shareSettings(node: StrongroomNode, settings: Settings, lo
   }
 }
 
+/** Redis warns below the same limit. */
+const maxmemoryUsefulMin = 2 ** 20;
+
 const ofFlags = [
   "maxmemory-samples",
   "maxmemory-policy",
@@ -66,6 +69,30 @@ export function setParameters(server: ServerContext, settings: Settings, logger:
       "maxmemory limits the size of the data set, whether in memory or on disk; use cache-bytes " +
         "to limit the cache",
     );
+  warnOfRefusedWrites(server, logger);
+}
+
+/** Warns of parameters that are valid, but leave the node unable to store anything. */
+function warnOfRefusedWrites(server: ServerContext, logger: Logger): void {
+  if (server.cluster === null && server.lacksReplicas)
+    logger.warn(
+      { "min-replicas-to-write": server.replicas.countMin },
+      "this node refuses all writes with NOREPLICAS, because min-replicas-to-write is set and a " +
+        "single node has no replicas. Reads work. Set it to 0, or form a cluster",
+    );
+  const maxmemory = Number(server.settings.get("maxmemory"));
+  if (server.engine.isOutOfMemory)
+    logger.warn(
+      { maxmemory },
+      "this node refuses all writes that add data with OOM, because the data exceeds maxmemory " +
+        "and maxmemory-policy finds nothing to evict. Reads and deletes work. Raise maxmemory",
+    );
+  else if (maxmemory > 0 && maxmemory < maxmemoryUsefulMin)
+    logger.warn(
+      { maxmemory },
+      "maxmemory is less than 1 MiB, so this node will soon refuse all writes or evict every key. " +
+        "A number without a unit means bytes; write 512mb, for example",
+    );
 }
 
 /** What the node does instead, for the lines that an operator is most likely to rely on. */
@@ -95,7 +122,9 @@ function reportWithoutEffect(settings: Settings, overruled: readonly string[], l
   if (lines.length === 0) return;
   const names = [...new Set(lines.map(({ name }) => name))];
   const notes = insteadsOf(settings).filter(([of]) => names.some((name) => of.test(name)));
-  const list = `these lines of the configuration file have no effect: ${names.join(", ")}.`;
+  const hasFlags = lines.some(({ origin }) => origin.startsWith("--"));
+  const kind = hasFlags ? "settings" : "lines of the configuration file";
+  const list = `these ${kind} have no effect: ${names.join(", ")}.`;
   const places = lines.map(({ origin }) => origin.replace(`${file.name}:`, "").trim());
   logger.warn(
     { file: file.name, lines: places.join(" ") },

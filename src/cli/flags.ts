@@ -77,4 +77,6 @@ export function givenFlags(options: Record<string, unknown>): Record<string, str
 export const sourcesHelp = `You can also set every flag in the environment (for --cache-bytes: \
 ${environmentName("cache-bytes")}) or
 in the file of --config, as lines \`name value\` or as one JSON object.
-Flags override the environment, which overrides the file. KEKs from all three are combined.`;
+Flags override the environment, which overrides the file. KEKs from all three are combined.
+A secret can also be read from a file: ${environmentName("requirepass")}_FILE=/run/secrets/password.
+Each line of redis.conf works as a flag, as with redis-server: --save 60 1 --loglevel warning.`;

@@ -34,7 +34,9 @@ import { loggableFields, openLogger } from "./serve/logger.ts";
 import { type ServedNode, type ServeParts, serve } from "./serve/serve.ts";
 import type { StopRequest } from "./serve/stop.ts";
 import { checkEnvironment } from "./settings/environment.ts";
+import type { FileEntry } from "./settings/file.ts";
 import { settingsOf } from "./settings/read.ts";
+import { takeRedisFlags } from "./settings/redis-flags.ts";
 import { renderStatus } from "./status.ts";
 import { addUpgrade } from "./upgrade.ts";
 import { type VerifyParts, verify } from "./verify/command.ts";
@@ -49,6 +51,8 @@ export interface Invocation<Node extends ServedNode> {
   readonly parts: Parts<Node>;
   readonly stop: StopRequest;
   readonly version: string;
+  /** The flags of Redis that `run` has taken from the command line. */
+  readonly redisFlags?: readonly FileEntry[];
 }
 
 /**
@@ -77,9 +81,14 @@ function addServe<Node extends ServedNode>(program: Command, on: Invocation<Node
     .description(
       "Starts a node in the foreground. SIGTERM or Ctrl-C stops it cleanly. SIGHUP reloads " +
         "certificates, KEKs and the log level.",
-    );
+    )
+    .argument("[file]", "configuration file, such as a redis.conf; the same as --config");
   addServeFlags(command, serveExamples);
-  command.action(async (options: Options) => end(await runNode(on, options)));
+  command.action(async (file: string | undefined, options: Options) => {
+    if (file !== undefined && options.config !== undefined)
+      command.error("error: give the configuration file either as an argument or with --config");
+    end(await runNode(on, { config: file, ...options }));
+  });
 }
 
 function addJoin<Node extends ServedNode>(cluster: Command, on: Invocation<Node>, end: Run): void {
@@ -112,7 +121,7 @@ function addServeFlags(command: Command, examples: string): void {
 
 /** @returns the exit status. */
 function runNode<Node extends ServedNode>(on: Invocation<Node>, options: Options): Promise<number> {
-  const reread = () => settingsOf(on.context, options);
+  const reread = () => settingsOf(on.context, options, on.redisFlags);
   const settings = reread();
   checkEnvironment(on.context.environment, settings.kek);
   const useDefaultKeyFile = options.defaultKeyFile === true;
@@ -124,7 +133,8 @@ const serveExamples = `
 Examples:
   $ strongroom keygen --out ~/strongroom.kek
   $ strongroom serve --data-dir rooms --kek file:$HOME/strongroom.kek
-  $ STRONGROOM_REQUIREPASS=… strongroom serve --config strongroom.conf --cache-bytes 1gb`;
+  $ STRONGROOM_REQUIREPASS=… strongroom serve --config strongroom.conf --cache-bytes 1gb
+  $ strongroom serve redis.conf --kek file:$HOME/strongroom.kek --rename-command FLUSHALL ""`;
 
 function addKeygen(program: Command, context: CliContext): void {
   program
@@ -266,11 +276,13 @@ export async function run<Node extends ServedNode>(
   on: Invocation<Node>,
 ): Promise<number> {
   let status = 0;
-  const program = build(on, (ended) => {
-    status = ended;
-  });
+  const serves = argv[0] === "serve" || (argv[0] === "cluster" && argv[1] === "join");
   try {
-    await program.parseAsync([...argv], { from: "user" });
+    const { lines, rest } = serves ? takeRedisFlags(argv) : { lines: [], rest: argv };
+    const program = build({ ...on, redisFlags: lines }, (ended) => {
+      status = ended;
+    });
+    await program.parseAsync(rest, { from: "user" });
     return status;
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : exitStatus.usage;

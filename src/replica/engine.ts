@@ -219,8 +219,11 @@ export class GroupEngine implements Engine {
     this.users.onChange = (name) => {
       for (const observer of observers.all) observer.userChanged?.(name);
     };
-    observers.onChange = () => this.keyEvents.select();
-    this.keyEvents.select();
+    observers.onChange = () => {
+      this.keyEvents.select();
+      this.loader.renames = this.readCommands.renames = observers.renames;
+    };
+    observers.onChange();
     if (former === undefined) return;
     this.setAccessPolicy(former.deps.machine.databases.accesses.policy);
     for (const observer of observers.all) observer.replaced?.(this);
@@ -315,7 +318,8 @@ export class GroupEngine implements Engine {
     const { indexRecords } = this.deps.catalog;
     const { isOutOfMemory } = this;
     const subscribers = this.subscribersFor(args);
-    const limits = { indexRecords, user, lacksReplicas, isOutOfMemory, subscribers };
+    const { renames } = this.observers;
+    const limits = { indexRecords, user, lacksReplicas, isOutOfMemory, subscribers, renames };
     return loggedArgs(spec, args, limits);
   }
 

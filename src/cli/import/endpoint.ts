@@ -3,8 +3,10 @@
  * the arguments of a process, so a password can also come from a file or from the environment.
  * @module
  */
+
 import { StrongroomError } from "../../base/errors.ts";
 import type { Endpoint } from "../../import/client.ts";
+import { readVariableFile } from "../../platform/process/variables.ts";
 import type { CliContext } from "../context.ts";
 
 /** The sources of passwords and certificates. */
@@ -80,10 +82,11 @@ export function endpointOf(
       return content === undefined ? [] : [[name, content]];
     }),
   );
+  const { environment } = context;
   return {
     host: url.hostname.replace(/^\[|\]$/g, ""),
     port: url.port === "" ? defaultPort : Number(url.port),
     tls: url.protocol === "rediss:" ? tls : null,
-    login: loginOf(url, secret ?? context.environment[variable]),
+    login: loginOf(url, secret ?? readVariableFile(environment, variable) ?? environment[variable]),
   };
 }

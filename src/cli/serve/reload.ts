@@ -31,6 +31,7 @@ export function settingsNeedingRestart(before: Settings, after: Settings): strin
     ...changedSettings(before, after),
     ...[...parameters].filter((name) => old.parameters.get(name) !== now.parameters.get(name)),
     ...(old.users === now.users ? [] : ["user"]),
+    ...(old.renames.text === now.renames.text ? [] : ["rename-command"]),
   ];
 }
 

@@ -7,7 +7,7 @@
 import { splitSpec } from "../../crypto/kek/spec.ts";
 import { invalid } from "./parse.ts";
 import { environmentName } from "./spec.ts";
-import { settingNames } from "./table.ts";
+import { findSetting, settingNames } from "./table.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -16,13 +16,16 @@ const prefix = "STRONGROOM_";
 /**
  * Variables that are not settings, including those used by this repository's tests and benchmarks.
  */
-const others = ["CONFIG", "NATIVE", "PKCS11_PIN", "SOURCE_PASSWORD", "TO_PASSWORD"];
+const otherSecrets = ["PKCS11_PIN", "SOURCE_PASSWORD", "TO_PASSWORD"].map((name) => prefix + name);
+const others = [`${prefix}CONFIG`, `${prefix}NATIVE`, ...otherSecrets];
 const ofTests = [
   ...["BENCH_DIR", "FAULT_SECONDS", "MUTATOR", "OTHER_KEK", "SEED", "SEEDS"],
   ...["TEST_DIR", "TEST_KEK", "TEST_KEK_2", "TEST_LONG", "TEST_MINUTES", "TEST_STEPS"],
 ];
 
-const suggested = [...settingNames.map(environmentName), ...others.map((name) => prefix + name)];
+const secrets = settingNames.filter((name) => findSetting(name)?.secret).map(environmentName);
+const secretFiles = [...secrets, ...otherSecrets].map((name) => `${name}_FILE`);
+const suggested = [...settingNames.map(environmentName), ...others, ...secretFiles];
 const known = new Set([...suggested, ...ofTests.map((name) => prefix + name)]);
 
 /**
@@ -61,7 +64,9 @@ function nearestTo(name: string): string {
  * @throws CONFIG_INVALID for an unknown variable.
  */
 export function checkEnvironment(environment: Environment, keks: readonly string[]): void {
-  const ofKeks = keks.map(splitSpec).map(({ scheme, rest }) => (scheme === "env" ? rest : ""));
+  const ofKeks = keks
+    .map(splitSpec)
+    .flatMap(({ scheme, rest }) => (scheme === "env" ? [rest, `${rest}_FILE`] : []));
   for (const [name, value = ""] of Object.entries(environment)) {
     if (!name.startsWith(prefix) || known.has(name) || ofKeks.includes(name)) continue;
     if (isServiceVariable(name, value)) continue;

@@ -74,7 +74,12 @@ test("file: lines without effect are listed, also those that a flag overrides", 
 });
 
 test.each([
-  ['rename-command FLUSHALL "secret"', "ACL rule"],
+  ['rename-command config|set "secret"', "ACL rule"],
+  ['rename-command secret ""', "no such command"],
+  ['rename-command SQS "secret"', "no such command"],
+  ["rename-command secret", "its new name"],
+  ['rename-command KEYS "a secret"', "without spaces"],
+  ["rename-command KEYS GET", "already has the new name"],
   ["replicaof secret 6379", "strongroom import"],
   ["slaveof secret 6379", "strongroom import"],
   ["loadmodule /secret.so", "modules cannot be loaded"],
@@ -191,4 +196,13 @@ test("file: only the flag turns on appendfsync everysec, and only for a single n
   expect(() => read("etcd http://127.0.0.1:1", flag)).toThrow("only for a single node");
   const environment = { STRONGROOM_APPENDFSYNC: "everysec" };
   expect(() => resolveSettings({ flags: {}, environment })).toThrow("only the flag");
+});
+
+test("file: rename-command lines apply in order", () => {
+  const lines = ["GET tmp", "SET GET", "TMP set", 'KEYS ""', 'keys ""', "DEL x", "x del"];
+  const { renames } = read(lines.map((line) => `rename-command ${line}`).join("\n")).file;
+  const called = ["get", "set", "tmp", "keys", "del", "x"];
+  const originals = ["set", "get", "tmp", "", "del", "x"];
+  expect(called.map((name) => renames.originalOf(name))).toEqual(originals);
+  expect(() => read('rename-command KEYS ""\nrename-command KEYS k')).toThrow("no such command");
 });

@@ -1,7 +1,8 @@
 /**
  * Classifies each entry of a configuration file as a setting of `serve`, a parameter of CONFIG SET,
- * an ACL user, another file, or a line without effect. An unknown name is an error, so that a
- * misspelt setting is not silently ignored. Errors never repeat a value, which may be a secret.
+ * an ACL user, a renamed command, another file, or a line without effect. An unknown name is an
+ * error, so that a misspelt setting is not silently ignored. Errors never repeat a value, which may
+ * be a secret.
  * @module
  */
 import { createHash } from "node:crypto";
@@ -9,8 +10,10 @@ import { isAbsolute, join } from "node:path";
 import { additive, meaningOf } from "../../servers/redis/config/lines.ts";
 import { digestName, storedPasswords } from "../../servers/redis/config/options.ts";
 import { canonical, sharedKind } from "../../servers/redis/config/parameters.ts";
+import { CommandRenames } from "../../state/commands/renames.ts";
 import { bytesOf, type FileEntry, readConfiguration, textOf } from "./file.ts";
 import { invalid, type Origin } from "./parse.ts";
+import { withRename } from "./renames.ts";
 import type { Setting } from "./spec.ts";
 import { findSetting } from "./table.ts";
 
@@ -37,6 +40,15 @@ export const renamed: ReadonlyMap<string, string> = new Map([
   ["tls-ca-cert-file", "tls-ca"],
 ]);
 
+/** The lines of redis.conf that are neither settings of `serve` nor parameters of CONFIG SET. */
+export const directives: ReadonlySet<string> = new Set([
+  "cluster-enabled",
+  "dir",
+  "include",
+  "rename-command",
+  "user",
+]);
+
 /** Redis resolves these paths relative to `dir`. */
 const paths = ["aclfile", "unixsocket", ...renamed.values()];
 const includeDepthMax = 16;
@@ -60,8 +72,9 @@ export class FileSettings {
   readonly parameters = new Map<string, { readonly text: string; readonly origin: Origin }>();
   /** The `user` lines, as lines of an ACL file. */
   readonly users: string[] = [];
-  /** True if an included file has a `user` line. CONFIG REWRITE then writes no users. */
+  /** True if an included file or a flag has a `user` line. CONFIG REWRITE then writes no users. */
   includesUsers = false;
+  renames = CommandRenames.none;
   readonly withoutEffect: Place[] = [];
   /** The value of `requirepass-digest`, if `given` does not have the password. */
   password: { readonly digest: string; readonly origin: Origin } | undefined;
@@ -73,10 +86,20 @@ export class FileSettings {
   directory: { readonly path: string; readonly origin: Origin } | undefined;
   private readonly include: Include;
 
-  /** @throws CONFIG_INVALID, and the errors of `include`. */
-  constructor(file: ConfigurationFile | undefined, include: Include = () => []) {
+  /**
+   * @param flags - Flags of Redis, which count as further lines after those of the file.
+   * @throws CONFIG_INVALID, and the errors of `include`.
+   */
+  constructor(
+    file: ConfigurationFile | undefined,
+    include: Include = () => [],
+    flags: readonly FileEntry[] = [],
+  ) {
     this.include = include;
-    if (file !== undefined) this.read(file, 0);
+    if (file !== undefined) this.read(readConfiguration(file.text, file.name), 0);
+    for (const { words, origin } of flags)
+      if (words.length === 0) throw invalid(origin, "the value is missing");
+    this.read(flags, 1);
     this.preferDefaultUser();
     if (this.directory === undefined) return;
     const { origin } = this.directory;
@@ -110,8 +133,9 @@ export class FileSettings {
     return isAbsolute(path) ? path : join(this.directory?.path ?? "", path);
   }
 
-  private read({ name, text }: ConfigurationFile, depth: number): void {
-    for (const entry of readConfiguration(text, name)) {
+  /** @param depth - 0 only for the entries of the main file. */
+  private read(entries: readonly FileEntry[], depth: number): void {
+    for (const entry of entries) {
       if (entry.name !== "include") {
         this.take(entry);
         this.includesUsers ||= depth > 0 && entry.name === "user";
@@ -119,7 +143,7 @@ export class FileSettings {
       }
       if (depth === includeDepthMax) throw invalid(entry.origin, "the files include each other");
       for (const file of this.include(this.located(textOf(onlyWord(entry)))))
-        this.read(file, depth + 1);
+        this.read(readConfiguration(file.text, file.name), depth + 1);
     }
   }
 
@@ -129,6 +153,7 @@ export class FileSettings {
       const rules = words.map((word) => ruleOf(word, origin));
       this.users.push(`user ${rules.join(" ")}`);
     } else if (name === "dir") this.directory = { path: textOf(onlyWord(entry)), origin };
+    else if (name === "rename-command") this.renames = withRename(this.renames, entry);
     else if (name === "requirepass" || name === digestName) this.takePassword(entry);
     else if (name === "cluster-enabled") {
       const word = onlyWord(entry).toLowerCase();
@@ -206,8 +231,8 @@ function onlyWord({ words, origin }: FileEntry): string {
   return words[0];
 }
 
-/** The text for a setting of `serve`. A file may spell it in any way that CONFIG SET accepts. */
-function settingText(name: string, row: Setting, word: string): string {
+/** The text for a setting of `serve`. It may be spelt in any way that CONFIG SET accepts. */
+export function settingText(name: string, row: Setting, word: string): string {
   // Such clients may connect without a certificate.
   if (name === "tls-auth-clients" && word.toLowerCase() === "optional") return "no";
   if (row.kind === "choice") return word.toLowerCase();

@@ -80,7 +80,7 @@ export function parseSetting(row: Setting, text: string, origin: Origin): Settin
     case "list":
       return parseList(origin, [text], row);
     case "text":
-      if (text === "") throw invalid(origin, "must not be empty");
+      if (text === "" && row.default !== "") throw invalid(origin, "must not be empty");
       if (text.includes("\0")) throw invalid(origin, "must not contain a zero byte");
       return text;
   }

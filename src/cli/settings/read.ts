@@ -10,6 +10,7 @@ import { memoryBytes } from "../../platform/process/memory.ts";
 import { cacheBytesFor, valueBytesFor } from "../../replica/api/memory-budget.ts";
 import type { CliContext } from "../context.ts";
 import { givenFlags } from "../flags.ts";
+import type { FileEntry } from "./file.ts";
 import type { Include } from "./from-file.ts";
 import { resolveSettings, type Settings } from "./resolve.ts";
 
@@ -48,16 +49,21 @@ export const includeFiles: Include = (pattern) => {
   return names.map((name) => ({ name, text: readFileOf(name) }));
 };
 
-/** @throws CONFIG_INVALID, CONFIG_UNREADABLE, CONFIG_UNSAFE. */
-export function settingsOf(context: CliContext, options: Record<string, unknown>): Settings {
+/**
+ * @param redisFlags - See `takeRedisFlags`.
+ * @throws CONFIG_INVALID, CONFIG_UNREADABLE, CONFIG_UNSAFE.
+ */
+export function settingsOf(
+  context: CliContext,
+  options: Record<string, unknown>,
+  redisFlags?: readonly FileEntry[],
+): Settings {
   const path = options.config ?? context.environment.STRONGROOM_CONFIG;
   if (path === "")
     throw new StrongroomError("CONFIG_INVALID", "--config or STRONGROOM_CONFIG: must not be empty");
   const file = typeof path === "string" ? { name: path, text: readFileOf(path) } : undefined;
-  const sources = { flags: givenFlags(options), environment: context.environment };
-  const all = resolveSettings(
-    file === undefined ? sources : { ...sources, file, include: includeFiles },
-  );
+  const sources = { flags: givenFlags(options), redisFlags, environment: context.environment };
+  const all = resolveSettings({ ...sources, ...(file && { file }), include: includeFiles });
   const settings = fitDefaults(all, memoryBytes(context.disk));
   return { ...settings, "state-dir": stateDirIn(context, settings["state-dir"]) };
 }

@@ -4,13 +4,17 @@
  * @module
  */
 import { resolve } from "node:path";
+import { readVariableFile } from "../../platform/process/variables.ts";
+import type { CommandRenames } from "../../state/commands/renames.ts";
 import { isServiceVariable } from "./environment.ts";
+import { bytesOf, type FileEntry } from "./file.ts";
 import {
   type ConfigurationFile,
   FileSettings,
   type Given,
   type Include,
   type Place,
+  settingText,
 } from "./from-file.ts";
 import { invalid, type Origin, parseList, parseSetting } from "./parse.ts";
 import {
@@ -46,7 +50,7 @@ type ValueOf<Row> = Row extends SwitchSetting
             : string
           : never;
 
-/** The contents of the configuration file that are not settings of `serve`. */
+/** The contents of the configuration file and the flags of Redis, other than `serve` settings. */
 export interface FromFile {
   /** Absolute path; "" without a file. */
   readonly path: string;
@@ -58,8 +62,9 @@ export interface FromFile {
   readonly origins: ReadonlyMap<string, Origin>;
   /** The `user` lines, as the text of an ACL file. */
   readonly users: string;
-  /** True if an included file has some of them. */
+  /** True if some of them are in an included file or in a flag. */
   readonly includesUsers: boolean;
+  readonly renames: CommandRenames;
   /** In place of `requirepass`: its SHA-256 in hexadecimal, or `storedPasswords`. */
   readonly passwordDigest: string | undefined;
   /** The `cluster-enabled yes` line. */
@@ -82,6 +87,8 @@ type Origins = ReadonlyMap<SettingName, Origin>;
 interface Sources {
   /** Values from the command line, by name. */
   readonly flags: Readonly<Record<string, string | readonly string[]>>;
+  /** See `takeRedisFlags`. */
+  readonly redisFlags?: readonly FileEntry[] | undefined;
   /** Secrets are deleted from it after they are read. */
   readonly environment: Record<string, string | undefined>;
   readonly file?: ConfigurationFile;
@@ -92,12 +99,14 @@ function fromEnvironment(environment: Sources["environment"]): Given {
   const given: Given = new Map();
   for (const name of settingNames) {
     const variable = environmentName(name);
+    const row: Setting = settingTable[name];
+    const secret = row.secret === true ? readVariableFile(environment, variable) : null;
+    if (secret !== null) given.set(name, { texts: [secret], origin: `${variable}_FILE` });
     const text = environment[variable];
     // An empty variable is an error, not "unset": otherwise an empty password would silently mean
     // no password.
     if (text === undefined || isServiceVariable(variable, text)) continue;
     given.set(name, { texts: [text], origin: variable });
-    const row: Setting = settingTable[name];
     if (row.secret === true) delete environment[variable];
   }
   return given;
@@ -106,11 +115,20 @@ function fromEnvironment(environment: Sources["environment"]): Given {
 function fromFlags(flags: Sources["flags"]): Given {
   const given: Given = new Map();
   for (const [name, value] of Object.entries(flags)) {
-    if (findSetting(name) === null) continue;
-    const texts = typeof value === "string" ? [value] : [...value];
+    const row = findSetting(name);
+    if (row === null) continue;
+    const texts = typeof value === "string" ? [settingText(name, row, bytesOf(value))] : [...value];
     given.set(name, { texts, origin: `--${name}` });
   }
   return given;
+}
+
+/**
+ * The settings that flags of Redis give under another name, such as `--tls-cert-file`. `--dir` is
+ * not one of them, because it only supplies a default for `data-dir`.
+ */
+function fromRedisFlags({ given }: FileSettings): Given {
+  return new Map([...given].filter(([, { origin }]) => /^--(?!dir$)/.test(origin)));
 }
 
 /** Removes what flags and variables override, and reports those lines as having no effect. */
@@ -142,6 +160,7 @@ function restOf(file: FileSettings, name: string, used: Origins, fsync: unknown)
     origins,
     users: file.users.map((line) => `${line}\n`).join(""),
     includesUsers: file.includesUsers,
+    renames: file.renames,
     passwordDigest: used.has("requirepass") ? undefined : file.password?.digest,
     clustered: file.clustered,
     withoutEffect,
@@ -150,9 +169,9 @@ function restOf(file: FileSettings, name: string, used: Origins, fsync: unknown)
 
 /** @throws CONFIG_INVALID for the first invalid value. */
 export function resolveSettings(sources: Sources): { settings: Settings; origins: Origins } {
-  const above = [fromFlags(sources.flags), fromEnvironment(sources.environment)];
-  const file = new FileSettings(sources.file, sources.include);
-  const layers = [...above, file.given];
+  const environment = fromEnvironment(sources.environment);
+  const file = new FileSettings(sources.file, sources.include, sources.redisFlags);
+  const layers = [fromFlags(sources.flags), fromRedisFlags(file), environment, file.given];
   const values: Record<string, SettingValue | undefined> = {};
   const origins = new Map<SettingName, Origin>();
   for (const name of settingNames) {

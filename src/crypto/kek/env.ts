@@ -2,10 +2,11 @@
  * Reads a KEK from `env:NAME`: 32 bytes in an environment variable, in hex or base64. The variable
  * is removed after it is read, even if it is invalid, so that it does not appear in child processes
  * or in environment dumps. The initial environment stays visible in /proc/PID/environ, which only
- * the same user can read.
+ * the same user can read. Alternatively, `NAME_FILE` specifies a file with the same text.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
+import { readVariableFile } from "../../platform/process/variables.ts";
 import { kekBytes } from "./local.ts";
 
 export type Environment = Record<string, string | undefined>;
@@ -16,10 +17,11 @@ const base64 = /^[A-Za-z0-9+/_-]{43}=?$/;
 
 /**
  * @returns 32 bytes, which the caller must zero.
- * @throws KEK_MISSING if the variable is unset or empty; KEK_SIZE if it is not 32 bytes.
+ * @throws KEK_MISSING if the variable is unset or empty; KEK_SIZE if it is not 32 bytes; the
+ *   errors of `readVariableFile`.
  */
 export function readKekVariable(name: string, environment: Environment): Buffer {
-  const text = environment[name];
+  const text = readVariableFile(environment, name) ?? environment[name];
   delete environment[name];
   if (text === undefined || text === "")
     throw new StrongroomError("KEK_MISSING", `the variable ${name} is not set`);

@@ -1,19 +1,66 @@
 /**
  * Reads environment variables. A secret is removed after it is read, so that no child process and
- * no dump of the environment contains it.
+ * no dump of the environment contains it. Each secret `NAME` can instead be in the file that
+ * `NAME_FILE` specifies, which is the convention for Docker and Kubernetes secrets.
  * @module
  */
+import { readFileSync, statSync } from "node:fs";
+import { StrongroomError } from "../../base/errors.ts";
 
 type Environment = Record<string, string | undefined>;
 
 /** Values that were removed from an environment; a second client may need the same variable. */
 const taken = new WeakMap<Environment, Map<string, string>>();
 
+const secretBytesMax = 64 * 1024;
+
+/** Errors omit the path, because the variable may hold the secret itself by mistake. */
+function readSecret(variable: string, path: string): string {
+  try {
+    const status = statSync(path);
+    // Opening a named pipe could block, and the file is read again at each reload.
+    if (status.isFile() && status.size <= secretBytesMax) return readFileSync(path, "utf8");
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    throw new StrongroomError("CONFIG_UNREADABLE", `the file in ${variable}: ${code}`);
+  }
+  throw new StrongroomError("CONFIG_INVALID", `${variable}: must be a regular file up to 64 KiB`);
+}
+
+/**
+ * Reads the file that `NAME_FILE` specifies. Its mode is not checked, because Docker mounts secrets
+ * with mode 0444.
+ * @returns its text without trailing line breaks; null if that variable is not set.
+ * @throws CONFIG_UNREADABLE; CONFIG_INVALID if the file is empty or `NAME` is set as well.
+ */
+export function readVariableFile(environment: Environment, name: string): string | null {
+  const variable = `${name}_FILE`;
+  const path = environment[variable];
+  if (path === undefined) return null;
+  if (environment[name] !== undefined)
+    throw new StrongroomError("CONFIG_INVALID", `${name} and ${variable} are both set; remove one`);
+  const text = readSecret(variable, path).replace(/[\r\n]+$/, "");
+  if (text === "") throw new StrongroomError("CONFIG_INVALID", `${variable}: the file is empty`);
+  return text;
+}
+
+/**
+ * Like `takeFromEnvironment`, but each of `names` may also be given as a file.
+ * @throws the errors of `readVariableFile`.
+ */
+export function takeVariable(environment: Environment, names: readonly string[]): string | null {
+  const [inFile] = names.flatMap((name) => readVariableFile(environment, name) ?? []);
+  return inFile ?? takeFromEnvironment(environment, names);
+}
+
 /**
  * Returns the first of `names` that is set, and removes it from the environment; null if none is
  * set.
  */
-export function takeVariable(environment: Environment, names: readonly string[]): string | null {
+export function takeFromEnvironment(
+  environment: Environment,
+  names: readonly string[],
+): string | null {
   const held = taken.get(environment) ?? new Map<string, string>();
   taken.set(environment, held);
   for (const name of names) {

@@ -15,6 +15,7 @@ import type { Reply } from "../../resp/reply.ts";
 import type { UserDirectory } from "../../state/acl/directory.ts";
 import type { Args } from "../../state/commands/args.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
+import type { CommandRenames } from "../../state/commands/renames.ts";
 import type { ScriptCounts } from "../../state/commands/scripting/stored-scripts.ts";
 import type { SubscribersByChannel } from "../../state/commands/scripting/subscribers.ts";
 import type { MemoryLimits } from "../../state/keyspace/memory-limits.ts";
@@ -270,6 +271,8 @@ export interface EngineObserver {
   /** The leader has moved messages into this queue, or deleted old ones. */
   queueChanged?(name: string): void;
   measured?(event: LatencyEvent, ms: number): void;
+  /** The names by which scripts call commands. At most one observer may define it. */
+  readonly renames?: CommandRenames;
   /** The classes for `keyEvent`, such as "g$h". */
   readonly keyEventClasses?: string;
   /** @param fields - The hash fields, if the classes include "f". */

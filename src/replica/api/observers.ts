@@ -6,6 +6,7 @@
  * @module
  */
 import type { Alarm } from "../../base/alarm.ts";
+import { CommandRenames } from "../../state/commands/renames.ts";
 import type { EngineObserver } from "./engine-api.ts";
 
 const reports = [
@@ -35,6 +36,8 @@ export class Observers {
   onChange: () => void = () => {};
   /** The functions that resume deferred writes, oldest first. See `CommandEngine.defersWrite`. */
   readonly deferred: (() => void)[] = [];
+  /** See `EngineObserver.renames`. */
+  renames = CommandRenames.none;
   private readonly holds = new Set<object>();
 
   constructor(alarm: Alarm = () => {}) {
@@ -69,6 +72,7 @@ export class Observers {
 
   private replace(all: readonly EngineObserver[]): void {
     this.all = all;
+    this.renames = all.find(({ renames }) => renames !== undefined)?.renames ?? CommandRenames.none;
     this.onChange();
   }
 

@@ -10,6 +10,7 @@ import type { Reply } from "../../resp/reply.ts";
 import type { Args } from "../../state/commands/args.ts";
 import type { CommandContext, CommandSpec, InnerCommands } from "../../state/commands/command.ts";
 import { runCommand } from "../../state/commands/dispatch.ts";
+import { CommandRenames } from "../../state/commands/renames.ts";
 import type { Keyspace } from "../../state/keyspace/api.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
 import type { ScriptRuntime } from "../../state/lua/runtime.ts";
@@ -28,6 +29,7 @@ export class DryRunCommands implements InnerCommands {
   readonly fuelMax = dryRunFuel;
   readonly find: InnerCommands["find"] = findCallable;
   readonly permissions: ScriptPermissions;
+  renames = CommandRenames.none;
   private readonly keyspace: Keyspace;
   private readonly loadKeys: LoadKeys;
 

@@ -44,6 +44,7 @@ import {
 import { payForArguments } from "../../state/commands/dispatch.ts";
 import { transactionRefused } from "../../state/commands/errors.ts";
 import { stringBytesMax } from "../../state/commands/limits.ts";
+import type { CommandRenames } from "../../state/commands/renames.ts";
 import { swapdb } from "../../state/commands/server/swapdb.ts";
 import type { Database } from "../../state/keyspace/api.ts";
 import { Budget, budgetMax, OverBudget, price } from "../../state/keyspace/budget.ts";
@@ -197,6 +198,11 @@ export class WritePreloader implements KeyPreload {
   /** The user whose permissions apply to the scripts of the next writes. */
   set user(name: string | null) {
     this.scripts.permissions.begin(name, null);
+  }
+
+  /** The names by which those scripts call commands. */
+  set renames(renames: CommandRenames) {
+    this.scripts.renames = renames;
   }
 
   /**

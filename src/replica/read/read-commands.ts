@@ -7,6 +7,7 @@ import type { Reply } from "../../resp/reply.ts";
 import type { Args } from "../../state/commands/args.ts";
 import type { CommandContext, CommandSpec, InnerCommands } from "../../state/commands/command.ts";
 import { runCommand } from "../../state/commands/dispatch.ts";
+import { CommandRenames } from "../../state/commands/renames.ts";
 import { noSubscribers } from "../../state/commands/scripting/subscribers.ts";
 import type { ScriptRuntime } from "../../state/lua/runtime.ts";
 import { findCallable } from "../../state/machine/callable.ts";
@@ -19,6 +20,7 @@ export class ReadCommands implements InnerCommands {
   readonly permissions: ScriptPermissions;
   isInside = false;
   subscribers = noSubscribers;
+  renames = CommandRenames.none;
   /** Notified of each command that a script calls, and of the error with which a script fails. */
   called: (spec: CommandSpec, error: string | null, db: number, args: Args) => void = () => {};
   failed: (error: string) => void = () => {};

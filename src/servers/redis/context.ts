@@ -12,6 +12,7 @@ import type { UserDirectory } from "../../state/acl/directory.ts";
 import type { User } from "../../state/acl/user.ts";
 import type { Args } from "../../state/commands/args.ts";
 import type { CommandDocs, CommandSpec, KeyRange, KeySpec } from "../../state/commands/command.ts";
+import type { CommandRenames } from "../../state/commands/renames.ts";
 import type { SubscribersByChannel } from "../../state/commands/scripting/subscribers.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
 import type { AclFile } from "./acl-file.ts";
@@ -227,11 +228,14 @@ export interface TableEntry {
 }
 
 export interface CommandTable {
-  /** The command with this name in any case; null if there is none. */
+  /** The command that clients call by this name, in any case; null if there is none. */
   find(buffer: Buffer, start: number, end: number): TableEntry | null;
+  /** Finds a command by its original name, such as "client|list", even if it is disabled. */
   byName(name: string): TableEntry | null;
+  readonly renames: CommandRenames;
+  /** The commands that clients can call. */
   readonly entries: readonly TableEntry[];
-  /** The entries, each followed by its subcommands. */
+  /** All commands, including the disabled ones, each followed by its subcommands. */
   readonly all: readonly TableEntry[];
 }
 

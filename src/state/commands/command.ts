@@ -10,6 +10,7 @@ import type { Reply } from "../../resp/reply.ts";
 import type { Database, Keyspace } from "../keyspace/api.ts";
 import type { ScriptRuntime } from "../lua/runtime.ts";
 import type { Args } from "./args.ts";
+import type { CommandRenames } from "./renames.ts";
 import type { SubscribersByChannel } from "./scripting/subscribers.ts";
 
 export type CommandFlag =
@@ -133,6 +134,8 @@ export interface InnerCommands {
   readonly isOutOfMemory?: boolean;
   /** The subscribers at the time the leader proposed the script. Omitted if there were none. */
   readonly subscribers?: SubscribersByChannel;
+  /** The names by which the script calls commands. */
+  readonly renames: CommandRenames;
   /** True while `run` is executing a command. */
   readonly isInside?: boolean;
   /** Writes are refused. */

@@ -8,6 +8,7 @@ import type { Args } from "../commands/args.ts";
 import type { CommandContext, CommandSpec, InnerCommands } from "../commands/command.ts";
 import { runCommand } from "../commands/dispatch.ts";
 import { noReplicas } from "../commands/errors.ts";
+import { CommandRenames } from "../commands/renames.ts";
 import type { ScriptLimits } from "../commands/scripting/limits.ts";
 import { noSubscribers } from "../commands/scripting/subscribers.ts";
 import type { ScriptRuntime } from "../lua/runtime.ts";
@@ -27,6 +28,7 @@ export class EntryCommands implements InnerCommands {
   readonly permissions: ScriptPermissions;
   isOutOfMemory = false;
   subscribers = noSubscribers;
+  renames = CommandRenames.none;
   isInside = false;
   /** The command that runs the script. */
   private outer: CommandSpec | null = null;
@@ -49,6 +51,7 @@ export class EntryCommands implements InnerCommands {
     const { user, lacksReplicas, isOutOfMemory } = limits;
     this.outer = outer;
     this.subscribers = limits.subscribers ?? noSubscribers;
+    this.renames = limits.renames ?? CommandRenames.none;
     this.isOutOfMemory = isOutOfMemory === true;
     this.refusesWrites = lacksReplicas === true;
     this.sink = sink;

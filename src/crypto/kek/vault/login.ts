@@ -6,7 +6,7 @@
  * @module
  */
 import { StrongroomError } from "../../../base/errors.ts";
-import { readVariable, takeVariable } from "../../../platform/process/variables.ts";
+import { readVariable, takeFromEnvironment } from "../../../platform/process/variables.ts";
 import type { KekDeps } from "../deps.ts";
 import type { Attempt } from "../retry.ts";
 import { readSecretText } from "../secrets.ts";
@@ -60,7 +60,7 @@ export class VaultLogin {
   }
 
   #secret(name: string): string | null {
-    return takeVariable(this.#deps.environment, variableNames(this.#spec.provider, name));
+    return takeFromEnvironment(this.#deps.environment, variableNames(this.#spec.provider, name));
   }
 
   #variable(name: string): string | null {

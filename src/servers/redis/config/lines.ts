@@ -22,9 +22,6 @@ const noReplica =
 
 /** Lines that are not parameters. */
 const refused: Readonly<Record<string, string>> = {
-  "rename-command":
-    "the command would stay available under its own name. Forbid it with an ACL rule, such as " +
-    "the line `user default on >PASSWORD ~* &* +@all -flushall`",
   loadmodule: "modules cannot be loaded. Remove the line if no client uses the module's commands",
   sentinel: "no Sentinel process is needed, because the nodes of a cluster elect their leader",
 };

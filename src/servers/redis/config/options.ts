@@ -3,6 +3,7 @@
  * @module
  */
 
+import type { CommandRenames } from "../../../state/commands/renames.ts";
 import type { AclFile } from "../acl-file.ts";
 
 export const tlsNames = ["tls-cert-file", "tls-key-file", "tls-ca-cert-file"] as const;
@@ -40,6 +41,7 @@ export interface ServerOptions extends Partial<TlsPaths> {
   /** In place of `requirepass`: its SHA-256 in hexadecimal, or `storedPasswords`. */
   readonly passwordDigest?: string;
   readonly aclFile?: AclFile;
+  readonly renames?: CommandRenames;
   readonly configFile?: ConfigFile;
   /** The settings of `serve`. CONFIG SET explains those that are not parameters. */
   readonly startNames?: readonly string[];

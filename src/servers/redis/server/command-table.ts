@@ -6,6 +6,7 @@
 import { assert } from "../../../base/assert.ts";
 import { CommandAccess } from "../../../state/acl/access.ts";
 import { type CommandSpec, isWrite } from "../../../state/commands/command.ts";
+import { CommandRenames, newNameBytesMax } from "../../../state/commands/renames.ts";
 import type { CommandTable, ServerCommand, TableEntry } from "../context.ts";
 
 const bucketCount = 2048;
@@ -69,23 +70,27 @@ function serverEntry(command: ServerCommand, container = ""): TableEntry {
 class Table implements CommandTable {
   readonly entries: readonly TableEntry[];
   readonly all: readonly TableEntry[];
+  readonly renames: CommandRenames;
   private readonly buckets: { name: Uint8Array; entry: TableEntry }[][] = [];
   private readonly names = new Map<string, TableEntry>();
 
-  constructor(entries: readonly TableEntry[]) {
-    this.entries = entries;
+  constructor(entries: readonly TableEntry[], renames: CommandRenames) {
+    this.renames = renames;
+    this.entries = entries.filter(({ name }) => renames.nameOf(name) !== "");
     this.all = entries.flatMap((entry) => [entry, ...(entry.subcommands?.values() ?? [])]);
     for (let i = 0; i < bucketCount; i++) this.buckets.push([]);
     for (const entry of entries) {
       assert(!this.names.has(entry.name), "two commands have the same name");
       this.names.set(entry.name, entry);
-      const name = Buffer.from(entry.name);
+    }
+    for (const entry of this.entries) {
+      const name = Buffer.from(renames.nameOf(entry.name), "latin1");
       this.buckets[hash(name, 0, name.length)].push({ name, entry });
     }
   }
 
   find(buffer: Buffer, start: number, end: number): TableEntry | null {
-    if (end - start > 32) return null;
+    if (end - start > newNameBytesMax) return null;
     const bucket = this.buckets[hash(buffer, start, end)];
     for (let i = 0; i < bucket.length; i++)
       if (same(bucket[i].name, buffer, start, end)) return bucket[i].entry;
@@ -102,6 +107,8 @@ class Table implements CommandTable {
 export function makeTable(
   data: readonly CommandSpec[],
   server: readonly ServerCommand[],
+  renames = CommandRenames.none,
 ): CommandTable {
-  return new Table([...data.map(dataEntry), ...server.map((command) => serverEntry(command))]);
+  const entries = [...data.map(dataEntry), ...server.map((command) => serverEntry(command))];
+  return new Table(entries, renames);
 }

@@ -31,7 +31,9 @@ export function serverObserver(server: ObservingServer): EngineObserver {
     server.isDivided = table !== null;
     if (table !== null) endMovedSubscriptions(server, table);
   };
+  const { renames } = server.table;
   return {
+    ...(renames.isEmpty ? {} : { renames }),
     ready: () => server.engineReady(),
     entryFailed: () => server.discardOutput(),
     hold: (commands) => (commands === "all" ? holdClients(server) : server.pause.hold(commands)),

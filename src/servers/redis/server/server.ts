@@ -166,7 +166,7 @@ export class RedisServer implements ConnectionServer {
     this.limits.totalBytesMax = temporaryMax;
     this.aclFile = options.settings.aclFile ?? null;
     this.pause = new ClientPause(options.host, () => this.setActiveExpiry(this.expires));
-    this.table = makeTable(options.commands, serverCommands);
+    this.table = makeTable(options.commands, serverCommands, options.settings.renames);
     this.tracking = new ClientTracking(this);
     this.users = options.engine.users;
     this.runId = options.host.random.bytes(20).toString("hex");

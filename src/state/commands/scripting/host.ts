@@ -12,6 +12,7 @@ import { Args } from "../args.ts";
 import { type CommandSpec, type InnerCommands, isWrite } from "../command.ts";
 import { hasArity } from "../dispatch.ts";
 import { arityFits, outOfMemory } from "../errors.ts";
+import { type CommandRenames, lowerName, newNameBytesMax } from "../renames.ts";
 import {
   dependsOnServer,
   type ScriptSession,
@@ -33,11 +34,9 @@ const errorUnits = 2000;
 const commandFactor = 2;
 /** More than a script is allowed to overdraw, so that it stops immediately. */
 const stoppingUnits = 10_000;
-const nameBytesMax = 32;
 /** Caches names that were used before, because creating a string is slower than comparing one. */
 const recentNames: string[] = Array<string>(256).fill("");
 const placesMask = 255;
-const lower = (letters: string): string => letters.toLowerCase();
 
 const unknown = "ERR Unknown Redis command called from script";
 const wrongCount = "ERR Wrong number of args calling Redis command from script";
@@ -112,7 +111,7 @@ export class ScriptCommands implements ScriptHost, ScriptSession {
 
   private perform(args: Args, reply: ReplyTape): void {
     const { inner } = this;
-    const name = takeName(args);
+    const name = takeName(args, inner.renames);
     const session = sessionCommands.get(name);
     if (session !== undefined) {
       const refusal = this.sessionRefusal(name, session, args);
@@ -162,7 +161,7 @@ export class ScriptCommands implements ScriptHost, ScriptSession {
 
   mayCall(given: CallArguments): boolean | string {
     const args = this.begin(given);
-    const name = takeName(args);
+    const name = takeName(args, this.inner.renames);
     const session = sessionCommands.get(name);
     const spec = session === undefined ? this.inner.find(name, args) : null;
     if (spec === undefined) return "ERR Invalid command passed to redis.acl_check_cmd()";
@@ -178,20 +177,23 @@ function bytesOf(args: Args): number {
   return bytes;
 }
 
-/** Removes the name from the arguments. Returns it in lower case, or "" if it is too long. */
-function takeName(args: Args): string {
+/**
+ * Removes the name from the arguments.
+ * @returns the command's original name in lower case, or "" if no command can have the given name.
+ */
+function takeName(args: Args, renames: CommandRenames): string {
   const { buffer } = args;
   const start = args.start(0);
   const end = args.end(0);
   let place = 0;
-  for (let at = start; at < end && at < start + nameBytesMax; at++)
+  for (let at = start; at < end && at < start + newNameBytesMax; at++)
     place = (place * 31 + (buffer[at] | 0x20)) & placesMask;
   let name = recentNames[place];
   if (!args.is(0, name)) {
-    name = end - start > nameBytesMax ? "" : args.text(0).replace(/[A-Z]+/g, lower);
+    name = end - start > newNameBytesMax ? "" : lowerName(args.text(0));
     recentNames[place] = name;
   }
   args.first++;
   args.count--;
-  return name;
+  return renames.isEmpty ? name : renames.originalOf(name);
 }

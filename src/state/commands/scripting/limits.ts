@@ -1,6 +1,7 @@
 /**
  * The last argument of a log entry that runs scripts:
- * `engine version u32 | index records u32 | flags u8 | subscribers, with flag 8 | user`.
+ * `engine version u32 | index records u32 | flags u8 | subscribers, with flag 8 |
+ * renames, with flag 16 | user`.
  * The size of the index comes from the node that proposed the entry, so DBSIZE and KEYS cost the
  * same on every replica. The commands of the script need the permissions that the user has when the
  * entry is applied.
@@ -11,6 +12,7 @@ import { StrongroomError } from "../../../base/errors.ts";
 import { engineVersion } from "../../lua/module.ts";
 import type { Args } from "../args.ts";
 import type { CommandSpec } from "../command.ts";
+import { CommandRenames } from "../renames.ts";
 import {
   noSubscribers,
   readSubscribers,
@@ -20,7 +22,13 @@ import {
 
 /** Bytes before the name of the user. */
 const fixedBytes = 9;
-const flag = { isRestricted: 1, lacksReplicas: 2, isOutOfMemory: 4, hasSubscribers: 8 } as const;
+const flag = {
+  isRestricted: 1,
+  lacksReplicas: 2,
+  isOutOfMemory: 4,
+  hasSubscribers: 8,
+  hasRenames: 16,
+} as const;
 
 export interface ScriptLimits {
   /** Records in the index of the proposing node. */
@@ -32,21 +40,25 @@ export interface ScriptLimits {
   /** The data exceeds `maxmemory`, and nothing can be evicted. */
   readonly isOutOfMemory?: boolean;
   readonly subscribers?: SubscribersByChannel | undefined;
+  /** The `rename-command` settings of the proposing node. */
+  readonly renames?: CommandRenames;
 }
 
 /** The arguments of a command, as stored in the log. */
 export function loggedArgs({ runsScripts }: CommandSpec, args: Args, limits: ScriptLimits): Args {
   if (!runsScripts) return args;
-  const { indexRecords, user, subscribers = noSubscribers } = limits;
+  const { indexRecords, user, subscribers = noSubscribers, renames = CommandRenames.none } = limits;
   const writer = new ByteWriter(fixedBytes + (user ?? "").length);
   writer.u32(engineVersion).u32(Math.min(indexRecords, 0xffff_ffff));
   writer.u8(
     (user === null ? 0 : flag.isRestricted) |
       (limits.lacksReplicas ? flag.lacksReplicas : 0) |
       (limits.isOutOfMemory ? flag.isOutOfMemory : 0) |
-      (subscribers.size > 0 ? flag.hasSubscribers : 0),
+      (subscribers.size > 0 ? flag.hasSubscribers : 0) |
+      (renames.isEmpty ? 0 : flag.hasRenames),
   );
   if (subscribers.size > 0) writeSubscribers(writer, subscribers);
+  if (!renames.isEmpty) writer.u16(renames.text.length).bytes(Buffer.from(renames.text, "latin1"));
   if (user !== null) writer.bytes(Buffer.from(user, "latin1"));
   return args.followedBy(writer.view());
 }
@@ -68,13 +80,15 @@ export function takeLimits(args: Args): ScriptLimits {
   const flags = buffer[at + 8];
   const isRestricted = (flags & flag.isRestricted) !== 0;
   let subscribers = noSubscribers;
+  let renames = CommandRenames.none;
   let userAt = at + fixedBytes;
-  if ((flags & flag.hasSubscribers) !== 0) {
+  if ((flags & (flag.hasSubscribers | flag.hasRenames)) !== 0) {
     const rest = new ByteReader(buffer.subarray(userAt, end));
-    subscribers = readSubscribers(rest);
+    if ((flags & flag.hasSubscribers) !== 0) subscribers = readSubscribers(rest);
+    if ((flags & flag.hasRenames) !== 0) renames = readRenames(rest);
     userAt = end - rest.left;
   }
-  if (flags >= 2 * flag.hasSubscribers || (!isRestricted && userAt < end))
+  if (flags >= 2 * flag.hasRenames || (!isRestricted && userAt < end))
     throw new StrongroomError("FORMAT_RANGE", "the user of a script");
   args.count = last;
   return {
@@ -83,5 +97,12 @@ export function takeLimits(args: Args): ScriptLimits {
     lacksReplicas: (flags & flag.lacksReplicas) !== 0,
     isOutOfMemory: (flags & flag.isOutOfMemory) !== 0,
     subscribers,
+    renames,
   };
+}
+
+function readRenames(reader: ByteReader): CommandRenames {
+  const renames = CommandRenames.parse(reader.bytes(reader.u16()).toString("latin1"));
+  if (renames === null) throw new StrongroomError("FORMAT_RANGE", "the renames of a script");
+  return renames;
 }

@@ -6,6 +6,7 @@ import { idsIn } from "../../../../state/acl/catalog.ts";
 import type { CommandDocs } from "../../../../state/commands/command.ts";
 import { syntaxError } from "../../../../state/commands/errors.ts";
 import { globMatches } from "../../../../state/commands/glob.ts";
+import { lowerName } from "../../../../state/commands/renames.ts";
 import { CommandError } from "../../../../state/keyspace/errors.ts";
 import type { Call, ServerCommand, TableEntry } from "../../context.ts";
 import { always, container, command as define } from "../define.ts";
@@ -28,7 +29,11 @@ function named({ server, args }: Call): (TableEntry | null)[] {
   if (args.count > namesMax)
     throw new CommandError(`ERR too many names; ask for at most ${namesMax} commands at once`);
   const found: (TableEntry | null)[] = [];
-  for (let i = 0; i < args.count; i++) found.push(server.table.byName(args.text(i)));
+  const { table } = server;
+  for (let i = 0; i < args.count; i++) {
+    const [name, ...subcommand] = lowerName(args.text(i)).split("|");
+    found.push(table.byName([table.renames.originalOf(name), ...subcommand].join("|")));
+  }
   return found;
 }
 
@@ -42,8 +47,8 @@ function writeInfos({ reply }: Call, entries: readonly (TableEntry | null)[]): v
 
 function filtered(call: Call): TableEntry[] {
   const { server, args } = call;
-  const { all } = server.table;
-  if (args.count === 0) return [...all];
+  const all = server.table.entries.flatMap((one) => [one, ...(one.subcommands?.values() ?? [])]);
+  if (args.count === 0) return all;
   if (args.count !== 3 || !args.is(0, "filterby")) throw syntaxError();
   if (args.is(1, "pattern")) {
     const lower = Buffer.from(args.text(2).toLowerCase(), "latin1");
