@@ -32,6 +32,7 @@ const onlyInLongRun = [
   "test/keys/{mutators,migration,rewrite,kms-cloud}.test.ts",
   "test/faults/faults.test.ts",
   "test/console/data-cluster.test.ts",
+  "test/clients/sentinel.test.ts",
 ];
 
 const timeoutMs = sized(300_000, 3_600_000);

@@ -11,6 +11,8 @@ sh scripts/install.sh --tools &
 dependencies=$!
 sh scripts/apt.sh redis-server redis-tools curl softhsm2 opensc openssl iproute2 \
   python3 python3-venv python3-cryptography python3-zstandard
+[ -z "${STRONGROOM_TEST_LONG:-}" ] ||
+  sh scripts/apt.sh php-cli php-predis libredis-perl python3-redis
 sh scripts/promtool.sh
 sh scripts/conda.sh redis-server=8.8.0 valkey-server=9.1.0
 # Only the process tests need these. They are built while the other steps run.

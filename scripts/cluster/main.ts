@@ -21,7 +21,7 @@ function optionsOrExit(): ClusterOptions {
   } catch (error) {
     console.error(`strongroom: ${(error as Error).message}`);
     console.error("usage: npm run cluster -- --data-dir DIR --port P [--nodes 3] [--groups 1]");
-    console.error("       [--sqs-port P]");
+    console.error("       [--sqs-port P] [--sentinel-port P]");
     return process.exit(2);
   }
 }
@@ -81,9 +81,10 @@ for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"] as const)
   });
 await supervisor.endOrphans();
 const ports = await choosePorts(options);
-const { nodes, sqs, ...own } = ports;
+const { nodes, sqs, sentinel, ...own } = ports;
+const clientPorts = { "--port": nodes, "--sqs-port": sqs, "--sentinel-port": sentinel };
 const taken = new Set(Object.values(own).flat());
-for (const [flag, wanted] of Object.entries({ "--port": nodes, "--sqs-port": sqs }))
+for (const [flag, wanted] of Object.entries(clientPorts))
   for (const port of wanted) {
     if (taken.has(port) || !(await becomesFree(port))) {
       console.error(`strongroom: port ${port} is in use; choose others with ${flag}`);

@@ -49,6 +49,7 @@ export function nodeServices(options: ClusterOptions, ports: Ports): NodeService
       "peer-port": ports.peers[at],
       "admin-port": ports.admin[at],
       "sqs-port": ports.sqs[at] ?? 0,
+      "sentinel-port": ports.sentinel[at] ?? 0,
     };
     const args = Object.entries(flags).flatMap(([flag, value]) => [`--${flag}`, String(value)]);
     const program = ["sh", join(root, "scripts/strongroom.sh")];

@@ -10,6 +10,8 @@ export interface ClusterOptions {
   readonly port: number;
   /** The SQS port of the first node; the others follow it. 0: none. */
   readonly sqsPort: number;
+  /** The same for the sentinel ports. */
+  readonly sentinelPort: number;
   /** Number of groups, and of nodes in each of them. */
   readonly groups: number;
   readonly nodes: number;
@@ -33,6 +35,7 @@ export function clusterOptions(argv: readonly string[]): ClusterOptions {
       "data-dir": { ...text, default: "cluster" },
       port: { ...text, default: "7000" },
       "sqs-port": { ...text, default: "0" },
+      "sentinel-port": { ...text, default: "0" },
       nodes: { ...text, default: "3" },
       groups: { ...text, default: "1" },
       backup: text,
@@ -50,6 +53,7 @@ export function clusterOptions(argv: readonly string[]): ClusterOptions {
     dataDir: resolve(values["data-dir"]),
     port: integer("port", values.port, 1, 65_000),
     sqsPort: integer("sqs-port", values["sqs-port"], 0, 65_000),
+    sentinelPort: integer("sentinel-port", values["sentinel-port"], 0, 65_000),
     groups: integer("groups", values.groups, 1, 100),
     nodes: integer("nodes", values.nodes, 1, 16),
   };

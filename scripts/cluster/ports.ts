@@ -17,6 +17,8 @@ export interface Ports {
   readonly nodes: readonly number[];
   /** For SQS clients, in the same order. Empty if SQS is off. */
   readonly sqs: readonly number[];
+  /** The same for Sentinel clients. */
+  readonly sentinel: readonly number[];
   /** For the other nodes, and for the command line. */
   readonly peers: readonly number[];
   readonly admin: readonly number[];
@@ -35,16 +37,17 @@ export function isFree(port: number): Promise<boolean> {
 
 /** Uses the saved ports, or finds free ports above the nodes' ports. */
 export async function choosePorts(options: ClusterOptions): Promise<Ports> {
-  const { dataDir, port, sqsPort } = options;
+  const { dataDir, port, sqsPort, sentinelPort } = options;
   const nodes = options.nodes * options.groups;
   const path = join(dataDir, "ports.json");
   const first = Array.from({ length: nodes }, (_, n) => port + n);
   const sqs = sqsPort === 0 ? [] : first.map((_, n) => sqsPort + n);
+  const sentinel = sentinelPort === 0 ? [] : first.map((_, n) => sentinelPort + n);
   const saved = readSaved(path);
   let next = port + Math.max(nodes, clientPorts);
   const take = async (kept: readonly number[], count: number): Promise<number[]> => {
     const ports = kept.slice(0, count);
-    const used = new Set([...sqs, ...Object.values(saved).flat()]);
+    const used = new Set([...sqs, ...sentinel, ...Object.values(saved).flat()]);
     for (; ports.length < count; next++)
       if (!used.has(next) && (await isFree(next))) ports.push(next);
     return ports;
@@ -52,6 +55,7 @@ export async function choosePorts(options: ClusterOptions): Promise<Ports> {
   const ports: Ports = {
     nodes: first,
     sqs,
+    sentinel,
     etcd: await take(saved.etcd, etcdMembers),
     etcdPeers: await take(saved.etcdPeers, etcdMembers),
     peers: await take(saved.peers, nodes),
@@ -61,7 +65,7 @@ export async function choosePorts(options: ClusterOptions): Promise<Ports> {
   return ports;
 }
 
-function readSaved(path: string): Omit<Ports, "nodes" | "sqs"> {
+function readSaved(path: string): Omit<Ports, "nodes" | "sqs" | "sentinel"> {
   try {
     const { etcd, etcdPeers, peers, admin } = JSON.parse(readFileSync(path, "utf8")) as Ports;
     return { etcd, etcdPeers, peers, admin };

@@ -68,7 +68,7 @@ export function closeLogs(settings: Settings, group: number | null): Promise<Clo
 
 /** @throws CONFIG_INVALID, LOG_UNREACHABLE, LOG_ACCESS_DENIED. */
 export async function clusterOf(settings: Settings): Promise<Cluster> {
-  const { peerHost, peerAddress, clientAddress, tlsPort } = clusterAddresses(settings);
+  const { peerHost, ...addresses } = clusterAddresses(settings);
   const network = new PeerConnections({ host: peerHost, port: settings["peer-port"] });
   const peers = new Peers({ clock: systemClock, scheduler: systemScheduler }, network);
   const { group, groups: count } = settings;
@@ -89,5 +89,5 @@ export async function clusterOf(settings: Settings): Promise<Cluster> {
     durable: (member) => peers.atNode(member, durableCall),
     busySigner: new ThreadBusySigner(servers, settings["failure-timeout"]),
   });
-  return { root, groups, peers, network, peerAddress, clientAddress, tlsPort };
+  return { root, groups, peers, network, ...addresses };
 }

@@ -18,12 +18,14 @@ import { descriptorsMax } from "../platform/disk/descriptors.ts";
 import { NodeDisk } from "../platform/disk/disk.ts";
 import type { ClusterView } from "../replica/api/peer-api.ts";
 import { openAclFile } from "../servers/net/acl-file.ts";
-import { serveRedis } from "../servers/net/listen.ts";
+import { type ListenOptions, serveRedis } from "../servers/net/listen.ts";
+import { serveSentinel } from "../servers/net/sentinel-listener.ts";
 import type { TlsFiles } from "../servers/net/tls-listener.ts";
 import { ClusterConnections } from "../servers/peers/cluster.ts";
 import type { PeerConnections } from "../servers/peers/network.ts";
 import type { ServerOptions, TlsPaths } from "../servers/redis/config/options.ts";
 import { commandMetrics } from "../servers/redis/server/command-metrics.ts";
+import type { RedisServer } from "../servers/redis/server/server.ts";
 import { commands } from "../state/commands/table.ts";
 import { loadUsers } from "./acl-file.ts";
 import { setParameters, shareSettings } from "./parameters.ts";
@@ -69,10 +71,9 @@ function redisSettings(settings: Settings): Omit<ServerOptions, "port" | "bind" 
  */
 function clientsMax(settings: Settings, logger: Logger): number {
   const descriptors = descriptorsMax();
-  // The SQS ports accept as many connections as the Redis ports.
-  const clients = Math.floor(
-    shareDescriptors(descriptors).clients / (hasSqsPort(settings) ? 2 : 1),
-  );
+  // The SQS ports and the sentinel port each accept as many connections as the Redis ports.
+  const shares = 1 + Number(hasSqsPort(settings)) + Number(settings["sentinel-port"] > 0);
+  const clients = Math.floor(shareDescriptors(descriptors).clients / shares);
   if (clients < 1) {
     const detail = `the limit is ${descriptors}, at least ${descriptorsLeast} are needed`;
     throw new StrongroomError("SERVER_DESCRIPTORS_FEW", detail);
@@ -83,6 +84,35 @@ function clientsMax(settings: Settings, logger: Logger): number {
       "maxclients was lowered because the open file limit is too low (ulimit -n, LimitNOFILE)",
     );
   return clients;
+}
+
+type Common = Pick<ListenOptions, "bind" | "report" | "disconnected" | "audit" | "auditLogins">;
+
+/** @returns null if there is no sentinel port. @throws SERVER_LISTEN_FAILED, SERVER_TLS_INVALID. */
+async function openSentinel(settings: Settings, dataServer: RedisServer, common: Common) {
+  const { "sentinel-port": port, "sentinel-password": requirepass } = settings;
+  if (port === 0) return null;
+  return serveSentinel(dataServer, {
+    ...common,
+    ...(settings["sentinel-tls"] ? { tlsPort: port, ...tlsFiles(settings) } : { port }),
+    settings: {
+      maxclients: Number(dataServer.settings.get("maxclients")),
+      timeout: settings.timeout,
+      "tcp-keepalive": settings["tcp-keepalive"],
+      "tls-auth-clients": settings["tls-auth-clients"],
+      ...(requirepass === undefined ? {} : { requirepass }),
+    },
+  });
+}
+
+function commonOptions(settings: Settings, logger: Logger, audit: Audit): Common {
+  return {
+    bind: settings.bind,
+    report: (error) => logger.error(loggableFields(error), "a command failed because of a bug"),
+    disconnected: (client, reason) => logger.warn({ client }, `closed a connection: ${reason}`),
+    audit,
+    auditLogins: settings["audit-logins"],
+  };
 }
 
 /**
@@ -104,32 +134,31 @@ export async function listen(
   const cluster =
     peers === null || node.cluster === null ? null : new ClusterConnections(peers, node.cluster);
   const clients = clientsMax(settings, logger);
-  const report = (error: unknown): void =>
-    logger.error(loggableFields(error), "a command failed because of a bug");
+  const common = commonOptions(settings, logger, audit);
   const listening = await serveRedis({
+    ...common,
     engine: node.engine,
     cluster,
     commands,
     configure: (redis) => setParameters(redis, settings, logger),
-    bind: settings.bind,
     settings: { ...options, clientsMax: clients },
-    report,
-    disconnected: (client, reason) => logger.warn({ client }, `closed a connection: ${reason}`),
-    audit,
-    auditLogins: settings["audit-logins"],
     ...(settings.port === 0 ? {} : { port: settings.port }),
     ...(settings.unixsocket === undefined ? {} : { unixSocket: settings.unixsocket }),
     ...(settings["tls-port"] === 0 ? {} : { tlsPort: settings["tls-port"], ...tlsFiles(settings) }),
   });
+  const sentinel = await openSentinel(settings, listening.redis, common).catch(async (error) => {
+    await listening.close();
+    throw error;
+  });
   const { service, listener } = await openSqs(settings, {
     node,
     audit,
-    report,
+    report: common.report,
     tls: tlsFiles(settings),
     connectionsMax: Math.min(clients, settings.maxclients),
     isProtected: () => listening.redis.settings.get("protected-mode") === "yes",
   }).catch(async (error) => {
-    await listening.close();
+    await Promise.all([listening.close(), sentinel?.close()]);
     throw error;
   });
   if (cluster !== null) {
@@ -150,8 +179,10 @@ export async function listen(
       // Client certificate verification can be turned on or off only by a restart.
       const { tlsCa } = tlsFiles(settings);
       const sqs = listener?.prepareTls({ ...(tlsCa && { tlsCa }), ...tlsFiles(next) });
+      const ofSentinel = settings["sentinel-tls"] ? sentinel?.prepareTls(pems(next)) : null;
       return () => {
         redis?.();
+        ofSentinel?.();
         sqs?.();
       };
     },
@@ -160,7 +191,7 @@ export async function listen(
       // connected.
       await node.cluster?.stepAside().catch(() => {});
       cluster?.close();
-      await Promise.all([listening.close(), listener?.close()]);
+      await Promise.all([listening.close(), sentinel?.close(), listener?.close()]);
       service.close();
     },
   };

@@ -5,6 +5,7 @@
  */
 import { StrongroomError } from "../base/errors.ts";
 import { type Logger, loggableFields } from "../cli/serve/logger.ts";
+import { clusterAddresses } from "../cli/settings/cluster.ts";
 import type { Settings } from "../cli/settings/resolve.ts";
 import type { StrongroomNode } from "../node/open.ts";
 import { applyGroupSettings } from "../servers/redis/config/group.ts";
@@ -55,6 +56,7 @@ export function setParameters(server: ServerContext, settings: Settings, logger:
     if (refusal !== null) throw new StrongroomError("CONFIG_INVALID", `${name}: ${refusal}`);
   }
   server.masterNames.configured = settings["sentinel-name"];
+  if (settings.announce !== undefined) server.masterNames.announced = clusterAddresses(settings);
   server.settings.rewriter.begin();
   const before = new Map([...own.keys()].map((name) => [name, server.settings.get(name)]));
   applyGroupSettings(server);
@@ -90,8 +92,8 @@ function warnOfRefusedWrites(server: ServerContext, logger: Logger): void {
   else if (maxmemory > 0 && maxmemory < maxmemoryUsefulMin)
     logger.warn(
       { maxmemory },
-      "maxmemory is less than 1 MiB, so this node will soon refuse all writes or evict every key. " +
-        "A number without a unit means bytes; write 512mb, for example",
+      "maxmemory is less than 1 MiB, so this node will soon refuse all writes or evict every " +
+        "key. A number without a unit means bytes; write 512mb, for example",
     );
 }
 

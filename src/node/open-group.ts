@@ -132,8 +132,8 @@ export async function joinLog({
   trust,
 }: NodeContext): Promise<ClusterLog | null> {
   if (cluster === null || trust === null) return null;
-  const { peerAddress, clientAddress, tlsPort } = cluster;
-  const self = { nodeId: identity.id, peerAddress, clientAddress, tlsPort };
+  const { peerAddress, clientAddress, tlsPort, sentinelPort } = cluster;
+  const self = { nodeId: identity.id, peerAddress, clientAddress, tlsPort, sentinelPort };
   return cluster.root.openLog(self, trust.livenessKeys);
 }
 

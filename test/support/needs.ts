@@ -52,6 +52,10 @@ const needs: Readonly<Record<string, readonly [text: string, check: string]>> = 
     'test "$STRONGROOM_NATIVE" != off && for name in asan ubsan; do ' +
       'test -f "$(cc -print-file-name=lib$name.so)" || exit 1; done',
   ],
+  sentinelClients: [
+    "the Debian packages php-cli, php-predis, libredis-perl and python3-redis",
+    `php -r 'require "Predis/Autoloader.php";' && perl -MRedis -e 1 && ${python} -c 'import redis'`,
+  ],
   softhsm: ["softhsm2 and opensc", "command -v softhsm2-util && command -v pkcs11-tool"],
   valkey: ["Valkey 9.1 (micromamba, scripts/conda.sh)", "test -f .conda/valkey-server/installed"],
 };

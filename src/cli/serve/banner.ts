@@ -44,6 +44,10 @@ function sqsLines(settings: Settings): string[] {
     );
 }
 
+function sentinelLines({ "sentinel-port": port, "sentinel-name": names }: Settings): string[] {
+  return port === 0 ? [] : [`  sentinel  port ${port}, master name ${names.join(" or ")}`];
+}
+
 function connectLine({ settings, port }: BannerFacts): string {
   const password = hasPassword(settings) ? " --askpass" : "";
   const other = otherHost(settings);
@@ -102,6 +106,7 @@ export function banner(facts: BannerFacts): string[] {
     ...stateLines(facts),
     `  connect   ${connectLine(facts)}`,
     ...sqsLines(settings),
+    ...sentinelLines(settings),
     `  console   ${consoleLine(facts)}`,
     `  data      ${facts.dataDir} (${sealed}${facts.created ? ", new and empty" : ""})`,
     ...(settings.appendfsync === "always" ? [] : [`  writes    ${everysecText}`]),

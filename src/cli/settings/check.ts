@@ -31,6 +31,7 @@ export function checkSettings(settings: Settings): void {
   checkFile(settings);
   checkAdmin(settings);
   checkSqs(settings);
+  checkSentinel(settings);
   if (settings.etcd.length > 0) checkCluster(settings);
   for (const spec of settings.kek)
     if (!isKekSpec(spec)) throw invalid(`kek must be one of ${kekForms}`);
@@ -76,6 +77,25 @@ function checkSqs(settings: Settings): void {
     throw invalid("sqs-url must be http(s)://HOST or http(s)://HOST:PORT");
   if (!/^[a-z0-9-]{1,64}$/.test(settings["sqs-region"]))
     throw invalid("sqs-region must be a name such as eu-west-1");
+}
+
+function checkSentinel(settings: Settings): void {
+  const { "sentinel-port": port, "sentinel-tls": tls, "sentinel-password": password } = settings;
+  if (port === 0) {
+    if (tls || password !== undefined)
+      throw invalid("sentinel-tls and sentinel-password have no effect without sentinel-port");
+    return;
+  }
+  if (settings.port === 0 && settings["tls-port"] === 0)
+    throw invalid("sentinel-port needs port or tls-port, to which it directs its clients");
+  if (port === settings.port || port === settings["tls-port"])
+    throw invalid("sentinel-port must differ from port and tls-port");
+  if (tls && settings["tls-cert"] === undefined)
+    throw invalid("sentinel-tls needs tls-cert and tls-key");
+  if (settings.groups > 1 || settings.group > 0)
+    throw invalid(
+      "sentinel-port cannot be used with several groups. Use a client for Redis Cluster",
+    );
 }
 
 function checkAdmin(settings: Settings): void {
@@ -139,6 +159,11 @@ export function warningsOf(settings: Settings): string[] {
     warnings.push(
       "SQS is served on the network without TLS: anyone on the network path can read and replay " +
         "requests; use --sqs-tls-port and --sqs-port 0",
+    );
+  if (open.length > 0 && settings["sentinel-port"] > 0 && !settings["sentinel-tls"])
+    warnings.push(
+      "the sentinel port is on the network without TLS: anyone on the network path can direct " +
+        "its clients to another server; use --sentinel-tls",
     );
   const plain = plainEtcd(settings);
   if (plain.length > 0)

@@ -17,6 +17,25 @@ export const clusterSettings = {
     default: ["mymaster"],
     help: "name of the master that SENTINEL MASTERS lists, for clients configured for Sentinel",
   },
+  "sentinel-port": {
+    kind: "count",
+    min: 0,
+    max: 65_535,
+    default: 0,
+    help: "port on which the node acts as a sentinel and serves no data, such as 26379; 0: off",
+  },
+  "sentinel-tls": {
+    kind: "switch",
+    default: false,
+    help: "use the TLS of --tls-cert on the sentinel port",
+  },
+  "sentinel-password": {
+    kind: "text",
+    placeholder: "password",
+    default: undefined,
+    secret: true,
+    help: "password for the sentinel port; set it in the environment",
+  },
   founders: {
     kind: "count",
     min: 1,
@@ -139,6 +158,13 @@ export const clusterSettings = {
     max: 65_535,
     default: undefined,
     help: "port at which TLS clients reach the host of --announce; default: --tls-port",
+  },
+  "announce-sentinel-port": {
+    kind: "count",
+    min: 1,
+    max: 65_535,
+    default: undefined,
+    help: "sentinel port that clients reach at the host of --announce; default: --sentinel-port",
   },
   "announce-peer": {
     kind: "text",

@@ -14,6 +14,8 @@ interface ClusterAddresses {
   readonly clientAddress: string;
   /** For clients with TLS; absent without a TLS port. */
   readonly tlsPort?: number;
+  /** Absent without a sentinel port. */
+  readonly sentinelPort?: number;
 }
 
 const wildcards = ["0.0.0.0", "::"];
@@ -45,10 +47,13 @@ export function clusterAddresses(settings: Settings): ClusterAddresses {
   if (peer !== undefined) hostOf("announce-peer", peer);
   const clientAddress = announce ?? join(host, port);
   const ownTlsPort = settings.port === 0 ? splitAddress(clientAddress).port : settings["tls-port"];
+  const ownSentinelPort = settings["sentinel-port"];
+  const sentinelPort = settings["announce-sentinel-port"] ?? ownSentinelPort;
   return {
     peerHost: own,
     peerAddress: peer ?? join(host, peerPort),
     clientAddress,
     ...(ownTlsPort === 0 ? {} : { tlsPort: settings["announce-tls-port"] ?? ownTlsPort }),
+    ...(ownSentinelPort === 0 ? {} : { sentinelPort }),
   };
 }

@@ -125,4 +125,5 @@ export interface ClusterParts {
   readonly clientAddress: string;
   /** See `Member.tlsPort`. */
   readonly tlsPort?: number | undefined;
+  readonly sentinelPort?: number | undefined;
 }

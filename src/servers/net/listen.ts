@@ -44,6 +44,8 @@ export interface ListenOptions extends Sockets {
   readonly configure?: (redis: RedisServer) => void;
   readonly engine: Engine;
   readonly cluster?: ClusterAccess | null;
+  /** If given, the sockets are the sentinel port for this server. */
+  readonly dataServer?: RedisServer;
   readonly commands: readonly CommandSpec[];
   /** Receives unexpected errors from commands, which are bugs. */
   readonly report: (error: unknown) => void;
@@ -260,6 +262,7 @@ export async function serveRedis(options: ListenOptions): Promise<Listening> {
   const redis = new RedisServer({
     engine: options.engine,
     cluster: options.cluster ?? null,
+    dataServer: options.dataServer,
     host: nodeHost(options.report, options.disconnected),
     commands: options.commands,
     audit: options.audit,

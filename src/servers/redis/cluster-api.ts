@@ -108,8 +108,10 @@ export function usesTls(settings: { get(name: string): string | null }, localAdd
   return tlsPort !== "0" && localAddress.endsWith(`:${tlsPort}`);
 }
 
+export type ClientAddresses = Pick<Member, "clientAddress" | "tlsPort">;
+
 /** `HOST:PORT` at which a client with or without TLS reaches a node. */
-export function addressOf({ clientAddress, tlsPort }: Member, tls: boolean): string {
+export function addressOf({ clientAddress, tlsPort }: ClientAddresses, tls: boolean): string {
   return tls && tlsPort !== undefined ? clientAddress.replace(/\d+$/, `${tlsPort}`) : clientAddress;
 }
 

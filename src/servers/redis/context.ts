@@ -17,7 +17,7 @@ import type { SubscribersByChannel } from "../../state/commands/scripting/subscr
 import type { Member } from "../../storage/log/cluster-log.ts";
 import type { AclFile } from "./acl-file.ts";
 import type { AclLog } from "./acl-log.ts";
-import type { ClusterAccess, TrackedReads } from "./cluster-api.ts";
+import type { ClientAddresses, ClusterAccess, TrackedReads } from "./cluster-api.ts";
 import type { Engine, QueuedCommand, WaitEnd, WatchToken } from "./engine-api.ts";
 import type { Host } from "./host.ts";
 import type { Latency } from "./latency.ts";
@@ -328,6 +328,8 @@ export interface PubSub {
 
 /** The master's names for Sentinel clients. */
 export interface MasterNames {
+  /** The addresses that a single node announces; null to use the one that the client reached. */
+  announced: ClientAddresses | null;
   configured: readonly string[];
   /** Those names, plus the names that clients have asked for recently. */
   readonly all: readonly string[];
@@ -392,6 +394,10 @@ export interface ServerContext {
   readonly engine: Engine;
   /** Null on a single node. */
   readonly cluster: ClusterAccess | null;
+  /** For the server of the sentinel port, the server of the data ports. Otherwise null. */
+  readonly dataServer: ServerContext | null;
+  /** True if only clients on this machine may connect, because there is no password. */
+  readonly isProtected: boolean;
   /** Another node is the leader and runs the commands that access data. */
   readonly relays: boolean;
   readonly host: Host;

@@ -20,6 +20,8 @@ export interface Member {
   readonly clientAddress: string;
   /** TLS port for clients, on the same host as `clientAddress`. Absent if the node has none. */
   readonly tlsPort?: number | undefined;
+  /** The sentinel port, on the same host. Absent if the node has none. */
+  readonly sentinelPort?: number | undefined;
   /** The member's store is durable up to this entry. */
   readonly synced: LogIndex;
   /** False once the member has been silent for too long, after which other nodes may replace it. */
@@ -174,6 +176,7 @@ export interface LocalMember {
   readonly peerAddress: string;
   readonly clientAddress: string;
   readonly tlsPort?: number | undefined;
+  readonly sentinelPort?: number | undefined;
 }
 
 export interface LivenessMac {

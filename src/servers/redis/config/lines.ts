@@ -23,7 +23,9 @@ const noReplica =
 /** Lines that are not parameters. */
 const refused: Readonly<Record<string, string>> = {
   loadmodule: "modules cannot be loaded. Remove the line if no client uses the module's commands",
-  sentinel: "no Sentinel process is needed, because the nodes of a cluster elect their leader",
+  sentinel:
+    "no Sentinel process is needed, because the nodes of a cluster elect their leader. For " +
+    "Sentinel clients, set --sentinel-port",
 };
 
 /** Immutable parameters that must have their value, and the reason. */

@@ -1,11 +1,12 @@
 /**
- * The names under which this node presents its group to Sentinel clients, and the message that
- * notifies them of a new leader. https://redis.io/docs/latest/develop/reference/sentinel-clients/
+ * The names under which this node presents its group to Sentinel clients, and the messages that
+ * notify them of changed roles. https://redis.io/docs/latest/develop/reference/sentinel-clients/
  * @module
  */
 import { splitAddress } from "../../../base/address.ts";
+import { UserDirectory } from "../../../state/acl/directory.ts";
 import type { Member } from "../../../storage/log/cluster-log.ts";
-import { addressOf, usesTls } from "../cluster-api.ts";
+import { addressOf, type ClientAddresses, usesTls } from "../cluster-api.ts";
 import type { ClientConnection, MasterNames, ServerContext } from "../context.ts";
 
 /** Only the node itself can publish here. */
@@ -16,6 +17,7 @@ const askedMax = 16;
 const nameBytesMax = 128;
 
 export class SentinelNames implements MasterNames {
+  announced: ClientAddresses | null = null;
   configured: readonly string[] = ["mymaster"];
   leader: Member | null = null;
   missedMs: number | null = null;
@@ -35,6 +37,12 @@ export class SentinelNames implements MasterNames {
   }
 }
 
+/** The users of the sentinel port: only "default", whose password is not stored. */
+export function sentinelUsers({ host }: ServerContext): UserDirectory {
+  const change = () => Promise.reject(new Error("the sentinel port has no commands for users"));
+  return new UserDirectory({ all: new Map(), change, onChange: () => {} }, host);
+}
+
 /** Publishes `+switch-master` to this node's subscribers whenever the leader changes. */
 export function announceLeaders(server: ServerContext): void {
   const view = server.cluster?.view;
@@ -46,17 +54,50 @@ export function announceLeaders(server: ServerContext): void {
     names.leader = leader ?? old;
     if (leader !== null && leader.incarnation !== old?.incarnation) names.missedMs = null;
     if (old === null || leader === null || leader.clientAddress === old.clientAddress) return;
-    for (const tls of [false, true]) {
-      const place = (member: Member): string => {
-        const { host, port } = splitAddress(addressOf(member, tls));
-        return `${host} ${port}`;
-      };
-      const isMeant = ({ transport }: ClientConnection): boolean =>
-        usesTls(server.settings, transport.localAddress) === tls;
-      for (const name of names.all) {
-        const message = Buffer.from(`${name} ${place(old)} ${place(leader)}`, "latin1");
-        server.pubsub.publish(switchChannel, message, isMeant);
-      }
-    }
+    announce(server, switchChannel, (name, place) => `${name} ${place(old)} ${place(leader)}`);
   });
+}
+
+/**
+ * Publishes `+slave` for each node that becomes a live follower, and `+sdown` for each follower
+ * that stops responding. node-redis relies on these messages, even to notice a failover.
+ */
+export function announceFollowers(server: ServerContext): void {
+  const view = server.cluster?.view;
+  const followers = (): Member[] =>
+    view?.members.filter(({ alive, nodeId }) => alive && nodeId !== view.leader?.nodeId) ?? [];
+  let known = followers();
+  view?.onChange(() => {
+    const { leader } = view;
+    if (leader === null) return;
+    const before = known;
+    known = followers();
+    const publish = (channel: string, member: Member): void =>
+      announce(server, channel, (name, place) => {
+        const address = place(member).replace(" ", ":");
+        return `slave ${address} ${place(member)} @ ${name} ${place(leader)}`;
+      });
+    const isIn = (all: readonly Member[], { nodeId }: Member): boolean =>
+      all.some((one) => one.nodeId === nodeId);
+    for (const member of known) if (!isIn(before, member)) publish("+slave", member);
+    for (const member of before) if (!isIn([leader, ...known], member)) publish("+sdown", member);
+  });
+}
+
+/** @param textOf - Gets a master's name, and a function that formats a node as "HOST PORT". */
+function announce(
+  server: ServerContext,
+  channel: string,
+  textOf: (name: string, place: (member: Member) => string) => string,
+): void {
+  for (const tls of [false, true]) {
+    const place = (member: Member): string => {
+      const { host, port } = splitAddress(addressOf(member, tls));
+      return `${host} ${port}`;
+    };
+    const isMeant = ({ transport }: ClientConnection): boolean =>
+      usesTls(server.settings, transport.localAddress) === tls;
+    for (const name of server.masterNames.all)
+      server.pubsub.publish(channel, Buffer.from(textOf(name, place), "latin1"), isMeant);
+  }
 }

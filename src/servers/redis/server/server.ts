@@ -1,6 +1,9 @@
 /**
  * The state that all connections share: command table, settings, statistics, pub/sub, and the lists
  * of connections to resume or flush at the end of the tick. It does not access sockets.
+ *
+ * The sentinel port has a second server of this class. It has its own commands, password and
+ * channels, and does not observe the engine, so nothing about the data reaches its clients.
  * @module
  */
 
@@ -20,6 +23,7 @@ import { type AuditOutcome, ClientAudit } from "../audit.ts";
 import { ClientEviction } from "../client-eviction.ts";
 import type { ClusterAccess } from "../cluster-api.ts";
 import { serverCommands } from "../commands/index.ts";
+import { sentinelPortCommands } from "../commands/sentinel-port.ts";
 import type { ServerOptions } from "../config/options.ts";
 import { makeSettings } from "../config/settings.ts";
 import { Connection } from "../connection/connection.ts";
@@ -35,6 +39,7 @@ import type {
   ClientConnection,
   CommandTable,
   ConfigParameters,
+  ServerContext,
   ServerStats,
   SlowEntry,
   TableEntry,
@@ -53,12 +58,14 @@ import { makeTable } from "./command-table.ts";
 import { followLeadership, lacksReplicas } from "./leadership.ts";
 import { keyEventObserver, serverObserver } from "./observers.ts";
 import { PubSubChannels } from "./pubsub.ts";
-import { announceLeaders, SentinelNames } from "./sentinel.ts";
+import { announceFollowers, announceLeaders, SentinelNames, sentinelUsers } from "./sentinel.ts";
 
 /** The interval for updating INFO's rates and checking all clients. */
 const sampleMs = 1000;
 /** How long a pipeline of server commands may run in one tick before it yields to other clients. */
 const turnMsMax = 100;
+/** The memory budget of the sentinel port's clients, who may not know any password. */
+const sentinelBytesMax = 16 << 20;
 
 /**
  * The message from networking.c in Redis 7.0. Without a password, only local clients are accepted.
@@ -73,6 +80,7 @@ const maxClientsText = "-ERR max number of clients reached\r\n";
 export class RedisServer implements ConnectionServer {
   engine: Engine;
   readonly cluster: ClusterAccess | null;
+  readonly dataServer: ServerContext | null;
   relays = false;
   isDivided = false;
   readonly host: Host;
@@ -141,6 +149,8 @@ export class RedisServer implements ConnectionServer {
   constructor(options: {
     readonly engine: Engine;
     readonly cluster?: ClusterAccess | null;
+    /** If given, this is the server of the sentinel port. */
+    readonly dataServer?: ServerContext | undefined;
     readonly host: Host;
     readonly commands: readonly CommandSpec[];
     readonly settings: ServerOptions;
@@ -150,11 +160,13 @@ export class RedisServer implements ConnectionServer {
     this.audit = new ClientAudit(options.audit ?? noAudit, options.auditLogins ?? false);
     this.engine = options.engine;
     this.cluster = options.cluster ?? null;
+    this.dataServer = options.dataServer ?? null;
+    const isSentinel = this.dataServer !== null;
     this.prefetch = new PipelinePrefetch(this);
     this.host = options.host;
     this.pubsub = new PubSubChannels(options.host);
     const { totalMemoryBytes } = options.host.processStats();
-    const { temporaryMax } = options.engine.memoryLimits;
+    const temporaryMax = isSentinel ? sentinelBytesMax : options.engine.memoryLimits.temporaryMax;
     this.totalOutput = new TotalOutput(
       this.clients,
       this.outputLimits,
@@ -166,21 +178,35 @@ export class RedisServer implements ConnectionServer {
     this.limits.totalBytesMax = temporaryMax;
     this.aclFile = options.settings.aclFile ?? null;
     this.pause = new ClientPause(options.host, () => this.setActiveExpiry(this.expires));
-    this.table = makeTable(options.commands, serverCommands, options.settings.renames);
+    const ownCommands = isSentinel ? sentinelPortCommands : serverCommands;
+    this.table = makeTable(options.commands, ownCommands, options.settings.renames);
     this.tracking = new ClientTracking(this);
-    this.users = options.engine.users;
+    this.users = isSentinel ? sentinelUsers(this) : options.engine.users;
     this.runId = options.host.random.bytes(20).toString("hex");
     this.startMs = this.nowMs = options.host.clock.nowMs();
     this.settings = makeSettings(this, options.settings);
+    this.sample();
+    announceLeaders(this);
+    if (isSentinel) this.serveSentinel();
+    else this.serveData();
+  }
+
+  private serveSentinel(): void {
+    const replaced = (engine: Engine): void => {
+      this.engine = engine;
+    };
+    this.observe("server", { replaced });
+    announceFollowers(this);
+  }
+
+  private serveData(): void {
     this.isDivided = this.engine.slots.table !== null;
     this.engine.probe.sampling = true;
     this.observe("server", serverObserver(this));
     for (const entry of this.table.all)
       for (const spec of [entry.spec, entry.spec?.blocking?.spec])
         if (spec) this.entryOf.set(spec, entry);
-    this.sample();
     followLeadership(this);
-    announceLeaders(this);
   }
 
   /** Creates a connection. If it is refused, returns the text to send before closing the socket. */
@@ -215,8 +241,9 @@ export class RedisServer implements ConnectionServer {
     this.stats.rejected++;
   }
 
-  private get isProtected(): boolean {
-    return this.users.default.nopass && this.settings.get("protected-mode") === "yes";
+  get isProtected(): boolean {
+    if (!this.users.default.nopass) return false;
+    return this.dataServer?.isProtected ?? this.settings.get("protected-mode") === "yes";
   }
 
   /** Closes all connections and timers. */
@@ -242,6 +269,8 @@ export class RedisServer implements ConnectionServer {
   }
 
   get guardsAll(): boolean {
+    // This also keeps the sentinel port's clients away from prefetching and the fast paths.
+    if (this.dataServer !== null) return true;
     return this.relays || this.monitors.size > 0 || this.pause.active || this.lacksReplicas;
   }
 

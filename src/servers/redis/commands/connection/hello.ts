@@ -46,7 +46,8 @@ function optionsOf({ args }: Call): Options {
 }
 
 function about({ reply, client, server }: Call): void {
-  reply.map(7);
+  const isSentinel = server.dataServer !== null;
+  reply.map(isSentinel ? 6 : 7);
   reply.bulkText("server");
   reply.bulkText("redis");
   reply.bulkText("version");
@@ -56,9 +57,12 @@ function about({ reply, client, server }: Call): void {
   reply.bulkText("id");
   reply.integer(client.id);
   reply.bulkText("mode");
-  reply.bulkText(server.cluster === null ? "standalone" : "cluster");
-  reply.bulkText("role");
-  reply.bulkText(server.cluster?.view.isMaster === false ? "replica" : "master");
+  if (isSentinel) reply.bulkText("sentinel");
+  else {
+    reply.bulkText(server.cluster === null ? "standalone" : "cluster");
+    reply.bulkText("role");
+    reply.bulkText(server.cluster?.view.isMaster === false ? "replica" : "master");
+  }
   reply.bulkText("modules");
   reply.array(0);
 }

@@ -3,22 +3,25 @@
  * "default", "all" and "everything", it shows the same sections as Redis 7.0.
  * @module
  */
-import type { Call, ServerContext } from "../../context.ts";
+import type { Call } from "../../context.ts";
 import { always, command } from "../define.ts";
 import { sections } from "./info/sections.ts";
 
-function infoText(server: ServerContext, asked: readonly string[]): string {
+/** Replies with those of `all` that the arguments select. */
+export function writeSections({ server, args, reply }: Call, all: typeof sections): void {
+  const asked = Array.from({ length: args.count }, (_, i) => args.text(i).toLowerCase());
   const every = asked.includes("all") || asked.includes("everything");
   const usual = asked.length === 0 || asked.includes("default");
-  const shown = sections.filter(
+  const shown = all.filter(
     ({ name, extra }) => every || (usual && !extra) || asked.includes(name.toLowerCase()),
   );
-  return shown
+  const text = shown
     .map(({ name, fields }) => {
       const lines = fields(server).map(([field, value]) => `${field}:${value}\r\n`);
       return `# ${name}\r\n${lines.join("")}`;
     })
     .join("\r\n");
+  reply.verbatim("txt", text);
 }
 
 export const info = command({
@@ -29,8 +32,5 @@ export const info = command({
   since: "1.0.0",
   summary: "Reports the state and the counters of this node, by section",
   arguments: "section?*",
-  run: ({ server, args, reply }: Call) => {
-    const asked = Array.from({ length: args.count }, (_, i) => args.text(i).toLowerCase());
-    reply.verbatim("txt", infoText(server, asked));
-  },
+  run: (call) => writeSections(call, sections),
 });

@@ -1,7 +1,7 @@
 /**
  * SENTINEL …. Each node is a sentinel of its own group, so a client that is configured for Sentinel
  * finds the leader. Any master name refers to this group. A single node reports itself as the
- * master.
+ * master. The command is available on both the data port and the sentinel port.
  * @module
  */
 import { splitAddress } from "../../../../base/address.ts";
@@ -13,7 +13,10 @@ import { handOver } from "../cluster/cluster/failover.ts";
 import { type ClusterNode, shardsOf } from "../cluster/cluster/nodes-of.ts";
 import { command, container } from "../define.ts";
 
-type Node = Pick<ClusterNode, "id" | "host" | "port" | "isSelf" | "isMaster" | "alive" | "offset">;
+type Node = Pick<
+  ClusterNode,
+  "id" | "host" | "port" | "isSelf" | "isMaster" | "alive" | "offset" | "sentinelPort"
+>;
 type Fields = Readonly<Record<string, string | number>>;
 
 /** A new leader usually takes over within 3 s. */
@@ -25,14 +28,25 @@ interface Group {
   readonly master: Node | undefined;
 }
 
+/** The address at which the client reaches the data of a single node. */
+function ownAddress({ server, client }: Call): Pick<Node, "host" | "port"> {
+  const { unix, localAddress } = client.transport;
+  const { dataServer, masterNames } = server;
+  const tls = usesTls(server.settings, localAddress);
+  if (masterNames.announced !== null) return splitAddress(addressOf(masterNames.announced, tls));
+  if (unix) return { host: "127.0.0.1", port: Number(server.settings.get("port")) };
+  if (dataServer === null) return splitAddress(localAddress);
+  const plainPort = Number(dataServer.settings.get("port"));
+  const tlsPort = Number(dataServer.settings.get("tls-port"));
+  return { ...splitAddress(localAddress), port: tls ? tlsPort || plainPort : plainPort || tlsPort };
+}
+
 /** @throws CommandError if the slots are divided among groups. */
 function groupOf(call: Call): Group {
-  const { server, client } = call;
+  const { server } = call;
   if (server.cluster === null) {
-    const { unix, localAddress } = client.transport;
-    const own = unix ? `127.0.0.1:${server.settings.get("port")}` : localAddress;
-    const role = { isSelf: true, isMaster: true, alive: true, offset: 0 };
-    const master = { id: server.runId, ...splitAddress(own), ...role };
+    const role = { isSelf: true, isMaster: true, alive: true, offset: 0, sentinelPort: undefined };
+    const master = { id: (server.dataServer ?? server).runId, ...ownAddress(call), ...role };
     return { nodes: [master], master };
   }
   const shards = shardsOf(call);
@@ -134,10 +148,38 @@ function replicas(call: Call): void {
 
 function sentinels(call: Call): void {
   const others = groupOf(call).nodes.filter(({ isSelf }) => !isSelf);
-  writeAll(
-    call.reply,
-    others.map((node) => describe(node, node.id, "sentinel")),
-  );
+  const isOnSentinelPort = call.server.dataServer !== null;
+  const fieldsOf = (node: Node): Fields[] => {
+    const port = isOnSentinelPort ? node.sentinelPort : node.port;
+    // Perl's client connects to the name, which was the address in early versions of Sentinel.
+    return port === undefined
+      ? []
+      : [describe({ ...node, port }, `${node.host}:${port}`, "sentinel")];
+  };
+  writeAll(call.reply, others.flatMap(fieldsOf));
+}
+
+/** The values of the `masterN` fields of INFO. @throws CommandError if there are several groups. */
+export function masterSummaries(call: Call): string[] {
+  const group = groupOf(call);
+  const status = group.master === undefined ? "odown" : "ok";
+  return call.server.masterNames.configured.map((name) => {
+    const { ip, port, "num-slaves": others } = masterFields(group, name);
+    const counts = `slaves=${others},sentinels=${Number(others) + 1}`;
+    return `name=${name},status=${status},address=${ip}:${port},${counts}`;
+  });
+}
+
+/** Clients that need no password must not be able to disrupt a database that has one. */
+function failOver(call: Call): Promise<void> {
+  const { users, dataServer } = call.server;
+  const unrestricted = dataServer?.users.isOpen === true && dataServer.users.default.unrestricted;
+  if (dataServer !== null && users.isOpen && !unrestricted)
+    throw new CommandError(
+      "NOPERM the sentinel port has no password, so it cannot start a failover. Send the command " +
+        "to the data port, or set --sentinel-password",
+    );
+  return handOver(call);
 }
 
 function checkQuorum(call: Call): void {
@@ -159,7 +201,7 @@ export const sentinel = container({
   summary: "Serves clients that discover the leader through Sentinel",
   subcommands: [
     sub("ckquorum", 3, "Checks that this node can reach a leader", checkQuorum),
-    sub("failover", 3, "Hands leadership to another node", handOver),
+    sub("failover", 3, "Hands leadership to another node", failOver),
     sub("get-master-addr-by-name", 3, "Shows the address of the leader", masterAddress),
     sub("master", 3, "Describes the leader", (call) =>
       write(call.reply, masterFields(groupOf(call), nameIn(call))),

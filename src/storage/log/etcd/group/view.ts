@@ -161,11 +161,16 @@ export class GroupView {
   member(incarnation: string): Member | null {
     const liveness = this.livenessRecords.get(incarnation);
     if (liveness?.isMember !== true) return null;
-    const { nodeId, peerAddress, clientAddress, tlsPort } = liveness;
+    const { nodeId, peerAddress, clientAddress, tlsPort, sentinelPort } = liveness;
     const held = this.synced.get(incarnation) ?? 0;
     const synced = Math.max(0, held) as LogIndex;
     const alive = this.isAlive(liveness);
-    const addresses = { peerAddress, clientAddress, ...(tlsPort === undefined ? {} : { tlsPort }) };
+    const addresses = {
+      peerAddress,
+      clientAddress,
+      ...(tlsPort === undefined ? {} : { tlsPort }),
+      ...(sentinelPort === undefined ? {} : { sentinelPort }),
+    };
     const busy =
       alive && liveness.signRevision > liveness.modRevision ? { isBusy: true as const } : {};
     return { incarnation, nodeId, ...addresses, synced, alive, waits: held < 0, ...busy };

@@ -20,6 +20,7 @@ export interface ClusterNode {
   /** Equal to `tlsPort` if the node accepts only TLS. */
   readonly plainPort: number;
   readonly tlsPort: number | undefined;
+  readonly sentinelPort: number | undefined;
   readonly peerPort: number;
   readonly isSelf: boolean;
   readonly isMaster: boolean;
@@ -79,6 +80,7 @@ function describe(
       ...splitAddress(addressOf(member, tls)),
       plainPort: splitAddress(member.clientAddress).port,
       tlsPort: member.tlsPort,
+      sentinelPort: member.sentinelPort,
       peerPort: splitAddress(member.peerAddress).port,
       isSelf,
       isMaster: member.incarnation === leader?.incarnation,
