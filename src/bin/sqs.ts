@@ -40,6 +40,7 @@ export async function openSqs(
     bind: settings.bind,
     origin: settings["sqs-url"]?.replace(/\/$/, ""),
     region: settings["sqs-region"],
+    account: settings["sqs-account"],
   });
   return { service, listener };
 }

@@ -201,7 +201,8 @@ async function serveQueues(
 ): Promise<Pick<FuzzNode, "queues" | "sqs">> {
   const host = nodeHost(report);
   const queues = new SqsService({ engine, host, audit: noAudit, cluster });
-  const sockets = { bind: ["127.0.0.1"], port: 0, region: "us-east-1", connectionsMax: 1000 };
+  const names = { region: "us-east-1", account: "000000000000" };
+  const sockets = { ...names, bind: ["127.0.0.1"], port: 0, connectionsMax: 1000 };
   return { queues, sqs: await SqsListener.open(queues, { ...sockets, isProtected: () => true }) };
 }
 

@@ -77,6 +77,7 @@ function checkSqs(settings: Settings): void {
     throw invalid("sqs-url must be http(s)://HOST or http(s)://HOST:PORT");
   if (!/^[a-z0-9-]{1,64}$/.test(settings["sqs-region"]))
     throw invalid("sqs-region must be a name such as eu-west-1");
+  if (!/^\d{12}$/.test(settings["sqs-account"])) throw invalid("sqs-account must have 12 digits");
 }
 
 function checkSentinel(settings: Settings): void {

@@ -181,6 +181,12 @@ export const settingTable = {
     default: "us-east-1",
     help: "region in the ARNs of queues",
   },
+  "sqs-account": {
+    kind: "text",
+    placeholder: "id",
+    default: "000000000000",
+    help: "AWS account id in the URLs and ARNs of queues",
+  },
   "tls-cert": {
     kind: "text",
     placeholder: "path",

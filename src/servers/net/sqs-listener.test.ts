@@ -7,18 +7,25 @@ import { request as httpRequest, Server } from "node:http";
 import { connect } from "node:net";
 import { SQS, type SQSClientConfig } from "@aws-sdk/client-sqs";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import { pause, until } from "../../platform/testing/wait.ts";
+import { until } from "../../platform/testing/wait.ts";
 import { arnOf, type Json, redrive, TestQueues, urlOf } from "../sqs/testing/harness.ts";
 import { SqsListener } from "./sqs-listener.ts";
 
 const sqs = new TestQueues();
 let listener: SqsListener;
+const sockets = {
+  bind: ["127.0.0.1"],
+  port: 0,
+  region: "us-east-1",
+  account: "000000000000",
+  connectionsMax: 100,
+  isProtected: () => true,
+};
 const users = () => sqs.test.node.engine.users;
 
 beforeAll(async () => {
   await sqs.open();
-  const options = { bind: ["127.0.0.1"], region: "us-east-1", connectionsMax: 100 };
-  listener = await SqsListener.open(sqs.service, { ...options, port: 0, isProtected: () => true });
+  listener = await SqsListener.open(sqs.service, sockets);
   for (const name of ["orders", "orders-dead", "secret"]) await sqs.create(name);
 });
 afterAll(async () => {
@@ -51,10 +58,11 @@ const outcome = (call: Promise<unknown>): Promise<string> =>
     (error) => `${error.$metadata.httpStatusCode} ${error.Code}`,
   );
 
-async function http(path: string, { method = "GET", headers = {}, body = "" }: Json = {}) {
+async function http(path: string, given: Json = {}) {
+  const { method = "GET", headers = {}, body = "", port = listener.port } = given;
   const sent = httpRequest({
     host: "127.0.0.1",
-    port: listener.port,
+    port,
     path,
     method,
     headers,
@@ -129,8 +137,26 @@ test("Query: parameters come from a form or the URL, and the reply is XML", asyn
       "<Type>Sender</Type><Code>AWS.SimpleQueueService.NonExistentQueue</Code>",
     ),
   });
-  expect((await http("/")).text).toContain("MissingAction");
+  expect(missing.text).toContain("for this wsdl version.</Message><Detail/>");
+  expect((await http("/?Version=1")).text).toContain("MissingAction");
+  expect(await http(path)).toEqual({ status: 404, text: expect.stringContaining("<UnknownOper") });
+  expect((await http(`${path}?Action=ListQueues`)).text).toContain("InvalidAction");
+  expect((await http("/0/orders?Action=ReceiveMessage")).text).toContain("<ReceiveMessageResult/>");
   expect((await http("/?Action=%ff")).text).toContain("MalformedQueryString");
+});
+
+test("TLS policy: X-Forwarded-Proto counts only if the queue URLs use https", async () => {
+  const Condition = { Bool: { "aws:SecureTransport": "false" } };
+  const Statement = { Effect: "Deny", Principal: "*", Action: "sqs:*", Condition };
+  await sqs.create("guarded", { Policy: JSON.stringify({ Statement }) });
+  const proxied = await SqsListener.open(sqs.service, { ...sockets, origin: "https://sqs.test" });
+  onTestFinished(() => proxied.close());
+  const statusAt = async ({ port }: SqsListener, scheme: string) => {
+    const headers = { "x-forwarded-proto": scheme };
+    return (await http("/0/guarded?Action=ListQueueTags", { port, headers })).status;
+  };
+  expect(await statusAt(listener, "https")).toBe(403);
+  expect([await statusAt(proxied, "http"), await statusAt(proxied, "https")]).toEqual([403, 200]);
 });
 
 test("limits: 1 MiB passes; a longer request and pipelining are refused", async () => {
@@ -168,23 +194,21 @@ function stalledUpload() {
   return socket;
 }
 
-test("limits: a large request waits while earlier ones hold its client's memory", async () => {
+test("limits: a stalled upload is rejected once another request needs its memory", async () => {
   const screen = vi.spyOn(sqs.service, "screen");
   onTestFinished(() => screen.mockRestore());
-  const [stalled] = [stalledUpload(), stalledUpload()];
+  const stalled = [stalledUpload(), stalledUpload()];
+  const rejection = Promise.any(stalled.map((socket) => once(socket, "data")));
   await until(() => screen.mock.settledResults.length === 2);
   const headers = { "transfer-encoding": "chunked" };
   const reply = http("/?Action=ListQueues", { method: "POST", headers, body: "x".repeat(100_000) });
-  await until(() => screen.mock.settledResults.length === 3);
-  expect(await Promise.race([reply, pause(50)])).toBeUndefined();
-  stalled.destroy();
   expect((await reply).status).toBe(200);
+  expect(String(await rejection)).toMatch(/^HTTP\/1.1 503.*arrived too slowly/s);
 });
 
 test("limits: the number of connections and their idle time are bounded", async () => {
   const listen = vi.spyOn(Server.prototype, "listen");
-  const options = { bind: ["127.0.0.1"], region: "eu", port: 0, isProtected: () => true };
-  const small = await SqsListener.open(sqs.service, { ...options, connectionsMax: 1 });
+  const small = await SqsListener.open(sqs.service, { ...sockets, connectionsMax: 1 });
   const [server] = listen.mock.contexts as Server[];
   listen.mockRestore();
   const first = connect(small.port, "127.0.0.1");
@@ -260,6 +284,22 @@ test.each(["host", "x-amz-target"])(
     expect((await send(new Set([name]))).text).toContain("IncompleteSignature");
   },
 );
+
+test("access: a form may have X-Amz-Target, but then its content type must be signed", async () => {
+  const { client } = await keyOf("form", "on ~* +sqs");
+  const signer = await client.config.signer();
+  const headers = {
+    host: "localhost",
+    "content-type": "application/x-www-form-urlencoded;charset=utf-8",
+    "x-amz-target": "AmazonSQSv20121105.ListQueues",
+  };
+  const place = { method: "POST", protocol: "http:", hostname: "localhost", path: "/" };
+  const request = { ...place, headers, body: "Action=ListQueues" };
+  const send = async (...unsigned: string[]) =>
+    (await http("/", await signer.sign(request, { unsignableHeaders: new Set(unsigned) }))).text;
+  expect(await send()).toContain("<QueueUrl>");
+  expect(await send("content-type")).toContain("IncompleteSignature");
+});
 
 test("access: the large body of an unauthenticated client is not kept", async () => {
   await users().set("default", [">password"]);

@@ -13,22 +13,12 @@ import { isLoopback, parseBind } from "../../base/address.ts";
 import { outputGate } from "../../base/output-gate.ts";
 import { withTimeout } from "../../base/timeout.ts";
 import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
-import { SqsError } from "../sqs/errors.ts";
-import { freeBytesMax, MemoryLimiter } from "../sqs/memory-limiter.ts";
 import { Exchange, type SqsReply, type SqsRequest } from "../sqs/protocol/http.ts";
 import type { SqsService } from "../sqs/service/service.ts";
 import { listenAt } from "./listen.ts";
+import { BodyReader, type Head } from "./sqs-body.ts";
 import { type TlsFiles, tlsOptions } from "./tls-listener.ts";
 
-/** A message can be up to 1 MiB, and JSON may encode a byte as six characters. */
-const bodyBytesMax = 7 << 20;
-/** The memory limit for large request bodies from one address with one access key. */
-const requestBytesMax = 16 << 20;
-/**
- * A rejected body is read up to this length, because most clients read no reply until they have
- * sent it all.
- */
-const skippedBytesMax = 64 << 20;
 /** The timeout for an idle socket. A receive can wait for up to 20 seconds. */
 const idleMsMax = 75_000;
 /**
@@ -57,15 +47,11 @@ interface SqsSockets extends TlsFiles {
   /** `SCHEME://HOST` for queue URLs. By default, it is taken from the request. */
   readonly origin?: string | undefined;
   readonly region: string;
+  readonly account: string;
   readonly connectionsMax: number;
   /** True while only clients on this machine may connect without an access key. */
   isProtected(): boolean;
 }
-
-type Head = Omit<SqsRequest, "body">;
-
-const tooLarge = (): SqsError =>
-  new SqsError("RequestEntityTooLarge", `The request is longer than ${bodyBytesMax} bytes.`);
 
 export class SqsListener {
   /** The first port; 0 if there is none. */
@@ -80,11 +66,12 @@ export class SqsListener {
   private readonly last = new WeakMap<Socket, { exchange: Exchange; isAnswered: boolean }>();
   /** Complete requests that are waiting to start. */
   private readonly ready: (() => Promise<void>)[] = [];
-  private readonly limiter = new MemoryLimiter(requestBytesMax);
+  private readonly bodies: BodyReader;
 
   private constructor(service: SqsService, options: SqsSockets) {
     this.service = service;
     this.options = options;
+    this.bodies = new BodyReader(service);
   }
 
   /** @throws SERVER_LISTEN_FAILED, SERVER_TLS_INVALID. No socket stays open then. */
@@ -142,9 +129,12 @@ export class SqsListener {
     scheme: string,
     { method = "", url = "/", headers, socket }: IncomingMessage,
   ): Head {
-    const { origin, region } = this.options;
+    const { origin, region, account } = this.options;
     const { remoteAddress: from = "", remotePort: port = 0 } = socket;
     const isHost = /^[\w.:[\]-]{1,261}$/.test(headers.host ?? "");
+    // Any client can send this header, so it counts only if a proxy is expected to terminate TLS.
+    const hasProxy = origin?.startsWith("https:") === true;
+    const isProxied = hasProxy && /^https\b/i.test(String(headers["x-forwarded-proto"]));
     return {
       method,
       url,
@@ -153,6 +143,8 @@ export class SqsListener {
       port,
       origin: origin ?? `${scheme}://${isHost ? headers.host : `localhost:${socket.localPort}`}`,
       region,
+      account,
+      isSecure: scheme === "https" || isProxied,
       isOpen: this.service.isOpen && (isLoopback(from) || !this.options.isProtected()),
     };
   }
@@ -169,14 +161,18 @@ export class SqsListener {
     const present = { exchange, isAnswered: false };
     this.last.set(socket, present);
     response.on("close", exchange.close);
+    // The body is no longer needed once there is a reply, even if the client never reads it.
+    const reservation = new Exchange();
+    exchange.onClose(reservation.close);
     const head = this.headOf(scheme, request);
     const reply = ({ status, headers, body }: SqsReply): void => {
       present.isAnswered = true;
+      reservation.close();
       const bytes = typeof body === "string" ? Buffer.byteLength(body) : body.length;
       outputGate.assertOpen();
       response.writeHead(status, { ...headers, "content-length": bytes }).end(body);
     };
-    this.readBody(request, head, exchange, (body) => {
+    this.bodies.read(request, head, reservation, (body) => {
       if (!Buffer.isBuffer(body)) return reply(body);
       const count = this.ready.push(async () => {
         const answer = await this.service.answer({ ...head, body }, exchange);
@@ -190,51 +186,6 @@ export class SqsListener {
     for (const start of this.ready.splice(0, turnRequestsMax)) void start();
     if (this.ready.length > 0) setImmediate(this.startSome);
   };
-
-  /**
-   * Reads a request to its end. A long request first needs an access key, and then free memory.
-   * @param done - Receives the body, or the reply that rejects it.
-   */
-  private readBody(
-    request: IncomingMessage,
-    head: Head,
-    exchange: Exchange,
-    done: (body: Buffer | SqsReply) => void,
-  ): void {
-    const stated = Number(head.headers["content-length"] ?? bodyBytesMax);
-    const chunks: Buffer[] = [];
-    let bytes = 0;
-    let refusal: SqsReply | null = null;
-    /** Resolves when a long request may continue. The rest of it may arrive before then. */
-    let admitted: Promise<void> | null = null;
-    const admit = async (): Promise<void> => {
-      request.pause();
-      const key = refusal ?? (await this.service.screen(head));
-      if (typeof key !== "string") refusal = key;
-      else
-        await new Promise<void>((go) =>
-          this.limiter.take(`${head.from} ${key}`, stated, exchange, go),
-        );
-      request.resume();
-    };
-    const cut = (): void => {
-      request.removeAllListeners("data").removeAllListeners("end");
-      const reply = this.service.refuse(head.headers, tooLarge());
-      done({ ...reply, headers: { ...reply.headers, connection: "close" } });
-    };
-    request.on("data", (chunk: Buffer) => {
-      bytes += chunk.length;
-      if (bytes > skippedBytesMax) return cut();
-      if (Math.max(bytes, stated) > bodyBytesMax)
-        refusal ??= this.service.refuse(head.headers, tooLarge());
-      if (refusal === null) chunks.push(chunk);
-      if (bytes > freeBytesMax) admitted ??= admit();
-    });
-    const end = (): void =>
-      done(refusal ?? (chunks.length === 1 ? chunks[0] : Buffer.concat(chunks)));
-    request.on("end", () => (admitted === null ? end() : void admitted.then(end)));
-    if (stated > skippedBytesMax) cut();
-  }
 
   /** Stops listening, lets waiting receives return, and closes all connections. */
   async close(): Promise<void> {

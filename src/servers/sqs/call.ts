@@ -25,15 +25,17 @@ import { rowsChanged } from "../../state/commands/server/change-rows.ts";
 import type { Database } from "../../state/keyspace/api.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
 import { noSuchQueue, SqsError } from "./errors.ts";
+import { isCorruption } from "./failures.ts";
 import type { Ids, SqsHost } from "./host.ts";
 import type { MemoryLimiter } from "./memory-limiter.ts";
-import { account, arnOf, nameInUrl } from "./names.ts";
+import { nameInUrl } from "./names.ts";
 import { redriveOf } from "./policies.ts";
 import type { Polling } from "./polling.ts";
 import type { Exchange, SqsRequest } from "./protocol/http.ts";
 import type { Result } from "./protocol/protocols.ts";
 import { type Input, type Members, type Shape, structure } from "./protocol/shapes.ts";
 import { parseSettings, type Settings, settingsOf } from "./settings.ts";
+import { requiresTls } from "./tls-policy.ts";
 
 const outcomeUnknown = (): Error => new StrongroomError("QUEUE_OUTCOME_UNKNOWN");
 
@@ -86,26 +88,31 @@ const accesses = new Map(
  */
 const attemptsMax = 100;
 
-type Place = Pick<SqsRequest, "origin" | "region">;
+/** The parts of a request that actions need besides their parameters. */
+type Context = Pick<SqsRequest, "origin" | "region" | "account" | "isSecure" | "headers">;
+
+const withoutTls =
+  "with an explicit deny in a resource-based policy: the queue's Policy requires TLS. Connect to " +
+  "--sqs-tls-port, or set an https --sqs-url if a proxy terminates TLS and sends X-Forwarded-Proto.";
 
 export class Call {
   readonly parts: Parts;
   readonly caller: Caller;
   readonly exchange: Exchange;
+  readonly context: Context;
   private readonly permission: QueueAction;
-  private readonly place: Place;
 
   constructor(
     parts: Parts,
     caller: Caller,
     permission: QueueAction,
-    place: Place,
+    context: Context,
     exchange: Exchange,
   ) {
     this.parts = parts;
     this.caller = caller;
     this.permission = permission;
-    this.place = place;
+    this.context = context;
     this.exchange = exchange;
   }
 
@@ -133,23 +140,45 @@ export class Call {
     if (this.may(queue, permission)) return;
     const pattern = queue === null ? "" : `~${queueKeyName(queue)} `;
     const rules = `${pattern}+${queueCommandName(permission)}`;
-    const text = `User ${this.caller.user()?.name} is not authorized to perform sqs:${permission}.`;
-    throw new SqsError("AccessDeniedException", `${text} It needs the ACL rules ${rules}`);
+    throw this.denial(permission, `without the ACL rules ${rules}`);
+  }
+
+  private denial(permission: QueueAction, reason: string): SqsError {
+    const text = `User ${this.caller.user()?.name} is not authorized to perform sqs:${permission}`;
+    return new SqsError("AccessDeniedException", `${text} ${reason}`);
+  }
+
+  /**
+   * Checks the caller's ACL rules and the queue's Policy. Every action on an existing queue must
+   * start with this. @throws AccessDeniedException.
+   */
+  async authorize(name: string): Promise<void> {
+    const { permission } = this;
+    this.permit(name);
+    if (this.context.isSecure) return;
+    const policy = await readInternal(this.parts.engine(), (db) => {
+      const { settings } = new Queue(db, name);
+      return settings.includes('"Policy"') ? parseSettings(settings)?.attributes.Policy : undefined;
+    }).catch((error) => {
+      // It must be possible to delete a queue whose settings are corrupted.
+      if (permission !== "DeleteQueue" || !isCorruption(error)) throw error;
+    });
+    if (policy && requiresTls(policy, name, permission)) throw this.denial(permission, withoutTls);
   }
 
   /** The name of the queue in a URL, if the caller may use it. @throws SqsError. */
-  queueAt(url: string | undefined): string {
+  async queueAt(url: string | undefined): Promise<string> {
     const name = nameInUrl(url);
-    this.permit(name);
+    await this.authorize(name);
     return name;
   }
 
   urlOf(name: string): string {
-    return `${this.place.origin}/${account}/${name}`;
+    return `${this.context.origin}/${this.context.account}/${name}`;
   }
 
   arnOf(name: string): string {
-    return arnOf(this.place.region, name);
+    return `arn:aws:sqs:${this.context.region}:${this.context.account}:${name}`;
   }
 
   /** Reads a queue. @param read - See `readInternal`. @throws QueueDoesNotExist. */

@@ -6,6 +6,7 @@
  */
 import { hash } from "node:crypto";
 import { invalid, SqsError } from "./errors.ts";
+import type { SqsRequest } from "./protocol/http.ts";
 import { blob, type Input, list, structure, text } from "./protocol/shapes.ts";
 import { notXml } from "./protocol/xml.ts";
 
@@ -38,6 +39,8 @@ interface Envelope {
 const attributesMax = 10;
 const nameLengthMax = 256;
 const traceLengthMax = 4096;
+/** The API reference lists only ASCII, but AWS accepts the letters and digits of any script. */
+const namePattern = /^[\p{L}\p{Nd}_-]+(\.[\p{L}\p{Nd}_-]+)*$/u;
 export const traceName = "AWSTraceHeader";
 
 export function encodeContent(envelope: Envelope, body: string, bodyBytes: number): Buffer {
@@ -126,7 +129,7 @@ function checkName(name: string): void {
       "You can't use message attribute names beginning with 'AWS.' or " +
         "'Amazon.'. These strings are reserved for internal use.",
     );
-  if (name.length > nameLengthMax || !/^[\w-]+(\.[\w-]+)*$/.test(name))
+  if (name.length > nameLengthMax || !namePattern.test(name))
     throw invalid(
       `Message (user) attribute name '${name}' is invalid. It can have 1 to ${nameLengthMax} ` +
         "letters, digits, hyphens and underscores, with single periods between them.",
@@ -167,12 +170,23 @@ export function checkMessageAttributes(given: GivenAttributes | undefined): Attr
   return checked.sort(([one], [other]) => (one < other ? -1 : 1));
 }
 
+const isTrace = (value: string): boolean =>
+  value.length <= traceLengthMax && /^[ -~]*$/.test(value) && value.includes("Root=");
+
+/**
+ * The trace header of the HTTP request, which applies to messages that have none of their own. An
+ * invalid one is ignored. (AWS X-Ray Developer Guide, "Amazon SQS and AWS X-Ray".)
+ */
+export function traceInHeaders(headers: SqsRequest["headers"]): string | undefined {
+  const value = headers["x-amzn-trace-id"];
+  return value !== undefined && isTrace(value) ? value : undefined;
+}
+
 /** @returns the trace header, which is the only system attribute. @throws InvalidParameterValue. */
 export function checkSystemAttributes(given: GivenAttributes | undefined): string | undefined {
   for (const [name, { DataType, StringValue = "" }] of given ?? []) {
     if (name !== traceName) throw invalid(`Message system attribute name '${name}' is invalid.`);
-    const isTrace = StringValue.length <= traceLengthMax && /^[ -~]*$/.test(StringValue);
-    if (DataType !== "String" || !isTrace || !StringValue.includes("Root="))
+    if (DataType !== "String" || !isTrace(StringValue))
       throw invalid(
         `Message system attribute '${name}' must be a String with an X-Ray trace header.`,
       );

@@ -37,10 +37,30 @@ const table = {
   ServiceUnavailable: [503],
   SignatureDoesNotMatch: [403],
   TooManyEntriesInBatchRequest: [400, `${old}TooManyEntriesInBatchRequest`],
+  UnknownOperationException: [404],
   UnsupportedOperation: [400, `${old}UnsupportedOperation`],
 } as const satisfies Record<string, readonly [number, string?]>;
 
 type SqsCode = keyof typeof table;
+
+/**
+ * The errors that are not part of the SQS service model. At AWS they come from the framework that
+ * all services share, so in the JSON protocol they have its namespace and these names.
+ */
+const frameworkNames: Partial<Record<SqsCode, string>> = {
+  AccessDeniedException: "AccessDeniedException",
+  IncompleteSignature: "IncompleteSignatureException",
+  InternalFailure: "InternalFailure",
+  InvalidAction: "UnknownOperationException",
+  InvalidClientTokenId: "UnrecognizedClientException",
+  InvalidParameterValue: "InvalidParameterValueException",
+  MissingAuthenticationToken: "MissingAuthenticationTokenException",
+  MissingParameter: "MissingRequiredParameterException",
+  RequestEntityTooLarge: "RequestEntityTooLargeException",
+  SerializationException: "SerializationException",
+  ServiceUnavailable: "ServiceUnavailableException",
+  SignatureDoesNotMatch: "InvalidSignatureException",
+};
 
 /** A message quotes at most this many characters of a value. */
 const quotedMax = 1024;
@@ -57,6 +77,12 @@ export class SqsError extends Error {
     this.code = code;
     this.status = status;
     this.queryCode = queryCode;
+  }
+
+  /** The member `__type` in the JSON protocol. */
+  get jsonType(): string {
+    const name = frameworkNames[this.code];
+    return name ? `com.amazon.coral.service#${name}` : `com.amazonaws.sqs#${this.code}`;
   }
 
   get fault(): "Sender" | "Receiver" {
@@ -81,16 +107,23 @@ export function required<Value>(value: Value | undefined, name: string): Value {
   return value;
 }
 
-/** Checks an optional number. @throws InvalidParameterValue. */
+/**
+ * Checks an optional number.
+ * @param range - The wording of the range in the message. @throws InvalidParameterValue.
+ */
 export function within<Value extends number | undefined>(
   value: Value,
   name: string,
   min: number,
   max: number,
+  range?: string,
 ): Value {
   if (value === undefined || (value >= min && value <= max)) return value;
-  throw invalidValue(name, value, `Must be between ${min} and ${max}, if provided.`);
+  throw invalidValue(name, value, `Must be ${range ?? `between ${min} and ${max}`}, if provided.`);
 }
 
 export const noSuchQueue = (): SqsError =>
   new SqsError("QueueDoesNotExist", "The specified queue does not exist.");
+
+export const noSuchAction = (name: string): SqsError =>
+  new SqsError("InvalidAction", `The action ${name} is not valid for this endpoint.`);

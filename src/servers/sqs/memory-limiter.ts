@@ -1,7 +1,7 @@
 /**
  * Limits the memory used by large requests or replies. Each owner's requests wait in order until
  * memory is available. Hazard: a client that stops sending or reading holds on to its memory, so
- * one owner never gets all of it.
+ * one owner never gets all of it, and the owners that hold the least are served first.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -10,12 +10,19 @@ import type { Exchange } from "./protocol/http.ts";
 /** Smaller requests never wait, because the connection limit already bounds them. */
 export const freeBytesMax = 32 << 10;
 
+interface Waiter {
+  readonly bytes: number;
+  run(): void;
+}
+
 interface Share {
   held: number;
-  readonly waiting: Set<{ readonly bytes: number; run(): void }>;
+  readonly waiting: Set<Waiter>;
 }
 
 export class MemoryLimiter {
+  /** The number of requests that are waiting for memory. */
+  waiting = 0;
   private left: number;
   private readonly shareBytes: number;
   private readonly shares = new Map<string, Share>();
@@ -41,14 +48,16 @@ export class MemoryLimiter {
     const waiter = { bytes, run };
     this.shares.set(owner, share);
     share.waiting.add(waiter);
+    this.waiting++;
     exchange.onClose(() => {
-      if (!share.waiting.delete(waiter)) this.hold(share, -bytes);
-      // The other owners now take priority.
+      if (share.waiting.delete(waiter)) this.waiting--;
+      else this.hold(share, -bytes);
+      // Among owners that hold the same amount, the others now take priority.
       this.shares.delete(owner);
       if (share.held > 0 || share.waiting.size > 0) this.shares.set(owner, share);
-      for (const one of this.shares.values()) this.admit(one);
+      this.admit();
     });
-    this.admit(share);
+    this.admit();
   }
 
   private hold(share: Share, bytes: number): void {
@@ -58,10 +67,25 @@ export class MemoryLimiter {
     assert(share.held <= this.shareBytes && this.left >= 0, "more memory is held than allowed");
   }
 
-  private admit(share: Share): void {
-    for (const waiter of share.waiting) {
-      if (waiter.bytes > Math.min(this.left, this.shareBytes - share.held)) return;
+  /** Of the owners whose first request fits, selects the one that would then hold the least. */
+  private next(): { share: Share; waiter: Waiter } | null {
+    let best: { share: Share; waiter: Waiter } | null = null;
+    let least = this.shareBytes + 1;
+    for (const share of this.shares.values()) {
+      const [waiter] = share.waiting;
+      if (waiter === undefined || waiter.bytes > this.left) continue;
+      if (share.held + waiter.bytes >= least) continue;
+      least = share.held + waiter.bytes;
+      best = { share, waiter };
+    }
+    return best;
+  }
+
+  private admit(): void {
+    for (let next = this.next(); next !== null; next = this.next()) {
+      const { share, waiter } = next;
       share.waiting.delete(waiter);
+      this.waiting--;
       this.hold(share, waiter.bytes);
       waiter.run();
     }

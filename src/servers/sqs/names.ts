@@ -1,10 +1,11 @@
 /**
- * The names, URLs and ARNs of queues. There is one account.
+ * The names, URLs and ARNs of queues. A node has a single set of queues, so it ignores the account
+ * and the region in a request, and applications can keep the ones that they use at AWS.
  * @module
  */
 import { noSuchQueue, required, SqsError } from "./errors.ts";
 
-export const account = "000000000000";
+export const isAccount = (id: string): boolean => /^\d{12}$/.test(id);
 
 export const isQueueName = (name: string): boolean =>
   name.length <= 80 && /^[\w-]+(\.fifo)?$/.test(name);
@@ -22,15 +23,8 @@ export function nameInUrl(given: string | undefined): string {
   throw new SqsError("InvalidAddress", `The address ${url} is not valid for this endpoint.`);
 }
 
-export const arnOf = (region: string, name: string): string =>
-  `arn:aws:sqs:${region}:${account}:${name}`;
-
-/**
- * Any region is accepted.
- * @returns null if the string is not a queue ARN; "" for a queue in another account.
- */
+/** @returns null if the string is not a queue ARN. */
 export function nameInArn(arn: unknown): string | null {
-  const parts = typeof arn === "string" ? /^arn:[\w-]+:sqs:[\w-]*:(\d+):(.+)$/.exec(arn) : null;
-  if (parts === null || !isQueueName(parts[2])) return null;
-  return parts[1] === account ? parts[2] : "";
+  const parts = typeof arn === "string" ? /^arn:[\w-]+:sqs:[\w-]*:\d+:(.+)$/.exec(arn) : null;
+  return parts !== null && isQueueName(parts[1]) ? parts[1] : null;
 }

@@ -6,6 +6,7 @@ import { invalidValue, SqsError } from "./errors.ts";
 import { nameInArn } from "./names.ts";
 import { isObject } from "./protocol/shapes.ts";
 import { notXml } from "./protocol/xml.ts";
+import { isDeny, isTlsOnly, listOf } from "./tls-policy.ts";
 
 export const policyBytesMax = 20_480;
 const bracketsMax = 1000;
@@ -91,24 +92,20 @@ export function allowsSource(policy: string | undefined, source: string): boolea
   return redrivePermission === "allowAll" || sourceQueueArns.map(nameInArn).includes(source);
 }
 
-/** The statements of a Policy. A single statement may appear without a list. */
-export const statementsOf = (policy: Record<string, unknown>): unknown[] =>
-  [policy.Statement ?? []].flat();
-
 /**
- * A Policy is stored, but has no effect. Hazard: its author might rely on a Deny statement, so a
- * policy that contains one is rejected.
+ * Only the Deny statements that require TLS have an effect. Hazard: the author of a Policy might
+ * rely on other Deny statements too, so they are rejected.
  * @returns null if it is invalid. @throws InvalidAttributeValue.
  */
 export function checkPolicy(text: string): string | null {
   const policy = objectIn(text);
-  const statements = policy === null ? [null] : statementsOf(policy);
+  const statements = policy === null ? [null] : listOf(policy.Statement);
   if (!statements.every(isObject)) return null;
-  if (!statements.some(({ Effect }) => typeof Effect === "string" && /^\s*deny\s*$/i.test(Effect)))
-    return text;
+  if (statements.filter(isDeny).every(isTlsOnly)) return text;
   throw new SqsError(
     "InvalidAttributeValue",
-    "Invalid value for the parameter Policy. Reason: Strongroom does not evaluate policies, so a " +
-      "Deny statement would have no effect. Restrict the ACL user of the access key instead.",
+    "Invalid value for the parameter Policy. Reason: Strongroom enforces a Deny statement only " +
+      'if its Principal is "*" and its Condition is that aws:SecureTransport is false. For other ' +
+      "restrictions, change the ACL user of the access key.",
   );
 }

@@ -61,8 +61,6 @@ const ofFifo: Table = new Map([
   ["FifoThroughputLimit", [oneOf("perQueue", "perMessageGroupId"), "perQueue"]],
 ]);
 
-export const isSettable = (attribute: string): boolean => ofFifo.has(attribute);
-
 export const unknownAttribute = (name: string): SqsError =>
   new SqsError("InvalidAttributeName", `Unknown Attribute ${name}.`);
 
@@ -72,6 +70,9 @@ export function badAttribute(name: string, reason = ""): SqsError {
 }
 
 const tableOf = (queue: string): Table => (isFifoName(queue) ? ofFifo : ofAll);
+
+export const isSettable = (queue: string, attribute: string): boolean =>
+  tableOf(queue).has(attribute);
 
 /** @returns the attributes in the form in which they are stored. @throws SqsError. */
 export function checkAttributes(queue: string, given: ReadonlyMap<string, string>): Attributes {

@@ -111,6 +111,8 @@ export class Protocols {
           headers,
           from: "a",
           port: 1,
+          account: "000000000000",
+          isSecure: false,
           isOpen: true,
           body: bytes,
         },

@@ -66,7 +66,7 @@ export const ListDeadLetterSourceQueues = action(
   "ListDeadLetterSourceQueues",
   { QueueUrl: text, ...paging },
   async (call, input) => {
-    const name = call.queueAt(input.QueueUrl);
+    const name = await call.queueAt(input.QueueUrl);
     await call.read(name, () => {});
     const sources: Names = (catalog, after, countMax) => catalog.sources(name, after, countMax);
     const { urls, NextToken } = await page(call, input, sources);

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { until } from "../../../platform/testing/wait.ts";
 import { receiveMessages } from "../../../state/commands/queues/receive.ts";
 import { Exchange } from "../protocol/http.ts";
-import { arnOf, type Json, redrive, TestQueues, urlOf } from "../testing/harness.ts";
+import { arnOf, type Json, redrive, requestOf, TestQueues, urlOf } from "../testing/harness.ts";
 
 const sqs = new TestQueues();
 beforeAll(() => sqs.open());
@@ -39,12 +39,12 @@ test("messages: one returns after its visibility timeout, until it is deleted", 
   await sqs.pass(101);
   const [second] = await sqs.receive("plain");
   expect(second.Attributes).toEqual({ ...first.Attributes, ApproximateReceiveCount: "2" });
-  expect((await hide("plain", first, 0)).message).toContain("not available for visibility timeout");
+  expect([await hide("plain", first, 0), await sqs.counts("plain")]).toEqual([{}, [1, 0, 0]]);
   expect(await hide("plain", second, 500)).toEqual({});
   await sqs.pass(400);
   expect((await hide("plain", second, 43_000)).message).toContain("beyond the limit");
   expect([await remove("plain", second), await remove("plain", second)]).toEqual([{}, {}]);
-  expect((await hide("plain", second, 1)).error).toBe("400 InvalidParameterValue");
+  expect((await hide("plain", second, 1)).error).toBe("400 InvalidParameterValueException");
   expect(await sqs.counts("plain")).toEqual([0, 0, 0]);
 });
 
@@ -107,6 +107,27 @@ test("messages: attributes have the digests that AWS returns, also for a selecti
   expect(
     (await sqs.send("marked", "b", { MessageAttributes: binary })).MD5OfMessageAttributes,
   ).toBe("8cbe4db156db8a94db8b801b7addb984");
+});
+
+test("messages: the name of an attribute may have letters of any script", async () => {
+  await sqs.create("letters");
+  const MessageAttributes = { "größe.1": text("XL"), 色: text("red") };
+  await sqs.send("letters", "m", { MessageAttributes });
+  const [message] = await sqs.receive("letters", { MessageAttributeNames: ["All"] });
+  expect(message.MessageAttributes).toEqual(MessageAttributes);
+});
+
+test("messages: the trace header of the request applies to those without their own", async () => {
+  await sqs.create("traced");
+  const Entries = [
+    { Id: "a", MessageBody: "m" },
+    { Id: "b", MessageBody: "m", MessageSystemAttributes: { AWSTraceHeader: text("Root=own") } },
+  ];
+  const request = requestOf("SendMessageBatch", { QueueUrl: urlOf("traced"), Entries });
+  for (const trace of ["Root=http", "not a trace"])
+    await sqs.raw({ ...request, headers: { ...request.headers, "x-amzn-trace-id": trace } });
+  const traces = (await sqs.receive("traced")).map(({ Attributes }) => Attributes.AWSTraceHeader);
+  expect(traces).toEqual(["Root=http", "Root=own", undefined, "Root=own"]);
 });
 
 test("FIFO: a group waits for its messages in flight, and keeps its order", async () => {

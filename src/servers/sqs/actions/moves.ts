@@ -31,8 +31,8 @@ function nameIn(arn: string | undefined, parameter: string): string {
 }
 
 /** A queue's tasks, newest first. @throws SqsError. */
-function tasksOf(call: Call, name: string): Promise<MoveTask[]> {
-  call.permit(name);
+async function tasksOf(call: Call, name: string): Promise<MoveTask[]> {
+  await call.authorize(name);
   return readInternal(call.parts.engine(), (db) => {
     const catalog = new Catalog(db);
     need(catalog, name, "SourceArn");
@@ -50,9 +50,9 @@ const handleOf = (name: string, id: string): string =>
 export async function start(call: Call, name: string, destination: string | null, rate?: number) {
   const { engine, ids } = call.parts;
   within(rate, "MaxNumberOfMessagesPerSecond", 1, rateMax);
+  await call.authorize(name);
   // Otherwise callers could move messages that they may not read into a queue that they may read.
-  for (const one of ["StartMessageMoveTask", "ReceiveMessage", "DeleteMessage"] as const)
-    call.permit(name, one);
+  for (const one of ["ReceiveMessage", "DeleteMessage"] as const) call.permit(name, one);
   if (destination !== null) call.permit(destination, "SendMessage");
   const sources = await readInternal(engine(), (db) => {
     const catalog = new Catalog(db);

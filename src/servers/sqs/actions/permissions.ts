@@ -1,13 +1,16 @@
 /**
- * AddPermission and RemovePermission. They edit the Policy attribute, which has no effect.
+ * AddPermission and RemovePermission. They edit Allow statements of the Policy attribute, which
+ * have no effect.
  * @module
  */
 import { batchedActions, queueActions } from "../../../state/acl/queue-actions.ts";
 import { action, type Call } from "../call.ts";
 import { invalidValue, required, SqsError } from "../errors.ts";
-import { policyBytesMax, statementsOf } from "../policies.ts";
+import { isAccount } from "../names.ts";
+import { policyBytesMax } from "../policies.ts";
 import { list, text } from "../protocol/shapes.ts";
 import { withAttributes } from "../settings.ts";
+import { listOf, type Statement } from "../tls-policy.ts";
 
 const actionsMax = 7;
 const statementsMax = 20;
@@ -28,8 +31,6 @@ const knownActions = [
   ...batchedActions.map((one) => `${one}Batch`),
 ];
 
-type Statement = Readonly<Record<string, unknown>>;
-
 const overLimit = (text: string): SqsError => new SqsError("OverLimit", text);
 const oneOrList = (items: readonly string[]) => (items.length === 1 ? items[0] : items);
 
@@ -37,7 +38,7 @@ function editStatements(call: Call, name: string, edit: (old: Statement[]) => St
   return call.edit(name, (old, { nowMs }) => {
     const empty = { Version: "2008-10-17", Id: `${call.arnOf(name)}/SQSDefaultPolicy` };
     const policy = old.attributes.Policy === undefined ? empty : JSON.parse(old.attributes.Policy);
-    const Statement = edit(statementsOf(policy) as Statement[]);
+    const Statement = edit(listOf(policy.Statement) as Statement[]);
     const Policy = Statement.length === 0 ? "" : JSON.stringify({ ...policy, Statement });
     if (Buffer.byteLength(Policy) > policyBytesMax)
       throw overLimit(`The policy would be longer than ${policyBytesMax} bytes.`);
@@ -53,8 +54,8 @@ export const AddPermission = action(
     AWSAccountIds: list(text, "AWSAccountId"),
     Actions: list(text, "ActionName"),
   },
-  (call, input) => {
-    const name = call.queueAt(input.QueueUrl);
+  async (call, input) => {
+    const name = await call.queueAt(input.QueueUrl);
     const label = required(input.Label, "Label");
     const accounts = required(input.AWSAccountIds, "AWSAccountIds");
     const actions = required(input.Actions, "Actions");
@@ -83,7 +84,7 @@ export const AddPermission = action(
         );
     }
     for (const one of accounts)
-      if (!/^\d{12}$/.test(one))
+      if (!isAccount(one))
         throw invalidValue("PrincipalId", one, "Must be a 12-digit account ID.");
     const statement = {
       Sid: label,
@@ -105,8 +106,8 @@ export const AddPermission = action(
 export const RemovePermission = action(
   "RemovePermission",
   { QueueUrl: text, Label: text },
-  (call, input) => {
-    const name = call.queueAt(input.QueueUrl);
+  async (call, input) => {
+    const name = await call.queueAt(input.QueueUrl);
     const label = required(input.Label, "Label");
     return editStatements(call, name, (old) => {
       if (!old.some(({ Sid }) => Sid === label))

@@ -8,7 +8,7 @@ import { isFifoName, Queue } from "../../../state/commands/queues/queue.ts";
 import type { Database } from "../../../state/keyspace/api.ts";
 import { action, type Call } from "../call.ts";
 import { invalid, invalidValue, missingText, noSuchQueue, required, SqsError } from "../errors.ts";
-import { account, isQueueName } from "../names.ts";
+import { isAccount, isQueueName } from "../names.ts";
 import { allowsSource, redriveOf } from "../policies.ts";
 import { list, map, text } from "../protocol/shapes.ts";
 import {
@@ -32,7 +32,7 @@ function checkTarget(call: Call, name: string, { RedrivePolicy }: Attributes, db
   const refusal = (reason: string) => invalidValue("RedrivePolicy", RedrivePolicy, reason);
   const { target } = redriveOf(RedrivePolicy);
   if (target === name) throw refusal("A queue cannot be its own dead-letter queue.");
-  if (target !== "") call.permit(target, "SendMessage");
+  call.permit(target, "SendMessage");
   const settings = parseSettings(new Queue(db, target).settings);
   if (settings === null) throw refusal("Dead letter target does not exist.");
   if (isFifoName(target) !== isFifoName(name))
@@ -41,12 +41,9 @@ function checkTarget(call: Call, name: string, { RedrivePolicy }: Attributes, db
     throw refusal("The RedriveAllowPolicy of the dead-letter queue does not permit this queue.");
 }
 
-/**
- * Removes FifoQueue from the attributes. @throws SqsError unless it is consistent with the name.
- */
-function checkName(name: string, given: Map<string, string>): void {
+/** @throws SqsError unless the name is valid, and consistent with the attribute FifoQueue. */
+function checkName(name: string, given: ReadonlyMap<string, string>): void {
   const kind = given.get("FifoQueue")?.toLowerCase() ?? "false";
-  given.delete("FifoQueue");
   if (kind !== "true" && kind !== "false") throw badAttribute("FifoQueue");
   if (isQueueName(name) && isFifoName(name) === (kind === "true")) return;
   throw invalid(
@@ -88,8 +85,8 @@ export const GetQueueUrl = action(
   { QueueName: text, QueueOwnerAWSAccountId: text },
   async (call, { QueueName, QueueOwnerAWSAccountId: owner }) => {
     const name = required(QueueName, "QueueName");
-    if (!isQueueName(name) || (owner || account) !== account) throw noSuchQueue();
-    call.permit(name);
+    if (!isQueueName(name) || (owner && !isAccount(owner))) throw noSuchQueue();
+    await call.authorize(name);
     return call.read(name, () => ({ QueueUrl: call.urlOf(name) }));
   },
 );
@@ -97,8 +94,8 @@ export const GetQueueUrl = action(
 export const SetQueueAttributes = action(
   "SetQueueAttributes",
   { QueueUrl: text, Attributes: attributeMap },
-  (call, { QueueUrl, Attributes: given }) => {
-    const name = call.queueAt(QueueUrl);
+  async (call, { QueueUrl, Attributes: given }) => {
+    const name = await call.queueAt(QueueUrl);
     if (!given?.size) throw new SqsError("MissingParameter", missingText("Attribute.Name"));
     return call.edit(name, (old, db) => {
       const changes = checkAttributes(name, given);
@@ -112,7 +109,7 @@ export const GetQueueAttributes = action(
   "GetQueueAttributes",
   { QueueUrl: text, AttributeNames: list(text, "AttributeName") },
   async (call, { QueueUrl, AttributeNames }) => {
-    const name = call.queueAt(QueueUrl);
+    const name = await call.queueAt(QueueUrl);
     const all = await call.read(name, ({ attributes }, { counts }) => ({
       QueueArn: call.arnOf(name),
       ApproximateNumberOfMessages: String(counts.visible),
@@ -122,7 +119,7 @@ export const GetQueueAttributes = action(
     }));
     const wanted = new Set(AttributeNames);
     for (const one of wanted)
-      if (one !== "All" && !Object.hasOwn(all, one) && !isSettable(one))
+      if (one !== "All" && !Object.hasOwn(all, one) && !isSettable(name, one))
         throw unknownAttribute(one);
     const pairs = Object.entries(all).filter(([one]) => wanted.has("All") || wanted.has(one));
     return pairs.length === 0 ? {} : { Attributes: Object.fromEntries(pairs) };
@@ -139,13 +136,13 @@ export async function purge(call: Call, name: string): Promise<number> {
 }
 
 export const PurgeQueue = action("PurgeQueue", { QueueUrl: text }, async (call, { QueueUrl }) => {
-  await purge(call, call.queueAt(QueueUrl));
+  await purge(call, await call.queueAt(QueueUrl));
   return undefined;
 });
 
 export const DeleteQueue = action("DeleteQueue", { QueueUrl: text }, async (call, { QueueUrl }) => {
   const { polling } = call.parts;
-  const name = call.queueAt(QueueUrl);
+  const name = await call.queueAt(QueueUrl);
   await call.write(dropQueue.spec, dropQueue.args(name, {}));
   polling.changed(name);
   return undefined;

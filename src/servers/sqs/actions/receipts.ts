@@ -79,7 +79,7 @@ function change(call: Call, name: string, entries: readonly Entry[]): Promise<Ou
 export const DeleteMessage = action(
   "DeleteMessage",
   { QueueUrl: text, ReceiptHandle: text },
-  async (call, input) => onlyResult(await remove(call, call.queueAt(input.QueueUrl), [input])),
+  async (call, input) => onlyResult(await remove(call, await call.queueAt(input.QueueUrl), [input])),
 );
 
 const deleteEntry = "DeleteMessageBatchRequestEntry";
@@ -88,7 +88,7 @@ export const DeleteMessageBatch = action(
   "DeleteMessage",
   { QueueUrl: text, Entries: list(structure({ Id: text, ReceiptHandle: text }), deleteEntry) },
   async (call, input) => {
-    const name = call.queueAt(input.QueueUrl);
+    const name = await call.queueAt(input.QueueUrl);
     const entries = checkBatch(input.Entries, deleteEntry);
     return batchResult(entries, await remove(call, name, entries));
   },
@@ -101,7 +101,7 @@ export const ChangeMessageVisibility = action(
   "ChangeMessageVisibility",
   { QueueUrl: text, ...changeMembers },
   async (call, input) => {
-    const name = call.queueAt(input.QueueUrl);
+    const name = await call.queueAt(input.QueueUrl);
     required(input.VisibilityTimeout, "VisibilityTimeout");
     return onlyResult(await change(call, name, [input]));
   },
@@ -112,7 +112,7 @@ export const ChangeMessageVisibilityBatch = action(
   "ChangeMessageVisibility",
   { QueueUrl: text, Entries: list(structure({ Id: text, ...changeMembers }), changeEntry) },
   async (call, input) => {
-    const name = call.queueAt(input.QueueUrl);
+    const name = await call.queueAt(input.QueueUrl);
     const given = checkBatch(input.Entries, changeEntry);
     const VisibilityTimeout = await call.read(name, (one) =>
       Number(one.attributes.VisibilityTimeout),

@@ -13,7 +13,6 @@ import { type Attribute, attributesDigest, attributesResult, decodeContent } fro
 import { SqsError, within } from "../errors.ts";
 import { handleOf } from "../handles.ts";
 import { uuidOf } from "../host.ts";
-import { account } from "../names.ts";
 import { redriveOf } from "../policies.ts";
 import { isOverLimit } from "../polling.ts";
 import { type Input, integer, list, text } from "../protocol/shapes.ts";
@@ -128,7 +127,7 @@ function describer(call: Call, name: string, given: Given) {
     const { envelope, body } = decodeContent(content);
     const MessageId = uuidOf(message.id);
     const all = system.size > 0 && {
-      SenderId: envelope.sender ?? account,
+      SenderId: envelope.sender ?? call.context.account,
       SentTimestamp: String(message.sentMs),
       ApproximateReceiveCount: String(message.receives),
       ApproximateFirstReceiveTimestamp: String(message.firstMs),
@@ -181,13 +180,13 @@ export async function contentsOf(call: Call, name: string, messages: readonly Me
 }
 
 export const ReceiveMessage = action("ReceiveMessage", members, async (call, given) => {
-  const name = call.queueAt(given.QueueUrl);
+  const name = await call.queueAt(given.QueueUrl);
   const attempt = checkToken("ReceiveRequestAttemptId", given.ReceiveRequestAttemptId);
   const taken = await take(call, {
     name,
     countMax: within(given.MaxNumberOfMessages, "MaxNumberOfMessages", 1, 10) ?? 1,
     visibility: within(given.VisibilityTimeout, "VisibilityTimeout", 0, visibilitySecondsMax),
-    wait: within(given.WaitTimeSeconds, "WaitTimeSeconds", 0, 20),
+    wait: within(given.WaitTimeSeconds, "WaitTimeSeconds", 0, 20, ">= 0 and <= 20"),
     attempt: isFifoName(name) ? attempt : "",
   });
   if (taken.length === 0) return {};

@@ -1,7 +1,7 @@
 // Goal: settings have AWS's defaults, and bad input gets AWS's error and changes nothing.
 // Method: a table of requests. The log must not grow while they run.
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { arnOf, type Json, redrive, TestQueues, urlOf } from "../testing/harness.ts";
+import { arnOf, type Json, redrive, requestOf, TestQueues, urlOf } from "../testing/harness.ts";
 
 const sqs = new TestQueues();
 beforeAll(async () => {
@@ -31,7 +31,7 @@ const batches = ["SendMessageBatch", "DeleteMessageBatch", "ChangeMessageVisibil
 const inBatches = (input: object): [string, object][] => batches.map((action) => [action, input]);
 
 const refusals: Record<string, [action: string, input: object][]> = {
-  "400 InvalidAction": [
+  "400 UnknownOperationException": [
     ["Nothing", {}],
     ["constructor", {}],
   ],
@@ -40,7 +40,7 @@ const refusals: Record<string, [action: string, input: object][]> = {
     ["SendMessageBatch", { ...q, Entries: [null] }],
     ["ReceiveMessage", { ...q, WaitTimeSeconds: 0.5 }],
   ],
-  "400 MissingParameter": [
+  "400 MissingRequiredParameterException": [
     ["CreateQueue", {}],
     ["GetQueueUrl", {}],
     ["PurgeQueue", {}],
@@ -57,7 +57,7 @@ const refusals: Record<string, [action: string, input: object][]> = {
   ],
   "400 QueueDoesNotExist": [
     ["GetQueueUrl", { QueueName: "Q" }],
-    ["GetQueueUrl", { QueueName: "q", QueueOwnerAWSAccountId: "111122223333" }],
+    ["GetQueueUrl", { QueueName: "q", QueueOwnerAWSAccountId: "me" }],
     ...[
       "SendMessage",
       "ReceiveMessage",
@@ -75,6 +75,8 @@ const refusals: Record<string, [action: string, input: object][]> = {
   "400 InvalidAttributeName": [
     ["CreateQueue", created({ Colour: "red" })],
     ["CreateQueue", created({ QueueArn: "a" })],
+    ["CreateQueue", created({ FifoQueue: "false" })],
+    ["GetQueueAttributes", { ...q, AttributeNames: ["FifoQueue"] }],
     ["CreateQueue", created({ ContentBasedDeduplication: "true" })],
     ["SetQueueAttributes", { ...q, Attributes: { FifoQueue: "true" } }],
     ["GetQueueAttributes", { ...q, AttributeNames: ["toString"] }],
@@ -103,7 +105,7 @@ const refusals: Record<string, [action: string, input: object][]> = {
       { ...f, Attributes: { DelaySeconds: "5", FifoThroughputLimit: "perMessageGroupId" } },
     ],
   ],
-  "400 InvalidParameterValue": [
+  "400 InvalidParameterValueException": [
     ...["", "a b", "a.b", "x".repeat(81), "n.fifo"].map((name): [string, object] => [
       "CreateQueue",
       created({}, name),
@@ -127,7 +129,7 @@ const refusals: Record<string, [action: string, input: object][]> = {
       { ...ordered, MessageDeduplicationId: undefined },
       { ...ordered, MessageGroupId: "a b" },
       { ...ordered, MessageGroupId: "g".repeat(129) },
-      ...["AWS.x", "amazon.x", ".a", "a..b", "a b", ""].map((name) => marked(text, name)),
+      ...["AWS.x", "amazon.x", ".a", "a..b", "a b", "a§b", ""].map((name) => marked(text, name)),
       marked({ DataType: "Text", StringValue: "v" }),
       marked({ ...text, StringValue: "" }),
       marked({ ...text, StringValue: "\0" }),
@@ -288,4 +290,16 @@ test("lists: pages cover all queues once, and only MaxResults brings a token", a
   }
   expect(found).toEqual(names.map(urlOf));
   expect(await sqs.ask("ListQueues", { QueueNamePrefix: "ü" })).toEqual({});
+});
+
+test("accounts: an application can use the account and region that it has at AWS", async () => {
+  const own = "arn:aws:sqs:eu-west-1:111122223333:own-dead";
+  await sqs.create("own-dead");
+  const RedrivePolicy = JSON.stringify({ deadLetterTargetArn: own, maxReceiveCount: 1 });
+  await sqs.create("own", { RedrivePolicy });
+  const named = { QueueName: "own", QueueOwnerAWSAccountId: "111122223333" };
+  expect(await sqs.ask("GetQueueUrl", named)).toEqual({ QueueUrl: urlOf("own") });
+  expect(await sqs.ask("StartMessageMoveTask", { SourceArn: own })).toHaveProperty("TaskHandle");
+  const { body } = await sqs.raw({ ...requestOf("GetQueueUrl", named), account: "444455556666" });
+  expect(body).toContain("/444455556666/own");
 });

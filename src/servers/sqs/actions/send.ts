@@ -14,6 +14,7 @@ import {
   checkMessageAttributes,
   checkSystemAttributes,
   encodeContent,
+  traceInHeaders,
   traceName,
 } from "../content.ts";
 import { invalid, invalidValue, missingText, required, SqsError, within } from "../errors.ts";
@@ -59,7 +60,8 @@ function checkFifo(entry: Entry, settings: Attributes, isBatch: boolean): void {
     throw invalid(noToken);
 }
 
-function checkEntry({ parts, caller }: Call, isFifo: boolean, settings: Attributes, entry: Entry) {
+function checkEntry(call: Call, isFifo: boolean, settings: Attributes, entry: Entry) {
+  const { parts, caller, context } = call;
   const body = required(entry.MessageBody, "MessageBody");
   const delay = within(entry.DelaySeconds, "DelaySeconds", 0, 900);
   if (isFifo && delay) throw invalidValue("DelaySeconds", delay, ofOtherType);
@@ -78,7 +80,8 @@ function checkEntry({ parts, caller }: Call, isFifo: boolean, settings: Attribut
   const token = isFifo ? given || hash("sha256", body) : undefined;
   const md5 = hash("md5", body);
   const kept = attributes.length === 0 ? undefined : attributes;
-  const envelope = { md5, sender: caller.keyId, token, trace, attributes: kept };
+  const stored = trace ?? traceInHeaders(context.headers);
+  const envelope = { md5, sender: caller.keyId, token, trace: stored, attributes: kept };
   const scope = settings.DeduplicationScope === "messageGroup" ? ` ${group}` : "";
   return {
     id: parts.ids.next(),
@@ -116,14 +119,14 @@ async function send(call: Call, name: string, entries: readonly Entry[], isBatch
 export const SendMessage = action(
   "SendMessage",
   { QueueUrl: text, ...members },
-  async (call, input) => onlyResult(await send(call, call.queueAt(input.QueueUrl), [input], false)),
+  async (call, input) => onlyResult(await send(call, await call.queueAt(input.QueueUrl), [input], false)),
 );
 
 export const SendMessageBatch = action(
   "SendMessage",
   { QueueUrl: text, Entries: list(structure({ Id: text, ...members }), entryName) },
   async (call, input) => {
-    const name = call.queueAt(input.QueueUrl);
+    const name = await call.queueAt(input.QueueUrl);
     const entries = checkBatch(input.Entries, entryName);
     let bytes = 0;
     for (const { MessageBody = "", MessageAttributes } of entries)

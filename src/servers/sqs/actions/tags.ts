@@ -8,8 +8,8 @@ import { list, text } from "../protocol/shapes.ts";
 import { withTags } from "../settings.ts";
 import { tagMap } from "./queues.ts";
 
-export const TagQueue = action("TagQueue", { QueueUrl: text, Tags: tagMap }, (call, input) => {
-  const name = call.queueAt(input.QueueUrl);
+export const TagQueue = action("TagQueue", { QueueUrl: text, Tags: tagMap }, async (call, input) => {
+  const name = await call.queueAt(input.QueueUrl);
   const tags = required(input.Tags?.size ? input.Tags : undefined, "Tags");
   return call.edit(name, (old) => withTags(old, name, tags));
 });
@@ -17,8 +17,8 @@ export const TagQueue = action("TagQueue", { QueueUrl: text, Tags: tagMap }, (ca
 export const UntagQueue = action(
   "UntagQueue",
   { QueueUrl: text, TagKeys: list(text, "TagKey") },
-  (call, input) => {
-    const name = call.queueAt(input.QueueUrl);
+  async (call, input) => {
+    const name = await call.queueAt(input.QueueUrl);
     const keys = new Set(required(input.TagKeys, "TagKeys"));
     return call.edit(name, (old) => {
       const kept = Object.entries(old.tags).filter(([key]) => !keys.has(key));
@@ -27,8 +27,8 @@ export const UntagQueue = action(
   },
 );
 
-export const ListQueueTags = action("ListQueueTags", { QueueUrl: text }, (call, { QueueUrl }) =>
-  call.read(call.queueAt(QueueUrl), ({ tags }) =>
+export const ListQueueTags = action("ListQueueTags", { QueueUrl: text }, async (call, { QueueUrl }) =>
+  call.read(await call.queueAt(QueueUrl), ({ tags }) =>
     Object.keys(tags).length === 0 ? {} : { Tags: tags },
   ),
 );

@@ -13,11 +13,12 @@ export interface SqsRequest {
   /** The address of the client, for the audit log. */
   readonly from: string;
   readonly port: number;
-  /**
-   * `SCHEME://HOST` of queue URLs, and the region of ARNs, from the node that the client called.
-   */
+  /** `SCHEME://HOST` of queue URLs. Like the next two, it comes from the node that was called. */
   readonly origin: string;
   readonly region: string;
+  readonly account: string;
+  /** True if the client used TLS, to that node or to its proxy. */
+  readonly isSecure: boolean;
   /** True if that node lets this client in without an access key. */
   readonly isOpen: boolean;
 }

@@ -1,11 +1,11 @@
 /**
- * The two SQS protocols. A request with the header `X-Amz-Target` uses AWS JSON 1.0. Any other one
- * uses the Query protocol: parameters in the URL or in a form, and a reply in XML. (Smithy 2.0,
- * "AWS JSON 1.0 protocol" and "AWS query protocol".)
+ * The two SQS protocols. A request with the header `X-Amz-Target` uses AWS JSON 1.0, unless its
+ * body is a form. Any other one uses the Query protocol: parameters in the URL or in a form, and a
+ * reply in XML. (Smithy 2.0, "AWS JSON 1.0 protocol" and "AWS query protocol".)
  * @module
  */
 import { isUtf8 } from "node:buffer";
-import { SqsError } from "../errors.ts";
+import { noSuchAction, SqsError } from "../errors.ts";
 import { type SqsReply, type SqsRequest, splitUrl } from "./http.ts";
 import type { QueryNode, Shape } from "./shapes.ts";
 import { errorXml, resultXml } from "./xml.ts";
@@ -50,14 +50,14 @@ const json: Protocol = {
     headers: { "content-type": jsonType, "x-amzn-requestid": requestId },
     body: result === undefined ? "{}" : JSON.stringify(result),
   }),
-  error: ({ status, code, queryCode, fault, message }, requestId) => ({
+  error: ({ status, jsonType: type, queryCode, fault, message }, requestId) => ({
     status,
     headers: {
       "content-type": jsonType,
       "x-amzn-requestid": requestId,
       "x-amzn-query-error": `${queryCode};${fault}`,
     },
-    body: JSON.stringify({ __type: `com.amazonaws.sqs#${code}`, message }),
+    body: JSON.stringify({ __type: type, message }),
   }),
 };
 
@@ -131,13 +131,18 @@ function xmlReply(status: number, body: string, requestId: string): SqsReply {
   return { status, headers, body: `<?xml version="1.0"?>${body}` };
 }
 
+/** AWS refuses these at the URL of a queue. */
+const accountActions = ["CreateQueue", "ListQueues"];
+
 const query: Protocol = {
   decode({ url, body }) {
     const { path, query } = splitUrl(url);
     const own = path === "/" ? [] : [["QueueUrl", path] as const];
     const root = treeOf([...own, ...parsePairs(query), ...parsePairs(textOf(body))]);
     const action = root.children.get("Action")?.value ?? "";
-    if (action === "") throw new SqsError("MissingAction", "The request must contain an Action.");
+    const code = query === "" && body.length === 0 ? "UnknownOperationException" : "MissingAction";
+    if (action === "") throw new SqsError(code, "The request must contain an Action.");
+    if (accountActions.includes(action) && /^\/\d{12}\/[^/]/.test(path)) throw noSuchAction(action);
     return { action, input: (shape) => shape.fromQuery(root, "") };
   },
   result: (action, result, requestId) =>
@@ -145,5 +150,8 @@ const query: Protocol = {
   error: (error, requestId) => xmlReply(error.status, errorXml(error, requestId), requestId),
 };
 
+export const isForm = (headers: SqsRequest["headers"]): boolean =>
+  /^application\/x-www-form-urlencoded\b/i.test(headers["content-type"] ?? "");
+
 export const protocolOf = (headers: SqsRequest["headers"]): Protocol =>
-  headers["x-amz-target"] === undefined ? query : json;
+  headers["x-amz-target"] === undefined || isForm(headers) ? query : json;

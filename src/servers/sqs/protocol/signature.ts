@@ -8,7 +8,7 @@
 import { createHmac, hash, timingSafeEqual } from "node:crypto";
 import { SqsError } from "../errors.ts";
 import { type SqsRequest, splitUrl } from "./http.ts";
-import { parsePairs } from "./protocols.ts";
+import { isForm, parsePairs } from "./protocols.ts";
 
 const algorithm = "AWS4-HMAC-SHA256";
 const skewMsMax = 15 * 60_000;
@@ -76,7 +76,9 @@ function checkForm({ scope, signedHeaders, signature, date }: Claim, { headers }
   // A long header could otherwise be hashed thousands of times.
   if (new Set(signed).size < signed.length)
     throw incomplete("SignedHeaders must name each header only once.");
-  for (const name of ["host", "x-amz-target"])
+  // A JSON body can be crafted so that, read as a form, it contains a different action.
+  const typeMatters = isForm(headers) && headers["x-amz-target"] !== undefined;
+  for (const name of ["host", "x-amz-target", ...(typeMatters ? ["content-type"] : [])])
     if (headers[name] !== undefined && !signed.includes(name))
       throw incomplete(`The header '${name}' must be among the SignedHeaders.`);
 }

@@ -51,7 +51,8 @@ function escaped(given: string): string {
   return to.toString("utf8", 0, end);
 }
 
-const tag = (name: string, content: string): string => `<${name}>${content}</${name}>`;
+const tag = (name: string, content: string): string =>
+  content === "" ? `<${name}/>` : `<${name}>${content}</${name}>`;
 
 function element(name: string, value: unknown, action: string): string {
   if (value === undefined) return "";
@@ -74,11 +75,14 @@ export function resultXml(action: string, result: unknown, RequestId: string): s
   return `<${action}Response ${namespace}>${content}</${action}Response>`;
 }
 
-export function errorXml({ fault, queryCode, message }: SqsError, requestId: string): string {
-  const error = element(
-    "Error",
-    { Type: fault, Code: queryCode, Message: message, Detail: "" },
-    "",
-  );
+/** The errors for which AWS has a different message in this protocol. */
+const messages: Partial<Record<SqsError["code"], string>> = {
+  QueueDoesNotExist: "The specified queue does not exist for this wsdl version.",
+};
+
+export function errorXml({ code, fault, queryCode, message }: SqsError, requestId: string): string {
+  if (code === "UnknownOperationException") return tag(code, "");
+  const Message = messages[code] ?? message;
+  const error = element("Error", { Type: fault, Code: queryCode, Message, Detail: "" }, "");
   return `<ErrorResponse ${namespace}>${error}${tag("RequestId", requestId)}</ErrorResponse>`;
 }

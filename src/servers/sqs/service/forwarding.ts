@@ -18,10 +18,11 @@ interface LocalQueues {
   answerHere(request: SqsRequest, exchange: Exchange): Promise<SqsReply>;
 }
 
-function isWellFormed({ method, url, headers, origin, region, body }: SqsRequest): boolean {
+function isWellFormed(request: SqsRequest): boolean {
+  const { method, url, headers, origin, region, account, body } = request;
   // Node.js always makes this header an array.
   const { "set-cookie": _, ...others } = headers;
-  const strings = [method, url, origin, region, ...Object.values(others)];
+  const strings = [method, url, origin, region, account, ...Object.values(others)];
   return strings.every((value) => typeof value === "string") && Buffer.isBuffer(body);
 }
 

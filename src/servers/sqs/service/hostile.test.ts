@@ -53,6 +53,18 @@ test("hostile: an owner that keeps its room delays only itself", () => {
   expect(admitted.join("")).toBe("aaaabcd");
 });
 
+test("hostile: free memory goes to the owner that would hold the least", () => {
+  const limiter = new MemoryLimiter(4 << 20);
+  const admitted: string[] = [];
+  const [first] = [..."abcdef", "small"].map((owner) => {
+    const exchange = new Exchange();
+    limiter.take(owner, (owner === "small" ? 1 : 3) << 20, exchange, () => admitted.push(owner));
+    return exchange;
+  });
+  first.close();
+  expect([admitted, limiter.waiting]).toEqual([["a", "b", "small"], 4]);
+});
+
 test("hostile: a reply that is larger than its owner's share does not wait forever", () => {
   const limiter = new MemoryLimiter(1 << 20);
   const admitted: string[] = [];

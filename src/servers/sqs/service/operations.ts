@@ -32,7 +32,7 @@ import { isQueueName } from "../names.ts";
 import { redriveOf } from "../policies.ts";
 import { Exchange } from "../protocol/http.ts";
 import { parseSettings } from "../settings.ts";
-import { asSqsError, isCorruption } from "./failures.ts";
+import { asSqsError, isCorruption } from "../failures.ts";
 
 const listedMax = 100;
 const peekedMax = 100;
@@ -40,6 +40,8 @@ const peekedMax = 100;
 const peekedBytesMax = 8 << 20;
 const shownBodyBytes = 64 << 10;
 const shownValueLength = 4096;
+/** The admin port accepts requests without TLS only from this machine. */
+const adminContext = { origin: "", region: "", account: "", isSecure: true, headers: {} };
 const base32 = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 
 function codedError(error: unknown): unknown {
@@ -146,7 +148,7 @@ export function queueOperations(parts: Parts): QueueOperations {
       throw new SqsError("AccessDeniedException", "Group 0 has no such user or password.");
     };
     const exchange = new Exchange();
-    const call = new Call(parts, { user }, permission, { origin: "", region: "" }, exchange);
+    const call = new Call(parts, { user }, permission, adminContext, exchange);
     try {
       if (queue !== null && !isQueueName(queue)) throw noSuchQueue();
       call.permit(queue);

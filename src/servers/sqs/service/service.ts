@@ -13,7 +13,7 @@ import type { QueueCounters, QueueOperations } from "../../../replica/api/queue-
 import { queueActions, queueCommandName } from "../../../state/acl/queue-actions.ts";
 import { actions } from "../actions/index.ts";
 import { Call, type Caller, type Parts } from "../call.ts";
-import { SqsError } from "../errors.ts";
+import { noSuchAction, SqsError } from "../errors.ts";
 import { Ids, type SqsHost, uuidOf } from "../host.ts";
 import { MemoryLimiter } from "../memory-limiter.ts";
 import { Polling } from "../polling.ts";
@@ -21,7 +21,7 @@ import type { Exchange, SqsReply, SqsRequest } from "../protocol/http.ts";
 import { type Protocol, protocolOf } from "../protocol/protocols.ts";
 import { claimOf, Signatures } from "../protocol/signature.ts";
 import { authenticate, unauthenticatedError } from "./authenticate.ts";
-import { asSqsError } from "./failures.ts";
+import { asSqsError } from "../failures.ts";
 import { forwardedOperations, forwardRequest, queueCalls, queueGroup } from "./forwarding.ts";
 import { queueOperations } from "./operations.ts";
 
@@ -166,8 +166,7 @@ export class SqsService {
     const { action: name } = decoded;
     const action = actions.get(name);
     const counts = this.calls.get(name);
-    if (action === undefined || counts === undefined)
-      throw new SqsError("InvalidAction", `The action ${name} is not valid for this endpoint.`);
+    if (action === undefined || counts === undefined) throw noSuchAction(name);
     counts.calls++;
     const isAudited = queueActions[action.permission].categories[0] === "admin";
     const note = (failure: { code?: string }): void => {

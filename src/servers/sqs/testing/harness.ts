@@ -28,6 +28,8 @@ const plainRequest: SqsRequest = {
   port: 1,
   origin: "http://sqs.test",
   region: "us-east-1",
+  account: "000000000000",
+  isSecure: false,
   method: "POST",
   url: "/",
   headers: {},

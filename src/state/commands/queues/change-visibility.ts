@@ -19,7 +19,8 @@ export const changeVisibility = queueCommand({
     const queue = Queue.open(internal, name);
     settle(queue, entries, reply, (message, entry) => {
       if (message !== null && hasExpired(queue, message, entry)) return "expired";
-      if (message?.receives !== entry.receives) return "gone";
+      // Like AWS, a standard queue also accepts the receipt of an earlier receive.
+      if (message === null || message.receives < entry.receives) return "gone";
       const dueMs = queue.nowMs + entry.visibilityMs;
       const seconds = Math.floor((dueMs - message.lastMs) / 1000);
       return seconds > visibilitySecondsMax ? "long" : { ...message, dueMs };

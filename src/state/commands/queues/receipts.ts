@@ -19,7 +19,7 @@ export const receiptFields = {
 export type Receipt = Fields<typeof receiptFields>;
 
 /**
- * The reason why an entry had no effect. `gone`: the message does not exist, or was received again.
+ * The reason why an entry had no effect. `gone`: the message does not exist.
  * `expired`: the timeout of a FIFO message has expired. `long`: the message would stay in flight
  * for more than 12 hours.
  */

@@ -2,10 +2,10 @@
  * Converts the node's errors into SQS errors. The SDKs retry a request after a 503.
  * @module
  */
-import { StrongroomError } from "../../../base/errors.ts";
-import { noQueue } from "../../../state/commands/queues/queue.ts";
-import { CommandError } from "../../../state/keyspace/errors.ts";
-import { noSuchQueue, SqsError } from "../errors.ts";
+import { StrongroomError } from "../../base/errors.ts";
+import { noQueue } from "../../state/commands/queues/queue.ts";
+import { CommandError } from "../../state/keyspace/errors.ts";
+import { noSuchQueue, SqsError } from "./errors.ts";
 
 const corrupted =
   "A stored page of the queue is corrupted, and `strongroom verify` shows which file contains " +
