@@ -12,9 +12,10 @@ const openMax = 3;
 
 export function Alarms({ alarms }: { alarms: readonly Alarm[] }) {
   if (alarms.length === 0) return null;
-  const banners = alarms.map(({ isCritical, what, todo }) => (
+  const banners = alarms.map(({ isCritical, what, todo, risk }) => (
     <Banner key={what} tone={isCritical ? "bad" : "warn"} title={sentence(what)}>
       <Prose text={sentence(todo)} />
+      {risk !== "" && <Prose text={` If this is intended, set \`--accept-risk ${risk}\`.`} />}
     </Banner>
   ));
   return (

@@ -106,6 +106,8 @@ export interface FileStatus {
   readonly mode: number;
   /** Number of hard links. */
   readonly links: number;
+  /** Identifies the file system. Absent if the disk cannot tell. */
+  readonly device?: number;
   /** Set if its owner is neither this user nor root. */
   readonly isForeign?: true;
 }

@@ -1,5 +1,5 @@
 /**
- * `health` lists the alarms of the database, like the console's overview page.
+ * `health` lists the alarms and risks of the database, like the console's overview page.
  * @module
  */
 import type { Command } from "commander";
@@ -10,17 +10,19 @@ import type { CliContext } from "./context.ts";
 /** @param end - Called with false if an alarm is critical. */
 export function addHealth(program: Command, context: CliContext, end: (well: boolean) => void) {
   addTarget(program.command("health"))
-    .summary("list the alarms of the database, with their remedies")
+    .summary("list the alarms and risks of the database, with their remedies")
     .description(
-      "Checks the service, encryption and backup of the node, or of all groups in its cluster. " +
-        "Exits with status 3 if an alarm is critical.",
+      "Checks the service, encryption, access control and backup of the node, or of all groups " +
+        "in its cluster. An unsafe setup is reported as a risk, with its name in brackets; " +
+        "`serve --accept-risk NAME` hides it. Exits with status 3 if an alarm is critical.",
     )
     .addHelpText("after", "\nExample:\n  $ strongroom health --data-dir rooms")
     .action(async (options: Options) => {
       const health = await (await clientOf(context, options)).getHealth();
-      const lines = health.alarms.map(
-        ({ isCritical, what, todo }) => `${isCritical ? "CRITICAL" : "warning "}  ${what}: ${todo}`,
-      );
+      const lines = health.alarms.map(({ isCritical, what, todo, risk }) => {
+        const name = risk === "" ? "" : ` [${risk}]`;
+        return `${isCritical ? "CRITICAL" : "warning "}  ${what}: ${todo}${name}`;
+      });
       print(context, options, health, () => (lines.length === 0 ? ["no alarm"] : lines));
       end(!health.alarms.some(({ isCritical }) => isCritical));
     });

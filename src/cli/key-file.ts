@@ -51,7 +51,7 @@ export function makeKeyFile(disk: Disk, random: Random, path: string): void {
 /** True if `path` is `directory` or a path in it. */
 export function isInside(path: string, directory: string): boolean {
   const way = relative(resolve(directory), resolve(path));
-  return way === "" || (!way.startsWith("..") && !way.startsWith("/"));
+  return way !== ".." && !way.startsWith("../") && !way.startsWith("/");
 }
 
 function isThere(disk: Disk, path: string): boolean {

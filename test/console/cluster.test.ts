@@ -42,6 +42,8 @@ beforeAll(async () => {
     };
     const all = { ...settings, group, founders, "peer-port": await freePort() };
     const flags = Object.entries(all).flatMap(([name, value]) => [`--${name}`, String(value)]);
+    const risks = ["kek-on-same-disk", "backup-on-data-disk", "no-password", "no-drill"];
+    for (const risk of [...risks, "single-kek"]) flags.push("--accept-risk", risk);
     return new Server({ kek, flags }).start();
   };
   [own, other, alone] = await Promise.all([start(0, 2), start(0, 2), start(1, 1)]);

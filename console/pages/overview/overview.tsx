@@ -83,8 +83,8 @@ function backupFacts({ groups }: Health): string {
 }
 
 function Answers({ health, status }: { health: Health; status: Status }) {
-  const [service, encryption, backup] = ["service", "encryption", "backup"].map((area) =>
-    toneOf(alarmsIn(health, area)),
+  const [service, encryption, backup] = [["service"], ["encryption", "access"], ["backup"]].map(
+    (areas) => toneOf(areas.flatMap((area) => alarmsIn(health, area))),
   );
   const hasBackup = health.groups.some((one) => one.backup !== undefined);
   const isKnown = health.groups.every((one) => one.answers && one.backup?.state !== "standby");

@@ -14,6 +14,7 @@ import type { QueueOperations } from "../../replica/api/queue-api.ts";
 import type { CommandMetrics } from "../../replica/metrics.ts";
 import type { AdminBackend } from "../../servers/admin/backend.ts";
 import { Overview } from "../../servers/admin/doctor/overview.ts";
+import type { RiskSource } from "../../servers/admin/doctor/risks.ts";
 import { healthPages } from "../../servers/admin/health.ts";
 import { serveHealth } from "../../servers/admin/health-port.ts";
 import { type HttpServer, type HttpTls, listenerLimits } from "../../servers/admin/http-server.ts";
@@ -107,6 +108,7 @@ interface AttachedNode {
   readonly redis?: () => RedisServer | null;
   /** Null until it is listening. */
   readonly queues: () => QueueOperations | null;
+  readonly risks?: RiskSource;
 }
 
 interface AdminPortInput {
@@ -120,12 +122,12 @@ function servicesOf(
   { disk, random }: CliContext,
   settings: Settings,
   auditLog: AuditLog | null,
-  { backend, listens, commands, queues, redis = () => null }: AttachedNode,
+  { backend, listens, commands, queues, risks, redis = () => null }: AttachedNode,
 ): AdminServices {
   return {
     backend,
     random,
-    overview: new Overview(backend, commands, auditLog?.measures),
+    overview: new Overview(backend, commands, auditLog?.measures, risks),
     backupEndpoint: settings["backup-endpoint"],
     data: { redis, auditPage: auditLog?.page ?? null },
     queues,
@@ -133,7 +135,7 @@ function servicesOf(
     probe: keyringFileProbe(disk, resolve(settings["data-dir"], keyringFileFolder)),
     pages: {
       ...healthPages(backend, listens),
-      "/metrics": metricsPage(backend, commands, auditLog?.measures),
+      "/metrics": metricsPage(backend, commands, auditLog?.measures, risks),
     },
   };
 }

@@ -25,6 +25,8 @@ export interface BannerFacts {
   readonly context: Pick<CliContext, "environment" | "home">;
   /** True if this start created the database. */
   readonly created: boolean;
+  /** The number of risks that were logged as warnings. */
+  readonly seriousRisks?: number;
 }
 
 /** One of the node's addresses. Null if it listens on loopback. */
@@ -94,6 +96,8 @@ function stateLines(facts: BannerFacts): string[] {
   ];
 }
 
+const unsafeLine = "  WARNING   this setup is not safe: `strongroom health` lists the remedies";
+
 /** The lines for standard output. */
 export function banner(facts: BannerFacts): string[] {
   const { settings, status } = facts;
@@ -114,6 +118,7 @@ export function banner(facts: BannerFacts): string[] {
     ...settings.kek.map((spec) => `  key       ${spec}`),
     ...(status.backup === undefined ? [] : [`  backup    ${status.backup.destination}`]),
     ...plain,
+    ...(facts.seriousRisks ? [unsafeLine] : []),
     "  stop      Ctrl-C, or SIGTERM",
   ];
 }

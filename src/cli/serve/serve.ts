@@ -18,9 +18,10 @@ import { holdsData } from "../../replica/api/data-directory.ts";
 import type { QueueOperations } from "../../replica/api/queue-api.ts";
 import type { CommandMetrics } from "../../replica/metrics.ts";
 import type { AdminBackend } from "../../servers/admin/backend.ts";
+import type { Risk } from "../../servers/admin/doctor/risks.ts";
 import type { RedisServer } from "../../servers/redis/server/server.ts";
 import type { CliContext } from "../context.ts";
-import { defaultKeyFile, isInside } from "../key-file.ts";
+import { defaultKeyFile } from "../key-file.ts";
 import { checkMemory, checkSettings, warningsOf } from "../settings/check.ts";
 import type { Settings } from "../settings/resolve.ts";
 import type { AdminPort } from "./admin-port.ts";
@@ -29,6 +30,7 @@ import { banner, newKeyAdvice, waitingLines } from "./banner.ts";
 import { type Logger, loggableFields } from "./logger.ts";
 import { StartProgress } from "./progress.ts";
 import { Reload, settingsNeedingRestart } from "./reload.ts";
+import { placementRisks, type RiskFacts, risksOf } from "./risks.ts";
 import type { StopReason, StopRequest } from "./stop.ts";
 
 /** The methods of a node that `serve` uses. */
@@ -112,13 +114,14 @@ function rereadSettings(context: CliContext, request: ServeRequest): Settings {
   return withKek(context, { ...request, settings });
 }
 
-function warn(settings: Settings, logger: Logger): void {
-  for (const warning of warningsOf(settings)) logger.warn(warning);
-  const beside = settings.kek.filter(
-    (spec) => spec.startsWith("file:") && isInside(spec.slice(5), settings["data-dir"]),
-  );
-  if (beside.length > 0)
-    logger.warn("a key file is in the data directory: a copy of the data includes the key");
+/**
+ * Logs the risks that an operator must not overlook.
+ * @returns their number.
+ */
+function logSerious(risks: readonly Risk[], logger: Logger): number {
+  const serious = risks.filter(({ level }) => level !== "advisory");
+  for (const { name, what, todo } of serious) logger.warn({ risk: name }, `${what}: ${todo}`);
+  return serious.length;
 }
 
 function restoreModes(settings: Settings, logger: Logger): void {
@@ -200,7 +203,10 @@ async function start<Node extends ServedNode>(
   const commands = () => listening?.measures?.() ?? null;
   const listens = () => listening !== null;
   const queues = () => listening?.queues ?? null;
-  admin.attach({ backend: node, listens, commands, queues, redis: () => listening?.redis ?? null });
+  const redis = () => listening?.redis ?? null;
+  let placement = placementRisks(context.disk, settings);
+  const risks = () => risksOf(settings, placement, riskFacts(context, node, redis()));
+  admin.attach({ backend: node, listens, commands, queues, redis, risks });
   if (status.state === "waiting")
     for (const line of waitingLines(request.version, status)) context.out(line);
   await node.joined;
@@ -217,13 +223,23 @@ async function start<Node extends ServedNode>(
     },
     async ({ kek }) => {
       await node.keys.configureKeks(kek);
+      placement = placementRisks(context.disk, { ...settings, kek });
       return unchanged;
     },
   ]);
   closers.push(() => reload.end());
   const { version } = request;
-  const now = await node.status();
-  return banner({ context, version, settings, dataDir, port: opened.port, status: now, created });
+  const now = { status: await node.status(), seriousRisks: logSerious(risks(), logger) };
+  return banner({ context, version, settings, dataDir, port: opened.port, created, ...now });
+}
+
+function riskFacts({ clock }: CliContext, node: ServedNode, redis: RedisServer | null): RiskFacts {
+  return {
+    nowMs: clock.nowMs(),
+    keyring: node.keys.keyring(),
+    backup: node.metrics().status.backup,
+    clients: redis && { users: redis.users, parameter: (name) => redis.settings.get(name) },
+  };
 }
 
 /**
@@ -289,7 +305,7 @@ export async function serve<Node extends ServedNode>(
   checkMemory(request.settings, memoryBytes(context.disk));
   restoreModes(request.settings, logger);
   const settings = withKek(context, request);
-  warn(settings, logger);
+  for (const warning of warningsOf(settings)) logger.warn(warning);
   const auditLog = await openAudit(context, settings, logger);
   const audit = auditLog ?? noAudit;
   const closers: Close[] = [() => auditLog?.close()];

@@ -2,12 +2,13 @@
  * Rejects contradictory settings before anything is opened, and warns about risky ones.
  * @module
  */
-import { isLoopback, parseBind } from "../../base/address.ts";
+import { isLoopback } from "../../base/address.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { isKekSpec, kekForms } from "../../crypto/kek/spec.ts";
 import { cacheProblem } from "../../replica/api/memory-budget.ts";
+import { riskAreas } from "../../servers/admin/doctor/risks.ts";
 import { clusterAddresses } from "./cluster.ts";
-import { hasPassword, type Settings } from "./resolve.ts";
+import type { Settings } from "./resolve.ts";
 
 function invalid(text: string): StrongroomError {
   return new StrongroomError("CONFIG_INVALID", text);
@@ -100,6 +101,8 @@ function checkSentinel(settings: Settings): void {
 }
 
 function checkAdmin(settings: Settings): void {
+  if (!settings["accept-risk"].every((name) => Object.hasOwn(riskAreas, name)))
+    throw invalid(`accept-risk must be one of ${Object.keys(riskAreas).join(", ")}`);
   const cert = settings["admin-tls-cert"] !== undefined;
   if (cert !== (settings["admin-tls-key"] !== undefined))
     throw invalid("admin-tls-cert and admin-tls-key must be used together");
@@ -128,50 +131,9 @@ function checkCluster(settings: Settings): void {
     throw invalid("etcd-ca and etcd-cert have no effect with http://: write etcd as https://…");
 }
 
-/** The etcd members on other machines that are reached without TLS. */
-function plainEtcd({ etcd }: Settings): string[] {
-  return etcd.filter((url) => {
-    const parsed = URL.parse(url);
-    return parsed?.protocol === "http:" && !isLoopback(parsed.hostname.replace(/^\[|\]$/g, ""));
-  });
-}
-
 /** Warnings for the log about risky settings. */
 export function warningsOf(settings: Settings): string[] {
   const warnings: string[] = [];
-  const open = settings.bind.filter((address) => !isLoopback(parseBind(address).host));
-  const password = hasPassword(settings);
-  if (open.length > 0 && !password && settings["protected-mode"])
-    warnings.push(
-      "listening on the network without a password: protected mode refuses clients from other" +
-        " machines until --requirepass is set",
-    );
-  if (open.length > 0 && !password && !settings["protected-mode"])
-    warnings.push(
-      "listening on the network without a password and with protected mode off: any client that" +
-        " can connect can read and write all data",
-    );
-  if (open.length > 0 && settings.port > 0)
-    warnings.push(
-      "listening on the network without TLS: commands and values are sent unencrypted;" +
-        " use --tls-port and --port 0",
-    );
-  if (open.length > 0 && settings["sqs-port"] > 0)
-    warnings.push(
-      "SQS is served on the network without TLS: anyone on the network path can read and replay " +
-        "requests; use --sqs-tls-port and --sqs-port 0",
-    );
-  if (open.length > 0 && settings["sentinel-port"] > 0 && !settings["sentinel-tls"])
-    warnings.push(
-      "the sentinel port is on the network without TLS: anyone on the network path can direct " +
-        "its clients to another server; use --sentinel-tls",
-    );
-  const plain = plainEtcd(settings);
-  if (plain.length > 0)
-    warnings.push(
-      `etcd is reached without TLS at ${plain.join(", ")}: anyone on the network can delete the ` +
-        "log or stop the cluster; use https:// with --etcd-ca, --etcd-cert and --etcd-key",
-    );
   if (settings.compress)
     warnings.push(
       "compression is on: the sizes of encrypted values reveal something about their content",

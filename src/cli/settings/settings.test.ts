@@ -93,8 +93,6 @@ test("settings: bind is written as in redis.conf", () => {
   expect(resolve({}, {}, "bind * -::*\nbind 127.0.0.1 -::1").settings.bind).toEqual(both);
   expect(resolve({}, { STRONGROOM_BIND: "127.0.0.1 -::1" }).settings.bind).toEqual(both);
   expect(resolve({ bind: ["127.0.0.1", "-::1"] }).settings.bind).toEqual(both);
-  const warnings = (bind: string) => warningsOf(resolve({ bind }).settings).length;
-  expect(["127.0.0.1 -::1", "*", "-::*"].map(warnings)).toEqual([0, 2, 2]);
 });
 
 test("settings: errors in a file are reported with their line", () => {
@@ -143,23 +141,10 @@ test("settings: contradictions are refused", () => {
   expect(check({ kek: "/plain/path" })).toMatch(/one of file:PATH, env:NAME/);
 });
 
-test("settings: a warning for a network address without password or TLS", () => {
-  const warnings = (flags: Record<string, string>) => warningsOf(resolve(flags).settings);
-  expect(warnings({})).toEqual([]);
-  expect(warnings({ bind: "::1,127.0.0.5,localhost" })).toEqual([]);
-  expect(warnings({ bind: "0.0.0.0" })).toHaveLength(2);
-  expect(warnings({ bind: "0.0.0.0", requirepass: "x" })).toHaveLength(1);
-  expect(warnings({ encryption: "off", compress: "on" })).toHaveLength(1);
-});
-
-test("settings: a warning for etcd on another machine without TLS", () => {
-  const warnings = (...etcd: string[]) => warningsOf(resolve({ etcd }).settings);
-  expect(warnings("http://127.0.0.1:2379", "http://[::1]:2379", "http://localhost")).toEqual([]);
-  expect(warnings("https://10.0.0.11:2379")).toEqual([]);
-  for (const url of ["http://10.0.0.12:2379", "http://[fd00::1]:2379", "http://127.example.com"])
-    expect(warnings("https://10.0.0.11:2379", url)).toEqual([
-      expect.stringContaining(`etcd is reached without TLS at ${url}: `),
-    ]);
+test("settings: compression gives a warning, and an unknown risk cannot be accepted", () => {
+  expect(warningsOf(resolve({}).settings)).toEqual([]);
+  expect(warningsOf(resolve({ encryption: "off", compress: "on" }).settings)).toHaveLength(1);
+  expect(() => checkSettings(resolve({ "accept-risk": "no-tsl" }).settings)).toThrow("no-tls");
 });
 
 test("settings: addresses and certificates of etcd that cannot work are refused", () => {

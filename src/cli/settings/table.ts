@@ -448,6 +448,12 @@ export const settingTable = {
     default: false,
     help: "also serve /metrics on the health port, to anyone who can reach it",
   },
+  "accept-risk": {
+    kind: "list",
+    placeholder: "name",
+    default: [],
+    help: "a risk that `strongroom health` should no longer report, such as no-tls",
+  },
   ...clusterSettings,
   ...backupSettings,
   "audit-log": {

@@ -100,6 +100,7 @@ export class NodeDisk implements Disk {
       bytes: found.size,
       mode: found.mode & 0o7777,
       links: found.nlink,
+      device: found.dev,
     } as const;
     const isTrusted = found.uid === 0 || found.uid === process.geteuid?.();
     return isTrusted ? status : { ...status, isForeign: true };

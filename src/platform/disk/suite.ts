@@ -179,7 +179,8 @@ function namesSuite(disk: () => Disk, at: At): void {
 
   test("files have mode 0600; a missing file has no status", () => {
     disk().open(at("a"), { mode: "create" }).close();
-    expect(disk().status(at("a"))).toEqual({ kind: "file", bytes: 0, mode: 0o600, links: 1 });
+    const { device: _, ...status } = disk().status(at("a")) ?? {};
+    expect(status).toEqual({ kind: "file", bytes: 0, mode: 0o600, links: 1 });
     expect(disk().status(at("b"))).toBeNull();
   });
 

@@ -9,6 +9,7 @@ import type { BackupStatus } from "../../../replica/api/backup-api.ts";
 import type { Plain } from "../convert.ts";
 import { kekWarnings } from "../health.ts";
 import type { Snapshot } from "../metrics/family.ts";
+import { type Risk, riskAreas } from "./risks.ts";
 
 export type Alarm = Plain<AlarmMessage>;
 type Area = "service" | "encryption" | "backup";
@@ -22,6 +23,15 @@ export const alarmOf = (area: Area, [isCritical, what, todo]: Row): Alarm => ({
   isCritical,
   what,
   todo,
+  risk: "",
+});
+
+export const alarmOfRisk = ({ name, level, what, todo }: Risk): Alarm => ({
+  area: riskAreas[name],
+  isCritical: level === "critical",
+  what,
+  todo,
+  risk: name,
 });
 
 /**
@@ -157,9 +167,3 @@ export function backupAlarms(
     return [alarmOf("backup", [true, "the newest writes cannot be restored", wait])];
   return state === "starting" ? [alarmOf("backup", [isLate, "the backup is not ready", wait])] : [];
 }
-
-export const noBackup = alarmOf("backup", [
-  false,
-  "there is no backup",
-  "restart each node with `--backup DIRECTORY` or `--backup s3://BUCKET/PATH`",
-]);

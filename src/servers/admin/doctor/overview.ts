@@ -26,12 +26,13 @@ import { clusterMembers, groupNumbers, stoppedMembers } from "../cluster.ts";
 import { toMessage, toPlain } from "../convert.ts";
 import type { OtherGroups } from "../groups.ts";
 import { History, sampleEveryMs } from "../history.ts";
-import { type Alarm, alarmIn, alarmOf, backupAlarms, noBackup, nodeAlarms } from "./alarms.ts";
+import { type Alarm, alarmIn, alarmOf, alarmOfRisk, backupAlarms, nodeAlarms } from "./alarms.ts";
 import { etcdProblems, hasQuorum } from "./findings.ts";
 import { problemsOfGroup } from "./members.ts";
+import { mergeRisks, type Risk, type RiskSource, risksCall } from "./risks.ts";
 
 /** Nodes and etcd members have 2 seconds to respond. */
-const waitsMs = { stopped: 2000, etcd: 2500, group: 3000 } as const;
+const waitsMs = { stopped: 2000, risks: 2000, etcd: 2500, group: 3000 } as const;
 const etcdAgeMsMax = 10_000;
 /** As a fraction of the node's time. */
 const countingShareMax = 0.002;
@@ -46,11 +47,25 @@ interface Part {
 const within = <T>(ms: number, work: Promise<T>): Promise<T | null> =>
   withTimeout(systemScheduler, ms, work, () => null).catch(() => null);
 
+/** With several groups, each alarm names its group, except for a risk that all of them share. */
+function alarmsOfGroups(parts: readonly Part[]): Alarm[] {
+  const isShared = ({ risk, what }: Alarm): boolean =>
+    (parts.length === 1 || risk !== "") &&
+    parts.every(({ alarms }) => alarms.some((one) => one.what === what));
+  const own = parts.flatMap(({ alarms, groups: [{ group }] }) =>
+    alarms
+      .filter((one) => !isShared(one))
+      .map((one) => ({ ...one, what: `group ${group}: ${one.what}` })),
+  );
+  return [...own, ...parts[0].alarms.filter(isShared)];
+}
+
 export class Overview {
   readonly history = new History();
   readonly #backend: AdminBackend;
   readonly #commands: () => CommandMetrics | null;
   readonly #audit: AuditMetrics | null;
+  readonly #risks: RiskSource;
   readonly #timer: NodeJS.Timeout;
   #keys = { count: 0, untilMs: 0 };
   #etcd: EtcdReport | null = null;
@@ -61,10 +76,13 @@ export class Overview {
     backend: AdminBackend,
     commands: () => CommandMetrics | null,
     audit: AuditMetrics | null = null,
+    risks: RiskSource = () => [],
   ) {
     this.#backend = backend;
     this.#commands = commands;
     this.#audit = audit;
+    this.#risks = risks;
+    backend.cluster?.peers.serve(risks, [risksCall]);
     this.#timer = setInterval(() => this.#sample(), sampleEveryMs).unref();
     this.#sample();
   }
@@ -93,20 +111,13 @@ export class Overview {
         group === own || others === null ? this.#ownPart(own) : this.#otherPart(others, group),
       ),
     ]);
-    const inGroups = parts.flatMap(({ alarms, groups: [{ group }] }) =>
-      alarms.map((one) =>
-        parts.length > 1 ? { ...one, what: `group ${group}: ${one.what}` } : one,
-      ),
-    );
     const report = etcd && toPlain(etcd);
     const shared = report === null ? [] : etcdProblems(report);
     const isEtcdDown = report !== null && (!hasQuorum(report) || report.alarms.length > 0);
     const groups = parts.flatMap((part) => part.groups);
-    const hasBackup = node.status.backup !== undefined || groups.some((one) => one.backup);
     const alarms = [
       ...shared.map((line) => alarmIn("service", isEtcdDown, line)),
-      ...inGroups,
-      ...(hasBackup || others === null ? [] : [noBackup]),
+      ...alarmsOfGroups(parts),
     ];
     return create(GetHealthResponseSchema, {
       alarms: alarms.toSorted((one, other) => +other.isCritical - +one.isCritical),
@@ -141,10 +152,25 @@ export class Overview {
     return this.#etcd;
   }
 
+  /** The risks of this group's nodes. A node that does not respond has an alarm of its own. */
+  async #groupRisks(): Promise<Risk[]> {
+    const { cluster } = this.#backend;
+    if (cluster === null) return [...this.#risks()];
+    const byNode = new Map([[cluster.self.nodeId, this.#risks()]]);
+    const others = cluster.members.filter(({ alive, nodeId }) => alive && !byNode.has(nodeId));
+    const replies = await Promise.all(
+      others.map((member) => within(waitsMs.risks, cluster.peers.atNode(member, risksCall))),
+    );
+    for (const [n, risks] of replies.entries())
+      if (risks !== null) byNode.set(others[n].nodeId, risks);
+    return mergeRisks(byNode);
+  }
+
   async #ownPart(group: number): Promise<Part> {
     const backend = this.#backend;
     const { keys, cluster } = backend;
-    const found = await Promise.all([
+    const [risks, ...found] = await Promise.all([
+      this.#groupRisks(),
       cluster && clusterMembers(backend, "own group"),
       cluster && within(waitsMs.stopped, stoppedMembers(cluster)),
     ]);
@@ -174,6 +200,7 @@ export class Overview {
       ...lines.map((line) => alarmIn("service", isDown, line)),
       ...nodeAlarms(facts, this.history.eventsAt(uptimeMs)),
       ...(backup === undefined ? [] : backupAlarms(toPlain(backup))),
+      ...risks.map(alarmOfRisk),
     ];
     const described = {
       group,

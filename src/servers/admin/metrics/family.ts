@@ -8,6 +8,7 @@ import type { AuditMetrics } from "../../../audit/log.ts";
 import type { Capability, KeyringInfo } from "../../../replica/api/key-api.ts";
 import { durationBounds, type Histogram } from "../../../replica/counters/histogram.ts";
 import type { CommandMetrics, NodeMetrics } from "../../../replica/metrics.ts";
+import type { Risk } from "../doctor/risks.ts";
 
 /** All values of one scrape. */
 export interface Snapshot {
@@ -18,6 +19,7 @@ export interface Snapshot {
   readonly commands: CommandMetrics | null;
   /** Null without an audit log. */
   readonly audit: AuditMetrics | null;
+  readonly risks: readonly Risk[];
   /** Failed health checks, by KEK. */
   readonly kekFailures: ReadonlyMap<string, number>;
 }

@@ -4,6 +4,7 @@
  */
 import { codeIn } from "../../../audit/event.ts";
 import type { NodeStatus } from "../../../replica/api/api.ts";
+import { riskAreas } from "../doctor/risks.ts";
 import {
   counter,
   countsBy,
@@ -34,6 +35,15 @@ const general: readonly Family[] = [
       const { writesRefused } = status;
       return writesRefused === undefined ? 0 : [sample({ code: codeIn(writesRefused) }, 1)];
     },
+  ),
+  gauge(
+    "strongroom_risk",
+    "For each risk in this node's setup: 0 if absent or accepted, 2 if critical, otherwise 1",
+    ({ risks }) =>
+      Object.keys(riskAreas).map((risk) => {
+        const level = risks.find(({ name }) => name === risk)?.level;
+        return sample({ risk }, level === undefined ? 0 : level === "critical" ? 2 : 1);
+      }),
   ),
   gauge(
     "strongroom_uptime_seconds",

@@ -8,6 +8,7 @@ import { collectDefaultMetrics, type Metric, Registry } from "prom-client";
 import type { AuditMetrics } from "../../../audit/log.ts";
 import type { KeyOperations } from "../../../replica/api/key-api.ts";
 import type { CommandMetrics, NodeMetrics } from "../../../replica/metrics.ts";
+import type { RiskSource } from "../doctor/risks.ts";
 import type { Page } from "../pages.ts";
 import { backupFamilies } from "./backup.ts";
 import { clusterFamilies } from "./cluster.ts";
@@ -77,6 +78,7 @@ export function metricsPage(
   source: MetricsSource,
   commands: () => CommandMetrics | null,
   audit: AuditMetrics | null = null,
+  risks: RiskSource = () => [],
 ): () => Promise<Page> {
   const all = new Registry();
   collectDefaultMetrics({ register: all });
@@ -100,6 +102,7 @@ export function metricsPage(
       capability: source.keys.capability(),
       commands: commands(),
       audit,
+      risks: risks(),
       kekFailures: probes.failures,
     };
     return { status: 200, type: all.contentType, text: await all.metrics() };

@@ -1,0 +1,107 @@
+// Goal: each unsafe setup is reported with the right urgency, and a safe one is not.
+// Method: start from a safe setup, and change one thing at a time. Paths are real.
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { NodeDisk } from "../../platform/disk/disk.ts";
+import type { KeyInfo } from "../../replica/api/key-api.ts";
+import { mergeRisks, type Risk } from "../../servers/admin/doctor/risks.ts";
+import { User } from "../../state/acl/user.ts";
+import type { Settings } from "../settings/resolve.ts";
+import { placementRisks, type RiskFacts, risksOf } from "./risks.ts";
+
+const dayMs = 86_400_000;
+const nowMs = 1000 * dayMs;
+const hash = `#${"0".repeat(64)}`;
+const ports = { port: 6380, "tls-port": 0, "sqs-port": 0, "sqs-tls-port": 0 };
+const local = { ...ports, bind: ["127.0.0.1", "-::1"], etcd: [], "accept-risk": [] };
+const network = { bind: ["*"], port: 0, "tls-port": 6380 };
+
+function keyring(...changes: Partial<KeyInfo>[]): Pick<RiskFacts, "keyring"> {
+  const key = { id: 1, purpose: "storage", state: "active", kekIds: ["a", "b"], createdMs: nowMs };
+  return { keyring: { keys: changes.map((change) => ({ ...key, ...change }) as KeyInfo) } };
+}
+
+/** @param rules - Those of the user `default`, and then those of other users. */
+function clients(rules: string[], protectedMode = "yes"): Pick<RiskFacts, "clients"> {
+  const all = rules.map((one, n) => User.parse(`u${n}`, one, { openChannels: false }) as User);
+  const parameter = (name: string) => (name === "protected-mode" ? protectedMode : "yes");
+  return { clients: { users: { all, default: all[0] }, parameter } };
+}
+
+function risks(settings: Partial<Settings>, facts: Partial<RiskFacts> = {}): Risk[] {
+  const safe = { nowMs, backup: { drillMs: nowMs }, ...keyring({}), ...clients([`on ${hash}`]) };
+  return risksOf({ ...local, ...settings } as Settings, [], { ...safe, ...facts });
+}
+
+const brief = (found: readonly Risk[]) => found.map(({ name, level }) => `${name} ${level}`).join();
+
+test("risks: a missing password is critical only if other machines can use it", () => {
+  const open = ["on nopass"];
+  const cases: [Partial<Settings>, Partial<RiskFacts>, string][] = [
+    [{}, {}, ""],
+    [network, {}, ""],
+    [{}, clients(open, "no"), "no-password advisory"],
+    [network, clients(open), "no-password serious"],
+    [network, clients(open, "no"), "no-password critical"],
+    [network, clients(["off nopass", "off nopass"], "no"), ""],
+    [network, clients([`on ${hash}`, "on nopass"]), "user-without-password critical"],
+    [{ ...network, "tls-ca": "ca.pem" }, clients(open, "no"), ""],
+    [{ port: 0, unixsocket: "/socket" }, clients(open), ""],
+  ];
+  expect(cases.map(([settings, facts]) => brief(risks(settings, facts)))).toEqual(
+    cases.map(([, , expected]) => expected),
+  );
+});
+
+test("risks: connections, keys and backups are reported, unless they are accepted", () => {
+  const old = { createdMs: nowMs - 366 * dayMs };
+  const cases: [Partial<Settings>, Partial<RiskFacts>, string][] = [
+    [{ bind: ["-::*"] }, {}, "no-tls serious"],
+    [{ bind: ["-::*"], "accept-risk": ["no-tls"] }, {}, ""],
+    [{ ...network, "sqs-port": 9324 }, {}, "sqs-without-tls serious"],
+    [{ ...network, "sentinel-port": 26_379 }, {}, "sentinel-without-tls serious"],
+    [{ etcd: ["http://[::1]:2379", "http://localhost", "https://10.0.0.1"] }, {}, ""],
+    [{ etcd: ["https://10.0.0.1", "http://127.example.com"] }, {}, "etcd-without-tls serious"],
+    [{ "audit-log": "off" }, {}, "no-audit-log advisory"],
+    [{}, { backup: undefined }, "no-backup advisory"],
+    [{}, { backup: { drillMs: nowMs - 91 * dayMs } }, "no-drill advisory"],
+    [{}, keyring({}, { kekIds: ["a"] }), "single-kek advisory"],
+    [{}, keyring(old), "old-key advisory"],
+    [{}, keyring({ ...old, state: "decrypt-only" }), "old-key advisory"],
+    [{}, keyring({ ...old, state: "retired", kekIds: [] }, { ...old, purpose: "index" }), ""],
+  ];
+  expect(cases.map(([settings, facts]) => brief(risks(settings, facts)))).toEqual(
+    cases.map(([, , expected]) => expected),
+  );
+});
+
+test("risks: a key file next to the data or the backup is found, even through a link", () => {
+  const home = mkdtempSync(join(tmpdir(), "strongroom-risks-"));
+  onTestFinished(() => rmSync(home, { recursive: true }));
+  for (const folder of ["data", "backup"]) mkdirSync(join(home, folder));
+  writeFileSync(join(home, "backup/kek"), "");
+  symlinkSync(join(home, "backup/kek"), join(home, "link"));
+  const found = (kek: string, backup = "s3://bucket") => {
+    const settings: Partial<Settings> = { "data-dir": join(home, "data"), kek: [kek], backup };
+    return brief(placementRisks(new NodeDisk(), settings as Settings));
+  };
+  expect([found("env:KEK"), found("file:/dev/null")]).toEqual(["", ""]);
+  expect(found(`file:${home}/data/..kek`)).toBe("kek-with-data critical");
+  expect(found(`file:${home}/data-kek`)).toBe("kek-on-same-disk advisory");
+  expect(found("env:KEK", `${home}/not/yet`)).toBe("backup-on-data-disk advisory");
+  expect(found(`file:${home}/link`, `${home}/backup`)).toMatch(/^kek-with-backup critical/);
+});
+
+test("risks: a group lists each one once, and one drill is enough for all nodes", () => {
+  const shared = keyring({ kekIds: ["a"] });
+  const byNode = new Map([
+    ["a", risks({}, { ...shared, backup: { drillMs: 0 } })],
+    ["b", risks({ "audit-log": "off" }, shared)],
+  ]);
+  expect(mergeRisks(byNode).map(({ what }) => what.split(",")[0])).toEqual([
+    "there is only one KEK",
+    "node b: the audit log is off",
+  ]);
+});

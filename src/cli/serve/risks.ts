@@ -1,0 +1,246 @@
+/**
+ * Finds the risks in a node's setup, each with its remedy. Hazard: a health check must not hang on
+ * an unreachable network file system, so paths are examined only at startup and after a reload.
+ * @module
+ */
+import { dirname, resolve } from "node:path";
+import { isLoopback, parseBind } from "../../base/address.ts";
+import type { Disk } from "../../base/ports.ts";
+import type { BackupStatus } from "../../replica/api/backup-api.ts";
+import type { KeyringInfo } from "../../replica/api/key-api.ts";
+import type { Risk } from "../../servers/admin/doctor/risks.ts";
+import type { UserDirectory } from "../../state/acl/directory.ts";
+import { isInside } from "../key-file.ts";
+import type { Settings } from "../settings/resolve.ts";
+
+const dayMs = 86_400_000;
+/** NIST SP 800-57 Part 1, section 5.3.6, allows two years at most. Most audits expect one. */
+const keyDaysMax = 365;
+const drillDaysMax = 90;
+
+type Found = readonly (Risk | false)[];
+
+interface Place {
+  /** Without symbolic links. */
+  readonly path: string;
+  /** Undefined if unknown. */
+  readonly device: number | undefined;
+}
+
+/** A path that does not exist yet is on the file system of its nearest existing ancestor. */
+function placeOf(disk: Disk, given: string): Place {
+  try {
+    const path = disk.realPath(given);
+    let existing = path;
+    while (disk.status(existing) === null && existing !== "/") existing = dirname(existing);
+    return { path, device: disk.status(existing)?.device };
+  } catch {
+    // An unreadable path raises an alarm of its own.
+    return { path: resolve(given), device: undefined };
+  }
+}
+
+const shareDisk = (one: Place, other: Place): boolean =>
+  one.device !== undefined && one.device === other.device;
+
+/** The risks that result from where the key files, the data and the backup are stored. */
+export function placementRisks(disk: Disk, settings: Settings): Risk[] {
+  const data = placeOf(disk, settings["data-dir"]);
+  const { backup: destination = "" } = settings;
+  const isDirectory = destination !== "" && !destination.startsWith("s3://");
+  const backup = isDirectory ? placeOf(disk, destination) : null;
+  const keyFiles = settings.kek
+    .filter((spec) => spec.startsWith("file:"))
+    .map((spec) => placeOf(disk, spec.slice("file:".length)));
+  const isIn = (file: Place, folder: Place | null) => !!folder && isInside(file.path, folder.path);
+  const isNear = (file: Place): boolean =>
+    !isIn(file, data) &&
+    !isIn(file, backup) &&
+    (shareDisk(file, data) || (backup !== null && shareDisk(file, backup)));
+  const replace =
+    "move the file to another disk and update --kek. If a copy of the directory exists, also " +
+    "replace the KEK and rotate the data keys (docs/operations/keks.md)";
+  const found: Found = [
+    keyFiles.some((file) => isIn(file, data)) && {
+      name: "kek-with-data",
+      level: "critical",
+      what: "a KEK file is in the data directory, so any copy of the data can be decrypted",
+      todo: replace,
+    },
+    keyFiles.some((file) => isIn(file, backup)) && {
+      name: "kek-with-backup",
+      level: "critical",
+      what: "a KEK file is in the backup directory, so any copy of the backup can be decrypted",
+      todo: replace,
+    },
+    keyFiles.some(isNear) && {
+      name: "kek-on-same-disk",
+      level: "advisory",
+      what: "a KEK file is on the same disk as the data or the backup, so a stolen disk has both",
+      todo: "use a key service, or keep the file on another disk (docs/operations/keks.md)",
+    },
+    backup !== null &&
+      shareDisk(backup, data) && {
+        name: "backup-on-data-disk",
+        level: "advisory",
+        what: "the backup is on the same disk as the data, so one failure can destroy both",
+        todo: "point --backup at another disk or at `s3://BUCKET/PATH`",
+      },
+  ];
+  return found.filter((one) => one !== false);
+}
+
+/** The parts of a node's state that can change while it runs. */
+export interface RiskFacts {
+  readonly nowMs: number;
+  readonly keyring: Pick<KeyringInfo, "keys">;
+  readonly backup: Pick<BackupStatus, "drillMs"> | undefined;
+  /** Null until clients can connect. */
+  readonly clients: {
+    readonly users: Pick<UserDirectory, "default" | "all">;
+    /** The current value of a CONFIG parameter. */
+    parameter(name: string): string | null | undefined;
+  } | null;
+}
+
+function keyRisks({ keyring, nowMs }: RiskFacts): Found {
+  const keys = keyring.keys.filter(({ kekIds }) => kekIds.length > 0);
+  const old = keys
+    .filter(({ purpose }) => purpose === "storage" || purpose === "log")
+    .filter(({ createdMs }) => createdMs > 0 && nowMs - createdMs > keyDaysMax * dayMs);
+  const active = old.filter(({ state }) => state === "active");
+  const replaced = old.filter(({ state }) => state !== "active").map(({ id }) => id);
+  return [
+    keys.some(({ kekIds }) => kekIds.length === 1) && {
+      name: "single-kek",
+      level: "advisory",
+      what: "there is only one KEK, so losing it means losing the data and all backups",
+      todo: "add a second --kek that is stored elsewhere, and run `strongroom keys rewrap --add`",
+    },
+    ...active.map(
+      ({ purpose }): Risk => ({
+        name: "old-key",
+        level: "advisory",
+        what: `the active ${purpose} key is more than a year old`,
+        todo: `run \`strongroom keys rotate ${purpose}\`, and set \`--rotate-after 90d\``,
+      }),
+    ),
+    replaced.length > 0 && {
+      name: "old-key",
+      level: "advisory",
+      what: `replaced keys are more than a year old, but not retired (${replaced.join(", ")})`,
+      todo: "run `strongroom keys rewrite ID` and `strongroom keys retire ID` for each of them",
+    },
+  ];
+}
+
+function backupRisks({ backup, nowMs }: RiskFacts): Found {
+  return [
+    backup === undefined && {
+      name: "no-backup",
+      level: "advisory",
+      what: "there is no backup",
+      todo: "restart each node with `--backup DIRECTORY` or `--backup s3://BUCKET/PATH`",
+    },
+    backup !== undefined &&
+      nowMs - backup.drillMs > drillDaysMax * dayMs && {
+        name: "no-drill",
+        level: "advisory",
+        what: `no restore of the backup has been tested in the last ${drillDaysMax} days`,
+        todo: "run `strongroom backup drill` regularly, with this node's --state-dir",
+      },
+  ];
+}
+
+const isOnNetwork = ({ bind }: Settings): boolean =>
+  bind.some((address) => !isLoopback(parseBind(address).host));
+
+function passwordRisks(settings: Settings, { clients }: RiskFacts): Found {
+  if (clients === null) return [];
+  const { users, parameter } = clients;
+  const hasPlainPort = settings.port > 0 || settings["sqs-port"] > 0;
+  const hasTlsPort = settings["tls-port"] > 0 || settings["sqs-tls-port"] > 0;
+  const needsCertificate = !!settings["tls-ca"] && parameter("tls-auth-clients") === "yes";
+  // A client certificate, or access to the unix socket, is a credential too.
+  if (!hasPlainPort && (!hasTlsPort || needsCertificate)) return [];
+  const isProtected = users.default.nopass && parameter("protected-mode") === "yes";
+  const isExposed = isOnNetwork(settings) && !isProtected;
+  const who = isExposed ? "anyone who can reach the port" : "every user of this machine";
+  const open = users.all.filter(({ enabled, nopass }) => enabled && nopass);
+  const isRefusing = isOnNetwork(settings) && isProtected;
+  const refusal = isRefusing ? ", and protected mode refuses clients on other machines" : "";
+  return [
+    open.includes(users.default) && {
+      name: "no-password",
+      level: isExposed ? "critical" : isRefusing ? "serious" : "advisory",
+      what: `clients need no password, so ${who} can access the data${refusal}`,
+      todo: "set --requirepass, or create ACL users and run `ACL SETUSER default off`",
+    },
+    open.some((user) => user !== users.default) && {
+      name: "user-without-password",
+      level: isExposed ? "critical" : "advisory",
+      what: `an ACL user accepts any password, so ${who} can log in as that user`,
+      todo: "find `nopass` in `ACL LIST`, and give the user a password or disable it",
+    },
+  ];
+}
+
+function isPlainAndRemote(url: string): boolean {
+  const parsed = URL.parse(url);
+  return parsed?.protocol === "http:" && !isLoopback(parsed.hostname);
+}
+
+function connectionRisks(settings: Settings): Found {
+  const isRemote = isOnNetwork(settings);
+  return [
+    isRemote &&
+      settings.port > 0 && {
+        name: "no-tls",
+        level: "serious",
+        what: "clients connect without TLS, so passwords and values cross the network unencrypted",
+        todo: "use --tls-port with --tls-cert and --tls-key, and set `--port 0`",
+      },
+    isRemote &&
+      settings["sqs-port"] > 0 && {
+        name: "sqs-without-tls",
+        level: "serious",
+        what: "SQS is served without TLS, so anyone on the network can read and replay requests",
+        todo: "use --sqs-tls-port, and set `--sqs-port 0`",
+      },
+    isRemote &&
+      settings["sentinel-port"] > 0 &&
+      !settings["sentinel-tls"] && {
+        name: "sentinel-without-tls",
+        level: "serious",
+        what: "the sentinel port has no TLS, so anyone on the network can redirect its clients",
+        todo: "use --sentinel-tls",
+      },
+    settings.etcd.some(isPlainAndRemote) && {
+      name: "etcd-without-tls",
+      level: "serious",
+      what: "etcd is reached without TLS, so anyone on the network can delete the log",
+      todo: "use https:// in --etcd, with --etcd-ca, --etcd-cert and --etcd-key",
+    },
+    settings["audit-log"] === "off" && {
+      name: "no-audit-log",
+      level: "advisory",
+      what: "the audit log is off, so failed logins and changes to users and keys leave no trace",
+      todo: "remove `--audit-log off`",
+    },
+  ];
+}
+
+/**
+ * All risks that the operator has not accepted.
+ * @param placement - The result of `placementRisks`.
+ */
+export function risksOf(settings: Settings, placement: readonly Risk[], facts: RiskFacts): Risk[] {
+  const found = [
+    ...placement,
+    ...passwordRisks(settings, facts),
+    ...connectionRisks(settings),
+    ...backupRisks(facts),
+    ...keyRisks(facts),
+  ].filter((one) => one !== false);
+  return found.filter(({ name }) => !settings["accept-risk"].includes(name));
+}

@@ -1,0 +1,63 @@
+/**
+ * Risks: ways in which a working database is set up unsafely. Each node finds its own
+ * (`cli/serve/risks.ts`), because they depend on its settings and disks. See
+ * docs/decisions/0158-risks.md.
+ * @module
+ */
+import { definePeerCall } from "../../../replica/api/peer-call.ts";
+
+/** The risks, by the names that `--accept-risk` and the metrics use, with their alarm areas. */
+export const riskAreas = {
+  "kek-with-data": "encryption",
+  "kek-with-backup": "encryption",
+  "kek-on-same-disk": "encryption",
+  "single-kek": "encryption",
+  "old-key": "encryption",
+  "no-password": "access",
+  "user-without-password": "access",
+  "no-tls": "access",
+  "sqs-without-tls": "access",
+  "sentinel-without-tls": "access",
+  "etcd-without-tls": "access",
+  "no-audit-log": "access",
+  "no-backup": "backup",
+  "backup-on-data-disk": "backup",
+  "no-drill": "backup",
+} as const;
+
+type RiskName = keyof typeof riskAreas;
+
+export interface Risk {
+  readonly name: RiskName;
+  /**
+   * `critical`: the data is exposed now. `serious` and `critical` risks are also logged at startup.
+   */
+  readonly level: "critical" | "serious" | "advisory";
+  /** The problem and its remedy. The read token can see them, so they contain no paths or users. */
+  readonly what: string;
+  readonly todo: string;
+}
+
+/** Returns a node's current risks, except for the accepted ones. */
+export type RiskSource = () => readonly Risk[];
+
+export const risksCall = definePeerCall("admin.risks", { idempotent: true }, (risks: RiskSource) =>
+  Promise.resolve(risks()),
+);
+
+/**
+ * Lists each risk once. If only some nodes have it, its description starts with their ids.
+ * @param byNode - The risks of the nodes that responded.
+ */
+export function mergeRisks(byNode: ReadonlyMap<string, readonly Risk[]>): Risk[] {
+  const all = [...byNode].flatMap(([nodeId, risks]) => risks.map((risk) => ({ nodeId, risk })));
+  const same = Map.groupBy(all, ({ risk }) => risk.what);
+  return [...same.values()].flatMap((found) => {
+    const [{ risk }] = found;
+    if (found.length === byNode.size) return [risk];
+    // One drill on any machine tests the backup of all nodes.
+    if (risk.name === "no-drill") return [];
+    const nodes = found.map(({ nodeId }) => nodeId).join(", ");
+    return [{ ...risk, what: `node ${nodes}: ${risk.what}` }];
+  });
+}
