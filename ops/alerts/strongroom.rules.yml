@@ -35,6 +35,40 @@ groups:
         annotations:
           summary: 'No metrics from any node'
           description: 'Check that the process runs and that Prometheus scrapes the admin port'
+      # In a job with another name, a target counts as a node for a day after its last metrics.
+      - alert: StrongroomNodeDown
+        expr: 'up{job=~"(?i).*strongroom.*"} == 0 or (up == 0 and on (job, instance) last_over_time(strongroom_info[1d]))'
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The node {{ $labels.instance }} is down, or Prometheus cannot scrape it'
+          description: 'Check that its process is running, and read its log. /readyz shows the progress of a long startup'
+      # Service discovery, as in Kubernetes, removes a dead target instead of reporting it as down.
+      - alert: StrongroomNodeGone
+        expr: 'last_over_time(strongroom_info[1h]) unless on (cluster, node) strongroom_info{node!=""} unless on (job, instance) (up or strongroom_info)'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The node {{ $labels.node }} at {{ $labels.instance }} is no longer a scrape target'
+          description: 'Check its pod or machine. If it was removed on purpose, this alert ends after an hour'
+      - alert: StrongroomRestarting
+        expr: 'resets(strongroom_uptime_seconds[30m]) > 2'
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The node has restarted {{ $value }} times in 30 minutes'
+          description: 'Look for a crash or an out-of-memory kill in its log. See docs/operations/troubleshooting.md'
+      - alert: StrongroomUnsafeSetup
+        expr: 'strongroom_risk == 2'
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The data is exposed: {{ $labels.risk }}'
+          description: '`strongroom health` shows the remedy. See docs/operations/risks.md'
       - alert: StrongroomDiskAlmostFull
         expr: 'strongroom_disk_free_bytes < 4 * strongroom_disk_reserve_bytes'
         for: 10m
@@ -229,7 +263,7 @@ groups:
           summary: '1 % of writes take longer than 100 ms'
           description: 'Check the disk of the log'
       - alert: StrongroomEventLoopSlow
-        expr: 'nodejs_eventloop_lag_p99_seconds > 0.1'
+        expr: 'nodejs_eventloop_lag_p99_seconds > 0.1 and on (job, instance) strongroom_info'
         for: 10m
         labels:
           severity: warning
@@ -269,13 +303,13 @@ groups:
           summary: 'The node reaches no leader, so its clients are not served'
           description: 'Check that most members of etcd run. `strongroom cluster doctor` shows more. See docs/operations/cluster.md'
       - alert: StrongroomNodeMissing
-        expr: 'strongroom_cluster_nodes < 2'
+        expr: 'strongroom_cluster_nodes < 2 or strongroom_cluster_nodes < max_over_time(strongroom_cluster_nodes[1h])'
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: 'Only one node of the cluster runs'
-          description: 'If it fails, there is no service. Start the other nodes again'
+          summary: 'The group has only {{ $value }} running node(s)'
+          description: '`strongroom cluster doctor` names the missing nodes. Start them again before another one fails'
       - alert: StrongroomNodeBehind
         expr: 'strongroom_cluster_behind_entries > 10000'
         for: 5m

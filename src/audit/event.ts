@@ -1,7 +1,7 @@
 /**
  * The events of the audit log. They must never quote user data, so every string is either a
- * constant or an id that this program generated. Only three strings come from outside: a client's
- * address, the name of an existing user, and the subject of a valid certificate. See
+ * constant or an id that this program generated. The only strings from outside are network
+ * addresses, the names of existing users, and the subject of a valid certificate. See
  * docs/operations/audit.md.
  * @module
  */
@@ -13,6 +13,8 @@ export interface AuditEvent {
   readonly event: "login" | "command" | "admin" | "keys" | "backup" | "erasure" | "node";
   /** Redis command, admin method, or action of the node. */
   readonly what: string;
+  /** What the action was applied to, as a kind and an id: "user shop", "queue 5c1e0a9b37d2". */
+  readonly subject?: string;
   /** Error code; absent after a success. */
   readonly code?: string;
   /** "client 7", "token", "certificate CN=ops"; absent if unknown. */
@@ -26,6 +28,9 @@ export interface AuditEvent {
   /** The request id, with which an admin request can be retried. */
   readonly request?: string;
 }
+
+/** One subject of an action, and what happened to it. */
+export type AuditSubject = Pick<AuditEvent, "subject" | "detail">;
 
 export interface Audit {
   /** Never throws and never blocks. */
@@ -58,4 +63,12 @@ export function placeOf(endpoint: string): Pick<AuditEvent, "from" | "port"> {
   const colon = endpoint.lastIndexOf(":");
   const from = endpoint.slice(0, Math.max(colon, 0)).replace(/^\[|\]$/g, "");
   return { from, port: Number(endpoint.slice(colon + 1)) };
+}
+
+/** Queues appear by their ids, because their names are confidential. An unknown id is "". */
+export function queueSubject(id: string, destinationId = ""): AuditSubject {
+  return {
+    ...(id !== "" && { subject: `queue ${id}` }),
+    ...(destinationId !== "" && { detail: { destination: `queue ${destinationId}` } }),
+  };
 }

@@ -35,3 +35,13 @@ test("audit log: a file that cannot be renamed goes on taking events", async () 
   expect([file.written, file.lost]).toEqual([1, 0]);
   expect(disk.status(path)?.bytes).toBeGreaterThan(fileBytesMax);
 });
+
+test("audit log: a change to a user is not hidden behind changes to hundreds of others", () => {
+  const repeats = new Repeats();
+  const change = (name: string) =>
+    ({ event: "command", what: "acl|setuser", subject: `user ${name}`, from: "::1" }) as const;
+  for (let n = 0; n < 500; n++) repeats.admits(change(`u${n}`), 0, 0);
+  const written = [1, 2].map(() => repeats.admits(change("backdoor"), 0, 0));
+  expect(written).toEqual([true, false]);
+  expect(repeats.due(windowMs)).toMatchObject([{ event: { subject: "user backdoor" }, count: 1 }]);
+});

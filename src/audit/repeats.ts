@@ -14,7 +14,7 @@ export const windowMs = 60_000;
  * together.
  */
 export const rowsMax = 32;
-/** Number of rows above which changes by further users are also counted together. */
+/** Number of rows above which further users and subjects are also counted together. */
 export const userRowsMax = 1024;
 
 /** Events that were only counted. */
@@ -43,11 +43,13 @@ function common(event: AuditEvent): AuditEvent {
 }
 
 /**
- * The event without its address, for when there are too many rows. A change keeps its command and
- * its user, so that it cannot be hidden behind other events.
+ * The event without its address, for when there are too many rows. A change keeps its command, its
+ * user and its subject, so that it cannot be hidden behind other events.
  */
-function anywhere({ event, what, code, user, detail }: AuditEvent, rows: number): AuditEvent {
+function anywhere(given: AuditEvent, rows: number): AuditEvent {
+  const { event, what, subject, code, user, detail } = given;
   if (code !== undefined) return { event, what, code, from: "several" };
+  if (subject !== undefined && rows < userRowsMax) return { ...common(given), from: "several" };
   const { command } = detail ?? {};
   const by = user !== undefined && rows < userRowsMax && { user };
   return {
@@ -85,7 +87,9 @@ export class Repeats {
     }
     const known = this.rows.get(key);
     if (known !== undefined) return known;
-    const row = { event: shared, beganMs, singles: 0, count: 0, sinceMs: 0, untilMs: 0 };
+    // There can be many rows with a subject, so each of them writes only its first event.
+    const singles = this.rows.size >= rowsMax && shared.subject !== undefined ? singleMax - 1 : 0;
+    const row = { event: shared, beganMs, singles, count: 0, sinceMs: 0, untilMs: 0 };
     this.rows.set(key, row);
     return row;
   }

@@ -6,6 +6,7 @@
  * @module
  */
 
+import type { Audit } from "../audit/event.ts";
 import { StrongroomError } from "../base/errors.ts";
 import { retry } from "../base/retry.ts";
 import { withTimeout } from "../base/timeout.ts";
@@ -14,7 +15,13 @@ import type { Settings } from "../cli/settings/resolve.ts";
 import type { StrongroomNode } from "../node/open.ts";
 import { systemScheduler } from "../platform/process/scheduler.ts";
 import { type AclFile, parseFile } from "../servers/redis/acl-file.ts";
+import { subjectOfChange } from "../servers/redis/audit.ts";
 import { storedPasswords } from "../servers/redis/config/options.ts";
+
+interface Logs {
+  readonly logger: Logger;
+  readonly audit: Audit;
+}
 
 const retryMs = 200;
 /** Startup waits this long. Later attempts run in the background. */
@@ -29,13 +36,12 @@ export async function loadUsers(
   node: StrongroomNode,
   { file }: Settings,
   aclFile: AclFile | undefined,
-  logger: Logger,
+  logs: Logs,
 ): Promise<void> {
   const { options } = node.engine.users;
   options.openChannels = file.parameters.get("acl-pubsub-default") === "allchannels";
-  if (aclFile !== undefined) await load(node, aclFile.path, await aclFile.read(), logger);
-  else if (file.users !== "")
-    await load(node, `the user lines of ${file.name}`, file.users, logger);
+  if (aclFile !== undefined) await load(node, aclFile.path, await aclFile.read(), logs);
+  else if (file.users !== "") await load(node, `the user lines of ${file.name}`, file.users, logs);
   if (file.passwordDigest === storedPasswords && node.engine.users.isOpen)
     throw new StrongroomError(
       "CONFIG_INVALID",
@@ -44,7 +50,7 @@ export async function loadUsers(
     );
 }
 
-async function load(node: StrongroomNode, path: string, text: string, logger: Logger) {
+async function load(node: StrongroomNode, path: string, text: string, { logger, audit }: Logs) {
   const { users } = node.engine;
   const found = parseFile(path, text, users.options, users.host.sha256);
   if (found.errors.length > 0)
@@ -61,7 +67,9 @@ async function load(node: StrongroomNode, path: string, text: string, logger: Lo
   const policy = { backoff: retryMs, retryIf: () => true, onRetry };
   const storing = retry({ scheduler: systemScheduler }, policy, async () => {
     const atLeader = cluster?.leads === false ? cluster.changeUsers.bind(cluster) : undefined;
-    if (users.isLocked) await users.load(found.users, text, atLeader);
+    const changes = users.isLocked ? await users.load(found.users, text, atLeader) : [];
+    for (const change of changes)
+      audit.note({ event: "node", what: "load-users", ...subjectOfChange(change) });
     if (users.isLocked) throw new StrongroomError("PEER_BEHIND", "the users are not applied yet");
     await users.noteFile(text, atLeader);
     if (isChanged) logger.info({ users: found.users.size }, "loaded the changed ACL file");

@@ -130,7 +130,7 @@ export async function listen(
 ): Promise<Listening> {
   if (node.cluster?.leads !== false) await shareSettings(node, settings, logger);
   const options = redisSettings(settings);
-  await loadUsers(node, settings, options.aclFile, logger);
+  await loadUsers(node, settings, options.aclFile, { logger, audit });
   const cluster =
     peers === null || node.cluster === null ? null : new ClusterConnections(peers, node.cluster);
   const clients = clientsMax(settings, logger);

@@ -12,7 +12,8 @@ import { keepingAlive, systemScheduler } from "../platform/process/scheduler.ts"
 import { DiskWait, type NamedCommand } from "../replica/api/disk-wait.ts";
 import type { Client, QueuedCommand, WatchToken } from "../replica/api/engine-api.ts";
 import { type Value as RawValue, ReplyError, ValueReply } from "../resp/values.ts";
-import type { UserDirectory } from "../state/acl/directory.ts";
+import { subjectOfChange } from "../servers/redis/audit.ts";
+import type { UserChange, UserDirectory } from "../state/acl/directory.ts";
 import { refusalOf } from "../state/acl/refusal.ts";
 import { Args } from "../state/commands/args.ts";
 import { type CommandSpec, isWrite } from "../state/commands/command.ts";
@@ -128,11 +129,18 @@ export class LibraryClient implements Client {
   }
 
   async setUser(name: string, rules: readonly string[]): Promise<void> {
-    await this.alone(() => this.users.set(latin1(name), rules.map(latin1)));
+    await this.changeUsers("acl|setuser", () => this.users.set(latin1(name), rules.map(latin1)));
   }
 
   async deleteUser(name: string): Promise<boolean> {
-    return (await this.alone(() => this.users.delete([latin1(name)]))) === 1;
+    return (await this.changeUsers("acl|deluser", () => this.users.delete([latin1(name)]))) === 1;
+  }
+
+  /** Records the changes in the audit log. @returns their number. */
+  private async changeUsers(what: string, change: () => Promise<UserChange[]>): Promise<number> {
+    const changes = await this.alone(change);
+    for (const one of changes) this.audited({ event: "command", what, ...subjectOfChange(one) });
+    return changes.length;
   }
 
   /** Runs `work` after the earlier calls, and before the later ones. */

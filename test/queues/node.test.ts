@@ -77,11 +77,16 @@ test("queues: the operator lists, redrives and purges them, and sees metrics", a
   const QueueUrl = await create(`${marker}-jobs`, { RedrivePolicy, VisibilityTimeout: "0" });
   for (let n = 0; n < 3; n++) await sqs.sendMessage({ QueueUrl, MessageBody: marker });
   for (let n = 0; n < 2; n++) await sqs.receiveMessage({ QueueUrl, MaxNumberOfMessages: 10 });
-  expect(await cli("queues", "list")).toMatch(/-dead +3 +0 +0 +\d+ s +-\n.*-jobs +0 .*-dead\n/);
+  expect(await cli("queues", "list")).toMatch(
+    /-dead +3 +0 +0 +\d+ s +- +\w{12}\n.*-jobs +0 .*-dead /,
+  );
   expect(await cli("queues", "redrive", dead)).toContain("moved 3 of 3 messages");
   expect(await cli("queues", "show", dead)).toMatch(/come from .*-jobs\n.*COMPLETED +3 +3/s);
   expect(await cli("queues", "purge", `${marker}-jobs`)).toContain("CONFIRMATION_MISSING");
   expect(await cli("queues", "purge", `${marker}-jobs`, "--yes")).toBe("deleted 3 messages\n");
+  const [, id] = /^id +(\w+)$/m.exec(await cli("queues", "show", `${marker}-jobs`)) ?? [];
+  const purged = new RegExp(`"what":"PurgeQueue".*"subject":"queue ${id}"`);
+  await expect.poll(() => readFileSync(join(stateDir, "audit.jsonl"), "utf8")).toMatch(purged);
   expect(await cli("queues", "show", "none")).toContain("QUEUE_UNKNOWN");
   const { url } = findNode(new NodeDisk(), stateDir, server.dataDir);
   const metrics = async () => (await fetch(`${url}/metrics`)).text();

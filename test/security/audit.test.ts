@@ -103,7 +103,10 @@ test("audit: each event is recorded once, with source and result, no user data",
     ["DEBUG", "OBJECT", key],
     ["DEBUG", unknown, key],
     ["CLIENT", "KILL", "ID", "999999"],
-    ["ACL", "SETUSER", name, `>${value}`],
+    ["ACL", "SETUSER", "shop", "on", `>${value}`, `~${key}`, "%R~*", `&${key}`, `+get|${key}`],
+    ["ACL", "SETUSER", name, unknown],
+    ["ACL", "SETUSER", "shop", "nopass", "allkeys", "+@all", "(+config|get)"],
+    ["ACL", "DELUSER", "shop", unknown],
   ])
     await client.send(...command);
   await callAdmin(server);
@@ -128,6 +131,9 @@ test("audit: each event is recorded once, with source and result, no user data",
     "command debug ERR",
     "command client|kill ok",
     "command acl|setuser ok",
+    "command acl|setuser ERR",
+    "command acl|setuser ok",
+    "command acl|deluser ok",
     "admin RotateKey ADMIN_UNAUTHENTICATED",
     "admin RotateKey ADMIN_READ_ONLY",
     "admin RotateKey ok",
@@ -144,6 +150,15 @@ test("audit: each event is recorded once, with source and result, no user data",
   expect(lines.find(({ request }) => request === "ab".repeat(16))).toMatchObject({ who: "token" });
   expect([lines[3]?.user, lines[4]?.user]).toEqual([undefined, "default"]);
   expect(lines[7]).toMatchObject({ detail: { parameters: ["requirepass", "maxmemory"] } });
+  expect(lines[7]).toMatchObject({ detail: { values: ["maxmemory 67108864"] } });
+  const restricted = "on sanitize-payload ~<1 pattern> %R~* &<1 pattern> -@all +get|<argument>";
+  const widened = "on nopass sanitize-payload ~* &<1 pattern> +@all (-@all +config|get)";
+  expect(lines.filter((line) => "subject" in line)).toMatchObject([
+    { subject: "user shop", detail: { change: "created", rights: restricted, passwordsAdded: 1 } },
+    { subject: "user shop", detail: { change: "changed", rights: widened, passwordsRemoved: 1 } },
+    { subject: "user shop", detail: { change: "deleted" } },
+    { subject: "key 4", what: "RotateKey" },
+  ]);
   const text = readFileSync(path, "latin1");
   for (const secret of [password, wrong, name, key, value, unknown])
     expect(text).not.toContain(secret);

@@ -47,7 +47,8 @@ const columns: Column<Line>[] = [
   { title: "Kind", cell: ({ event }) => event },
   {
     title: "Event",
-    cell: ({ what, detail, count }) => twoLines(count ? `${what}, ${count} times` : what, detail),
+    cell: ({ what, subject, detail, count }) =>
+      twoLines([what, subject, count && `${count} times`].filter(Boolean).join(", "), detail),
   },
   {
     title: "Caller",
@@ -60,7 +61,7 @@ const columns: Column<Line>[] = [
   },
 ];
 
-const searched = ["event", "what", "detail", "user", "who", "from", "code"];
+const searched = ["event", "what", "subject", "detail", "user", "who", "from", "code"];
 
 export function AuditLog({ nodeId }: { nodeId: string }) {
   const [path, setPath] = useState<string[]>([]);

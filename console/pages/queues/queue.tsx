@@ -117,7 +117,7 @@ const taskColumns: Column<QueueMoveTask>[] = [
   },
 ];
 
-function factsOf({ attributes, deadLetterQueue, maxReceiveCount, sources, tags }: Queue) {
+function factsOf({ id, attributes, deadLetterQueue, maxReceiveCount, sources, tags }: Queue) {
   const seconds = (name: string) => +attributes[name] > 0 && duration(+attributes[name] * 1000);
   const after = plural(maxReceiveCount, "receive");
   return Object.entries({
@@ -126,6 +126,7 @@ function factsOf({ attributes, deadLetterQueue, maxReceiveCount, sources, tags }
     Delay: seconds("DelaySeconds"),
     "Dead letters go to": deadLetterQueue && `${deadLetterQueue}, after ${after}`,
     "Dead letters come from": sources.join(", "),
+    "ID in the audit log": id,
     Tags: Object.entries(tags)
       .map(([name, value]) => `${name}: ${value}`)
       .join(", "),

@@ -36,7 +36,7 @@ async function list(context: CliContext, options: Options): Promise<void> {
   print(context, options, { queues }, () => {
     if (queues.length === 0)
       return ["no matching queues; SQS clients create them with CreateQueue"];
-    const head = ["queue", "visible", "in flight", "delayed", "oldest", "dead letters go to"];
+    const head = ["queue", "visible", "in flight", "delayed", "oldest", "dead letters go to", "id"];
     const rows = queues.map((one) => [
       one.name,
       one.visible,
@@ -44,6 +44,7 @@ async function list(context: CliContext, options: Options): Promise<void> {
       one.delayed,
       renderAge(one),
       one.deadLetterQueue || "-",
+      one.id,
     ]);
     return renderTable([head, ...rows]);
   });
@@ -60,6 +61,7 @@ function describe(queue: QueueView): string[] {
   const { deadLetterQueue: target, sources, tasks } = queue;
   const facts = [
     ["queue", `${queue.name} (${queue.fifo ? "FIFO" : "standard"})`],
+    ["id", queue.id],
     ["messages", `${queue.visible} visible, ${queue.inFlight} in flight, ${queue.delayed} delayed`],
     ["oldest", renderAge(queue)],
     ...(target === ""

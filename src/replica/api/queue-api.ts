@@ -16,6 +16,8 @@ export interface QueueTotals extends QueueCounts {
 
 export interface QueueInfo extends QueueCounts {
   readonly name: string;
+  /** Identifies the queue in the audit log. */
+  readonly id: string;
   readonly fifo: boolean;
   /** Age of the oldest message; 0 if there is none. */
   readonly oldestAgeMs: number;
@@ -63,6 +65,8 @@ export interface QueueOperations {
     user: Asker,
     asked: { readonly prefix: string; readonly after: string },
   ): Promise<{ readonly queues: readonly QueueInfo[]; readonly next: string }>;
+  /** The `id` of a queue, or "" if it does not exist or cannot be read. */
+  idOf(queue: string): Promise<string>;
   /** Returns up to 100 of the oldest messages, without changing them. */
   peek(
     user: Asker,

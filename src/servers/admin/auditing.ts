@@ -1,12 +1,23 @@
 /**
  * Records requests on the admin port in the audit log: changes, failures, and requests without
- * valid credentials. Only numbers, booleans and key purposes are recorded, because text fields may
- * contain KEK addresses and credentials.
+ * valid credentials. Text fields may contain credentials, so only numbers, booleans and key
+ * purposes are recorded, and the subject of a call once it is known to be valid.
  * @module
  */
 import type { TLSSocket } from "node:tls";
-import { ConnectError, createContextKey, type Interceptor } from "@connectrpc/connect";
-import { type Audit, type AuditDetail, type AuditEvent, codeOf } from "../../audit/event.ts";
+import {
+  ConnectError,
+  createContextKey,
+  type HandlerContext,
+  type Interceptor,
+} from "@connectrpc/connect";
+import {
+  type Audit,
+  type AuditDetail,
+  type AuditEvent,
+  type AuditSubject,
+  codeOf,
+} from "../../audit/event.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import { RefusalSchema } from "../../proto/strongroom/admin/v1/admin_pb.ts";
 import { SessionService } from "../../proto/strongroom/admin/v1/session_pb.ts";
@@ -17,6 +28,13 @@ import type { Principal } from "./rights.ts";
 type Caller = Pick<AuditEvent, "who" | "user" | "from" | "port">;
 
 export const callerKey = createContextKey<Caller>({});
+
+const subjectKey = createContextKey<AuditSubject>({});
+
+/** Names a subject that is neither in the request nor in the response. */
+export function auditAbout(context: HandlerContext | undefined, subject: AuditSubject): void {
+  context?.values.set(subjectKey, subject);
+}
 
 const subjectMax = 200;
 
@@ -51,6 +69,24 @@ function detailOf(request: object): { readonly detail?: AuditDetail } {
   return fields.length === 0 ? {} : { detail: Object.fromEntries(fields) };
 }
 
+type Fields = Readonly<Record<string, string>>;
+
+/** The subjects of successful calls, by method. Their success proves that the ids are genuine. */
+const subjects: Readonly<Record<string, (request: Fields, response: Fields) => AuditSubject>> = {
+  RotateKey: (_, { keyId }) => ({ subject: `key ${keyId}` }),
+  AddKek: (_, { kekId }) => ({ subject: `KEK ${kekId}` }),
+  RemoveKek: ({ kekId }) => ({ subject: `KEK ${kekId}` }),
+  ReplaceKek: (old, { kekId }) => ({ subject: `KEK ${old.kekId}`, detail: { replacement: kekId } }),
+  LeaveCluster: ({ nodeId }) => (nodeId === "" ? {} : { subject: `node ${nodeId}` }),
+  Failover: (_, { leader }) => ({ subject: `node ${leader}` }),
+  MoveSlots: ({ slots }) => ({ subject: `slots ${slots.slice(0, subjectMax)}` }),
+  CreateAccessKey: ({ user }, { key }) => ({
+    subject: `user ${user.slice(0, subjectMax)}`,
+    detail: { accessKey: (key as unknown as Fields).id },
+  }),
+  DeleteAccessKey: ({ id }) => ({ subject: `access key ${id}` }),
+};
+
 type Changed = { readonly applied?: { readonly requestId: string } };
 
 /** Records each change with its result, and read-only calls that fail. */
@@ -62,14 +98,22 @@ export function auditInterceptor(audit: Audit): Interceptor {
     const group = request.header.get(groupHeader);
     const named = { ...request.message, group: group === null ? null : Number(group) };
     const detail = request.stream ? {} : detailOf(named);
-    const event = { event: "admin", what: request.method.name, ...caller, ...detail } as const;
+    const event = (response?: object): AuditEvent => {
+      const known = response && subjects[request.method.name];
+      const about =
+        known?.(request.message as object as Fields, response as Fields) ??
+        request.contextValues.get(subjectKey);
+      const both = about.detail && { detail: { ...detail.detail, ...about.detail } };
+      return { event: "admin", what: request.method.name, ...caller, ...detail, ...about, ...both };
+    };
     try {
       const response = await next(request);
       const { applied } = (response.stream ? {} : response.message) as Changed;
-      if (applied !== undefined) audit.note({ ...event, request: applied.requestId });
+      if (applied !== undefined)
+        audit.note({ ...event(response.message), request: applied.requestId });
       return response;
     } catch (error) {
-      audit.note({ ...event, ...failureOf(error) });
+      audit.note({ ...event(), ...failureOf(error) });
       throw error;
     }
   };

@@ -6,6 +6,7 @@
  */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { HandlerContext, ServiceImpl } from "@connectrpc/connect";
+import { queueSubject } from "../../audit/event.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Random } from "../../base/ports.ts";
 import {
@@ -31,6 +32,7 @@ import {
 import type { NodeStatus } from "../../replica/api/api.ts";
 import type { Applied, RewriteChanged } from "../../replica/api/key-api.ts";
 import type { Asker, QueueOperations } from "../../replica/api/queue-api.ts";
+import { auditAbout } from "./auditing.ts";
 import type { AdminBackend } from "./backend.ts";
 import { listBackup, verifyBackup } from "./backup.ts";
 import { gatherCertificate } from "./certificate.ts";
@@ -363,6 +365,17 @@ function queueing(deps: HandlerDeps, changes: Changes): Queueing {
   };
   const change = <T>(request: Mutating, context: HandlerContext, work: () => Promise<T>) =>
     (isOperator(principalOf(context)) ? changes : ofUsers).local(request, "free", work);
+  const changeQueue = <T>(
+    request: Mutating & { readonly queue: string; readonly destination?: string },
+    context: HandlerContext,
+    work: () => Promise<T>,
+  ) =>
+    change(request, context, async () => {
+      const names = [request.queue, request.destination ?? ""];
+      const ids = await Promise.all(names.map((name) => name && queues().idOf(name)));
+      auditAbout(context, queueSubject(ids[0], ids[1]));
+      return work();
+    });
   // An operator remains an operator after logging in as a user. Only reading messages requires that
   // user.
   const askerOf = (context: HandlerContext): Asker => {
@@ -382,20 +395,20 @@ function queueing(deps: HandlerDeps, changes: Changes): Queueing {
     sendMessage: async (request, context) => {
       const { queue, body, group } = request;
       const token = request.requestId || random.bytes(16).toString("hex");
-      const { applied, value } = await change(request, context, () =>
+      const { applied, value } = await changeQueue(request, context, () =>
         queues().send(askerOf(context), { queue, body, group, token }),
       );
       return { applied, messageId: value };
     },
     purgeQueue: async (request, context) => {
-      const { applied, value } = await change(request, context, () =>
+      const { applied, value } = await changeQueue(request, context, () =>
         queues().purge(askerOf(context), { queue: request.queue }),
       );
       return { applied, deleted: BigInt(value) };
     },
     redriveQueue: async (request, context) => {
       const { queue, destination, rate, cancel } = request;
-      const { applied, value } = await change(request, context, () =>
+      const { applied, value } = await changeQueue(request, context, () =>
         queues().redrive(askerOf(context), { queue, destination, rate, cancel }),
       );
       return { applied, count: BigInt(value) };

@@ -371,10 +371,25 @@ test("access: the rules of the user decide about each action and each queue", as
     reader.receiveMessage(orders),
   ].map(outcome);
   expect(await Promise.all(refused)).toEqual(refused.map(() => "403 AccessDenied"));
-  expect(sqs.audited).toContainEqual(
-    expect.objectContaining({ what: "sqs|purgequeue", user: "shop", code: "AccessDenied" }),
-  );
+  const subject = `queue ${await sqs.service.operations.idOf("orders")}`;
+  expect(subject).toMatch(/^queue [0-9a-f]{12}$/);
+  expect(sqs.audited.filter(({ what }) => what === "sqs|purgequeue").at(-1)).toMatchObject({
+    subject,
+    user: "shop",
+    code: "AccessDenied",
+  });
   expect(JSON.stringify(sqs.audited)).not.toMatch(/orders|secret/);
+});
+
+test("audit: a queue has the same id from its creation to its deletion", async () => {
+  const { client } = await keyOf("keeper", "on ~* +sqs");
+  const { QueueUrl } = await client.createQueue({ QueueName: "brief" });
+  const [{ id }] = (await sqs.service.operations.list(null, { prefix: "brief", after: "" })).queues;
+  await client.purgeQueue({ QueueUrl });
+  await client.deleteQueue({ QueueUrl });
+  expect(sqs.audited.slice(-3).map(({ what, subject }) => `${what} ${subject}`)).toEqual(
+    ["create", "purge", "delete"].map((verb) => `sqs|${verb}queue queue ${id}`),
+  );
 });
 
 test("access: a key ends with its user, also for a receive that waits", async () => {

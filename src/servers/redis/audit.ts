@@ -4,12 +4,62 @@
  * @module
  */
 
-import { type Audit, type AuditEvent, failureIn, placeOf } from "../../audit/event.ts";
+import {
+  type Audit,
+  type AuditEvent,
+  type AuditSubject,
+  failureIn,
+  placeOf,
+} from "../../audit/event.ts";
+import { redactedRules } from "../../state/acl/describe.ts";
+import type { UserChange } from "../../state/acl/directory.ts";
 import type { User } from "../../state/acl/user.ts";
 import type { Call, ClientConnection, TableEntry } from "./context.ts";
 
-/** Receives the text of the error reply; null if the command succeeded. */
-export type AuditOutcome = (error: string | null) => void;
+const nameLengthMax = 200;
+const rightsLengthMax = 500;
+
+export const userSubject = (name: string): string => `user ${name.slice(0, nameLengthMax)}`;
+
+/** Describes a change to a user without passwords, digests or patterns. */
+export function subjectOfChange({ name, before, after }: UserChange): AuditSubject {
+  const subject = userSubject(name);
+  if (after === null) return { subject, detail: { change: "deleted" } };
+  const selectors = after.selectors.map((selector) => `(${redactedRules(selector)})`);
+  const rights = [...after.flags, redactedRules(after.root), ...new Set(selectors)].join(" ");
+  const old = before?.passwords ?? [];
+  const detail = {
+    change: before === null ? "created" : "changed",
+    rights: rights.length > rightsLengthMax ? `${rights.slice(0, rightsLengthMax)}…` : rights,
+    unrestricted: after.unrestricted,
+    passwordsAdded: after.passwords.filter((one) => !old.includes(one)).length,
+    passwordsRemoved: old.filter((one) => !after.passwords.includes(one)).length,
+  };
+  return { subject, detail };
+}
+
+/** The record of a server command that is running. */
+export class PendingAudit {
+  private readonly audit: Audit;
+  private readonly event: AuditEvent;
+  private subjects: readonly AuditSubject[] = [];
+
+  constructor(audit: Audit, event: AuditEvent) {
+    this.audit = audit;
+    this.event = event;
+  }
+
+  /** Sets what the command has affected. Each subject gets a line of its own. */
+  about(subjects: readonly AuditSubject[]): void {
+    this.subjects = subjects;
+  }
+
+  /** @param error - The text of the error reply; null if the command succeeded. */
+  finish(error: string | null): void {
+    for (const subject of this.subjects.length === 0 ? [{}] : this.subjects)
+      this.audit.note({ ...this.event, ...subject, ...failureIn(error) });
+  }
+}
 
 /** @param user - Null if no user has logged in. */
 function sourceOf(client: ClientConnection, user: User | null = userOf(client)) {
@@ -58,11 +108,11 @@ export class ClientAudit {
   }
 
   /** Prepares a server command's record from its arguments. Returns null if it is not audited. */
-  begins({ name, server }: TableEntry, call: Omit<Call, "reply">): AuditOutcome | null {
+  begins({ name, server }: TableEntry, call: Omit<Call, "reply">): PendingAudit | null {
     if (server?.audited === undefined) return null;
     const found = server.audited(call);
     const detail = found === null ? {} : { detail: found };
     const event = { event: "command", what: name, ...sourceOf(call.client), ...detail } as const;
-    return (error) => this.audit.note({ ...event, ...failureIn(error) });
+    return new PendingAudit(this.audit, event);
   }
 }

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { AuditDetail } from "../../audit/event.ts";
+import type { AuditDetail, AuditSubject } from "../../audit/event.ts";
 import type { RespLimits } from "../../resp/limits.ts";
 import type { Reply } from "../../resp/reply.ts";
 import type { ChannelUse, CommandAccess } from "../../state/acl/access.ts";
@@ -168,6 +168,8 @@ export interface Call {
   readonly reply: Reply;
   /** True inside EXEC, where the reply cannot wait. */
   readonly isQueued?: boolean;
+  /** Lets an audited command record what it has affected, once its arguments are validated. */
+  readonly audit?: { about(subjects: readonly AuditSubject[]): void } | null;
 }
 
 /** A command that concerns a connection or the server. */

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { type AuditSubject, queueSubject } from "../../audit/event.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { call, readInternal, unlessError } from "../../replica/api/call.ts";
 import type { CommandEngine } from "../../replica/api/engine-api.ts";
@@ -93,9 +94,21 @@ type Context = Pick<SqsRequest, "origin" | "region" | "account" | "isSecure" | "
 
 const withoutTls =
   "with an explicit deny in a resource-based policy: the queue's Policy requires TLS. Connect to " +
-  "--sqs-tls-port, or set an https --sqs-url if a proxy terminates TLS and sends X-Forwarded-Proto.";
+  "--sqs-tls-port, or set an https --sqs-url if a proxy terminates TLS and sends " +
+  "X-Forwarded-Proto.";
+
+/** @returns "" if the queue does not exist or cannot be read. */
+export const queueIdOf = ({ engine }: Parts, name: string): Promise<string> =>
+  readInternal(engine(), (db) => parseSettings(new Queue(db, name).settings)?.id ?? "").catch(
+    () => "",
+  );
 
 export class Call {
+  /** For the audit log: the first queue that was checked, and the destination of a move task. */
+  queue: string | null = null;
+  destination: string | null = null;
+  /** The id of that queue, if the action deletes it. */
+  deletedId = "";
   readonly parts: Parts;
   readonly caller: Caller;
   readonly exchange: Exchange;
@@ -137,6 +150,7 @@ export class Call {
 
   /** @throws AccessDeniedException. */
   permit(queue: string | null, permission = this.permission): void {
+    this.queue ??= queue;
     if (this.may(queue, permission)) return;
     const pattern = queue === null ? "" : `~${queueKeyName(queue)} `;
     const rules = `${pattern}+${queueCommandName(permission)}`;
@@ -171,6 +185,14 @@ export class Call {
     const name = nameInUrl(url);
     await this.authorize(name);
     return name;
+  }
+
+  /** Identifies the queues of this call in the audit log. Never throws. */
+  async subject(): Promise<AuditSubject> {
+    const [id, destinationId] = await Promise.all(
+      [this.queue, this.destination].map((name) => (name ? queueIdOf(this.parts, name) : "")),
+    );
+    return queueSubject(this.deletedId || id, destinationId);
   }
 
   urlOf(name: string): string {

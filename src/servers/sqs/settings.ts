@@ -11,6 +11,8 @@ import { notXml } from "./protocol/xml.ts";
 export type Attributes = Readonly<Record<string, string>>;
 
 export interface Settings {
+  /** Random. It stands for the queue in the audit log, which must not contain its name. */
+  readonly id?: string;
   /** Includes the attributes that have a default, and the two timestamps. */
   readonly attributes: Attributes;
   readonly tags: Attributes;

@@ -3,6 +3,7 @@
  * replicated state.
  * @module
  */
+import { findListed } from "./catalog.ts";
 import type { Selector } from "./selector.ts";
 
 interface SelectorText {
@@ -25,4 +26,29 @@ export function selectorRules(selector: Selector): string {
   const { keys, channels, commands } = describeSelector(selector);
   const reset = selector.allChannels ? "" : "resetchannels";
   return [keys, reset, channels, commands].filter((text) => text !== "").join(" ");
+}
+
+/**
+ * Like `selectorRules`, for the audit log. Patterns and first arguments may contain key names, so
+ * they are replaced with placeholders: "~<2 patterns> -@all +select|<argument>".
+ */
+export function redactedRules(selector: Selector): string {
+  const { allKeys, keys, allChannels, channels, future, commandRules } = selector;
+  const counted = (prefix: string, count: number): string[] =>
+    count === 0 ? [] : [`${prefix}<${count} pattern${count === 1 ? "" : "s"}>`];
+  const byAccess = Map.groupBy(keys, ({ rule }) => rule.slice(0, rule.indexOf("~") + 1));
+  const keyRules = [...byAccess].flatMap(([prefix, some]) =>
+    some.some(({ text }) => text === "*") ? `${prefix}*` : counted(prefix, some.length),
+  );
+  const commands = commandRules.map((rule) =>
+    rule.includes("|") && findListed(rule.slice(1)) === undefined
+      ? `${rule.slice(0, rule.indexOf("|"))}|<argument>`
+      : rule,
+  );
+  return [
+    ...(allKeys ? ["~*"] : keyRules),
+    ...(allChannels ? ["&*"] : counted("&", channels.length)),
+    future ? "+@all" : "-@all",
+    ...new Set(commands),
+  ].join(" ");
 }

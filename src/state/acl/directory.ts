@@ -87,6 +87,13 @@ function isResetByFile(before: User, after: User): boolean {
   return !before.passwords.some((digest) => after.passwords.includes(digest));
 }
 
+/** A user's state before and after a change. Null if the user does not exist. */
+export interface UserChange {
+  readonly name: string;
+  readonly before: User | null;
+  readonly after: User | null;
+}
+
 export class UserDirectory {
   readonly options: { openChannels: boolean } & UserOptions = { openChannels: false };
   private shared: SharedUsers;
@@ -277,16 +284,24 @@ export class UserDirectory {
    * @param words - Rules of ACL SETUSER.
    * @throws CommandError
    */
-  async set(name: string, words: readonly string[]): Promise<void> {
+  async set(name: string, words: readonly string[]): Promise<UserChange[]> {
     if (isBlank(name))
       throw new CommandError("ERR Usernames can't contain spaces or null characters");
     const { merged, open } = mergeSelectors(words);
     if (open !== null)
       throw new CommandError(`ERR Unmatched parenthesis in acl selector starting at '${open}'.`);
     const reset = merged.some(isReset) ? [name] : [];
-    await this.commit(undefined, () =>
-      this.rowsOf(new Map([[name, this.changed(name, merged)]]), reset),
-    );
+    let changes: UserChange[] = [];
+    await this.commit(undefined, () => {
+      const users = new Map([[name, this.changed(name, merged)]]);
+      changes = this.changesTo(users);
+      return this.rowsOf(users, reset);
+    });
+    return changes;
+  }
+
+  private changesTo(users: ReadonlyMap<string, User | null>): UserChange[] {
+    return [...users].map(([name, after]) => ({ name, before: this.get(name) ?? null, after }));
   }
 
   private changed(name: string, rules: readonly string[]): User {
@@ -303,16 +318,18 @@ export class UserDirectory {
     return user;
   }
 
-  /** Deletes users. @returns how many of them existed. @throws CommandError */
-  async delete(names: readonly string[]): Promise<number> {
+  /** Deletes users. @returns one change for each that existed. @throws CommandError */
+  async delete(names: readonly string[]): Promise<UserChange[]> {
     if (names.includes(defaultName))
       throw new CommandError("ERR The 'default' user cannot be removed");
-    let found: string[] = [];
+    let changes: UserChange[] = [];
     await this.commit(undefined, () => {
-      found = [...new Set(names)].filter((name) => this.users.has(name));
-      return this.rowsOf(new Map(found.map((name) => [name, null])));
+      const found = names.filter((name) => this.users.has(name));
+      const users = new Map(found.map((name) => [name, null]));
+      changes = this.changesTo(users);
+      return this.rowsOf(users);
     });
-    return found.length;
+    return changes;
   }
 
   /**
@@ -404,15 +421,19 @@ export class UserDirectory {
    * @param write - Default: a write of this node.
    * @throws CommandError if the node does not accept writes.
    */
-  load(found: ReadonlyMap<string, User>, text: string, write?: SharedUsers["change"]) {
-    return this.commit(write, () => {
+  async load(found: ReadonlyMap<string, User>, text: string, write?: SharedUsers["change"]) {
+    let changes: UserChange[] = [];
+    await this.commit(write, () => {
       const gone = this.all.filter(({ name }) => name !== defaultName && !found.has(name));
       const deleted = gone.map(({ name }): [string, User | null] => [name, null]);
       const reset = this.all
         .filter((user) => isResetByFile(user, found.get(user.name) ?? user))
         .map(({ name }) => name);
-      return [...this.rowsOf(new Map([...deleted, ...found]), reset), ...this.fileChanges(text)];
+      const users = new Map([...deleted, ...found]);
+      changes = this.changesTo(users);
+      return [...this.rowsOf(users, reset), ...this.fileChanges(text)];
     });
+    return changes.filter(({ before, after }) => String(before) !== String(after));
   }
 
   /** Records the text that ACL SAVE has written, so that the next start does not load it. */

@@ -21,6 +21,7 @@ type Case = readonly [alert: string, atMinutes: number, series: Readonly<Record<
 
 const kek = 'strongroom_encryption_kek_healthy{kek="a"}';
 const other = 'strongroom_encryption_kek_healthy{kek="b"}';
+const second = 'strongroom_info{instance="other",node="b"}';
 const dirty = {
   strongroom_resident_dirty_bytes: always(40),
   strongroom_resident_limit_bytes: always(100),
@@ -30,6 +31,11 @@ const slow = (le: string): string =>
 
 const cases: readonly Case[] = [
   ["Halted", 6, { 'strongroom_state{state="halted"}': event }],
+  ["NodeDown", 50, { strongroom_info: "1x5 stale", up: "1x5 0x55", [second]: always(1) }],
+  ["NodeDown", 3, { 'up{job="strongroom"}': always(0) }],
+  ["NodeGone", 12, { strongroom_info: "1x5 stale", up: "1x5 stale", [second]: always(1) }],
+  ["Restarting", 9, { strongroom_uptime_seconds: "10 70 10 70 10 70 10+60x90" }],
+  ["UnsafeSetup", 6, { 'strongroom_risk{risk="a"}': always(2), strongroom_risk: always(1) }],
   ["Waiting", 7, { 'strongroom_state{state="waiting"}': event }],
   [
     "DiskAlmostFull",
@@ -105,6 +111,7 @@ const cases: readonly Case[] = [
   ["AuditLogFails", 7, { strongroom_audit_failing: event }],
   ["NoLeader", 6, { strongroom_cluster_leader_known: always(0) }],
   ["NodeMissing", 6, { strongroom_cluster_nodes: always(1) }],
+  ["NodeMissing", 12, { strongroom_cluster_nodes: "3x5 2x90" }],
   ["NodeBehind", 6, { strongroom_cluster_behind_entries: always(20_000) }],
   ["EtcdRecordRefused", 6, { 'strongroom_alarms_total{event="life-refused"}': event }],
   ["SnapshotsRepeat", 6, { 'strongroom_alarms_total{event="snapshot-received"}': "0+1x90" }],
@@ -116,12 +123,22 @@ const cases: readonly Case[] = [
 /** Alerts that a problem of another one also causes. */
 const along: Readonly<Record<string, readonly string[]>> = { NoKekHealthy: ["KekUnhealthy"] };
 
+/** Another program that the same Prometheus monitors, and a node that has a new address. */
+const harmless = {
+  strongroom_info: always(1),
+  'up{instance="app",job="app"}': always(0),
+  'nodejs_eventloop_lag_p99_seconds{instance="app"}': always(1),
+  'strongroom_info{instance="old",node="c"}': "1 stale",
+  'strongroom_info{instance="new",node="c"}': "_ 1x2000",
+};
+
 function testOf([alert, minutes, series]: Case) {
-  const healthy = alert === "Missing" ? {} : { strongroom_info: always(1) };
+  const healthy = alert === "Missing" ? {} : harmless;
   const names = [alert, ...(along[alert] ?? [])].map((name) => `Strongroom${name}`);
   return {
     interval: "1m",
     input_series: Object.entries({ ...healthy, ...series }).map(([name, values]) => {
+      if (name.includes("instance=")) return { series: name, values };
       const labels = name.includes("{")
         ? name.replace("{", '{instance="n",')
         : `${name}{instance="n"}`;
@@ -140,7 +157,7 @@ function testOf([alert, minutes, series]: Case) {
 test("alerts: each rule has a test", () => {
   const named = [...readFileSync(rules, "utf8").matchAll(/- alert: Strongroom(\w+)/g)];
   const tested = [...cases.map(([alert]) => alert), "Missing"];
-  expect(tested.sort()).toEqual(named.map(([, name]) => name).sort());
+  expect([...new Set(tested)].sort()).toEqual(named.map(([, name]) => name).sort());
 });
 
 test("alerts: each rule fires for its problem, and only for that", { tags: "promtool" }, () => {

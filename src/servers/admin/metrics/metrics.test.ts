@@ -86,11 +86,20 @@ test("metrics: all metrics in alerts and panels exist", async () => {
   }
 });
 
+test("metrics: the dashboard covers every area that has metrics", () => {
+  const areas = new Set(families.map(({ name }) => name.split("_", 2).join("_")));
+  const large = [...areas].filter(
+    (area) => families.filter(({ name }) => name.startsWith(`${area}_`)).length > 1,
+  );
+  const dashboard = file("ops/grafana/strongroom.json");
+  expect(large.filter((area) => !dashboard.includes(area))).toEqual([]);
+});
+
 test("metrics: the dashboard is valid for Grafana, the rules for Prometheus", () => {
   const { panels, uid } = JSON.parse(file("ops/grafana/strongroom.json"));
   expect(uid).toBe("strongroom");
   expect(new Set(panels.map(({ id }: { id: number }) => id)).size).toBe(panels.length);
-  for (const { targets, title } of panels)
+  for (const { targets = [], title } of panels)
     for (const { expr } of targets) expect([title, balanced(expr)]).toEqual([title, true]);
   const rules = file("ops/alerts/strongroom.rules.yml")
     .split(/^ {6}- alert: /m)

@@ -50,7 +50,7 @@ test("revocation: the changed ACL file of a start does not end requirepass", asy
   expect(accepted(await start(rows))).toEqual(["a"]);
 });
 
-async function keysAfter(change: (users: UserDirectory) => Promise<void>): Promise<string[]> {
+async function keysAfter(change: (users: UserDirectory) => Promise<unknown>): Promise<string[]> {
   const users = await start(new FakeUsers());
   for (const user of ["app", "other"]) {
     await users.set(user, ["on", ">a", "+@all"]);

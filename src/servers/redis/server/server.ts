@@ -19,7 +19,7 @@ import type { CommandSpec } from "../../../state/commands/command.ts";
 import { CommandError } from "../../../state/keyspace/errors.ts";
 import type { AclFile } from "../acl-file.ts";
 import { AclLog, noRefusals } from "../acl-log.ts";
-import { type AuditOutcome, ClientAudit } from "../audit.ts";
+import { ClientAudit, type PendingAudit } from "../audit.ts";
 import { ClientEviction } from "../client-eviction.ts";
 import type { ClusterAccess } from "../cluster-api.ts";
 import { serverCommands } from "../commands/index.ts";
@@ -375,20 +375,20 @@ export class RedisServer implements ConnectionServer {
   ): Promise<void> | null {
     const calls = this.callsToTime(entry);
     const begin = calls > 0 ? this.host.clock.monotonicMs() : 0;
-    const auditOutcome = this.audit.begins(entry, { server: this, client, args });
+    const audit = this.audit.begins(entry, { server: this, client, args });
     let pending: Promise<void> | null = null;
     try {
-      pending = entry.server!.run!({ server: this, client, args, reply, isQueued }) ?? null;
-      if (pending === null || entry.server!.endsProcess) auditOutcome?.(null);
+      pending = entry.server!.run!({ server: this, client, args, reply, isQueued, audit }) ?? null;
+      if (pending === null || entry.server!.endsProcess) audit?.finish(null);
     } catch (error) {
-      this.fail(entry, error, reply, auditOutcome);
+      this.fail(entry, error, reply, audit);
     }
     if (calls > 0) this.timed(client, entry, args, begin, calls);
     if (pending === null) return this.isTurnLong(entry) ? this.engine.nextTurn() : null;
     if (entry.server!.endsProcess) return pending;
     return pending.then(
-      () => auditOutcome?.(null),
-      (error) => this.fail(entry, error, reply, auditOutcome),
+      () => audit?.finish(null),
+      (error) => this.fail(entry, error, reply, audit),
     );
   }
 
@@ -398,14 +398,9 @@ export class RedisServer implements ConnectionServer {
     return this.host.clock.nowMs() - this.nowMs > turnMsMax;
   }
 
-  private fail(
-    entry: TableEntry,
-    error: unknown,
-    reply: Reply,
-    auditOutcome: AuditOutcome | null,
-  ): void {
+  private fail(entry: TableEntry, error: unknown, reply: Reply, audit: PendingAudit | null): void {
     const text = this.errorText(error);
-    auditOutcome?.(text);
+    audit?.finish(text);
     this.countError(entry, text);
     reply.error(text);
   }

@@ -50,6 +50,7 @@ const handleOf = (name: string, id: string): string =>
 export async function start(call: Call, name: string, destination: string | null, rate?: number) {
   const { engine, ids } = call.parts;
   within(rate, "MaxNumberOfMessagesPerSecond", 1, rateMax);
+  call.destination = destination;
   await call.authorize(name);
   // Otherwise callers could move messages that they may not read into a queue that they may read.
   for (const one of ["ReceiveMessage", "DeleteMessage"] as const) call.permit(name, one);

@@ -84,8 +84,7 @@ export const AddPermission = action(
         );
     }
     for (const one of accounts)
-      if (!isAccount(one))
-        throw invalidValue("PrincipalId", one, "Must be a 12-digit account ID.");
+      if (!isAccount(one)) throw invalidValue("PrincipalId", one, "Must be a 12-digit account ID.");
     const statement = {
       Sid: label,
       Effect: "Allow",

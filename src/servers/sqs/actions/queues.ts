@@ -6,7 +6,7 @@ import { dropQueue } from "../../../state/commands/queues/drop.ts";
 import { purgeQueue } from "../../../state/commands/queues/purge.ts";
 import { isFifoName, Queue } from "../../../state/commands/queues/queue.ts";
 import type { Database } from "../../../state/keyspace/api.ts";
-import { action, type Call } from "../call.ts";
+import { action, type Call, queueIdOf } from "../call.ts";
 import { invalid, invalidValue, missingText, noSuchQueue, required, SqsError } from "../errors.ts";
 import { isAccount, isQueueName } from "../names.ts";
 import { allowsSource, redriveOf } from "../policies.ts";
@@ -23,6 +23,8 @@ import {
   withTags,
 } from "../settings.ts";
 
+/** Hex digits in the id of a queue. */
+const idLength = 12;
 const attributeMap = map(text, "Attribute");
 export const tagMap = map(text, "Tag", "Key");
 
@@ -67,7 +69,8 @@ export const CreateQueue = action(
       const tagged = withTags(defaultSettings(name, db.nowMs), name, tags);
       if (old === null) {
         checkTarget(call, name, changes, db);
-        return withAttributes(tagged, changes, db.nowMs);
+        const id = call.parts.ids.next().slice(0, idLength);
+        return withAttributes({ id, ...tagged }, changes, db.nowMs);
       }
       const other = Object.keys(changes).find(
         (one) => changes[one] !== (old.attributes[one] ?? ""),
@@ -143,6 +146,7 @@ export const PurgeQueue = action("PurgeQueue", { QueueUrl: text }, async (call, 
 export const DeleteQueue = action("DeleteQueue", { QueueUrl: text }, async (call, { QueueUrl }) => {
   const { polling } = call.parts;
   const name = await call.queueAt(QueueUrl);
+  call.deletedId = await queueIdOf(call.parts, name);
   await call.write(dropQueue.spec, dropQueue.args(name, {}));
   polling.changed(name);
   return undefined;

@@ -79,7 +79,8 @@ function change(call: Call, name: string, entries: readonly Entry[]): Promise<Ou
 export const DeleteMessage = action(
   "DeleteMessage",
   { QueueUrl: text, ReceiptHandle: text },
-  async (call, input) => onlyResult(await remove(call, await call.queueAt(input.QueueUrl), [input])),
+  async (call, input) =>
+    onlyResult(await remove(call, await call.queueAt(input.QueueUrl), [input])),
 );
 
 const deleteEntry = "DeleteMessageBatchRequestEntry";

@@ -119,7 +119,8 @@ async function send(call: Call, name: string, entries: readonly Entry[], isBatch
 export const SendMessage = action(
   "SendMessage",
   { QueueUrl: text, ...members },
-  async (call, input) => onlyResult(await send(call, await call.queueAt(input.QueueUrl), [input], false)),
+  async (call, input) =>
+    onlyResult(await send(call, await call.queueAt(input.QueueUrl), [input], false)),
 );
 
 export const SendMessageBatch = action(

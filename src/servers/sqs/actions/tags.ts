@@ -8,11 +8,15 @@ import { list, text } from "../protocol/shapes.ts";
 import { withTags } from "../settings.ts";
 import { tagMap } from "./queues.ts";
 
-export const TagQueue = action("TagQueue", { QueueUrl: text, Tags: tagMap }, async (call, input) => {
-  const name = await call.queueAt(input.QueueUrl);
-  const tags = required(input.Tags?.size ? input.Tags : undefined, "Tags");
-  return call.edit(name, (old) => withTags(old, name, tags));
-});
+export const TagQueue = action(
+  "TagQueue",
+  { QueueUrl: text, Tags: tagMap },
+  async (call, input) => {
+    const name = await call.queueAt(input.QueueUrl);
+    const tags = required(input.Tags?.size ? input.Tags : undefined, "Tags");
+    return call.edit(name, (old) => withTags(old, name, tags));
+  },
+);
 
 export const UntagQueue = action(
   "UntagQueue",
@@ -27,8 +31,11 @@ export const UntagQueue = action(
   },
 );
 
-export const ListQueueTags = action("ListQueueTags", { QueueUrl: text }, async (call, { QueueUrl }) =>
-  call.read(await call.queueAt(QueueUrl), ({ tags }) =>
-    Object.keys(tags).length === 0 ? {} : { Tags: tags },
-  ),
+export const ListQueueTags = action(
+  "ListQueueTags",
+  { QueueUrl: text },
+  async (call, { QueueUrl }) =>
+    call.read(await call.queueAt(QueueUrl), ({ tags }) =>
+      Object.keys(tags).length === 0 ? {} : { Tags: tags },
+    ),
 );

@@ -43,6 +43,7 @@ type Operation = (...args: unknown[]) => Promise<unknown>;
 
 const isIdempotent: Record<keyof QueueOperations, boolean> = {
   list: true,
+  idOf: true,
   peek: true,
   send: false,
   purge: false,

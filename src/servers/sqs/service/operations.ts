@@ -24,15 +24,15 @@ import { cancel, start } from "../actions/moves.ts";
 import { purge } from "../actions/queues.ts";
 import { contentsOf } from "../actions/receive.ts";
 import { SendMessage } from "../actions/send.ts";
-import { Call, type Parts } from "../call.ts";
+import { Call, type Parts, queueIdOf } from "../call.ts";
 import { decodeContent } from "../content.ts";
 import { noSuchQueue, SqsError } from "../errors.ts";
+import { asSqsError, isCorruption } from "../failures.ts";
 import { uuidOf } from "../host.ts";
 import { isQueueName } from "../names.ts";
 import { redriveOf } from "../policies.ts";
 import { Exchange } from "../protocol/http.ts";
 import { parseSettings } from "../settings.ts";
-import { asSqsError, isCorruption } from "../failures.ts";
 
 const listedMax = 100;
 const peekedMax = 100;
@@ -63,6 +63,7 @@ function infoOf(call: Call, db: Database, name: string): QueueInfo[] {
   const tasks = call.may(name, "ListMessageMoveTasks") ? catalog.tasks(name) : [];
   const info = {
     name,
+    id: settings.id ?? "",
     fifo: queue.isFifo,
     ...queue.counts,
     oldestAgeMs: db.nowMs - (queue.oldest(1)[0]?.sentMs ?? db.nowMs),
@@ -177,6 +178,7 @@ export function queueOperations(parts: Parts): QueueOperations {
         }
         return { queues, next: isCut ? names[listedMax - 1] : "" };
       }),
+    idOf: async (name) => (isQueueName(name) ? queueIdOf(parts, name) : ""),
     peek: (user, { queue, count }) =>
       as(user, "ReceiveMessage", queue, (call) => peek(call, queue, count)),
     send: (user, { queue, body, group, token }) =>

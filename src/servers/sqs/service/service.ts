@@ -14,6 +14,7 @@ import { queueActions, queueCommandName } from "../../../state/acl/queue-actions
 import { actions } from "../actions/index.ts";
 import { Call, type Caller, type Parts } from "../call.ts";
 import { noSuchAction, SqsError } from "../errors.ts";
+import { asSqsError } from "../failures.ts";
 import { Ids, type SqsHost, uuidOf } from "../host.ts";
 import { MemoryLimiter } from "../memory-limiter.ts";
 import { Polling } from "../polling.ts";
@@ -21,7 +22,6 @@ import type { Exchange, SqsReply, SqsRequest } from "../protocol/http.ts";
 import { type Protocol, protocolOf } from "../protocol/protocols.ts";
 import { claimOf, Signatures } from "../protocol/signature.ts";
 import { authenticate, unauthenticatedError } from "./authenticate.ts";
-import { asSqsError } from "../failures.ts";
 import { forwardedOperations, forwardRequest, queueCalls, queueGroup } from "./forwarding.ts";
 import { queueOperations } from "./operations.ts";
 
@@ -169,21 +169,23 @@ export class SqsService {
     if (action === undefined || counts === undefined) throw noSuchAction(name);
     counts.calls++;
     const isAudited = queueActions[action.permission].categories[0] === "admin";
-    const note = (failure: { code?: string }): void => {
+    const call = new Call(this.parts, caller, action.permission, request, exchange);
+    const note = async (failure: { code?: string }): Promise<void> => {
       const { from, port } = request;
       const who = caller.keyId === undefined ? {} : { who: `access key ${caller.keyId}` };
       const what = queueCommandName(action.permission);
-      this.options.audit.note({ event: "command", what, user, from, port, ...who, ...failure });
+      const event = { event: "command", what, ...(await call.subject()) } as const;
+      this.options.audit.note({ ...event, user, from, port, ...who, ...failure });
     };
     try {
-      const call = new Call(this.parts, caller, action.permission, request, exchange);
       const result = await action.run(call, decoded.input(action.input));
-      if (isAudited) note({});
+      if (isAudited) await note({});
       return protocol.result(name, result, uuidOf(this.parts.ids.next()));
     } catch (cause) {
       const error = this.sqsError(cause);
       counts.failed++;
-      if (isAudited || error.code === "AccessDeniedException") note({ code: error.queryCode });
+      if (isAudited || error.code === "AccessDeniedException")
+        await note({ code: error.queryCode });
       throw error;
     }
   }

@@ -137,6 +137,16 @@ function setAll(call: Call, all: readonly SettingChange[]): Promise<void> | null
   return null;
 }
 
+/** For the audit log. Only numbers and switches are shown, because text may contain secrets. */
+function describeChanges({ settings }: Call["server"], changes: readonly { name: string }[]) {
+  const parameters = settings.names.filter((name) => changes.some((one) => one.name === name));
+  const values = parameters
+    .filter((name) => !/pass|auth$|user$/.test(name))
+    .map((name) => `${name} ${settings.get(name)}`)
+    .filter((text) => /^\S+ (yes|no|-?\d{1,20})$/.test(text));
+  return { parameters, values };
+}
+
 const set = command({
   name: "set",
   tips: ["request_policy:all_nodes", "response_policy:all_succeeded"],
@@ -161,6 +171,7 @@ const set = command({
     const pending = setAll(call, all);
     const done = (): void => {
       for (const { name } of all) call.server.settings.rewriter.touch(canonical(name));
+      call.audit?.about([{ detail: describeChanges(call.server, all) }]);
       call.reply.ok();
     };
     return pending === null ? done() : pending.then(done);

@@ -15,7 +15,7 @@ import { migratedKeys, parseMigrate } from "./migrate/arguments.ts";
 import { KeyMover, readValue } from "./migrate/moving.ts";
 import { MigrateTarget } from "./migrate/target.ts";
 
-async function run({ server, client, args, reply }: Call): Promise<void> {
+async function run({ server, client, args, reply, audit }: Call): Promise<void> {
   const request = parseMigrate(args);
   const { db } = client.session;
   if (request.keys.length === 0 || readValue(server, exists, db, Args.from(request.keys)) === 0) {
@@ -23,6 +23,9 @@ async function run({ server, client, args, reply }: Call): Promise<void> {
     return;
   }
   const target = await MigrateTarget.open(server.host, request);
+  // The address is safe to record now that a server has answered there.
+  const subject = `server ${args.text(0)}:${args.text(1)}`;
+  audit?.about([{ subject, detail: { keys: request.keys.length } }]);
   try {
     await new KeyMover(server, db, request, target).run();
   } finally {

@@ -3,6 +3,7 @@
  * number of users that existed.
  * @module
  */
+import { subjectOfChange } from "../../../audit.ts";
 import { awaitFollowers } from "../../../config/group.ts";
 import { adminFlags, command, forAllNodes } from "../../define.ts";
 
@@ -17,13 +18,14 @@ export const deluser = command({
   arguments: "username*",
   audited: () => null,
   answersLater: () => true,
-  run: async ({ server, client, args, reply }) => {
+  run: async ({ server, client, args, reply, audit }) => {
     const names = Array.from({ length: args.count }, (_, n) => args.text(n));
-    const count = await server.users.delete(names);
+    const changes = await server.users.delete(names);
+    audit?.about(changes.map(subjectOfChange));
     // A deleted user's connection is closed immediately.
     const isOwn = names.includes(client.session.user.name);
     if (!isOwn) await awaitFollowers(server);
-    reply.integer(count);
+    reply.integer(changes.length);
     if (isOwn) client.closeAfterReplies();
   },
 });

@@ -6,6 +6,7 @@
 
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
 import { parseFile } from "../../../acl-file.ts";
+import { subjectOfChange } from "../../../audit.ts";
 import { awaitFollowers } from "../../../config/group.ts";
 import { adminFlags, command } from "../../define.ts";
 import { fileOf, withFile } from "./save.ts";
@@ -22,14 +23,15 @@ export const load = command({
   complexity: "O(users)",
   audited: () => null,
   answersLater: () => true,
-  run: async ({ server, client, reply }) => {
+  run: async ({ server, client, reply, audit }) => {
     const { users, host } = server;
     const file = fileOf(server);
     const text = await withFile(() => file.read());
     const found = parseFile(file.path, text, users.options, host.sha256);
     if (found.errors.length > 0)
       throw new CommandError(`ERR ${[...found.errors, unchanged].join(" ")}`);
-    await users.load(found.users, text);
+    const changes = await users.load(found.users, text);
+    audit?.about(changes.map(subjectOfChange));
     const isDeleted = users.get(client.session.user.name) === undefined;
     if (!isDeleted) await awaitFollowers(server);
     reply.ok();

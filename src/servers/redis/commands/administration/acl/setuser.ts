@@ -4,6 +4,7 @@
  * @module
  */
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
+import { subjectOfChange } from "../../../audit.ts";
 import { awaitFollowers } from "../../../config/group.ts";
 import { adminFlags, command, forAllNodes } from "../../define.ts";
 
@@ -21,11 +22,12 @@ export const setuser = command({
   arguments: "username rule?*",
   audited: () => null,
   answersLater: () => true,
-  run: async ({ server, args, reply }) => {
+  run: async ({ server, args, reply, audit }) => {
     const [name = "", ...rules] = Array.from({ length: args.count }, (_, n) => args.text(n));
     if (rules.reduce((sum, rule) => sum + rule.split(" ", rulesMax + 1).length, 0) > rulesMax)
       throw new CommandError(`ERR too many rules; give at most ${rulesMax} in one command`);
-    await server.users.set(name, rules);
+    const changes = await server.users.set(name, rules);
+    audit?.about(changes.map(subjectOfChange));
     await awaitFollowers(server);
     reply.ok();
   },

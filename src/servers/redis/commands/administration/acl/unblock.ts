@@ -5,6 +5,7 @@
  * @module
  */
 import { wrongArity } from "../../../../../state/commands/errors.ts";
+import { userSubject } from "../../../audit.ts";
 import { adminFlags, command, forAllNodes } from "../../define.ts";
 
 export const unblock = command({
@@ -17,8 +18,10 @@ export const unblock = command({
   arguments: "username?",
   audited: () => null,
   answersLater: () => true,
-  run: async ({ server, args, reply }) => {
+  run: async ({ server, args, reply, audit }) => {
     if (args.count > 1) throw wrongArity("acl|unblock");
-    reply.integer(await server.users.unblock(args.count === 0 ? null : args.text(0)));
+    const name = args.count === 0 ? null : args.text(0);
+    if (name !== null && server.users.get(name)) audit?.about([{ subject: userSubject(name) }]);
+    reply.integer(await server.users.unblock(name));
   },
 });

@@ -4,11 +4,16 @@
  * @module
  */
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
+import { userSubject } from "../../../audit.ts";
 import type { Call, ClientConnection } from "../../../context.ts";
 import { adminFlags, command } from "../../define.ts";
 import { filteredClients } from "./filters.ts";
 
 function end(call: Call, victims: readonly ClientConnection[]): void {
+  const byUser = Map.groupBy(victims, ({ session }) => userSubject(session.user.name));
+  call.audit?.about(
+    [...byUser].map(([subject, { length }]) => ({ subject, detail: { connections: length } })),
+  );
   for (const victim of victims) {
     if (victim === call.client) victim.closeAfterReplies();
     else victim.kill();

@@ -19,12 +19,13 @@ export const pause = command({
   arguments: "timeout:integer mode^6.2.0?{write=|all=}",
   // It can lock out all clients.
   audited: () => null,
-  run: ({ server, args, reply }) => {
+  run: ({ server, args, reply, audit }) => {
     const ms = Math.min(args.long(0, badTimeout), timeoutMsMax);
     if (ms < 0) throw new CommandError("ERR timeout is negative");
     const writesOnly = args.count === 2 && args.is(1, "write");
     if (args.count > 2 || (args.count === 2 && !writesOnly && !args.is(1, "all")))
       throw new CommandError("ERR CLIENT PAUSE mode must be WRITE or ALL");
+    audit?.about([{ detail: { ms, writesOnly } }]);
     server.pause.begin(ms, writesOnly);
     reply.ok();
   },

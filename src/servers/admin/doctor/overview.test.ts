@@ -1,0 +1,31 @@
+// Goal: the health of a cluster includes the risks of the nodes that were not asked.
+// Method: two nodes in memory, of which only the leader has a critical risk.
+import { expect, onTestFinished, test } from "vitest";
+import { closeAll, TestCluster } from "../../../cluster/testing/nodes.ts";
+import { until } from "../../../platform/testing/wait.ts";
+import { Overview } from "./overview.ts";
+import type { Risk } from "./risks.ts";
+
+test("overview: a node reports the risks of the other nodes in its group", async () => {
+  const cluster = new TestCluster();
+  const nodes = [await cluster.open("a"), await cluster.open("b")];
+  onTestFinished(() => closeAll(nodes));
+  const shared: Risk = { name: "single-kek", level: "advisory", what: "one KEK", todo: "add one" };
+  const own: Risk = { name: "kek-with-data", level: "critical", what: "a KEK", todo: "move it" };
+  const overviews = [[shared, own], [shared]].map(
+    (risks, n) =>
+      new Overview(
+        nodes[n].node,
+        () => null,
+        null,
+        () => risks,
+      ),
+  );
+  for (const overview of overviews) onTestFinished(() => overview.close());
+  await until(() => nodes[1].node.cluster?.members.filter(({ alive }) => alive).length === 2);
+  const { alarms } = await overviews[1].health(null);
+  expect(alarms.filter(({ risk }) => risk !== "")).toMatchObject([
+    { risk: "kek-with-data", isCritical: true, what: "node a: a KEK" },
+    { risk: "single-kek", isCritical: false, what: "one KEK" },
+  ]);
+});
