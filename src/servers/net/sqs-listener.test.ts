@@ -295,10 +295,12 @@ test("access: a form may have X-Amz-Target, but then its content type must be si
   };
   const place = { method: "POST", protocol: "http:", hostname: "localhost", path: "/" };
   const request = { ...place, headers, body: "Action=ListQueues" };
-  const send = async (...unsigned: string[]) =>
-    (await http("/", await signer.sign(request, { unsignableHeaders: new Set(unsigned) }))).text;
-  expect(await send()).toContain("<QueueUrl>");
-  expect(await send("content-type")).toContain("IncompleteSignature");
+  const send = async (options: object) =>
+    (await http("/", await signer.sign(request, options))).text;
+  expect(await send({})).toContain("<QueueUrl>");
+  expect(await send({ signingService: "s3" })).toContain("<QueueUrl>");
+  expect(await send({ signingService: "sns" })).toContain("correct service");
+  expect(await send({ unsignableHeaders: new Set(["content-type"]) })).toContain("Incomplete");
 });
 
 test("access: the large body of an unauthenticated client is not kept", async () => {

@@ -31,7 +31,6 @@ export function subjectOfChange({ name, before, after }: UserChange): AuditSubje
   const detail = {
     change: before === null ? "created" : "changed",
     rights: rights.length > rightsLengthMax ? `${rights.slice(0, rightsLengthMax)}…` : rights,
-    unrestricted: after.unrestricted,
     passwordsAdded: after.passwords.filter((one) => !old.includes(one)).length,
     passwordsRemoved: old.filter((one) => !after.passwords.includes(one)).length,
   };

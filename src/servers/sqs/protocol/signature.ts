@@ -70,15 +70,17 @@ function checkForm({ scope, signedHeaders, signature, date }: Claim, { headers }
     throw incomplete("Credential must have the form KEY/DATE/REGION/sqs/aws4_request.");
   if (signature === "" || signedHeaders === "")
     throw incomplete("The signature needs the parameters SignedHeaders and Signature.");
-  if (service !== "sqs") throw mismatch("Credential should be scoped to correct service: 'sqs'.");
+  const isFormWithTarget = isForm(headers) && headers["x-amz-target"] !== undefined;
+  // Perl's Amazon::SQS::Simple sends such forms, and signs for "s3" unless the host is at AWS.
+  if (service !== "sqs" && !(service === "s3" && isFormWithTarget))
+    throw mismatch("Credential should be scoped to correct service: 'sqs'.");
   if (!date.startsWith(day)) throw mismatch("The date in Credential differs from X-Amz-Date.");
   const signed = signedHeaders.split(";");
   // A long header could otherwise be hashed thousands of times.
   if (new Set(signed).size < signed.length)
     throw incomplete("SignedHeaders must name each header only once.");
   // A JSON body can be crafted so that, read as a form, it contains a different action.
-  const typeMatters = isForm(headers) && headers["x-amz-target"] !== undefined;
-  for (const name of ["host", "x-amz-target", ...(typeMatters ? ["content-type"] : [])])
+  for (const name of ["host", "x-amz-target", ...(isFormWithTarget ? ["content-type"] : [])])
     if (headers[name] !== undefined && !signed.includes(name))
       throw incomplete(`The header '${name}' must be among the SignedHeaders.`);
 }
