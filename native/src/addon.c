@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 /* Must match src/platform/native/native.ts, which refuses an addon of another version. */
-#define ADDON_VERSION 18
+#define ADDON_VERSION 19
 
 napi_value int_value(napi_env env, int64_t value) {
   napi_value result = NULL;
@@ -217,7 +217,9 @@ NAPI_MODULE_INIT() {
       {"cachePrefetchSlots", slots_touch_many},   {"classifyRecords", slots_judge_many},
       {"relocateRecords", slots_follow_many}, {"encodeRecords", records_encode_many},
       {"cachePrefetchKeys", entries_touch_keys},
-      {"setMany", entries_set_many},     {"evictMany", entries_evict_many},
+      {"evictMany", entries_evict_many},
+      {"fastScan", fast_scan},     {"fastRead", fast_read},
+      {"fastEncode", fast_encode}, {"fastApply", fast_apply},
       {"pageOffset", io_page_offset}, {"pkcs11", pkcs11_call},
       {"setSlice", schedule_slice},
       {"forbidCoreDumps", forbid_core_dumps},

@@ -48,6 +48,7 @@ import type { Observers } from "./api/observers.ts";
 import { Histogram } from "./counters/histogram.ts";
 import type { CommandProbe } from "./counters/latency-probe.ts";
 import type { MemoryLimit } from "./eviction/memory-limit.ts";
+import { FastRequests } from "./fast-requests.ts";
 import { type Flusher, fullShare } from "./flush/flusher.ts";
 import {
   type AdmissionDeps,
@@ -151,6 +152,7 @@ export class GroupEngine implements Engine {
   private readonly readCommands: ReadCommands;
   private readonly loader: WritePreloader;
   readonly cold: ColdReads;
+  readonly fastPath: FastRequests | null;
   /** The part of `--cache-bytes` for the resident set. */
   private residentMax = 0;
   private clockMs = 0;
@@ -158,7 +160,7 @@ export class GroupEngine implements Engine {
     this.clockMs = this.turnUnits = this.loader.turnUnits = 0;
   };
   /** Work of the reads in this tick of the event loop. */
-  private turnUnits = 0;
+  turnUnits = 0;
   private readonly readBudget: ReadBudget;
   /** The negative id of the transaction whose reads are running; 0 if there is none. */
   private transaction = 0;
@@ -206,6 +208,8 @@ export class GroupEngine implements Engine {
       deps.clock,
     );
     this.loader.limits = deps.settings;
+    const { fastPath } = deps.machine;
+    this.fastPath = fastPath && new FastRequests(fastPath, deps, this.loader, this);
   }
 
   /**
@@ -514,7 +518,7 @@ export class GroupEngine implements Engine {
     return Math.max(this.deps.machine.timeMs, this.nowMs());
   }
 
-  private setReadTime(): void {
+  setReadTime(): void {
     this.deps.machine.databases.nowMs = this.readTime;
   }
 

@@ -86,6 +86,16 @@ export class RespParser {
     return this.chunkEnd;
   }
 
+  /** True if the next command begins at `aheadAt`. */
+  get isAtCommand(): boolean {
+    return this.heldEnd === 0 && this.chunkAt < this.chunkEnd;
+  }
+
+  /** Skips whole commands that the caller has parsed itself. @param at - A position in `ahead`. */
+  skipTo(at: number): void {
+    this.chunkAt = at;
+  }
+
   /** Number of received bytes that are not yet part of a returned command. */
   get pendingBytes(): number {
     return this.heldEnd + this.chunkEnd - this.chunkAt;

@@ -337,6 +337,18 @@ export class RespWriter implements Reply, ChunkHolder {
     if (isWhole) for (const write of this.delayed.splice(0)) this.unmuted(write);
   }
 
+  /** Writes complete replies that are already in protocol format. */
+  rawFrom(source: Buffer, start: number, end: number): void {
+    const length = end - start;
+    if (this.silent) return;
+    if (this.buffer.length - this.at < length) this.turn(length);
+    if (this.silent) return;
+    const { buffer, at } = this;
+    if (length > shortBytes) source.copy(buffer, at, start, end);
+    else for (let n = 0; n < length; n++) buffer[at + n] = source[start + n];
+    this.at = at + length;
+  }
+
   /** Writes text that is already in protocol format, one byte per character. */
   raw(text: string): void {
     const length = text.length;

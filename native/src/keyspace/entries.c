@@ -167,22 +167,35 @@ bool arena_allocate(struct entry_cache *cache, uint32_t bytes, double *address, 
   return true;
 }
 
-bool arena_free(struct entry_cache *cache, double address) {
+bool arena_can_free(const struct entry_cache *cache, double address) {
   if (!(address >= 0) || address >= (double)((uint64_t)cache->slab_count << SLAB_BITS))
     return false;
+  uint64_t place = (uint64_t)address;
+  const int32_t *slab = slab_at(cache, (uint32_t)(place >> SLAB_BITS) + 1);
+  uint32_t size;
+  if (slab == NULL || head_of(cache, slab, &size) == NULL || size == 0) return false;
+  if (slab[SLAB_USED] < 1 || (slab[SLAB_STATE] & SLAB_DRAINING) != 0) return false;
+  /* Arena.retire gives up a slab that becomes empty, unless it is the last one of its class. */
+  bool is_last =
+      slab[SLAB_STATE] == SLAB_LISTED && slab[SLAB_PREVIOUS] == 0 && slab[SLAB_NEXT] == 0;
+  if (slab[SLAB_USED] == 1 && !is_last) return false;
+  return slot_memory(cache, place, sizeof *slab) != NULL;
+}
+
+bool arena_free(struct entry_cache *cache, double address) {
+  if (!arena_can_free(cache, address)) return false;
   uint64_t place = (uint64_t)address;
   uint32_t number = (uint32_t)(place >> SLAB_BITS) + 1;
   int32_t *slab = slab_at(cache, number);
   uint32_t size;
-  int32_t *head = slab == NULL ? NULL : head_of(cache, slab, &size);
-  /* The caller decides what happens to a slab that becomes empty. */
-  if (head == NULL || size == 0 || slab[SLAB_USED] < 2 || (slab[SLAB_STATE] & SLAB_DRAINING) != 0)
-    return false;
-  uint8_t *memory = slot_memory(cache, place, sizeof *slab);
-  if (memory == NULL) return false;
-  memcpy(memory, &slab[SLAB_FREE], sizeof *slab);
+  int32_t *head = head_of(cache, slab, &size);
+  memcpy(slot_memory(cache, place, sizeof *slab), &slab[SLAB_FREE], sizeof *slab);
   slab[SLAB_FREE] = (int32_t)((place & ((1u << SLAB_BITS) - 1)) / size) + 1;
   slab[SLAB_USED]--;
+  if (slab[SLAB_USED] == 0) {
+    slab[SLAB_FREE] = 0;
+    slab[SLAB_FRESH] = 0;
+  }
   add_to_tally(cache, -(double)size);
   if ((slab[SLAB_STATE] & SLAB_LISTED) == 0) list(cache, head, slab, number);
   return true;

@@ -1,7 +1,7 @@
 /*
  * The entries of the resident set and the arena that holds them, as laid out in
  * src/state/keyspace/resident/entries.ts and arena.ts. encode_records.c encodes entries, prefetch.c
- * prefetches them, set_many.c and evict.c change them. The hazard is memory that has moved: the
+ * prefetches them, the fast path and evict.c change them. The hazard is memory that has moved: the
  * addresses of tables and pieces are cached between calls, so the caller must pass a new generation
  * after any of them has changed.
  */
@@ -20,7 +20,8 @@
 #define WORD_ORDINAL 5
 #define WORD_ACCESS 6
 #define WORD_ROOM 7
-/* Word 14 is only used by entries.ts, word 15 is free. */
+#define WORD_WHOLE 14
+/* Word 15 is free. */
 /* Indexes in units of doubles. */
 #define DOUBLE_ADDRESS 4
 #define DOUBLE_EXPIRE_AT 5
@@ -35,10 +36,16 @@
 #define FLAG_FLUSHING 512
 #define FLAG_PHYSICAL 1024
 #define FLAG_COUNTED_PRESENT 2048
+#define FLAG_COUNTED_DELETED 4096
 #define FLAG_UNSEEN 8192
 #define FLAG_TIMED 16384
 /* Types of entries, in their flags. */
 #define TYPE_STRING 1
+#define TYPE_LIST 2
+#define TYPE_SET 3
+#define TYPE_SORTED_SET 4
+#define TYPE_HASH 5
+#define TYPE_STREAM 6
 #define TYPE_PAGE 7
 /* Bit of a keyspace number: the entry is a page of a collection. Same as pageBit in
  * src/state/keyspace/resident/entries.ts. */
@@ -157,6 +164,8 @@ static inline void count_set(struct entry_cache *cache, enum counts which, doubl
  */
 bool arena_allocate(struct entry_cache *cache, uint32_t bytes, double *address, uint32_t *room,
                     uint8_t **memory);
+/* False if TypeScript must free the slot. */
+bool arena_can_free(const struct entry_cache *cache, double address);
 /* Like Arena.free. Returns false without any change if the caller must do it. */
 bool arena_free(struct entry_cache *cache, double address);
 

@@ -90,14 +90,14 @@ export interface EntriesNative {
     buffer: Uint8Array,
     rows: Int32Array,
   ): void;
-  /** Applies SETs of a batch; see `ResidentSet.applySets`. @returns the number of applied SETs. */
-  setMany(
-    tables: readonly Int32Array[],
-    pieces: readonly Uint8Array[],
-    generation: number,
-    buffer: Uint8Array,
-    order: Int32Array,
-  ): number;
+  /**
+   * The calls of the fast path; see src/state/machine/fast-path. `shared` holds the request and the
+   * results. Each call returns the number of commands that it has completed.
+   */
+  fastScan(input: Uint8Array, shared: Uint8Array): number;
+  fastRead(...call: FastCall): number;
+  fastEncode(...call: [...FastCall, batch: Uint8Array]): number;
+  fastApply(...call: FastCall): number;
   /** Evicts clean entries like `ResidentSet.evict`. Stops before an entry that it cannot remove. */
   evictMany(
     tables: readonly Int32Array[],
@@ -106,6 +106,14 @@ export interface EntriesNative {
     order: Int32Array,
   ): void;
 }
+
+type FastCall = [
+  tables: readonly Int32Array[],
+  pieces: readonly Uint8Array[],
+  generation: number,
+  input: Uint8Array,
+  shared: Uint8Array,
+];
 
 /**
  * Encodes frozen entries of the resident set into a run, as `Encoder.beforeChange` does for one
@@ -280,7 +288,7 @@ export interface NativeAddon extends NativeIo, NativeHeap, NativeSocketCalls, En
   pageOffset(bytes: Uint8Array): number;
 }
 
-const version = 18;
+const version = 19;
 
 function load(): NativeAddon | null {
   if (process.env.STRONGROOM_NATIVE === "off") return null;

@@ -23,6 +23,7 @@ import type { AccessPolicy } from "../../state/keyspace/resident/access.ts";
 import { cachePrefetchKeysMax } from "../../state/keyspace/resident/bulk-entries.ts";
 import type { RowChange } from "../../state/keyspace/stored-rows.ts";
 import type { ScriptRuntime } from "../../state/lua/runtime.ts";
+import type { ScannedCommands } from "../../state/machine/fast-path/scanned.ts";
 import type { ScriptDenial } from "../../state/machine/script-permissions.ts";
 import type { ReplicatedLog } from "../../storage/log/log.ts";
 import type { NodeStatus } from "./api.ts";
@@ -119,6 +120,34 @@ export interface BlockedClientsApi {
    * @returns false if the client is not blocked, or is already being unblocked.
    */
   end(client: Client, end: WaitEnd, onResult?: (ended: boolean) => void): boolean;
+}
+
+/**
+ * Runs short commands in the addon, directly from received bytes. The caller makes all checks that
+ * concern its client, and keeps the statistics of commands. Positions count the commands of the
+ * last `scan`, which stays valid until the caller yields.
+ */
+export interface FastPathApi {
+  readonly scanned: ScannedCommands;
+  /**
+   * Finds the short commands at the start of `input[at, end)`.
+   * @param isIdle - True if the client has no pending writes, so that its reads can run at once.
+   * @returns their number.
+   */
+  scan(input: Buffer, at: number, end: number, isIdle: boolean): number;
+  /**
+   * Answers commands of an idle client, up to one that would change data or needs `Engine.read`.
+   * @returns their number.
+   */
+  read(client: Client, db: number, from: number, to: number, output: FastOutput): number;
+  /** Submits writes, up to one that needs `Engine.write`. @returns their number. */
+  write(client: Client, db: number, from: number, to: number): number;
+}
+
+export interface FastOutput {
+  readonly resp3: boolean;
+  /** Writes replies that are already in protocol format. */
+  rawFrom(source: Buffer, start: number, end: number): void;
 }
 
 /** One command of a transaction. It owns its copy of `args`. */
@@ -308,6 +337,8 @@ export interface ScriptStats extends ScriptCounts {
 
 /** Runs the commands of front ends. `call.ts` offers the same with promises. */
 export interface CommandEngine {
+  /** Absent or null without the addon. */
+  readonly fastPath?: FastPathApi | null;
   /**
    * Submits a write; never blocks. `args` (without the name) is valid only during the call. The
    * connection has checked the arity. The engine writes exactly one reply and calls `completed()`

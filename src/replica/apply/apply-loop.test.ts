@@ -83,7 +83,14 @@ function member(shared: SharedLog, isShared = false) {
   const turns: (() => void)[] = [];
   const probe = new CommandProbe();
   const progress = new ProgressFile();
-  const alone = { progress, state, budget: machine.budget, watchdog: null, cluster: null };
+  const alone = {
+    progress,
+    state,
+    budget: machine.budget,
+    fastPath: null,
+    watchdog: null,
+    cluster: null,
+  };
   const applier = new ApplyLoop({
     guard: new EntryGuard(alone as unknown as EntryGuardDeps),
     log,

@@ -57,6 +57,7 @@ export interface EntryGuardDeps {
   readonly state: ControlState;
   readonly verify: VerifyMac;
   readonly budget: Pick<EntryBudget, "overrunFactor">;
+  readonly fastPath: { isSuspended: boolean } | null;
   /** Null for an embedded log. */
   readonly cluster: Pick<ClusterLog, "last" | "isLost" | "failureTimeoutMs"> | null;
   /**
@@ -216,7 +217,7 @@ export class EntryGuard {
    * @param units - The work budget in the entry.
    */
   begin(index: number, { session }: CommittedEntry, units: number): void {
-    const { progress, watchdog, cluster, budget } = this.deps;
+    const { progress, watchdog, cluster, budget, fastPath } = this.deps;
     const failure = progress.failureOf(session, index);
     // Limits make sense only for an entry that its proposer may still drop.
     const mayBeDropped = cluster !== null || progress.isUnacknowledged(session, index);
@@ -225,6 +226,8 @@ export class EntryGuard {
     this.isRetry = failure !== undefined && isPoison(failure);
     this.remedy = null;
     budget.overrunFactor = factor;
+    // If the addon was at fault, the entry succeeds without it.
+    if (fastPath !== null) fastPath.isSuspended = failure !== undefined;
     progress.begin(session, index);
     const cpuMsMax = Math.max(entryCpuMsMin, (entryCpuMsMax * units) / budgetMax);
     watchdog?.beginEntry(index, factor * cpuMsMax, progress.mark);

@@ -47,8 +47,13 @@ export class CommandProbe implements LatencyProbe {
 
   /** Returns the number of calls that this write's duration represents, or 0 if it is not timed. */
   times(code: number, bytes: number): number {
-    if (this.timesAll || bytes >= largeBytes) return 1;
-    if (code !== set.code && slowCodes.has(code)) return 1;
+    if (bytes >= largeBytes || (code !== set.code && slowCodes.has(code))) return 1;
+    return this.timesShort(code);
+  }
+
+  /** The same for a write that is known to be quick. */
+  timesShort(code: number): number {
+    if (this.timesAll) return 1;
     return this.sampling ? callsPerSample(++this.writes[code & (codesMax - 1)]) : 0;
   }
 

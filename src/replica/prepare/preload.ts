@@ -65,6 +65,7 @@ import { allPagesBytes } from "../../state/keyspace/types/changed-pages.ts";
 import { WholeCollections } from "../../state/keyspace/types/whole-collections.ts";
 import type { ScriptRuntime } from "../../state/lua/runtime.ts";
 import { discardReply } from "../../state/machine/discard.ts";
+import type { Residency } from "../../state/machine/fast-path/fast-path.ts";
 import { ScriptPermissions } from "../../state/machine/script-permissions.ts";
 import { firstOf, type Place, type WaitingQueue } from "../../state/machine/waiting/queue.ts";
 import type { Waiter } from "../../state/machine/waiting/waiter.ts";
@@ -245,6 +246,16 @@ export class WritePreloader implements KeyPreload {
     else pending.changeEstimate.bytes += bytes;
     pending.keeps();
     return true;
+  }
+
+  /** Which short writes the fast path may propose without `load`. */
+  get residency(): Residency {
+    const { resident, memory } = this;
+    const isBounded = resident.entries.arena.allocationBytesMax !== Number.POSITIVE_INFINITY;
+    if (this.holdsAll && isBounded) return "all";
+    // A pending write may give the name another value, which is not resident.
+    if (this.pending.swapping > 0 || !this.dryRun.renamed.isEmpty) return "none";
+    return memory.hasRoom ? "keys-and-pages" : "keys";
   }
 
   /** Like `load`, for a transaction and its watched keys. @throws CommandError */

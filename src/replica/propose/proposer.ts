@@ -39,6 +39,12 @@ const returnsMax = 8;
 /** Maximum logical part of a timestamp. */
 const logicalMax = 0xffff;
 
+/** Describes the commands of `wroteEncoded`, counted from 0. */
+export interface EncodedWrites {
+  codeOf(n: number): number;
+  argumentsOf(n: number): Args;
+}
+
 export class Proposer {
   /** Bytes of batches that are not durable yet. */
   bytes = 0;
@@ -128,6 +134,35 @@ export class Proposer {
     this.added(batch, client, bytes);
   }
 
+  /**
+   * Makes room in the open batch. The caller encodes commands after `at`, and then calls
+   * `wroteEncoded` before any other method.
+   */
+  reserve(bytes: number): { readonly buffer: Buffer; readonly at: number } {
+    this.open.need(bytes);
+    return this.open.writer;
+  }
+
+  /** Adds `count` short writes that end at `end` in the buffer from `reserve`. */
+  wroteEncoded(client: Client, count: number, end: number, writes: EncodedWrites): void {
+    const batch = this.open;
+    const { writer } = batch;
+    const bytes = end - writer.at;
+    writer.at = end;
+    for (let n = 0; n < count; n++) {
+      const code = writes.codeOf(n);
+      const calls = this.deps.probe.timesShort(code);
+      if (calls > 0) batch.time(code, writes.argumentsOf(n), calls);
+      if (n < count - 1) this.count(batch, client);
+    }
+    this.added(batch, client, bytes);
+  }
+
+  /** Number of writes that fit into the open batch, at least 1. @param bytes - Change of each. */
+  roomFor(bytes: number): number {
+    return Math.max(1, Math.floor((this.changeMax - this.open.growth.bytes) / bytes));
+  }
+
   /** The estimate of the open batch. Update it before the next command is written. */
   get changeEstimate(): ChangeEstimate {
     return this.open.growth;
@@ -198,11 +233,15 @@ export class Proposer {
     this.added(this.open, client, this.open.addTransaction(commands, watches));
   }
 
-  private added(batch: PendingBatch, client: Client | null, bytes: number): void {
+  private count(batch: PendingBatch, client: Client | null): void {
     batch.clients.push(client);
     batch.writer.count++;
     this.writes++;
     this.written++;
+  }
+
+  private added(batch: PendingBatch, client: Client | null, bytes: number): void {
+    this.count(batch, client);
     batch.counted += bytes;
     this.bytes += bytes;
     const { growth } = batch;

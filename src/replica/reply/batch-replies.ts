@@ -13,7 +13,7 @@ import { type CommandSpec, isWrite } from "../../state/commands/command.ts";
 import { codeToSpec } from "../../state/commands/table.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
 import { discardReply, discardSink } from "../../state/machine/discard.ts";
-import type { BatchSink } from "../../state/machine/ports.ts";
+import type { BatchSink, BulkReplies } from "../../state/machine/ports.ts";
 import type { ScriptDenial } from "../../state/machine/script-permissions.ts";
 import type { Waiter } from "../../state/machine/waiting/waiter.ts";
 import type { Client, Engine, QueuedCommand } from "../api/engine-api.ts";
@@ -154,7 +154,7 @@ export class BatchReplies implements BatchSink {
     this.progress.blame(code, this.tag);
   }
 
-  plainSetsMax(ordinal: number, max: number): number {
+  bulkMax(ordinal: number, max: number): number {
     this.watch.stop();
     this.endCommand();
     const { clients } = this.batch as PendingBatch;
@@ -163,7 +163,7 @@ export class BatchReplies implements BatchSink {
     return end;
   }
 
-  replyOk(ordinal: number, count: number): void {
+  replyInBulk(ordinal: number, count: number, replies: BulkReplies): void {
     const { clients } = this.batch as PendingBatch;
     const end = ordinal + count;
     this.place = end - 1;
@@ -171,9 +171,10 @@ export class BatchReplies implements BatchSink {
       const client = clients[n];
       let own = 1;
       while (n + own < end && clients[n + own] === client) own++;
+      const first = n - ordinal;
       n += own;
       if (client === null) continue;
-      if (!client.closed) for (let left = own; left > 0; left--) client.reply.ok();
+      if (!client.closed) for (let m = first; m < first + own; m++) replies.write(m, client.reply);
       this.complete(client, own);
     }
   }

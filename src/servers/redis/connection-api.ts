@@ -121,6 +121,8 @@ export interface ConnectionServer extends ServerContext {
   /** Text of the error reply for a thrown error. Reports an unexpected error as a bug. */
   errorText(error: unknown): string;
   countError(entry: TableEntry | null, text: string): void;
+  /** The rows of `fastCommands`, in the same order; null for a command that is not served. */
+  readonly fastEntries: readonly (TableEntry | null)[];
   /** The command table's rows for data commands. */
   readonly entryOf: ReadonlyMap<CommandSpec, TableEntry>;
   /** Adds a duration to the statistics and, if it is long, to the slow log. */

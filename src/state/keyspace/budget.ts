@@ -44,6 +44,13 @@ export const price = {
   textByte: 2,
 } as const;
 
+/**
+ * The part of its cost that is free for a command of the fast path, outside transactions and
+ * scripts. The addon applies only calls that stay below all three numbers, and charges nothing, so
+ * replicas agree whichever of them use the addon. The size of a log entry bounds the total.
+ */
+export const shortWrite = { units: 8192, bytes: 12 * 1024, pageChanges: 2 } as const;
+
 /** Units to find a key with a name of this length. */
 export const keyUnits = (length: number): number => price.key + 2 * length * price.examinedByte;
 
@@ -116,6 +123,8 @@ export class Budget {
    * Keyed by the entry of a collection's root. A changed root keeps its entry until it is flushed.
    */
   readonly pages = new Map<number, CountedPages>();
+  /** Number of further changes of pages that are not counted; see `shortWrite`. */
+  freePageChanges = 0;
   /** Digests of the scripts whose compilation has been charged, and the bytes of their code. */
   readonly compiled = new Set<string>();
   compiledBytes = 0;

@@ -11,9 +11,8 @@ import { Draws } from "./draws.ts";
 import { databasesDefault, databasesMax, EncodingLimits } from "./encoding-limits.ts";
 import { ImpliedEvents, type KeyEventListener } from "./implied-events.ts";
 import { InternalDatabase, internalKeyspace } from "./internal-database.ts";
-import { hashSecret } from "./pages/hash.ts";
+import { type HashSecret, hashSecret } from "./pages/hash.ts";
 import { AccessRecorder } from "./resident/access.ts";
-import type { CommandSpan } from "./resident/bulk-entries.ts";
 import { isAmong } from "./resident/eviction.ts";
 import { KeyPrefetch } from "./resident/key-prefetch.ts";
 import type { ResidentSet } from "./resident/resident.ts";
@@ -82,10 +81,13 @@ export class Databases implements Keyspace, SharedState {
   readonly implied = new ImpliedEvents(this);
   readonly timedHashes = new TimedHashes(this);
   readonly draws: Draws;
+  /** Orders the members of collections by their hashes, in the same way on every replica. */
+  readonly orderSecret: HashSecret;
 
   /** @param orderSeed - 32 secret bits, the same for all replicas and forever. */
   constructor(resident: ResidentSet, directory: KeyCatalog, orderSeed = 0) {
     const secret = hashSecret(orderSeed);
+    this.orderSecret = secret;
     this.accesses = new AccessRecorder(resident.entries);
     this.collections = new Collections(resident, secret, this);
     this.draws = new Draws(secret);
@@ -127,12 +129,6 @@ export class Databases implements Keyspace, SharedState {
 
   numberOf(keyspaceId: number): number {
     return this.ids.indexOf(keyspaceId);
-  }
-
-  /** `ResidentSet.applySets` at the current time. It cannot count accesses. */
-  applySets(run: CommandSpan, code: number, max: number): number {
-    if (this.accesses.policy.counts) return 0;
-    return this.resident.applySets(run, code, max, this.nowMs, this.ids);
   }
 
   /** Lets the node's own read see the data at this time, without counting hits and misses. */

@@ -36,8 +36,8 @@ export const discardReply: Reply = {
 
 export const discardSink: BatchSink = {
   running: nothing,
-  plainSetsMax: (_ordinal, max) => max,
-  replyOk: nothing,
+  bulkMax: (_ordinal, max) => max,
+  replyInBulk: nothing,
   replyFor: () => discardReply,
   beginTransaction: nothing,
   replyInTransaction: () => discardReply,

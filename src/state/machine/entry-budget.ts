@@ -8,7 +8,7 @@
  * @module
  */
 import type { BatchDecoder } from "../../formats/codec/batch.ts";
-import { Budget, OverBudget } from "../keyspace/budget.ts";
+import { Budget, OverBudget, shortWrite } from "../keyspace/budget.ts";
 import { MemoryLimits } from "../keyspace/memory-limits.ts";
 import type { ResidentSet } from "../keyspace/resident/resident.ts";
 
@@ -65,6 +65,7 @@ export class EntryBudget {
   /** The work of one request at which it overruns. */
   private overrunUnits = 0;
   private usedBefore = 0;
+  private changedBefore = 0;
   /** Units for the clients that this entry has served. */
   private waiterUnits = 0;
   /** The share of those units for each client that has been checked and may be checked again. */
@@ -78,6 +79,11 @@ export class EntryBudget {
   /** Units that the current or last entry has used. */
   get used(): number {
     return this.budget.used;
+  }
+
+  /** Bytes that it has changed. */
+  get changedBytes(): number {
+    return this.budget.changed;
   }
 
   /** @param bytes - Size of the entry. */
@@ -122,6 +128,28 @@ export class EntryBudget {
       budget.allow(this.spareUnits, "ENTRY_TOO_LONG");
     else return new OverBudget("ENTRY_TOO_LONG");
     return this.changeRefusal;
+  }
+
+  /** True if no limit can refuse or stop a write that stays within `shortWrite`. */
+  get admitsShortWrites(): boolean {
+    const { budget, units } = this;
+    if (budget.used >= units || units < 2 * shortWrite.units) return false;
+    return budget.changed + shortWrite.bytes <= this.startBytesMax;
+  }
+
+  /** Follows `begin` for a command of the fast path. `endShortWrite` must follow. */
+  beginShortWrite(): void {
+    this.changedBefore = this.budget.changed;
+    this.budget.freePageChanges = shortWrite.pageChanges;
+  }
+
+  /** Refunds the free part of the cost. */
+  endShortWrite(): void {
+    const { budget, usedBefore, changedBefore } = this;
+    budget.freePageChanges = 0;
+    budget.used = Math.max(usedBefore, budget.used - shortWrite.units);
+    budget.changed = Math.max(changedBefore, budget.changed - shortWrite.bytes);
+    if (budget.used > usedBefore) this.end();
   }
 
   /**

@@ -28,22 +28,18 @@ import { takeLimits } from "../commands/scripting/limits.ts";
 import { set } from "../commands/strings/set.ts";
 import type { Databases } from "../keyspace/databases.ts";
 import { databasesMax } from "../keyspace/encoding-limits.ts";
-import { cachePrefetchKeysMax, setsMax } from "../keyspace/resident/bulk-entries.ts";
+import { cachePrefetchKeysMax } from "../keyspace/resident/bulk-entries.ts";
 import { removedFieldsMax } from "../keyspace/timed-hashes.ts";
 import type { ScriptRuntime } from "../lua/runtime.ts";
 import { EntryBudget } from "./entry-budget.ts";
+import { isFastCode } from "./fast-path/commands.ts";
+import { FastPath } from "./fast-path/fast-path.ts";
+import { commandsMax } from "./fast-path/memory.ts";
 import { EntryCommands } from "./inner-commands.ts";
 import type { BatchSink, ControlApplier } from "./ports.ts";
 import { ScriptPermissions } from "./script-permissions.ts";
 import type { WaitingSpec } from "./waiting/waiter.ts";
 import { Waiting } from "./waiting/waiting.ts";
-
-/**
- * Below 4 SETs in bulk, the overhead is not worth it. In that case, run the next 16 commands one by
- * one.
- */
-const togetherMin = 4;
-const togetherPause = 16;
 
 /** Returns the implementation of an opcode; undefined if there is none. */
 type CommandsByCode = (code: number) => CommandSpec<unknown> | undefined;
@@ -77,6 +73,8 @@ export class StateMachine {
   readonly inner: EntryCommands;
   /** The clients that are blocked in blocking commands. */
   readonly waiting: Waiting;
+  /** Null without the addon. */
+  readonly fastPath: FastPath | null;
   private waitersLoaded = false;
   /** Header of the current batch. */
   private header: EntryHeader | null = null;
@@ -96,6 +94,9 @@ export class StateMachine {
     for (let n = 0; n < databasesMax; n++)
       this.contexts.push({ keyspace: databases, db: databases.database(n), inner });
     this.waiting = new Waiting(databases, this.contexts, this.budget);
+    const { native } = databases.resident.bulk;
+    this.fastPath = native === null ? null : new FastPath(databases, native);
+    this.waiting.queue.counter = this.fastPath;
   }
 
   /**
@@ -178,16 +179,13 @@ export class StateMachine {
     this.budget.beginEntry(reader, end - at);
     this.advanceTime(reader.hlcMs, reader.hlcLogical);
     const { count } = reader;
-    let togetherFrom = 0;
+    this.fastPath?.beginEntry();
     let touchedTo = 0;
     for (let ordinal = 0; ordinal < count; ordinal++) {
-      if (ordinal >= togetherFrom) {
-        const done = this.applyPlainSets(index, ordinal, count - ordinal, sink);
-        ordinal += done;
-        if (ordinal === count) break;
-        if (done < togetherMin) togetherFrom = ordinal + togetherPause;
-      }
-      if (ordinal >= touchedTo && ordinal < togetherFrom && count > cachePrefetchKeysMax) {
+      const done = this.applyInBulk(index, ordinal, count - ordinal, sink);
+      ordinal += done;
+      if (ordinal === count) break;
+      if (done === 0 && ordinal >= touchedTo && count > cachePrefetchKeysMax) {
         this.touchAhead();
         touchedTo = ordinal + cachePrefetchKeysMax;
       }
@@ -203,29 +201,60 @@ export class StateMachine {
     databases.resident.ordinal = ordinal;
   }
 
+  /** The fast path, if it is worth trying for the command at this offset of the entry. */
+  private fastPathFor(code: number, at: number): FastPath | null {
+    const { fastPath } = this;
+    if (fastPath === null || !isFastCode(code)) return null;
+    // Blocked clients that are still to be checked get their turn after each command.
+    if (!this.budget.admitsShortWrites || this.waiting.queue.hasReady) return null;
+    return fastPath.accepts(at) ? fastPath : null;
+  }
+
   /**
-   * Applies the next commands in bulk if they are plain SETs.
+   * Applies the next commands on the fast path, and answers them afterwards.
    * @returns their number.
    */
-  private applyPlainSets(index: number, ordinal: number, left: number, sink: BatchSink): number {
-    const { reader, databases } = this;
-    if (reader.nextCode !== set.code || databases.listener !== null) return 0;
-    const { changeObservers } = databases.resident;
-    if (this.waiting.queue.wantsRemovals || changeObservers.size > 0) return 0;
-    const max = sink.plainSetsMax(ordinal, Math.min(left, setsMax));
-    if (max < togetherMin) return 0;
-    // Also resets the time, which reads run by the sink may have changed.
-    this.place(index, ordinal);
-    sink.running(set.code, ordinal);
-    const done = databases.applySets(reader, set.code, max);
-    if (done > 0) sink.replyOk(ordinal, done);
-    return done;
+  private applyInBulk(index: number, first: number, left: number, sink: BatchSink): number {
+    const { reader } = this;
+    let ordinal = first;
+    while (ordinal < first + left) {
+      const fastPath = this.fastPathFor(reader.nextCode, reader.at);
+      if (fastPath === null) break;
+      const max = sink.bulkMax(ordinal, Math.min(first + left - ordinal, commandsMax));
+      if (max === 0) break;
+      // Also resets the time, which reads run by the sink may have changed.
+      this.place(index, ordinal);
+      sink.running(reader.nextCode, ordinal);
+      const done = fastPath.apply(reader.buffer, reader.at, reader.end, max);
+      reader.at = fastPath.at;
+      if (fastPath.isObserved) {
+        for (let n = 0; n < done; n++)
+          fastPath.finish(n, reader.buffer, sink.replyFor(ordinal + n));
+      } else if (done > 0) sink.replyInBulk(ordinal, done, fastPath);
+      ordinal += done;
+    }
+    return ordinal - first;
+  }
+
+  /**
+   * The same for a command that is timed, or whose client has reads to run after it.
+   * @param at - Offset of the command, which the reader has just passed.
+   */
+  private applyFastAlone(at: number, reply: Reply, sink: BatchSink): boolean {
+    const { reader } = this;
+    const fastPath = this.fastPathFor(reader.code, at);
+    if (fastPath === null) return false;
+    sink.running(reader.code, this.databases.resident.ordinal);
+    if (fastPath.apply(reader.buffer, at, reader.at, 1) === 0) return false;
+    fastPath.finish(0, reader.buffer, reply);
+    return true;
   }
 
   private applyNext(index: number, ordinal: number, sink: BatchSink): void {
     const { reader, databases } = this;
     // Also resets the time, which reads run by the sink may have changed.
     this.place(index, ordinal);
+    const { at } = reader;
     reader.command();
     this.checkDatabase(reader.database);
     databases.firstInEntry = ordinal === 0 && reader.code !== transactionCode;
@@ -239,7 +268,7 @@ export class StateMachine {
       reader.arguments();
       const reply = sink.replyFor(ordinal);
       databases.nowMs = this.timeMs;
-      this.runAlone(reply, sink);
+      if (!this.applyFastAlone(at, reply, sink)) this.runAlone(reply, sink);
     }
     if (this.waiting.queue.hasReady) this.waiting.serve(this.timeMs, sink);
   }
@@ -281,7 +310,7 @@ export class StateMachine {
   /** Runs a command that is a request of its own. */
   private runAlone(reply: Reply, sink: BatchSink): void {
     const { spec, budget } = this;
-    // Plain SETs do not count, because some nodes apply them in bulk.
+    // Plain SETs of any size are free, because their arguments bound their cost.
     const isPlain = spec === (set as CommandSpec) && this.reader.argc === 2;
     if (isPlain || spec.isOwn) {
       this.runCommand(spec, reply, sink, "uncounted");
@@ -293,8 +322,11 @@ export class StateMachine {
       sink.failed(spec, refusal.message);
       return;
     }
+    const isShort = isFastCode(spec.code);
+    if (isShort) budget.beginShortWrite();
     this.runCommand(spec, reply, sink, "alone");
-    budget.end(spec.runsScripts);
+    if (isShort) budget.endShortWrite();
+    else budget.end(spec.runsScripts);
   }
 
   private runCommand(

@@ -11,6 +11,12 @@ import type { CommandSpec } from "../commands/command.ts";
 import type { ScriptDenial } from "./script-permissions.ts";
 import type { Waiter } from "./waiting/waiter.ts";
 
+/** The replies of commands that were applied together. */
+export interface BulkReplies {
+  /** @param n - Counts from the first of these commands. */
+  write(n: number, reply: Reply): void;
+}
+
 /**
  * Receives the replies of a batch. The sink of the proposing node also runs its clients' reads in
  * their place between the writes. Other nodes discard all replies.
@@ -22,9 +28,9 @@ export interface BatchSink {
    */
   running(code: number, of: number | Waiter): void;
   /** Returns how many of the next `max` commands may be applied before the first is answered. */
-  plainSetsMax(ordinal: number, max: number): number;
-  /** Reports `count` successful SETs from `ordinal` on. Each gets the reply OK. */
-  replyOk(ordinal: number, count: number): void;
+  bulkMax(ordinal: number, max: number): number;
+  /** Reports that `count` commands from `ordinal` on were applied, without events or errors. */
+  replyInBulk(ordinal: number, count: number, replies: BulkReplies): void;
   /** Called before command `ordinal` runs. Returns the destination of its reply. */
   replyFor(ordinal: number): Reply;
   /** Called before transaction `ordinal` runs. `kept` is false if a watched key has changed. */

@@ -108,6 +108,11 @@ export class ClientRelay implements RelayEvents {
     return true;
   }
 
+  /** True between a MULTI that went to the leader and its EXEC or DISCARD. */
+  get isInTransaction(): boolean {
+    return this.transaction;
+  }
+
   /**
    * The error for the command if no leader was found in time, otherwise null. MULTI still succeeds
    * on this node, but every command of that transaction is refused, even once there is a leader

@@ -45,6 +45,7 @@ import {
   unknownCommand,
 } from "./command-checks.ts";
 import { copyArgs } from "./copy-args.ts";
+import { FastCommands } from "./fast-commands.ts";
 import { LookAhead } from "./look-ahead.ts";
 import { ConnectionMemory } from "./memory.ts";
 import { checkedAgain, noteScriptDenial, recheckWait } from "./permissions.ts";
@@ -88,6 +89,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   private pausedBy: PauseReason = running;
   private waiting: WaitingCommand | null = null;
   private readonly ahead: LookAhead;
+  private readonly fast: FastCommands;
   private readonly diskWait: DiskWait;
   private readonly args = new Args();
   /** CLIENT REPLY SKIP: discard the reply of the current command. */
@@ -114,6 +116,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     this.parser = new RespParser(server.limits);
     this.ahead = new LookAhead(server, this.parser, this, () => this.resume(disk));
     this.memory = new ConnectionMemory(this, this.parser, this.order, this.input, server);
+    this.fast = new FastCommands(server, this, this.parser, this.order);
     this.diskWait = this.ahead.diskWait;
     this.session = newSession(server.users);
     this.sinceMs = this.activeMs = server.nowMs;
@@ -418,15 +421,13 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     this.parsing = true;
     const { parser, writer, ahead } = this;
     while (this.pausedBy === running) {
-      if (parser.aheadAt >= ahead.announcedTo) ahead.announceGets();
-      if (!parser.next()) {
+      if (!this.performFast() && !this.performNext()) {
         const more = parser.error === null ? this.input.take() : null;
         if (more === null) break;
         parser.feed(more);
         ahead.announcedTo = 0;
         continue;
       }
-      this.perform();
       const { engine } = this.server;
       if (engine.isTurnLong && this.pausedBy === running) this.awaitPromise(engine.nextTurn());
       if (writer.pending > outputBytesHigh && !this.unread.isOver) this.awaitOutput();
@@ -532,6 +533,23 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
       this.refuse(waiting.entry, noLeader);
     }
     this.resume(barrier);
+  }
+
+  /** Runs the next commands on the fast path. @returns false if it takes none. */
+  private performFast(): boolean {
+    if (this.guarded || this.server.guardsAll || this.relay?.isInTransaction === true) return false;
+    if (!this.fast.run(this.restricted, this.tracked)) return false;
+    if (!this.idle) this.pauseIfBusy();
+    return true;
+  }
+
+  /** @returns false if no complete command has been received. */
+  private performNext(): boolean {
+    const { parser, ahead } = this;
+    if (parser.aheadAt >= ahead.announcedTo) ahead.announceGets();
+    if (!parser.next()) return false;
+    this.perform();
+    return true;
   }
 
   private perform(): void {

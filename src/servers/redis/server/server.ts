@@ -17,6 +17,7 @@ import type { UserDirectory } from "../../../state/acl/directory.ts";
 import type { Args } from "../../../state/commands/args.ts";
 import type { CommandSpec } from "../../../state/commands/command.ts";
 import { CommandError } from "../../../state/keyspace/errors.ts";
+import { fastCommands } from "../../../state/machine/fast-path/commands.ts";
 import type { AclFile } from "../acl-file.ts";
 import { AclLog, noRefusals } from "../acl-log.ts";
 import { ClientAudit, type PendingAudit } from "../audit.ts";
@@ -128,6 +129,7 @@ export class RedisServer implements ConnectionServer {
   readonly rates = { commands: 0, inputBytes: 0, outputBytes: 0 };
 
   readonly entryOf = new Map<CommandSpec, TableEntry>();
+  readonly fastEntries: readonly (TableEntry | null)[];
   /** The pool to which written buffers return. */
   readonly buffers = new BufferPool();
   private ready: ParkedConnection[] = [];
@@ -206,6 +208,7 @@ export class RedisServer implements ConnectionServer {
     for (const entry of this.table.all)
       for (const spec of [entry.spec, entry.spec?.blocking?.spec])
         if (spec) this.entryOf.set(spec, entry);
+    this.fastEntries = fastCommands.map(({ spec }) => this.entryOf.get(spec) ?? null);
     followLeadership(this);
   }
 

@@ -113,35 +113,8 @@ describe("with the addon", { tags: "addon" }, () => {
     native.cachePrefetchKeys(tables, [Buffer.alloc(8)], -4, key, other);
   });
 
-  const batch = Buffer.from("0201000000000200000001610000000178", "hex");
-  /** A request of SETs: start, end and maximum number of commands, and room for `ids` ids. */
-  const setOrder = (at: number, end: number, max: number, ids = max): Int32Array => {
-    const order = new Int32Array(31 + Math.max(0, ids));
-    order.set([at, end, max, 0x0201, 1, 0, 0, 1, 128, 3, 5, 7]);
-    return order;
-  };
-
-  test("many: SETs and evictions that leave their buffers are refused", () => {
+  test("many: evictions that leave their buffers are refused", () => {
     const { words, pieces, generation } = new EntryTable(1).tables;
-    const apply = (order: Int32Array): number =>
-      native.setMany(words, pieces, generation, batch, order);
-    const end = batch.length;
-    const bad = [
-      setOrder(-1, end, 1),
-      setOrder(0, end + 1, 1),
-      setOrder(5, 4, 1),
-      setOrder(0, end, -1),
-      setOrder(0, end, 3, 2),
-      new Int32Array(30),
-    ];
-    for (const order of bad) expect(() => apply(order)).toThrow(RangeError);
-    for (let cut = 0; cut < end; cut++) {
-      const order = setOrder(0, cut, 1);
-      expect(apply(order)).toBe(0);
-      expect(order[0]).toBe(0);
-    }
-    // The caller must allocate the first slab.
-    expect(apply(setOrder(0, end, 1))).toBe(0);
     expect(() => native.evictMany(words, pieces, generation, new Int32Array(21))).toThrow(
       RangeError,
     );
@@ -167,8 +140,6 @@ describe("with the addon", { tags: "addon" }, () => {
           );
           const pieces = [Buffer.alloc(1 << 18), Buffer.alloc(8)];
           const at = --generation;
-          const order = setOrder(0, batch.length, 1);
-          expect(native.setMany(made, pieces, at, batch, order)).toBeLessThanOrEqual(1);
           const eviction = new Int32Array(6 + databasesMax);
           eviction.set([given[0], 200]);
           native.evictMany(made, pieces, at, eviction);

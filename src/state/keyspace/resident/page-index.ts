@@ -38,6 +38,11 @@ export class PageIndex {
     return id;
   }
 
+  /** The value of `wordWhole` in the entry of a collection that `isWhole`. */
+  get wholeMark(): number {
+    return this.evictions;
+  }
+
   /** Call when pages have been evicted. */
   evicted(): void {
     this.evictions++;

@@ -11,7 +11,7 @@ import { Budget } from "../budget.ts";
 import { DeletionFilter } from "../deletions.ts";
 import { treesForm } from "../pages/page/layout.ts";
 import { RecentMisses } from "./admission.ts";
-import { BulkEntries, type CommandSpan, recordOverheadBytes } from "./bulk-entries.ts";
+import { BulkEntries, recordOverheadBytes } from "./bulk-entries.ts";
 import { ChangeObservers } from "./change-observers.ts";
 import { DroppedCollections } from "./dropped.ts";
 import { EntryTable, entryBytes, flag, pageBit, physicalBytes, pinned } from "./entries.ts";
@@ -232,30 +232,6 @@ export class ResidentSet {
     if (observer !== null && (type !== typeString || observer.wantsRemovals))
       observer.changed(keyspace, buffer, start, end);
     return id;
-  }
-
-  /**
-   * Applies the plain SETs of the current entry in bulk, from command `ordinal` on, with the same
-   * result as `replace` for each. Stops at the first command that cannot be applied in bulk.
-   * @param code - Command code of SET.
-   * @returns the number of applied commands, at most `max`. `run.at` points past them.
-   */
-  applySets(
-    run: CommandSpan,
-    code: number,
-    max: number,
-    nowMs: number,
-    keyspaces: Uint32Array,
-  ): number {
-    const { bulk, index, ordinal } = this;
-    const done = bulk.applySets(run, code, max, { index, ordinal, nowMs }, keyspaces);
-    if (done === 0) return 0;
-    this.ordinal = ordinal + done - 1;
-    this.changes += done;
-    this.dirtyBytes += bulk.dirtiedBytes;
-    this.sharedBytes += bulk.dirtiedSharedBytes;
-    bulk.takeDirty(this.dirty);
-    return done;
   }
 
   /** Call this before a change that keeps or edits the value. */

@@ -145,9 +145,14 @@ export abstract class CollectionView {
   }
 
   private countPages(pages: CountedPages, bytes: number): void {
-    if (pages.counted === 0) this.resident.budget.pages.set(this.id, pages);
+    const { budget } = this.resident;
+    if (budget.freePageChanges > 0) {
+      budget.freePageChanges--;
+      return;
+    }
+    if (pages.counted === 0) budget.pages.set(this.id, pages);
     pages.counted += bytes;
-    this.resident.budget.change(bytes);
+    budget.change(bytes);
   }
 
   requireChangeBudget(count: number): void {
@@ -252,7 +257,6 @@ export abstract class CollectionView {
       this.id = resident.replace(keyspace, key, 0, key.length, this.type, 0);
       resident.entries.setExpireAt(this.id, 0);
       resident.budget.change(keyOverheadBytes + key.length);
-      resident.budget.pages.delete(this.id);
       this.shared.owner.accesses.note(this.id, this.nowMs);
       collection.create(keyspace, this.id, this.newKind);
     } else if (collection.isSinglePage) resident.beforeUpdate(this.id);

@@ -23,7 +23,7 @@ import type { EntriesNative } from "../../keyspace/resident/ports.ts";
 import { ResidentSet } from "../../keyspace/resident/resident.ts";
 import { Shelf } from "../../keyspace/testing/shelf.ts";
 import { StateMachine } from "../machine.ts";
-import type { BatchSink, ControlApplier } from "../ports.ts";
+import type { BatchSink, BulkReplies, ControlApplier } from "../ports.ts";
 import type { ScriptDenial } from "../script-permissions.ts";
 import type { Waiter } from "../waiting/waiter.ts";
 import { stateHash } from "./state-hash.ts";
@@ -73,18 +73,18 @@ class RecordingSink implements BatchSink {
     return this.reply;
   }
 
-  /** True if SETs may be applied in bulk. */
+  /** True if commands may be applied in bulk. */
   grouping = false;
-  /** Number of SETs applied in bulk. */
+  /** Number of commands applied in bulk. */
   grouped = 0;
 
   running(): void {}
-  plainSetsMax(_ordinal: number, max: number): number {
+  bulkMax(_ordinal: number, max: number): number {
     return this.grouping ? max : 0;
   }
-  replyOk(ordinal: number, count: number): void {
+  replyInBulk(ordinal: number, count: number, replies: BulkReplies): void {
     this.grouped += count;
-    for (let n = ordinal; n < ordinal + count; n++) this.replyFor(n).ok();
+    for (let n = 0; n < count; n++) replies.write(n, this.replyFor(ordinal + n));
   }
   replyFor(ordinal: number): Reply {
     return this.next(`before ${ordinal}`);

@@ -35,6 +35,10 @@ interface Awaited extends Place {
   lowest: string;
 }
 
+export interface AwaitedCounter {
+  countAwaited(key: Buffer, change: 1 | -1): void;
+}
+
 export class WaitingQueue implements KeyObserver {
   private readonly databases: Databases;
   private readonly waiters = new Map<string, Waiter>();
@@ -46,6 +50,8 @@ export class WaitingQueue implements KeyObserver {
   private endedByRemoval = 0;
   /** Sum of `longNamesIn` over the waiters. */
   private longNames = 0;
+  /** Is told when the first client begins to wait for a key, and when the last one stops. */
+  counter: AwaitedCounter | null = null;
 
   constructor(databases: Databases) {
     this.databases = databases;
@@ -94,6 +100,7 @@ export class WaitingQueue implements KeyObserver {
       const name = placeName(database, key, 0, key.length);
       const position = spec.waits.reads?.after(parsed, key);
       const found = places.get(name) ?? newPlace(database, key);
+      if (!places.has(name)) this.counter?.countAwaited(found.key, 1);
       places.set(name, found);
       if (position === undefined) {
         found.lines.set(line, (found.lines.get(line) ?? new Set()).add(waiter));
@@ -130,7 +137,9 @@ export class WaitingQueue implements KeyObserver {
       // Only the first client in a line is told when it will be served by the passage of time. The
       // next one must be told now.
       else if (wasFirst && waiter.spec.waits.isTimed?.(waiter.parsed)) this.wake(name, found);
-      if (found.lines.size + found.readers.size === 0) places.delete(name);
+      if (found.lines.size + found.readers.size > 0) continue;
+      places.delete(name);
+      this.counter?.countAwaited(found.key, -1);
     }
     if (this.waiters.size === 0) this.observe(false);
   }

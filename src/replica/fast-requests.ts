@@ -1,0 +1,131 @@
+/**
+ * The engine's side of the fast path. It makes the checks of `Engine.read` and `Engine.write` once
+ * for a whole batch of short commands. If any of them fails, it takes no command, and the ordinary
+ * path produces the error or waits.
+ * @module
+ */
+import type { Clock } from "../base/ports.ts";
+import type { Args } from "../state/commands/args.ts";
+import { price } from "../state/keyspace/budget.ts";
+import { slotBytesMax } from "../state/keyspace/resident/arena.ts";
+import { fastCommands } from "../state/machine/fast-path/commands.ts";
+import type { FastPath } from "../state/machine/fast-path/fast-path.ts";
+import type { ScannedCommands } from "../state/machine/fast-path/scanned.ts";
+import type { StateMachine } from "../state/machine/machine.ts";
+import type { ReplicatedLog } from "../storage/log/log.ts";
+import type { Client, FastOutput, FastPathApi } from "./api/engine-api.ts";
+import type { Histogram } from "./counters/histogram.ts";
+import type { AdmissionDeps } from "./prepare/admission.ts";
+import type { WritePreloader } from "./prepare/preload.ts";
+import type { EncodedWrites, Proposer } from "./propose/proposer.ts";
+import type { CommandBlocks } from "./shared/command-blocks.ts";
+
+/** One call in this many is timed for the metric of reads. */
+const samplePeriod = 256;
+
+interface FastRequestsDeps extends AdmissionDeps {
+  readonly machine: StateMachine;
+  readonly proposer: Proposer;
+  readonly blocks: CommandBlocks;
+  readonly log: ReplicatedLog;
+  readonly clock: Clock;
+}
+
+/** The state that all reads of an engine share. */
+interface Reads {
+  readonly reads: Histogram;
+  turnUnits: number;
+  setReadTime(): void;
+}
+
+export class FastRequests implements FastPathApi, EncodedWrites {
+  readonly scanned: ScannedCommands;
+  private readonly path: FastPath;
+  private readonly deps: FastRequestsDeps;
+  private readonly loader: Pick<WritePreloader, "residency">;
+  private readonly engine: Reads;
+  /** The scanned command with which the current `write` begins. */
+  private firstWrite = 0;
+  private readsUntilSample = 0;
+
+  constructor(
+    path: FastPath,
+    deps: FastRequestsDeps,
+    loader: Pick<WritePreloader, "residency">,
+    engine: Reads,
+  ) {
+    this.path = path;
+    this.scanned = path.scanned;
+    this.deps = deps;
+    this.loader = loader;
+    this.engine = engine;
+  }
+
+  scan(input: Buffer, at: number, end: number, isIdle: boolean): number {
+    const { machine, state } = this.deps;
+    // The shared memory may still hold replies of the current entry.
+    if (machine.midEntry || state.haltedBy !== null) return 0;
+    return this.path.scan(input, at, end, isIdle);
+  }
+
+  read(client: Client, db: number, from: number, to: number, output: FastOutput): number {
+    const { path, scanned, engine } = this;
+    const { log, clock } = this.deps;
+    if (!log.mayRead) return 0;
+    let end = to;
+    // A write that changes nothing must still be refused where any other write would be.
+    if (!this.acceptsWrites) for (end = from; end < to && scanned.isRead(end); ) end++;
+    engine.setReadTime();
+    const beginMs = this.readsUntilSample <= 0 ? clock.monotonicMs() : 0;
+    const done = path.read(db, from, end, output.resp3, client.session?.noTouch === true);
+    if (done === 0) return 0;
+    if (beginMs !== 0) {
+      engine.reads.add((clock.monotonicMs() - beginMs) / done, 1);
+      this.readsUntilSample += samplePeriod;
+    }
+    this.readsUntilSample -= done;
+    engine.turnUnits += done * price.command + path.outputEnd * price.examinedByte;
+    output.rawFrom(path.output, 0, path.outputEnd);
+    return done;
+  }
+
+  /** False if `admitWrite` or a block might refuse a write, whatever its size. */
+  private get acceptsWrites(): boolean {
+    const { state, memory, space, sharedSpace, blocks, proposer } = this.deps;
+    if (state.clientRefusal !== null || proposer.refusing !== null || blocks.mayBlock) return false;
+    return !memory.isExceeded && !space.isShort && sharedSpace.refusalOf(0) === null;
+  }
+
+  write(client: Client, db: number, from: number, to: number): number {
+    const { path, scanned } = this;
+    const { proposer, space, sharedSpace, machine } = this.deps;
+    if (!this.acceptsWrites) return 0;
+    const { allocationBytesMax } = machine.databases.resident.entries.arena;
+    const valueBytesMax = Math.min(allocationBytesMax, slotBytesMax);
+    const end = Math.min(to, from + proposer.roomFor(valueBytesMax));
+    // A command is shorter in the log than in RESP.
+    const bytes = scanned.offsetOf(end) - scanned.offsetOf(from);
+    if (sharedSpace.refusalOf(bytes) !== null || !space.admits(bytes, false)) return 0;
+    const { residency } = this.loader;
+    const done = path.encode(db, from, end, residency, proposer.reserve(bytes));
+    if (done === 0) return 0;
+    if (path.readingWrites > 0) {
+      const isEstimated = residency === "all";
+      proposer.changeEstimate.bytes += isEstimated
+        ? path.readingWrites * valueBytesMax
+        : path.valueBytes;
+      if (residency !== "keys") proposer.keeps();
+    }
+    this.firstWrite = from;
+    proposer.wroteEncoded(client, done, path.outputEnd, this);
+    return done;
+  }
+
+  codeOf(n: number): number {
+    return fastCommands[this.scanned.kindOf(this.firstWrite + n)].spec.code;
+  }
+
+  argumentsOf(n: number): Args {
+    return this.scanned.argumentsOf(this.firstWrite + n);
+  }
+}

@@ -1,0 +1,133 @@
+/**
+ * A connection's side of the fast path: it lets the addon find short commands in the received
+ * bytes, and has the engine answer or submit them in bulk. Hazard: a second path must not become a
+ * way around a check. So permissions and hash slots are checked here by the ordinary functions, and
+ * a command that they refuse is left to the ordinary path, which replies and records the refusal.
+ * @module
+ */
+import { callsPerSample } from "../../../base/sampling.ts";
+import type { RespParser } from "../../../resp/parser.ts";
+import { Attempts } from "../../../state/machine/fast-path/attempts.ts";
+import type { ConnectionServer } from "../connection-api.ts";
+import type { ClientConnection, TableEntry } from "../context.ts";
+import type { Client, FastOutput, FastPathApi } from "../engine-api.ts";
+import type { ReplyQueue } from "./reply-queue.ts";
+import { slotError } from "./slots.ts";
+
+type FastClient = ClientConnection &
+  Client & {
+    readonly writer: FastOutput;
+    readonly totals: { commands: number };
+    lastCommand: string;
+  };
+
+export class FastCommands {
+  readonly attempts = new Attempts();
+  private readonly server: ConnectionServer;
+  private readonly client: FastClient;
+  private readonly parser: RespParser;
+  private readonly order: ReplyQueue;
+
+  constructor(server: ConnectionServer, client: FastClient, parser: RespParser, order: ReplyQueue) {
+    this.server = server;
+    this.client = client;
+    this.parser = parser;
+    this.order = order;
+  }
+
+  /**
+   * Runs the next commands of a connection that needs no checks besides these.
+   * @param isRestricted - The user may not run everything.
+   * @param isTracked - Reads are noted for CLIENT TRACKING.
+   * @returns false if no command was taken.
+   */
+  run(isRestricted: boolean, isTracked: boolean): boolean {
+    const { server, client, parser, order } = this;
+    const path = server.engine.fastPath ?? null;
+    if (path === null || !parser.isAtCommand || !this.attempts.take()) return false;
+    const found = path.scan(parser.ahead, parser.aheadAt, parser.aheadEnd, order.idle);
+    const count = this.permitted(path, found, isRestricted);
+    const answered = order.idle ? this.answer(path, count) : 0;
+    const done = answered + this.submit(path, answered, count);
+    this.attempts.record(done > 0);
+    if (done === 0) return false;
+    parser.skipTo(path.scanned.offsetOf(done));
+    for (let n = 0; n < done; n++) this.entryOf(path, n).stats.calls++;
+    server.stats.commands += done;
+    client.totals.commands += done;
+    client.lastCommand = this.entryOf(path, done - 1).name;
+    if (isTracked)
+      for (let n = 0; n < answered; n++)
+        server.tracking.noteRead(client, this.entryOf(path, n), path.scanned.argumentsOf(n));
+    return true;
+  }
+
+  private entryOf({ scanned }: FastPathApi, n: number): TableEntry {
+    return this.server.fastEntries[scanned.kindOf(n)] as TableEntry;
+  }
+
+  /** The number of scanned commands before the first one that this client may not run here. */
+  private permitted({ scanned }: FastPathApi, count: number, isRestricted: boolean): number {
+    const { server, client } = this;
+    const { isDivided } = server;
+    for (let n = 0; n < count; n++) {
+      const entry = server.fastEntries[scanned.kindOf(n)];
+      if (entry === null) return n;
+      if (!isRestricted && !isDivided) continue;
+      const args = scanned.argumentsOf(n);
+      if (isRestricted && client.session.user.denial(entry.access, args) !== null) return n;
+      if (isDivided && slotError(server, client, entry, args) !== null) return n;
+    }
+    return count;
+  }
+
+  /** Answers the first commands. One that is due for timing runs alone. @returns their number. */
+  private answer(path: FastPathApi, count: number): number {
+    const { client } = this;
+    const { scanned } = path;
+    let done = 0;
+    while (done < count && scanned.mayBeRead(done)) {
+      let end = done;
+      while (end < count && scanned.mayBeRead(end) && this.callsToTime(path, end) === 0)
+        this.entryOf(path, end++).stats.runs++;
+      if (end === done) {
+        if (!this.answerTimed(path, done)) break;
+        done++;
+        continue;
+      }
+      done += path.read(client, client.session.db, done, end, client.writer);
+      if (done === end) continue;
+      for (let n = done; n < end; n++) this.entryOf(path, n).stats.runs--;
+      break;
+    }
+    return done;
+  }
+
+  /** The addon takes only calls that are quick, so all of its commands are sampled. */
+  private callsToTime(path: FastPathApi, n: number): number {
+    if (this.server.engine.probe.timesAll) return 1;
+    return callsPerSample(this.entryOf(path, n).stats.runs + 1);
+  }
+
+  private answerTimed(path: FastPathApi, n: number): boolean {
+    const { server, client } = this;
+    const entry = this.entryOf(path, n);
+    const calls = this.callsToTime(path, n);
+    const beginMs = server.host.clock.monotonicMs();
+    if (path.read(client, client.session.db, n, n + 1, client.writer) === 0) return false;
+    entry.stats.runs++;
+    server.timed(client, entry, path.scanned.argumentsOf(n), beginMs, calls);
+    return true;
+  }
+
+  /** Submits the writes from command `from` on, up to the next read. @returns their number. */
+  private submit(path: FastPathApi, from: number, count: number): number {
+    const { client } = this;
+    let end = from;
+    while (end < count && !path.scanned.isRead(end)) end++;
+    if (end === from || client.ending) return 0;
+    const submitted = path.write(client, client.session.db, from, end);
+    this.order.submitted += submitted;
+    return submitted;
+  }
+}
