@@ -125,9 +125,7 @@ static void set_score(struct collection *members, struct member *member, bool is
 
   if (!is_new) {
     tree_remove(&member->by_score);
-    /* The removal may have shifted the slots of the target leaf. */
-    struct page leaf = path_leaf(&target);
-    page_search(&leaf, ranked.prefix, ranked.key, &target.slot);
+    if (precedes_in_leaf(&member->by_score, &target)) target.slot--;
   }
   tree_insert(&target, &ranked);
   if (has_trees && is_new) tree_insert(&member->by_name, &named);

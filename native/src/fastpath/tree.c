@@ -164,6 +164,12 @@ struct element path_element(const struct path *path) {
   return page_element(&leaf, path->slot);
 }
 
+bool precedes_in_leaf(const struct path *one, const struct path *other) {
+  if (one->slot >= other->slot) return false;
+  if (one->collection->is_single_page) return true;
+  return line_on(one, one->depth) == line_on(other, other->depth);
+}
+
 void tree_walk(struct collection *collection, enum tree tree, uint32_t from, uint32_t count,
                visitor *visit) {
   require(count <= REPLY_ELEMENTS_MAX);

@@ -63,6 +63,8 @@ void tree_seek(struct collection *collection, enum tree tree, uint32_t position,
                struct path *path);
 struct page path_leaf(const struct path *path);
 struct element path_element(const struct path *path);
+/* True if both paths lead to one leaf, and the first one to an earlier slot. */
+bool precedes_in_leaf(const struct path *one, const struct path *other);
 
 typedef void visitor(struct run *run, const struct element *element);
 void tree_walk(struct collection *collection, enum tree tree, uint32_t from, uint32_t count,
