@@ -1,18 +1,31 @@
 /**
- * Compares Strongroom with Valkey and kvrocks, at the same durability. The servers alternate, and
- * each result is the median of the rounds. Only the ratios carry over to other machines.
+ * Compares Strongroom with Valkey and with other commits, at the same durability. The servers
+ * alternate, and each result is the median of the rounds. Only the ratios carry over to other
+ * machines.
  * @module
  */
 import { writeFileSync } from "node:fs";
 import { chart, type Panel } from "./chart.ts";
 import { commonKeys, commonLoads } from "./common-loads.ts";
 import { runJobs } from "./jobs.ts";
-import { benchmarkFor, fill, type Load, loads, type Measured, prepare } from "./load.ts";
-import { makeRivals, type Rivals, type Server } from "./servers.ts";
+import { benchmark, benchmarkFor, fill, type Load, loads, type Measured, prepare } from "./load.ts";
+import { enterProduction, productionClient } from "./production.ts";
+import { makeBeside, type Rivals, type Server } from "./servers.ts";
+
+/** Both profiles measure restarted servers. production.ts describes the second one. */
+export const profiles = ["plain", "production"] as const;
+type Profile = (typeof profiles)[number];
+
+/** Keys that no load uses. */
+const bystanderKeys = 10_000;
+const bystanderBytes = 20;
 
 export interface CompareOptions extends Rivals {
+  readonly profiles: readonly Profile[];
+  /** Other checkouts, whose nodes run beside Strongroom and Valkey. */
+  readonly beside: readonly string[];
   readonly rounds: number;
-  /** Duration of one measurement, after a one-second warm-up. */
+  /** Duration of one measurement. */
   readonly seconds: number;
   /** Names of the loads to run; empty: all. */
   readonly names: readonly string[];
@@ -35,14 +48,20 @@ const meanOf = (ratios: readonly number[]): number =>
 const chosen = (all: readonly Load[], { names }: CompareOptions): Load[] =>
   all.filter(({ name }) => names.length === 0 || names.includes(name));
 
+function send(server: Server, load: Load, keys: number, seconds: number): Promise<Measured> {
+  if (load.name === jobs.name) return runJobs(server.port, 3 * seconds);
+  return benchmarkFor(server.port, load, keys, seconds);
+}
+
+/** V8 compiles the code of a load after a few tens of thousands of requests. */
+function warmUp(server: Server, load: Load, keys: number): Promise<Measured> {
+  return send(server, { ...load, pipeline: 16 }, keys, 1);
+}
+
 async function measure(server: Server, load: Load, keys: number, seconds: number): Promise<Result> {
-  const run = (how: Load, time: number): Promise<Measured> =>
-    load === jobs ? runJobs(server.port, 3 * time) : benchmarkFor(server.port, how, keys, time);
-  // V8 compiles the code of a load after a few tens of thousands of requests.
-  await run({ ...load, pipeline: 16 }, 1);
   const begin = performance.now();
   const before = server.cpuSeconds();
-  const measured = await run(load, seconds);
+  const measured = await send(server, load, keys, seconds);
   const requests = (measured.rate * (performance.now() - begin)) / 1000;
   const cpuUs = ((server.cpuSeconds() - before) * 1e6) / requests;
   return { ...measured, cpuUs, rssBytes: server.rssBytes() };
@@ -75,33 +94,73 @@ async function inRounds(
   });
 }
 
-/** Each measurement gets a fresh server. */
-export async function compareCommon(options: CompareOptions): Promise<void> {
-  console.log(`\nCommon loads, 50 clients, appendfsync ${options.fsync}, ${options.rounds} rounds`);
-  const { servers, close } = await makeRivals(options);
-  const panels = servers.slice(1).flatMap(({ name }) =>
-    ["single", "16 pipelined"].map((how) => ({
-      title: `${name}, ${how}`,
-      ratios: new Map<string, number>(),
-    })),
-  );
+/** Fills a server for a load, and restarts it, because most servers in use have been restarted. */
+async function fillAndRestart(server: Server, load: Load): Promise<void> {
+  await server.start();
+  await prepare(server.port, load, commonKeys);
+  // Without any data, a restarted node would be the same as a new one.
+  await fill(server.port, bystanderKeys, bystanderBytes);
+  if (load !== jobs && load.before === undefined)
+    await benchmark(server.port, { ...load, pipeline: 16, requests: commonKeys }, commonKeys);
+  await server.stop();
+  await server.start();
+}
+
+/**
+ * Measures the forms of one load, single and pipelined, on new servers.
+ * @returns for each form, Strongroom's rate divided by that of each other server, by its name.
+ */
+async function compareForms(forms: readonly Load[], profile: Profile, options: CompareOptions) {
+  const isProduction = profile === "production";
+  const { servers, close } = await makeBeside(options, options.beside, isProduction);
+  const workers: (() => void)[] = [];
+  const results = new Map<Load, [name: string, ratio: number][]>();
   try {
-    for (const load of chosen([...commonLoads, jobs], options)) {
-      // kvrocks rejects one of BullMQ's scripts.
-      const able = load === jobs ? servers.slice(0, 2) : servers;
-      const [, ...ratios] = await inRounds(able, load, options.rounds, async (server) => {
-        await server.start();
-        await prepare(server.port, load, commonKeys);
-        return measure(server, load, commonKeys, options.seconds).finally(() => server.erase());
+    for (const server of servers) {
+      await fillAndRestart(server, forms[0]);
+      if (isProduction) workers.push(await enterProduction(server.port));
+    }
+    await Promise.all(servers.map((server) => server.quiet()));
+    const client = { options: isProduction ? productionClient : [] };
+    for (const server of servers) await warmUp(server, { ...forms[0], ...client }, commonKeys);
+    for (const load of forms) {
+      const ratios = await inRounds(servers, load, options.rounds, async (server) => {
+        if (load.consumes && load.pipeline > 1) await prepare(server.port, load, commonKeys);
+        return measure(server, { ...load, ...client }, commonKeys, options.seconds);
       });
-      for (const [n, ratio] of ratios.entries())
-        panels[2 * n + Number(load.pipeline > 1)].ratios.set(load.name.split(" -P")[0], ratio);
+      results.set(
+        load,
+        servers.slice(1).map(({ name }, n) => [name, ratios[n + 1]]),
+      );
     }
   } finally {
+    for (const disconnect of workers) disconnect();
     await close();
   }
+  return results;
+}
+
+async function compareProfile(profile: Profile, options: CompareOptions): Promise<Panel[]> {
+  const { fsync, rounds } = options;
+  console.log(`\nCommon loads, ${profile}, 50 clients, appendfsync ${fsync}, ${rounds} rounds`);
+  const all = chosen(profile === "production" ? commonLoads : [...commonLoads, jobs], options);
+  const panels = new Map<string, Map<string, number>>();
+  for (const [name, forms] of Map.groupBy(all, (load) => load.name.split(" -P")[0]))
+    for (const [{ pipeline }, ratios] of await compareForms(forms, profile, options))
+      for (const [server, ratio] of ratios) {
+        const title = `${server}, ${profile}, ${pipeline > 1 ? "pipelined" : "single"}`;
+        panels.set(title, (panels.get(title) ?? new Map()).set(name, ratio));
+      }
+  return [...panels].map(([title, ratios]) => ({ title, ratios }));
+}
+
+export async function compareCommon(options: CompareOptions): Promise<void> {
+  const panels: Panel[] = [];
+  for (const profile of options.profiles) panels.push(...(await compareProfile(profile, options)));
+  console.log();
   for (const panel of panels) printMean(panel);
-  if (options.chart !== undefined) writeFileSync(options.chart, chart(panels));
+  const besideValkey = panels.filter(({ title }) => title.startsWith("Valkey"));
+  if (options.chart !== undefined) writeFileSync(options.chart, chart(besideValkey));
 }
 
 function printMean({ title, ratios }: Panel): void {
@@ -119,18 +178,20 @@ export async function compareLarge(keys: number, options: CompareOptions): Promi
   const all = chosen(loads, options);
   if (all.length === 0) return;
   console.log(`\n${keys.toLocaleString("en")} keys of 1 KiB, 50 clients, ${options.rounds} rounds`);
-  const { servers: rivals, close } = await makeRivals(options);
-  // kvrocks would sync after each of the SETs that fill it.
-  const servers = rivals.slice(0, 2);
+  const { servers, close } = await makeBeside(options, options.beside, false);
   try {
     for (const server of servers) {
       await server.start();
       const rate = Math.round(keys / (await fill(server.port, keys)));
       console.log(`  ${server.name}: filled at ${rate.toLocaleString("en")}/s`);
+      await server.stop();
+      await server.start();
     }
+    await servers[0].quiet();
     for (const load of all)
       await inRounds(servers, load, options.rounds, async (server) => {
         await Promise.all(servers.filter((other) => other !== server).map((each) => each.quiet()));
+        await warmUp(server, load, keys);
         return measure(server, load, keys, options.seconds);
       });
     await servers[0].kill();

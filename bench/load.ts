@@ -21,6 +21,10 @@ export interface Load {
   readonly requests: number;
   /** A command that runs `times` times first. */
   readonly before?: { readonly command: readonly string[]; readonly times: number };
+  /** The load removes what `before` has added, so each measurement needs it again. */
+  readonly consumes?: true;
+  /** Further options of the client. */
+  readonly options?: readonly string[];
 }
 
 /**
@@ -68,7 +72,8 @@ export function fill(port: number, keys: number, bytes = valueBytes): Promise<nu
 /** Returns the arguments for redis-benchmark. */
 export function benchmarkArgs(port: number, load: Load, keys: number, requests: number): string[] {
   const shape = ["-d", valueBytes, "-c", clients, "-r", keys, "-n", requests, "-P", load.pipeline];
-  return ["-h", "127.0.0.1", "-p", String(port), ...shape.map(String), ...load.command];
+  const rest = [...(load.options ?? []), ...load.command];
+  return ["-h", "127.0.0.1", "-p", String(port), ...shape.map(String), ...rest];
 }
 
 export interface Measured {

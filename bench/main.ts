@@ -5,7 +5,7 @@
  */
 import { parseArgs } from "node:util";
 import { commonKeys, commonLoads } from "./common-loads.ts";
-import { type CompareOptions, compareCommon, compareLarge } from "./compare.ts";
+import { type CompareOptions, compareCommon, compareLarge, profiles } from "./compare.ts";
 import { fill, type Load, loads, prepare } from "./load.ts";
 import { makeServers } from "./servers.ts";
 import { comparison, takeTurns } from "./turns.ts";
@@ -77,6 +77,7 @@ const { values } = parseArgs({
     seconds: { type: "string" },
     appendfsync: { type: "string", default: "always" },
     "cache-bytes": { type: "string" },
+    profile: { type: "string" },
     chart: { type: "string" },
     beside: { type: "string", multiple: true, default: [] },
     load: { type: "string", multiple: true, default: [] },
@@ -86,10 +87,13 @@ const options: CompareOptions = {
   rounds: Number(values.rounds),
   seconds: Number(values.seconds ?? 3),
   names: values.load,
+  profiles: profiles.filter((name) => name === (values.profile ?? name)),
+  beside: values.beside,
   chart: values.chart,
   fsync: values.appendfsync,
   cacheBytes: values["cache-bytes"],
 };
+if (options.profiles.length === 0) throw new Error(`--profile must be ${profiles.join(" or ")}`);
 const parts: Record<string, () => Promise<unknown> | unknown> = {
   primitives: async () => import("./primitives.ts"),
   log: async () => (await import("./log.ts")).run(),

@@ -7,7 +7,7 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
 /** This checkout. */
@@ -27,9 +27,9 @@ export interface Server {
   readonly name: string;
   readonly port: number;
   start(): Promise<number>;
+  /** Shuts the server down cleanly. */
+  stop(): Promise<void>;
   kill(): Promise<void>;
-  /** Kills the server and deletes its data. */
-  erase(): Promise<void>;
   /** CPU time of the server and its children so far. */
   cpuSeconds(): number;
   /** CPU time of its main thread so far, to the microsecond. */
@@ -90,12 +90,9 @@ class ChildServer implements Server {
   readonly port: number;
   probe = "PING\r\n";
   private readonly command: readonly string[];
-  /** The folders with its data and state. */
-  private readonly folders: readonly string[];
   private child: ChildProcess | null = null;
 
-  constructor(name: string, port: number, folders: readonly string[], command: readonly string[]) {
-    this.folders = folders;
+  constructor(name: string, port: number, command: readonly string[]) {
     this.name = name;
     this.port = port;
     this.command = command;
@@ -114,18 +111,16 @@ class ChildServer implements Server {
     return performance.now() - begin;
   }
 
-  async kill(): Promise<void> {
+  stop(): Promise<void> {
+    return this.kill("SIGTERM");
+  }
+
+  async kill(signal: NodeJS.Signals = "SIGKILL"): Promise<void> {
     const { child } = this;
     if (child === null || child.exitCode !== null || child.signalCode !== null) return;
     const gone = new Promise((resolve) => child.once("exit", resolve));
-    child.kill("SIGKILL");
+    child.kill(signal);
     await gone;
-  }
-
-  async erase(): Promise<void> {
-    await this.kill();
-    for (const folder of this.folders)
-      for (const name of readdirSync(folder)) rmSync(join(folder, name), { recursive: true });
   }
 
   cpuSeconds(): number {
@@ -184,8 +179,7 @@ export async function makeOurs(
   const kek = join(folder, "kek");
   writeFileSync(kek, randomBytes(32), { mode: 0o600 });
   const port = await freePort();
-  const folders = [join(folder, "data"), join(folder, "state")];
-  return new ChildServer(name, port, folders, [
+  return new ChildServer(name, port, [
     ...programIn(folder, checkout),
     ...["serve", ...flags],
     ...["--port", String(port), "--bind", "127.0.0.1", "--data-dir", join(folder, "data")],
@@ -204,7 +198,6 @@ async function makeRedis(
   return new ChildServer(
     name,
     port,
-    [join(folder, name)],
     [
       program,
       ...["--port", String(port), "--bind", "127.0.0.1", "--dir", join(folder, name)],
@@ -229,7 +222,6 @@ async function makeKvrocks(
   return new ChildServer(
     "kvrocks",
     port,
-    [dir],
     [
       condaProgram("kvrocks"),
       ...["--port", String(port), "--bind", "127.0.0.1", "--dir", dir, "--log-dir", dir],
@@ -248,7 +240,7 @@ export async function makeElasticMq(): Promise<Server> {
   ];
   const main = ["-cp", join(root, ".elasticmq/lib/*"), "org.elasticmq.server.Main"];
   const command = ["java", ...settings.map((one) => `-D${one}`), ...main];
-  const server = new ChildServer("ElasticMQ", port, [], command);
+  const server = new ChildServer("ElasticMQ", port, command);
   server.probe = "GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n";
   return server;
 }
@@ -260,18 +252,40 @@ export interface Rivals {
   readonly cacheBytes: string | undefined;
 }
 
-/** Creates Strongroom, Valkey and kvrocks, in this order, with new folders. Does not start them. */
-export async function makeRivals({ fsync, cacheBytes }: Rivals, kvrocksFlags: string[] = []) {
-  const folder = mkdtempSync(join(tmpdir(), "strongroom-bench-"));
-  const flags = [
+function flagsOf({ fsync, cacheBytes }: Rivals): string[] {
+  return [
     ...(fsync === "always" ? [] : ["--appendfsync", fsync]),
     ...(cacheBytes === undefined ? [] : ["--cache-bytes", cacheBytes]),
   ];
+}
+
+/** Creates Strongroom, Valkey and kvrocks, in this order, with new folders. Does not start them. */
+export async function makeRivals(rivals: Rivals, kvrocksFlags: string[] = []) {
+  const folder = mkdtempSync(join(tmpdir(), "strongroom-bench-"));
   const servers = [
-    await makeOurs("strongroom", folder, root, flags),
-    await makeRedis("Valkey", folder, fsync, condaProgram("valkey-server")),
-    await makeKvrocks(folder, fsync, kvrocksFlags),
+    await makeOurs("strongroom", folder, root, flagsOf(rivals)),
+    await makeRedis("Valkey", folder, rivals.fsync, condaProgram("valkey-server")),
+    await makeKvrocks(folder, rivals.fsync, kvrocksFlags),
   ];
+  return { servers, close: () => closeAll(servers, folder) };
+}
+
+/**
+ * Creates Strongroom, Valkey and a node of each other checkout, in this order. The checkouts must
+ * be built already. Does not start the servers.
+ */
+export async function makeBeside(rivals: Rivals, checkouts: readonly string[], hasBackup: boolean) {
+  const folder = mkdtempSync(join(tmpdir(), "strongroom-bench-"));
+  const node = (name: string, checkout: string): Promise<Server> => {
+    const own = mkdtempSync(join(folder, "node-"));
+    const backup = hasBackup ? ["--backup", join(own, "backup")] : [];
+    return makeOurs(name, own, checkout, [...flagsOf(rivals), ...backup]);
+  };
+  const servers = [
+    await node("strongroom", root),
+    await makeRedis("Valkey", folder, rivals.fsync, condaProgram("valkey-server")),
+  ];
+  for (const checkout of checkouts) servers.push(await node(basename(checkout), checkout));
   return { servers, close: () => closeAll(servers, folder) };
 }
 

@@ -86,6 +86,7 @@ function nodeOptions(settings: Settings): NodeOptions {
     keks: settings.kek,
     encryption: settings.encryption,
     cacheBytes: settings["cache-bytes"],
+    cacheWarmup: settings["cache-warmup"],
     compress: settings.compress,
     appendfsync: settings.appendfsync,
     valueBytesMax: settings["value-bytes-max"],

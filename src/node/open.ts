@@ -38,6 +38,8 @@ import { bootId } from "../platform/process/boot-id.ts";
 import { systemClock } from "../platform/process/clock.ts";
 import { memoryBytes } from "../platform/process/memory.ts";
 import { keepingAlive, systemScheduler } from "../platform/process/scheduler.ts";
+import { nativeEntries } from "../platform/native/entries.ts";
+import type { EntriesNative } from "../state/keyspace/resident/ports.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
 import { holdsData, keyringGroup } from "../replica/api/data-directory.ts";
 import { Observers } from "../replica/api/observers.ts";
@@ -89,6 +91,8 @@ export interface NodeDeps {
   readonly random?: Random;
   readonly scheduler?: Scheduler;
   readonly primitives?: Primitives;
+  /** Null makes the node run every command in TypeScript, although the addon is loaded. */
+  readonly nativeEntries?: EntriesNative | null;
   /** Makes the node a member of a cluster. Without it, the node has its own log. */
   readonly cluster?: ClusterParts;
   /** Reports a problem to the operator. The message contains no keys and no user data. */
@@ -176,6 +180,7 @@ export function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
     random: deps.random ?? systemRandom,
     scheduler,
     primitives: deps.primitives ?? loadPrimitives(),
+    nativeEntries: deps.nativeEntries === undefined ? nativeEntries : deps.nativeEntries,
     settings: new NodeSettings(options, memoryBytes(disk)),
     scripts: openScripts(),
     observers,

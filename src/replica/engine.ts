@@ -63,7 +63,6 @@ import { WritePreloader } from "./prepare/preload.ts";
 import type { Proposer } from "./propose/proposer.ts";
 import type { ExpiryCycle } from "./read/active-expiry.ts";
 import type { NodeKeyCatalog } from "./read/key-catalog.ts";
-import type { MemoryLoader } from "./read/memory-loader.ts";
 import { ReadBudget } from "./read/read-budget.ts";
 import { ReadCommands } from "./read/read-commands.ts";
 import type { RecordLoader } from "./read/record-loader.ts";
@@ -106,7 +105,6 @@ interface EngineDeps extends AdmissionDeps {
   readonly store: Store;
   readonly source: RecordLoader;
   readonly catalog: Pick<NodeKeyCatalog, "indexRecords" | "totals">;
-  readonly memoryLoader: MemoryLoader;
   readonly expiry: ExpiryCycle;
   readonly memory: MemoryLimit;
   readonly clock: Clock;
@@ -306,11 +304,10 @@ export class GroupEngine implements Engine {
 
   private beginScripts(user: string | null): void {
     this.loader.user = user;
-    const { machine, memoryLoader, catalog } = this.deps;
+    const { machine, catalog } = this.deps;
     // A dry run may happen between the commands of an entry, so each script in the entry sets this
     // again.
     machine.databases.scriptCatalog.indexRecords = catalog.indexRecords;
-    if (machine.databases.resident.holds !== "all") memoryLoader.step();
   }
 
   private loggedScript(
@@ -708,6 +705,7 @@ export class GroupEngine implements Engine {
       stalePercent,
       expiryLimited: limited - this.before.limited,
       corruptedRecords: this.deps.source.corruptedRecords,
+      fastPathCommands: machine.fastPath?.completed ?? 0,
       keyspaceHits: machine.databases.hits - this.before.hits,
       keyspaceMisses: machine.databases.misses - this.before.misses,
     };

@@ -17,6 +17,7 @@ import type { KekSet } from "../crypto/kek/kek-set.ts";
 import type { Keystore } from "../crypto/keystore.ts";
 import type { Primitives } from "../platform/crypto/primitives.ts";
 import type { ObjectStore } from "../platform/objects/objects.ts";
+import type { EntriesNative } from "../state/keyspace/resident/ports.ts";
 import type { ScriptRuntime } from "../state/lua/runtime.ts";
 import type { NodeOptions } from "./api/api.ts";
 import type { Observers } from "./api/observers.ts";
@@ -42,6 +43,8 @@ export interface NodeSystem {
   readonly random: Random;
   readonly scheduler: Scheduler;
   readonly primitives: Primitives;
+  /** The addon's fast path and bulk operations on the cache; null without the addon. */
+  readonly nativeEntries: EntriesNative | null;
   readonly settings: NodeSettings;
   /** The Lua interpreter. */
   readonly scripts: ScriptRuntime;

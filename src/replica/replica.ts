@@ -15,7 +15,6 @@ import type { ControlState } from "../control/state.ts";
 import type { PhysicalKeys } from "../crypto/physical-keys.ts";
 import { evictCode } from "../formats/codec/batch.ts";
 import type { SealedPlace } from "../formats/sealed/place.ts";
-import { nativeEntries } from "../platform/native/entries.ts";
 import { afterTick } from "../platform/net/after-tick.ts";
 import type { CommandSpec } from "../state/commands/command.ts";
 import { codeToSpec } from "../state/commands/table.ts";
@@ -58,8 +57,8 @@ import { ClockGuard } from "./propose/clock-guard.ts";
 import type { LogSession } from "./propose/log-session.ts";
 import { Proposer } from "./propose/proposer.ts";
 import { ExpiryCycle } from "./read/active-expiry.ts";
+import { CacheWarmup } from "./read/cache-warmup.ts";
 import { NodeKeyCatalog } from "./read/key-catalog.ts";
-import { MemoryLoader } from "./read/memory-loader.ts";
 import { RecordLoader } from "./read/record-loader.ts";
 import { BatchReplies } from "./reply/batch-replies.ts";
 import { CommandTimer } from "./reply/command-timer.ts";
@@ -134,7 +133,7 @@ export class Replica implements ReplicaParts {
     const { control, keys, store, log } = deps;
     const source = new RecordLoader(store, keys, alarm);
     const catalog = new NodeKeyCatalog({ store, source, keys });
-    const resident = new ResidentSet(source, random.bytes(4).readInt32BE(), nativeEntries);
+    const resident = new ResidentSet(source, random.bytes(4).readInt32BE(), node.nativeEntries);
     if (store.durable.appliedIndex === 0) resident.holds = "all";
     this.databases = new Databases(resident, catalog, keys.orderSeed());
     this.reclaimer = new PageReclaimer(this.databases, source, alarm);
@@ -160,6 +159,7 @@ export class Replica implements ReplicaParts {
     this.engine = this.makeEngine(source, catalog, expiry);
     this.role = new Role(this.stateHolder, this, this.blocks);
     this.maintenance = new Maintenance(this, expiry, this.blocks, this.sharedSpace);
+    if (node.options.cacheWarmup !== "off") new CacheWarmup(this, source).start();
     const timer = new CommandTimer(node);
     const { keyEvents, blocked } = this.engine;
     const replies = new BatchReplies(this.engine, timer, keyEvents, blocked, node.progress);
@@ -337,8 +337,6 @@ export class Replica implements ReplicaParts {
     catalog: NodeKeyCatalog,
     expiry: ExpiryCycle,
   ): GroupEngine {
-    const { databases, store } = this;
-    const bytesMax = (): number => this.flusher.residentMax;
     const { settings, scripts, probe, observers, primitives, shutdown } = this.node;
     return new GroupEngine({
       machine: this.machine,
@@ -353,7 +351,6 @@ export class Replica implements ReplicaParts {
       store: this.store,
       source,
       catalog,
-      memoryLoader: new MemoryLoader({ databases, store, source, bytesMax }),
       expiry,
       memory: this.memory,
       clock: this.guard.steady,

@@ -85,11 +85,11 @@ export class Nodes {
   }
 
   isObserved(number: NodeNumber): boolean {
-    return number === 0 || !this.options.isHalfObserved;
+    return number !== this.options.unobserved;
   }
 
   async open(number: NodeNumber): Promise<void> {
-    const { found, smallCache, isLarge, onDisk } = this.options;
+    const { found, smallCache, withoutAddon, isLarge, onDisk } = this.options;
     const peerPort = await freePort();
     const peers = new PeerConnections({ host: "127.0.0.1", port: peerPort });
     const nodeId = `node-${number}`;
@@ -105,6 +105,7 @@ export class Nodes {
         stateDir: `${place}-state`,
         worker: onDisk,
         cacheBytes: number === smallCache ? cacheBytes.small : cacheBytes.large,
+        cacheWarmup: "on",
         founders: 1,
         compress: number === 1,
         valueBytesMax: 512 << 20,
@@ -115,6 +116,7 @@ export class Nodes {
       },
       {
         ...(onDisk ? {} : { disk: this.disks[number] }),
+        ...(number === withoutAddon ? { nativeEntries: null } : {}),
         cluster: {
           root: this.storage.connect(Date.now),
           peers: new Peers({ clock: systemClock, scheduler: systemScheduler }, peers),

@@ -124,14 +124,14 @@ export class Runner {
 
   /** @returns null if the round finds nothing. @throws if the child process cannot start. */
   async run(round: Round): Promise<Failure | null> {
-    const { smallCache, isHalfObserved, isLarge, steps } = round;
+    const { smallCache, unobserved, withoutAddon, isLarge, steps } = round;
     const cpuMax = cpuSecondsMax * (isLarge || this.sanitizers !== null ? slowFactor : 1);
     if (this.child === null) {
       this.child = new Child(this.sanitizers);
       const refusal = await this.child.follow(null, Number.POSITIVE_INFINITY);
       if (refusal !== null) throw new Error(`the nodes do not start: ${refusal.detail}`);
     }
-    const open: Order = { kind: "open", smallCache, isHalfObserved, isLarge };
+    const open: Order = { kind: "open", smallCache, unobserved, withoutAddon, isLarge };
     const orders: Order[] = [open, ...steps, { kind: "compare" }, { kind: "close" }];
     for (const [n, order] of orders.entries()) {
       const finding = await this.child.follow(order, cpuMax);

@@ -61,6 +61,8 @@ export type Step =
     }
   /** The leader answers a relayed client with these messages. */
   | { readonly kind: "relayed"; readonly messages: readonly string[] }
+  /** Two state machines, with and without the addon, run the short commands of this seed. */
+  | { readonly kind: "twins"; readonly seed: number }
   /** A node saves its data and empties its cache. */
   | { readonly kind: "evict"; readonly node: NodeNumber }
   /** The follower is killed, and starts again from its disk. */
@@ -72,8 +74,10 @@ export type Step =
 export interface Setup {
   /** The node that has too little cache for the data. */
   readonly smallCache: NodeNumber;
-  /** Node 1 has no observers. It then takes the faster paths, and must get the same state. */
-  readonly isHalfObserved: boolean;
+  /** The node without observers, which takes the faster paths; null if both have observers. */
+  readonly unobserved: NodeNumber | null;
+  /** The node that runs every command in TypeScript. */
+  readonly withoutAddon: NodeNumber;
   /** The budget is large, and commands may create values of hundreds of MiB. */
   readonly isLarge: boolean;
 }
@@ -143,6 +147,8 @@ export function describeStep(step: Step): string[] {
       return [`a peer of node ${step.node} sends, after ${step.after}:`, line([step.bytes])];
     case "relayed":
       return ["the leader answers a relayed client:", line(step.messages)];
+    case "twins":
+      return [`machines with and without the addon run the short commands of seed ${step.seed}`];
     case "evict":
       return [`node ${step.node} empties its cache`];
     case "restart":

@@ -57,6 +57,7 @@ export function drawPlan(world: World, seed: number): Plan {
     node: {
       flushIntervalMs: world.pick([300, 2000, 2000, isLarge ? 1000 : 60_000]),
       flushBytes: 1 << 20,
+      cacheWarmup: world.pick(["on", "on", "off"] as const),
       segmentBytes: world.pick([64 << 10, 1 << 20]),
       // The default of 33 s allows for the longest failure timeout.
       recoveryWaitMs: 1.1 * validMs,

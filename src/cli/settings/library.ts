@@ -22,6 +22,7 @@ const shared = [
   "backup-required",
   "busy-reply-threshold",
   "cache-bytes",
+  "cache-warmup",
   "clock",
   "cluster-id",
   "compress",

@@ -105,6 +105,12 @@ export const settingTable = {
     default: "on",
     help: "migrate: also serve data that is not fully encrypted yet; off: for development only",
   },
+  "cache-warmup": {
+    kind: "choice",
+    choices: ["on", "off"],
+    default: "on",
+    help: "after a start, load all data into the cache in the background, if it fits",
+  },
   compress: {
     kind: "switch",
     default: false,

@@ -23,6 +23,8 @@ export const smallOptions: NodeOptions = {
   keks: ["env:STRONGROOM_TEST_KEK"],
   encryption: "on",
   cacheBytes: 4 << 20,
+  // Tests restart a node in order to make its records cold.
+  cacheWarmup: "off",
   compress: false,
   valueBytesMax: 1 << 20,
   flushBytes: 8 << 10,

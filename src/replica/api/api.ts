@@ -56,6 +56,8 @@ export interface NodeOptions {
    * `trusted`: the operator has checked the clock.
    */
   readonly clock?: "guarded" | "trusted";
+  /** `on` (default): after a start, load all data into the cache in the background, if it fits. */
+  readonly cacheWarmup?: "on" | "off";
   /** Unflushed bytes at which a flush to the store starts. Default 16 MiB. */
   readonly flushBytes?: number;
   /** Maximum time that a change stays unflushed. Default 2000 ms. */

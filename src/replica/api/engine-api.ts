@@ -192,6 +192,8 @@ export interface EngineCounters {
   readonly expiryLimited: number;
   /** Corrupted records and pages that the node has tried to read. */
   readonly corruptedRecords: number;
+  /** Commands that the addon has answered or applied since the node started. */
+  readonly fastPathCommands: number;
   readonly keyspaceHits: number;
   readonly keyspaceMisses: number;
 }

@@ -9,14 +9,11 @@ import { sameBytes } from "../../base/bytes.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { PhysicalKeys } from "../../crypto/physical-keys.ts";
 import { type RootHeader, readRootHeader, rootHeaderBytes } from "../../formats/codec/root.ts";
-import { keyspaceOf } from "../../state/keyspace/resident/entries.ts";
-import type { LoadedRoot, RecordSource } from "../../state/keyspace/resident/ports.ts";
+import { keyspaceOf, physicalBytes } from "../../state/keyspace/resident/entries.ts";
+import type { LoadedRoot, NamedRoot, RecordSource } from "../../state/keyspace/resident/ports.ts";
 import type { OpenedRecord, Store } from "../../storage/store/store.ts";
 
-/** A loaded record with its name in `buffer[keyStart, valueStart)`. */
-export interface LoadedName extends LoadedRoot {
-  readonly keyspace: number;
-  readonly keyStart: number;
+export interface LoadedName extends NamedRoot {
   readonly access: number;
   /** The time of the flush that wrote the record, in ms since 1970. */
   readonly writtenMs: number;
@@ -114,6 +111,7 @@ export class RecordLoader implements RecordSource {
     const record = this.get(physical, at);
     if (record === null) return null;
     this.parse(record);
+    for (let n = 0; n < physicalBytes; n++) this.root.physical[n] = physical[at + n];
     return this.root;
   }
 

@@ -2,6 +2,7 @@
  * Generates the steps of a round from its seed alone.
  * @module
  */
+import { ShortCommands } from "../../../src/state/machine/fast-path/testing/short-commands.ts";
 import { Choices } from "../../differential/random.ts";
 import type { Command, NodeNumber, Round, Step } from "../steps.ts";
 import { Commands } from "./commands.ts";
@@ -10,7 +11,7 @@ import { Payloads } from "./payloads.ts";
 import { Protocols } from "./protocols.ts";
 import { Queues } from "./queues.ts";
 
-export const inputs = ["commands", "server", "lua", "payloads", "resp", "peers", "queues"] as const;
+export const inputs = ["commands", "short", "server", "lua", "payloads", "resp", "peers", "queues"] as const;
 export type Input = (typeof inputs)[number];
 
 /** One in this many rounds may create very large values. */
@@ -35,6 +36,7 @@ class Steps {
   private readonly payloads: Payloads;
   private readonly protocols: Protocols;
   private readonly queues: Queues;
+  private readonly short: ShortCommands;
 
   constructor(c: Choices, isLarge: boolean) {
     this.c = c;
@@ -43,6 +45,7 @@ class Steps {
     this.payloads = new Payloads(c, this.commands, this.scripts);
     this.protocols = new Protocols(c, this.commands);
     this.queues = new Queues(c);
+    this.short = new ShortCommands(() => c.below(2 ** 30) / 2 ** 30);
   }
 
   private node(): NodeNumber {
@@ -63,6 +66,16 @@ class Steps {
     return c.once(4) ? { kind: "compare" } : { kind: "evict", node: c.of([0, 1] as const) };
   }
 
+  private shortCommands(): Step {
+    const { c, short } = this;
+    if (c.once(25)) return { kind: "twins", seed: c.below(2 ** 30) };
+    if (c.once(20)) return this.session([short.blocking()], true);
+    const words = (): Command => (c.once(4) ? short.read() : short.write());
+    // The state machine's name for a subcommand has a bar where the wire has two words.
+    const command = ([name, ...rest]: Command): Command => [...name.split("|"), ...rest];
+    return this.session(c.list(1 + c.below(80), () => command(words())));
+  }
+
   next(input: Input): Step {
     const { c, commands, protocols } = this;
     if (c.once(30)) return this.maintenance();
@@ -72,6 +85,8 @@ class Steps {
         if (c.once(15)) return this.session([commands.blocking(), ...data(1)], true);
         if (c.once(10)) return this.session(commands.plain());
         return this.session(data(1 + c.below(30)));
+      case "short":
+        return this.shortCommands();
       case "server": {
         const mixed = (): Command => (c.once(3) ? commands.data() : commands.server());
         return this.session(c.list(1 + c.below(12), mixed), c.once(10));
@@ -94,6 +109,7 @@ class Steps {
 /** How often each kind of input is chosen, compared with the others. */
 const weights: Readonly<Record<Input, number>> = {
   commands: 5,
+  short: 2,
   server: 3,
   lua: 7,
   payloads: 4,
@@ -112,5 +128,7 @@ export function makeRound(seed: number, count: number, chosen: readonly Input[] 
   const weighted = chosen.flatMap((input) => c.list(weightOf(input), () => input));
   const all = c.list(count, () => steps.next(c.of(weighted)));
   const smallCache = seed % 2 === 0 ? 0 : 1;
-  return { seed, smallCache, isHalfObserved: seed % 3 === 0, isLarge, steps: all };
+  const unobserved = ([1, 0, null] as const)[seed % 3];
+  const withoutAddon = unobserved === 1 ? 0 : 1;
+  return { seed, smallCache, unobserved, withoutAddon, isLarge, steps: all };
 }

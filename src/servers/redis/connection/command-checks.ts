@@ -4,6 +4,7 @@
  * latin1.
  * @module
  */
+import type { RespParser } from "../../../resp/parser.ts";
 import { isLoopbackEndpoint } from "../../../base/address.ts";
 import type { Args } from "../../../state/commands/args.ts";
 import type { CommandSpec } from "../../../state/commands/command.ts";
@@ -55,13 +56,8 @@ export function isHttp(buffer: Buffer, start: number, end: number): boolean {
   return /^(post|host:)$/i.test(buffer.toString("latin1", start, Math.min(end, start + 32)));
 }
 
-/** `buffer` contains all arguments. The command name comes first. */
-export function unknownCommand(
-  buffer: Buffer,
-  starts: readonly number[],
-  ends: readonly number[],
-  argc: number,
-): string {
+/** The error for the command that the parser has just read. */
+export function unknownCommand({ buffer, starts, ends, argc }: RespParser): string {
   const name = quoted(buffer, starts[0], ends[0], quotedBytesMax);
   let args = "";
   for (let i = 1; i < argc && args.length < quotedBytesMax; i++)

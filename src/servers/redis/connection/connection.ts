@@ -51,6 +51,7 @@ import { ConnectionMemory } from "./memory.ts";
 import { checkedAgain, noteScriptDenial, recheckWait } from "./permissions.ts";
 import { RecordedReply } from "./recorded-reply.ts";
 import { ReplyQueue, type WaitingCommand, waitingCommand } from "./reply-queue.ts";
+import { runRead } from "./run-read.ts";
 import {
   dropTransaction,
   failTransaction,
@@ -141,7 +142,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   }
 
   /** The user whose permissions apply to scripts, or null if everything is allowed. */
-  private get scriptUser(): string | null {
+  get scriptUser(): string | null {
     return this.restricted ? this.session.user.name : null;
   }
 
@@ -545,9 +546,8 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
 
   /** @returns false if no complete command has been received. */
   private performNext(): boolean {
-    const { parser, ahead } = this;
-    if (parser.aheadAt >= ahead.announcedTo) ahead.announceGets();
-    if (!parser.next()) return false;
+    this.ahead.announceGets();
+    if (!this.parser.next()) return false;
     this.perform();
     return true;
   }
@@ -563,7 +563,8 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     args.count = parser.argc - 1;
     const entry = server.table.find(parser.buffer, parser.starts[0], parser.ends[0]);
     if (this.relay?.continues(entry, args) === true) return;
-    if (entry === null) this.unknown();
+    if (entry === null && isHttp(parser.buffer, parser.starts[0], parser.ends[0])) this.kill();
+    else if (entry === null) this.refuse(null, unknownCommand(parser));
     else if (!arityFits(entry.arity, args.count)) this.refuse(entry, arityText(entry.name));
     else if (this.guarded || server.guardsAll || !isPlainData(entry)) this.guard(entry, args);
     else {
@@ -573,12 +574,6 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
       if (text === null) this.performData(entry, args, this.session.db);
       else this.reject(entry, text);
     }
-  }
-
-  private unknown(): void {
-    const { buffer, starts, ends, argc } = this.parser;
-    if (isHttp(buffer, starts[0], ends[0])) this.kill();
-    else this.refuse(null, unknownCommand(buffer, starts, ends, argc));
   }
 
   /** Runs a command with all checks. `args` begin after its name. */
@@ -706,19 +701,9 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   }
 
   private read(entry: TableEntry, args: Args, db: number, wait?: DiskWait): void {
-    const { server } = this;
     this.passed = false;
-    const calls = server.callsToTime(entry);
-    const begin = calls > 0 ? server.host.clock.monotonicMs() : 0;
-    if (this.tracked) server.tracking.noteRead(this, entry, args);
-    try {
-      server.engine.read(entry.spec!, db, args, this.writer, this, this.scriptUser, wait);
-    } catch (error) {
-      const text = server.errorText(error);
-      server.countError(entry, text);
-      this.writer.error(text);
-    }
-    if (calls > 0 && !wait?.isWaiting) server.timed(this, entry, args, begin, calls);
+    if (this.tracked) this.server.tracking.noteRead(this, entry, args);
+    runRead(this.server, this, entry, args, db, wait);
   }
 
   private boundDeferred(): void {

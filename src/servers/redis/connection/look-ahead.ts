@@ -56,9 +56,10 @@ export class LookAhead {
     this.looked = false;
   }
 
-  /** Announces the next GETs to the engine, unless too few bytes follow. */
+  /** Announces the next GETs to the engine, unless it has done so or too few bytes follow. */
   announceGets(): void {
     const { ahead, aheadAt, aheadEnd } = this.parser;
+    if (aheadAt < this.announcedTo) return;
     if (aheadEnd - aheadAt < aheadBytesMin || !this.reader.readsAtOnce) return;
     const { prefetch } = this.server;
     this.announcedTo = prefetch.look(ahead, aheadAt, aheadEnd, this.reader.session.db);

@@ -67,3 +67,9 @@ export interface FrozenEntryObserver {
   /** Encodes entry `id`, which belongs to the frozen set and is about to change. */
   beforeChange(id: number): void;
 }
+
+/** A loaded record with its name in `buffer[keyStart, valueStart)`. */
+export interface NamedRoot extends LoadedRoot {
+  readonly keyspace: number;
+  readonly keyStart: number;
+}

@@ -24,6 +24,7 @@ import type {
   FrozenEntryObserver,
   KeyObserver,
   LoadedRoot,
+  NamedRoot,
   RecordSource,
 } from "./ports.ts";
 
@@ -174,7 +175,26 @@ export class ResidentSet {
   private load(hash: number, keyspace: number, buffer: Buffer, start: number, end: number): number {
     if (this.holds === "all") return 0;
     const root = this.source.load(keyspace, buffer, start, end);
-    if (root === null) return 0;
+    return root === null ? 0 : this.insert(hash, keyspace, buffer, start, end, root);
+  }
+
+  /** Adds a record from the store, unless its key is resident and may therefore be newer. */
+  adopt(record: NamedRoot): void {
+    const { buffer, keyStart, valueStart } = record;
+    const keyspace = record.type === typePage ? (record.keyspace | pageBit) >>> 0 : record.keyspace;
+    const hash = this.entries.hashOf(keyspace, buffer, keyStart, valueStart);
+    if (this.entries.find(hash, keyspace, buffer, keyStart, valueStart) === 0)
+      this.insert(hash, keyspace, buffer, keyStart, valueStart, record);
+  }
+
+  private insert(
+    hash: number,
+    keyspace: number,
+    buffer: Buffer,
+    start: number,
+    end: number,
+    root: LoadedRoot,
+  ): number {
     const entries = this.entries;
     const length = root.valueEnd - root.valueStart;
     const id = entries.insert(hash, keyspace, buffer, start, end, length);

@@ -90,7 +90,7 @@ export class FastPath implements BulkReplies, AwaitedCounter {
     return this.request[field.dirtyBytes];
   }
 
-  /** The addon leaves every write of a key with blocked clients to TypeScript, which serves them. */
+  /** The addon leaves writes to a key with blocked clients to TypeScript, which serves them. */
   countAwaited(key: Buffer, change: 1 | -1): void {
     if (key.length > keyBytesMax) return;
     const { awaited } = this.memory;

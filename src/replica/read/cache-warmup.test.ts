@@ -1,0 +1,94 @@
+// Goal: after a restart, the data returns to the cache by itself if it fits, and no key is lost or
+// brought back on the way.
+// Method: reopen a node whose records are only on disk, and start its jobs by hand.
+import { expect, test, vi } from "vitest";
+import { StrongroomError } from "../../base/errors.ts";
+import { openTestNode, type TestNode } from "../../node/testing/harness.ts";
+import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import { LuaEngine } from "../../state/lua/engine.ts";
+import type { NodeOptions } from "../api/api.ts";
+import type { Replica } from "../replica.ts";
+
+const keys = 1500;
+
+/** Reopens a node with `keys` strings and a hash with pages. */
+async function restarted(valueBytes: number, options: Partial<NodeOptions> = {}) {
+  const disk = new MemoryDisk();
+  const first = await openTestNode(disk, { flushBytes: 1 << 20 });
+  const numbers = Array.from({ length: keys }, (_, n) => n);
+  await first.run("mset", ...numbers.flatMap((n) => [`key:${n}`, `${n}`.padEnd(valueBytes, ".")]));
+  await first.run("hset", "hash", ...numbers.flatMap((n) => [`field:${n}`, "value"]));
+  await first.node.close();
+  const node = await openTestNode(disk, { cacheWarmup: "on", ...options });
+  const replica: Replica = Reflect.get(node.node, "replica");
+  return { node, replica, resident: replica.databases.resident };
+}
+
+async function runsOfScript(node: TestNode): Promise<number> {
+  const runs = vi.spyOn(LuaEngine.prototype, "run");
+  const read = "return redis.call('get', KEYS[1] .. ARGV[1])";
+  expect(await node.run("eval", read, "1", "key:", "299")).toContain("299");
+  const count = runs.mock.calls.length;
+  runs.mockRestore();
+  return count;
+}
+
+test("warm-up: all records return to the cache, so that scripts run once", async () => {
+  const { node, resident } = await restarted(10);
+  await expect.poll(() => resident.holds).toBe("all");
+  expect(await runsOfScript(node)).toBe(1);
+  for (let n = 0; n < keys; n++) expect(await node.run("get", `key:${n}`)).toContain(`\n${n}.`);
+  expect(await node.run("hvals", "hash")).toMatch(new RegExp(`^\\*${keys}\r`));
+  await node.node.close();
+});
+
+test("warm-up: it keeps the changes that are made while it runs", async () => {
+  const { node, replica, resident } = await restarted(10, { flushIntervalMs: 60_000 });
+  await node.run("set", "key:1", "new");
+  await node.run("del", "key:2");
+  replica.jobs.tick();
+  await node.run("set", "key:3", "newer");
+  await expect.poll(() => resident.holds).toBe("all");
+  await node.node.engine.checkpoint();
+  const expected = "*3\r\n$3\r\nnew\r\n$-1\r\n$5\r\nnewer\r\n";
+  expect(await node.run("mget", "key:1", "key:2", "key:3")).toBe(expected);
+  await node.node.close();
+});
+
+test("warm-up: after an eviction in the middle, the cache is not taken as complete", async () => {
+  const { node, replica, resident } = await restarted(10);
+  const { scanRecords } = replica.store;
+  let scans = 0;
+  vi.spyOn(replica.store, "scanRecords").mockImplementation((...call) => {
+    if (++scans === 2) resident.evictAll();
+    return scanRecords.apply(replica.store, call);
+  });
+  await expect.poll(() => scans).toBe(2);
+  for (let n = 0; n < keys; n++) expect(await node.run("exists", `key:${n}`)).toBe(":1\r\n");
+  await node.node.engine.checkpoint();
+  expect(resident.holds).toBe("some");
+  await node.node.close();
+});
+
+test("warm-up: an unreadable record is not taken as absent, and the others are loaded", async () => {
+  const { node, replica, resident } = await restarted(10);
+  vi.spyOn(replica.store, "get").mockImplementationOnce(() => {
+    throw new StrongroomError("STORE_READ_FAILED");
+  });
+  replica.jobs.tick();
+  await expect.poll(() => resident.holds).not.toBe("loading");
+  expect(resident.holds).toBe("some");
+  expect(resident.entries.count).toBeGreaterThan(keys);
+  await node.node.close();
+});
+
+test.for([
+  ["data that does not fit", 300, { cacheBytes: 256 << 10 }],
+  ["a node with --cache-warmup off", 10, { cacheWarmup: "off" }],
+] as const)("warm-up: it leaves %s alone", async ([, valueBytes, options]) => {
+  const { node, replica, resident } = await restarted(valueBytes, options);
+  replica.jobs.tick();
+  expect(resident.holds).toBe("some");
+  expect(await runsOfScript(node)).toBe(2);
+  await node.node.close();
+});

@@ -1,0 +1,31 @@
+/**
+ * Runs a read command for a connection, and records its duration and its error.
+ * @module
+ */
+import type { Args } from "../../../state/commands/args.ts";
+import type { ConnectionServer } from "../connection-api.ts";
+import type { ClientConnection, TableEntry } from "../context.ts";
+import type { Client, DiskWait } from "../engine-api.ts";
+
+type Reader = ClientConnection & Client & { readonly scriptUser: string | null };
+
+/** Writes the reply or the error, unless `wait.isWaiting` is true afterwards. */
+export function runRead(
+  server: ConnectionServer,
+  client: Reader,
+  entry: TableEntry,
+  args: Args,
+  db: number,
+  wait?: DiskWait,
+): void {
+  const calls = server.callsToTime(entry);
+  const beginMs = calls > 0 ? server.host.clock.monotonicMs() : 0;
+  try {
+    server.engine.read(entry.spec!, db, args, client.reply, client, client.scriptUser, wait);
+  } catch (error) {
+    const text = server.errorText(error);
+    server.countError(entry, text);
+    client.reply.error(text);
+  }
+  if (calls > 0 && !wait?.isWaiting) server.timed(client, entry, args, beginMs, calls);
+}
