@@ -41,7 +41,10 @@ const commands: Readonly<Record<string, Pick<Load, "command" | "before" | "consu
   INCR: { command: ["INCR", key("counter:__rand_int__")] },
   "HSET, many hashes": { command: ["HSET", key("user:__rand_int__"), "name", text(20)] },
   "HSET, one hash": { command: ["HSET", key("hash"), member, text(20)] },
-  HGETALL: { command: ["HGETALL", key("user:__rand_int__")], before: { command: user, times: allKeys } },
+  HGETALL: {
+    command: ["HGETALL", key("user:__rand_int__")],
+    before: { command: user, times: allKeys },
+  },
   LPUSH: { command: ["LPUSH", key("list"), text(50)] },
   RPOP: {
     command: ["RPOP", key("queue")],
@@ -50,7 +53,10 @@ const commands: Readonly<Record<string, Pick<Load, "command" | "before" | "consu
   },
   SADD: { command: ["SADD", key("set"), member] },
   ZADD: { command: scores },
-  ZRANGE: { command: ["ZRANGE", key("board"), "0", "19"], before: inBulk(["ZADD", key("board")], scores) },
+  ZRANGE: {
+    command: ["ZRANGE", key("board"), "0", "19"],
+    before: inBulk(["ZADD", key("board")], scores),
+  },
   XADD: { command: ["XADD", key("events"), "*", "kind", "click", "data", text(50)] },
   "lock script": { command: ["EVAL", lockScript, "1", key("lock:__rand_int__"), text(20)] },
 };

@@ -195,15 +195,11 @@ async function makeRedis(
 ): Promise<ChildServer> {
   mkdirSync(join(folder, name));
   const port = await freePort();
-  return new ChildServer(
-    name,
-    port,
-    [
-      program,
-      ...["--port", String(port), "--bind", "127.0.0.1", "--dir", join(folder, name)],
-      ...["--appendonly", "yes", "--appendfsync", fsync, "--save", ""],
-    ],
-  );
+  return new ChildServer(name, port, [
+    program,
+    ...["--port", String(port), "--bind", "127.0.0.1", "--dir", join(folder, name)],
+    ...["--appendonly", "yes", "--appendfsync", fsync, "--save", ""],
+  ]);
 }
 
 /** The path of a program that `scripts/conda.sh` has installed. */
@@ -219,16 +215,12 @@ async function makeKvrocks(
   const dir = join(folder, "kvrocks");
   mkdirSync(dir);
   const port = await freePort();
-  return new ChildServer(
-    "kvrocks",
-    port,
-    [
-      condaProgram("kvrocks"),
-      ...["--port", String(port), "--bind", "127.0.0.1", "--dir", dir, "--log-dir", dir],
-      ...["--rocksdb.write_options.sync", fsync === "always" ? "yes" : "no"],
-      ...flags,
-    ],
-  );
+  return new ChildServer("kvrocks", port, [
+    condaProgram("kvrocks"),
+    ...["--port", String(port), "--bind", "127.0.0.1", "--dir", dir, "--log-dir", dir],
+    ...["--rocksdb.write_options.sync", fsync === "always" ? "yes" : "no"],
+    ...flags,
+  ]);
 }
 
 /** `scripts/elasticmq.sh` downloads it. It keeps its messages in memory. */

@@ -38,9 +38,13 @@ async function openClient(port: number): Promise<Send> {
   };
 }
 
+function report(error: unknown): never {
+  throw error;
+}
+
 async function play(scenario: Scenario, deps: NodeDeps, disk: MemoryDisk) {
   const { node } = await openTestNode(disk, { flushIntervalMs: 60_000, flushBytes: 1 << 20 }, deps);
-  const listening = await serveRedis({ engine: node.engine, commands, port: 0 });
+  const listening = await serveRedis({ engine: node.engine, commands, report, port: 0 });
   closers.push(
     () => node.close(),
     () => listening.close(),
@@ -106,6 +110,7 @@ describe("fast path", { tags: "addon" }, () => {
       return [
         await send("HSET h f v", "ZADD z 1.5 m", "RPUSH l a b", ...reads, "INCR h", "SET k 1"),
         await send(...reads, ...reads, "SELECT 0", ...reads),
+        await send("SELECT 2", ...reads),
         await send("MULTI", "INCR n", "GET n", "EXEC", "CLIENT REPLY SKIP", "INCR n", "GET n"),
       ];
     });

@@ -33,13 +33,12 @@ import { loadPrimitives, type Primitives } from "../platform/crypto/primitives.t
 import { systemRandom } from "../platform/crypto/random.ts";
 import { NodeDisk } from "../platform/disk/disk.ts";
 import { pathError } from "../platform/disk/path-errors.ts";
+import { nativeEntries } from "../platform/native/entries.ts";
 import type { ObjectStore } from "../platform/objects/objects.ts";
 import { bootId } from "../platform/process/boot-id.ts";
 import { systemClock } from "../platform/process/clock.ts";
 import { memoryBytes } from "../platform/process/memory.ts";
 import { keepingAlive, systemScheduler } from "../platform/process/scheduler.ts";
-import { nativeEntries } from "../platform/native/entries.ts";
-import type { EntriesNative } from "../state/keyspace/resident/ports.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
 import { holdsData, keyringGroup } from "../replica/api/data-directory.ts";
 import { Observers } from "../replica/api/observers.ts";
@@ -53,6 +52,7 @@ import type { Replica } from "../replica/replica.ts";
 import { resumeAtStore } from "../replica/resume.ts";
 import { openScripts } from "../replica/scripts.ts";
 import { NodeSettings } from "../replica/settings.ts";
+import type { EntriesNative } from "../state/keyspace/resident/ports.ts";
 import {
   type Close,
   checkLogMatchesStore,

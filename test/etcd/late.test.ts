@@ -83,11 +83,13 @@ test("late copies: no transaction has an effect when it arrives again", async ()
   await b.append(Buffer.alloc(3000, 3));
   await b.appendMany(1, 5);
   await repeat(logs, root);
+  await a.log.close();
+  await repeat(logs, root);
   await b.log.truncate((b.entries.length + 1) as LogIndex);
+  // The leader deletes the entries once it has noticed that the other node is gone.
+  await until(() => b.log.first === b.entries.length);
   await repeat(logs, root);
   await b.appendMany(1, 5);
   await b.log.close();
-  await repeat(logs, root);
-  await a.log.close();
   await repeat(logs, root);
 });

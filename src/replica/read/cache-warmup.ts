@@ -23,7 +23,10 @@ const sliceMs = 1;
 /** Minimum time between warm-ups, which matters if the data is about as large as the cache. */
 const intervalMs = 600_000;
 
-type WarmupParts = Pick<ReplicaParts, "node" | "state" | "jobs" | "store" | "databases" | "flusher">;
+type WarmupParts = Pick<
+  ReplicaParts,
+  "node" | "state" | "jobs" | "store" | "databases" | "flusher"
+>;
 
 export class CacheWarmup {
   private readonly replica: WarmupParts;

@@ -66,7 +66,7 @@ test("machine: an entry that changes too much refuses its last commands and does
 
 test("machine: the counted change of an entry does not depend on the resident keys", () => {
   const keys = ["a", "b", "c", "d", "e", "f", "g", "h"];
-  const touch = keys.map((key) => command(0, "expire", key, "100"));
+  const touch = keys.map((key) => command(0, "pexpire", key, "100000"));
   const change = [
     set("a", "x".repeat(700)),
     command(0, "append", "a", "y".repeat(100)),

@@ -11,7 +11,16 @@ import { Payloads } from "./payloads.ts";
 import { Protocols } from "./protocols.ts";
 import { Queues } from "./queues.ts";
 
-export const inputs = ["commands", "short", "server", "lua", "payloads", "resp", "peers", "queues"] as const;
+export const inputs = [
+  "commands",
+  "short",
+  "server",
+  "lua",
+  "payloads",
+  "resp",
+  "peers",
+  "queues",
+] as const;
 export type Input = (typeof inputs)[number];
 
 /** One in this many rounds may create very large values. */

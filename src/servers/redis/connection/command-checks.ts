@@ -4,8 +4,9 @@
  * latin1.
  * @module
  */
-import type { RespParser } from "../../../resp/parser.ts";
+
 import { isLoopbackEndpoint } from "../../../base/address.ts";
+import type { RespParser } from "../../../resp/parser.ts";
 import type { Args } from "../../../state/commands/args.ts";
 import type { CommandSpec } from "../../../state/commands/command.ts";
 import { arityFits, arityText, noReplicas, outOfMemory } from "../../../state/commands/errors.ts";

@@ -187,10 +187,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     return this.memory.report(this.waiting, !this.readingPaused);
   }
 
-  /**
-   * Announces bytes that `receive` will get soon. Other connections may announce theirs in between.
-   * @returns false if no further bytes should be announced first.
-   */
+  /** See `LookAhead.announced`. */
   announced(chunk: Buffer, start: number, end: number): boolean {
     return this.ahead.announced(chunk, start, end);
   }

@@ -40,7 +40,11 @@ export class LookAhead {
     this.diskWait = new DiskWait(resume, () => this.upcoming());
   }
 
-  /** See `Connection.announced`. */
+  /**
+   * Announces bytes that the connection will receive soon. Other connections may announce theirs in
+   * between.
+   * @returns false if no further bytes should be announced first.
+   */
   announced(chunk: Buffer, start: number, end: number): boolean {
     const { prefetch } = this.server;
     if (this.parser.pendingBytes > 0 || !this.reader.readsAtOnce) return true;

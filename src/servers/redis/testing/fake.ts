@@ -192,7 +192,13 @@ export class FakeEngine implements Engine {
     };
   }
   counters(): ReturnType<Engine["counters"]> {
-    const none = { expiredKeys: 0, expiredFields: 0, evictedKeys: 0, corruptedRecords: 0, fastPathCommands: 0 };
+    const none = {
+      expiredKeys: 0,
+      expiredFields: 0,
+      evictedKeys: 0,
+      corruptedRecords: 0,
+      fastPathCommands: 0,
+    };
     return { ...none, stalePercent: 0, expiryLimited: 0, keyspaceHits: 0, keyspaceMisses: 0 };
   }
   resetCounters(): void {}

@@ -84,11 +84,11 @@ describe("fast path", { tags: "addon" }, () => {
     ]);
     const reads = ["hgetall small", "lrange list 0 200", "zrange zset 100 300", "hget hash x"];
     const input = Buffer.from(reads.map((line) => respOf(line.split(" "))).join(""));
-    const damage = fc.array(fc.tuple(fc.nat(), fc.nat(40), fc.nat(255), fc.nat(9)), {
+    const corruption = fc.array(fc.tuple(fc.nat(), fc.nat(40), fc.nat(255), fc.nat(9)), {
       minLength: 20,
     });
     fc.assert(
-      fc.property(damage, (changes) => {
+      fc.property(corruption, (changes) => {
         const rig = new Rig(1, native);
         const { entries } = rig.resident;
         const path = rig.machine.fastPath as FastPath;

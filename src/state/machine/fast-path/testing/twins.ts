@@ -214,7 +214,7 @@ export class Twins {
     ok(plain.resident.entries.version === version, `${words[0]} has changed the data`);
   }
 
-  /** Damages a request now and then. */
+  /** Corrupts a request now and then. */
   private request(): Buffer {
     const { random } = this;
     const commands = Array.from({ length: 1 + random.below(5) }, () => respOf(random.write()));
