@@ -27,12 +27,23 @@ const fewerCollections = [
   "--initial-old-space-size=512",
 ];
 
-/** They take a minute each. Tests in one process check the same properties in `npm test`. */
+/**
+ * `npm test` must stay below 15 minutes on two cores, so only `npm run test:long` runs these. Each
+ * starts many processes, mostly for properties that quicker tests check as well.
+ */
 const onlyInLongRun = [
-  "test/keys/{mutators,migration,rewrite,kms-cloud}.test.ts",
+  "test/keys/{mutators,migration,rewrite,kms,kms-cloud}.test.ts",
   "test/faults/faults.test.ts",
   "test/console/data-cluster.test.ts",
   "test/clients/sentinel.test.ts",
+  "test/console/{cluster,data-cluster}.test.ts",
+  "test/install/{package,bundle}.test.ts",
+  "test/poison/cluster.test.ts",
+  "test/etcd/recovery.test.ts",
+  "test/operations/import-sources.test.ts",
+  "test/clients/examples.test.ts",
+  "test/queues/clients.test.ts",
+  "test/durability/pages.test.ts",
 ];
 
 const timeoutMs = sized(300_000, 3_600_000);

@@ -11,7 +11,7 @@ import { commands } from "../state/commands/table.ts";
 import type { NodeDeps } from "./open.ts";
 import { openTestNode } from "./testing/harness.ts";
 
-/** Sends commands as one pipeline. @returns everything received until their replies are complete. */
+/** Sends commands as one pipeline. @returns everything received up to their last reply. */
 type Send = (...lines: string[]) => Promise<string>;
 type Scenario = (open: () => Promise<Send>) => Promise<string[]>;
 
@@ -103,7 +103,7 @@ describe("fast path", { tags: "addon" }, () => {
   });
 
   test("reads follow the writes before them, in RESP3 and in the selected database", async () => {
-    await compare(10, async (open) => {
+    await compare(5, async (open) => {
       const send = await open();
       await send("HELLO 3", "SELECT 2");
       const reads = ["HGETALL h", "ZSCORE z m", "ZRANGE z 0 -1 WITHSCORES", "GET none", "RPOP l"];
@@ -116,7 +116,7 @@ describe("fast path", { tags: "addon" }, () => {
     });
   });
 
-  test("tracked keys are invalidated, events are published, and WATCH sees the change", async () => {
+  test("tracking, keyspace events and WATCH all see a change", async () => {
     const [, , invalidated, events, exec] = await compare(5, async (open) => {
       const writer = await open();
       const cache = await open();

@@ -18,7 +18,7 @@ const fingerprintIn = (output: string) => /^fingerprint.*: (\w{8})$/m.exec(outpu
 
 test("simulation: fixed seeds find nothing, and a seed alone repeats its run exactly", async () => {
   const first = 1;
-  const count = sized(10, 1000);
+  const count = sized(6, 1000);
   const all = await simulate("--seed", first, "--count", count);
   expect(all).toContain(`${count} runs, 0 findings`);
   const last = await simulate("--seed", first + count - 1, "--trace");

@@ -1,18 +1,18 @@
 /**
  * Loads all records into the cache in the background, if they fit. A node whose cache is complete
- * needs no dry run for scripts and short writes (../prepare/plan.ts), and no index lookup for a key
+ * needs no dry run for scripts and short writes (prepare/plan.ts), and no index lookup for a key
  * that does not exist. Without the warm-up, only a node that started empty would reach that state.
  * Hazard: a cache that is wrongly marked as complete hides keys. Any eviction or unreadable record
  * during the warm-up therefore leaves it marked as partial.
  * @module
  */
-import { isStrongroomError } from "../../base/errors.ts";
-import { internalKeyspace } from "../../state/keyspace/internal-database.ts";
-import { physicalBytes } from "../../state/keyspace/resident/entries.ts";
-import { fullShare } from "../flush/flusher.ts";
-import type { ReplicaParts } from "../parts.ts";
-import { BackgroundFetch, wantAll } from "./background-fetch.ts";
-import type { RecordLoader } from "./record-loader.ts";
+import { isStrongroomError } from "../base/errors.ts";
+import { internalKeyspace } from "../state/keyspace/internal-database.ts";
+import { physicalBytes } from "../state/keyspace/resident/entries.ts";
+import { fullShare } from "./flush/flusher.ts";
+import type { ReplicaParts } from "./parts.ts";
+import { BackgroundFetch, wantAll } from "./read/background-fetch.ts";
+import type { RecordLoader } from "./read/record-loader.ts";
 
 /** Records that are fetched from the disk together. */
 const fetchedRecords = 1024;

@@ -2,12 +2,12 @@
 // brought back on the way.
 // Method: reopen a node whose records are only on disk, and start its jobs by hand.
 import { expect, test, vi } from "vitest";
-import { StrongroomError } from "../../base/errors.ts";
-import { openTestNode, type TestNode } from "../../node/testing/harness.ts";
-import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
-import { LuaEngine } from "../../state/lua/engine.ts";
-import type { NodeOptions } from "../api/api.ts";
-import type { Replica } from "../replica.ts";
+import { StrongroomError } from "../base/errors.ts";
+import { openTestNode, type TestNode } from "../node/testing/harness.ts";
+import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { LuaEngine } from "../state/lua/engine.ts";
+import type { NodeOptions } from "./api/api.ts";
+import type { Replica } from "./replica.ts";
 
 const keys = 1500;
 
@@ -70,7 +70,7 @@ test("warm-up: after an eviction in the middle, the cache is not taken as comple
   await node.node.close();
 });
 
-test("warm-up: an unreadable record is not taken as absent, and the others are loaded", async () => {
+test("warm-up: an unreadable record is not taken as absent; the others are loaded", async () => {
   const { node, replica, resident } = await restarted(10);
   vi.spyOn(replica.store, "get").mockImplementationOnce(() => {
     throw new StrongroomError("STORE_READ_FAILED");
