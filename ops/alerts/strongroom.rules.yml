@@ -214,6 +214,14 @@ groups:
         annotations:
           summary: 'A key rotation fails; the node tries again every minute'
           description: 'Read the reason in the log. See docs/operations/keks.md'
+      - alert: StrongroomKekRenewalFailed
+        expr: 'increase(strongroom_alarms_total{event="kek-renewal-failed"}[15m]) > 0'
+        for: 20m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The Vault token cannot be renewed; once it has expired, its KEK cannot start the node'
+          description: '`strongroom status` names the reason. See docs/operations/kek-vault.md'
       - alert: StrongroomNoKekHealthy
         expr: 'sum by (instance) (strongroom_encryption_kek_healthy) == 0'
         for: 10m

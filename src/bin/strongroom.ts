@@ -20,6 +20,7 @@ import { alarmMessages } from "../cli/serve/alarms.ts";
 import { type Logger, loggableFields, openLogger } from "../cli/serve/logger.ts";
 import type { ServedNode, StartHooks } from "../cli/serve/serve.ts";
 import { StopRequest } from "../cli/serve/stop.ts";
+import { bucketOptionsOf } from "../cli/settings/bucket.ts";
 import type { Settings } from "../cli/settings/resolve.ts";
 import { lockForReading } from "../cli/verify/lock.ts";
 import type { StrongroomNode } from "../node/open.ts";
@@ -106,7 +107,8 @@ function nodeOptions(settings: Settings): NodeOptions {
     keepsLeader: settings["keep-leader"],
     founders: settings.founders,
     backup: settings.backup,
-    backupEndpoint: settings["backup-endpoint"],
+    ...bucketOptionsOf(settings),
+    backupAppendOnly: settings["backup-append-only"],
     backupKeepMs: settings["backup-keep"],
     backupHold: settings["backup-hold"],
     backupNewTimeline: settings["backup-new-timeline"],

@@ -130,3 +130,13 @@ export function addKekCheckJob(replica: Replica): void {
     reported = found;
   });
 }
+
+/** Renews the credentials that would otherwise expire while the node is running. */
+export function addKekRenewalJob({ jobs, node: { kekSet } }: Replica): void {
+  const due = () => kekSet.keks.filter(({ renewal }) => renewal?.isDue() === true);
+  const options = { alarm: "kek-renewal-failed", isDue: () => due().length > 0 };
+  jobs.whileServing("kek-renewal", options, async () => {
+    const results = await Promise.allSettled(due().map(({ renewal }) => renewal?.run()));
+    for (const result of results) if (result.status === "rejected") throw result.reason;
+  });
+}

@@ -7,7 +7,7 @@
 
 import type { Replica } from "../replica/replica.ts";
 import { addErasureJobs } from "./erasure/work.ts";
-import { addKekCheckJob, reportMismatch } from "./kek-watch.ts";
+import { addKekCheckJob, addKekRenewalJob, reportMismatch } from "./kek-watch.ts";
 import { addRotationJobs, parsePolicy } from "./policy.ts";
 import { purgeRemovedWrappedKeys } from "./removed-wrapped-keys.ts";
 import { KeyRequests } from "./requests.ts";
@@ -21,6 +21,7 @@ export function startKeyMaintenance(replica: Replica): void {
   reportMismatch(control.keys.values(), kekSet.keks, alarm);
   addRotationJobs(replica, policy);
   addKekCheckJob(replica);
+  addKekRenewalJob(replica);
   if (state.haltedBy === null) replica.rewrites.resume();
   addPurgeJob(replica);
   addErasureJobs(replica, new KeyRequests(replica));

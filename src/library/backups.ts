@@ -19,7 +19,7 @@ import { defaultStateDir } from "../node/state-directory.ts";
 import { loadPrimitives } from "../platform/crypto/primitives.ts";
 import { NodeDisk } from "../platform/disk/disk.ts";
 import { whereUsable } from "../platform/disk/path-errors.ts";
-import { openObjectStore } from "../platform/objects/open.ts";
+import { type BucketOptions, openObjectStore } from "../platform/objects/open.ts";
 import { systemClock } from "../platform/process/clock.ts";
 import { keepAliveScheduler, keepingAlive } from "../platform/process/scheduler.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
@@ -29,6 +29,7 @@ export interface BackupOptions {
   /** A directory, or `s3://BUCKET/PATH`. */
   readonly backup: string;
   readonly backupEndpoint?: string;
+  readonly backupAddressing?: BucketOptions["backupAddressing"];
   readonly kek: string | readonly string[];
   /**
    * How long to keep retrying while the destination is unavailable, in ms or as a string. Default:
@@ -111,7 +112,8 @@ export interface Restored {
 function reading<T>(
   {
     backup,
-    backupEndpoint: endpoint,
+    backupEndpoint,
+    backupAddressing,
     kek,
     retryFor,
     accept,
@@ -120,7 +122,7 @@ function reading<T>(
 ): Promise<T> {
   return keepingAlive(async () => {
     using held = new DisposableStack();
-    const where = { environment: process.env, endpoint };
+    const where = { environment: process.env, backupEndpoint, backupAddressing };
     const objects = held.adopt(openObjectStore(backup, where), (one) => one.close());
     const kekSet = held.adopt(await openKeks([kek].flat()), (one) => one.close());
     const [broken] = kekSet.broken;

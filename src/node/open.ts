@@ -173,7 +173,7 @@ export function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
     build: deps.build ?? thisBuild,
     version: deps.version ?? "",
     host: deps.host ?? hostname(),
-    destination: deps.destination ?? openDestination(options, disk),
+    destination: openDestination(options, disk, deps.destination),
     startedMs: clock.monotonicMs(),
     disk,
     clock,

@@ -42,7 +42,7 @@ test("S3: a server that hangs or is gone is unreachable", async () => {
   minio.process.signal("SIGCONT");
   const gone = openObjectStore(bucket, {
     environment: { ...minio.environment },
-    endpoint: "http://127.0.0.1:1",
+    backupEndpoint: "http://127.0.0.1:1",
   });
   await expect(gone.list("")).rejects.toThrow(/UNREACHABLE.*ECONNREFUSED/);
 });

@@ -24,7 +24,7 @@ const orders: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["cli", "library"],
     ["bin", "index.ts"],
   ],
-  "src/platform": [["native"], ["crypto", "process", "net"], ["disk"], ["objects"]],
+  "src/platform": [["native"], ["crypto", "process"], ["net", "disk"], ["objects"]],
   "src/crypto": [[""], ["kek"]],
   "src/formats": [
     ["files", "codec"],

@@ -8,9 +8,10 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { AzureKeyServer, makeTls, principal } from "../../src/crypto/kek/azure/testing/server.ts";
+import { AzureKeyServer, principal } from "../../src/crypto/kek/azure/testing/server.ts";
 import { GcpKmsServer, serviceAccount } from "../../src/crypto/kek/gcp/testing/server.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
+import { makeCertificate } from "../../src/platform/testing/certificate.ts";
 import { type AdminClient, connectAdmin, findNode } from "../../src/servers/admin/client.ts";
 import { startMoto } from "../support/moto.ts";
 import { Server, stateDir, temporaryFolder, writeKek } from "../support/server.ts";
@@ -46,7 +47,7 @@ const clouds: Record<string, (folder: string) => Promise<Peer>> = {
   },
   azure: async (folder) => {
     mkdirSync(join(folder, "tls"));
-    const server = await new AzureKeyServer(makeTls(join(folder, "tls"))).listen();
+    const server = await new AzureKeyServer(makeCertificate(join(folder, "tls"))).listen();
     const environment = {
       AZURE_AUTHORITY_HOST: server.origin,
       AZURE_TENANT_ID: principal.tenant,

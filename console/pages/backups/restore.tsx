@@ -50,12 +50,13 @@ function commandOf(
   ms: number | null,
   inCluster: boolean,
 ) {
-  const { destination, endpoint, kekSpecs, timelines } = backup;
+  const { destination, endpoint, addressing, kekSpecs, timelines } = backup;
   const isAmbiguous = ({ group }: Timeline) =>
     timelines.filter((one) => one.group === group).length > 1;
   return [
     `strongroom backup restore --data-dir restored${inCluster ? " --cluster" : ""}`,
     `--backup ${quoted(destination)}${endpoint && ` --backup-endpoint ${quoted(endpoint)}`}`,
+    ...(addressing === "" ? [] : [`--backup-addressing ${quoted(addressing)}`]),
     ...(kekSpecs.length === 0 ? ["KEK"] : kekSpecs).map((spec) => `--kek ${quoted(spec)}`),
     ...chosen.filter(isAmbiguous).map(({ timeline }) => `--timeline ${quoted(timeline)}`),
     ...(ms === null ? [] : [`--time ${new Date(ms).toISOString().replace(".000", "")}`]),

@@ -38,6 +38,7 @@ export class Maintenance {
   }
 
   private get canPrune(): boolean {
+    if (this.scope.context.replica.node.options.backupAppendOnly === true) return false;
     return (this.timeline.bases[0]?.writerEpoch ?? 0) > this.prunedTo;
   }
 
@@ -47,8 +48,12 @@ export class Maintenance {
 
   /** One run of the job `backup-maintenance`. */
   async run(): Promise<void> {
-    if (this.canPrune) await (await this.startPruning())?.rest;
-    if (this.wrappedKeysAreDue) await this.followKeyring();
+    try {
+      if (this.canPrune) await (await this.startPruning())?.rest;
+    } finally {
+      // A destination that denies deletions must still get the keys for a new KEK.
+      if (this.wrappedKeysAreDue) await this.followKeyring();
+    }
   }
 
   /** Resolves once the keys have been deleted. */

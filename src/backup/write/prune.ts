@@ -5,7 +5,7 @@
  * @module
  */
 import { assert } from "../../base/assert.ts";
-import type { BasePlace } from "../../formats/backup/content.ts";
+import type { Base, BasePlace } from "../../formats/backup/content.ts";
 import {
   type EpochObjectKind,
   objectName,
@@ -14,18 +14,25 @@ import {
   type TimelineName,
   timelinePrefix,
 } from "../../formats/backup/names.ts";
-import type { Timeline } from "./timeline.ts";
 import { forAll, type Reader, readRecord } from "./writer-epochs.ts";
 
 const pageNames = 10_000;
 
+interface PrunedTimeline {
+  readonly place: TimelineName;
+  /** The newest base backup. */
+  readonly base: Base | null;
+}
+
 export class Pruning {
+  /** The number of objects deleted so far. */
+  deleted = 0;
   private readonly reader: Reader;
-  private readonly timeline: Timeline;
+  private readonly timeline: PrunedTimeline;
   private readonly place: TimelineName;
   private readonly oldest: BasePlace;
 
-  constructor(reader: Reader, timeline: Timeline, oldest: BasePlace) {
+  constructor(reader: Reader, timeline: PrunedTimeline, oldest: BasePlace) {
     this.reader = reader;
     this.timeline = timeline;
     this.place = timeline.place;
@@ -77,6 +84,7 @@ export class Pruning {
       const names = page.map(({ name }) => name);
       const removed = names.filter((name) => classify(name) === "delete");
       await forAll(removed, (name) => objects.delete(name, { signal }));
+      this.deleted += removed.length;
       after = names[pageNames - 1];
       if (names.length < pageNames || classify(after) === "stop") return;
     }

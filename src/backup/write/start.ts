@@ -6,7 +6,12 @@
  */
 import { isAbsolute, relative } from "node:path";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
-import { checkCreateOnce, type ObjectStore, within } from "../../platform/objects/objects.ts";
+import {
+  appendOnly,
+  checkCreateOnce,
+  type ObjectStore,
+  within,
+} from "../../platform/objects/objects.ts";
 import { openObjectStore } from "../../platform/objects/open.ts";
 import type { NodeOptions } from "../../replica/api/api.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
@@ -23,17 +28,27 @@ export const groupOf = ({ cluster }: NodeSystem): number => cluster?.root.place.
 
 /**
  * Does not contact the destination.
+ * @param given - Replaces the store that the options name.
  * @returns null without `--backup`.
  * @throws CONFIG_INVALID, DESTINATION_INVALID.
  */
-export function openDestination(options: NodeOptions, disk: NodeSystem["disk"]) {
+export function openDestination(
+  options: NodeOptions,
+  disk: NodeSystem["disk"],
+  given?: ObjectStore,
+): ObjectStore | null {
+  const objects = given ?? openConfigured(options, disk);
+  return objects !== null && options.backupAppendOnly === true ? appendOnly(objects) : objects;
+}
+
+function openConfigured(options: NodeOptions, disk: NodeSystem["disk"]): ObjectStore | null {
   const invalid = (text: string) => new StrongroomError("CONFIG_INVALID", text);
   if (options.backup === undefined) {
     if (options.backupRequired === true) throw invalid("backup-required requires backup to be set");
     return null;
   }
   if (options.encryption !== "on") throw invalid("backup requires encryption to be on");
-  const objects = openObjectStore(options.backup, { endpoint: options.backupEndpoint });
+  const objects = openObjectStore(options.backup, options);
   if (!isAbsolute(objects.url)) return objects;
   const below = relative(disk.realPath(options.dataDir), disk.realPath(objects.url));
   if (below.split("/")[0] !== "..") throw invalid("backup must be outside the data directory");

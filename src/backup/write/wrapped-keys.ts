@@ -89,6 +89,7 @@ export async function changeWrappedKeys(
   { keks, isRemoved, verifies }: WrappedKeyChange,
 ): Promise<void> {
   const { objects, signal } = reader;
+  const obsolete: StoredKey[] = [];
   await forAll((await keysOf(reader, place)).values(), async (keys) => {
     const removed = keys.filter(({ wrap }) => isRemoved(wrap.kekId));
     const kept = keys.filter((key) => !removed.includes(key));
@@ -105,9 +106,10 @@ export async function changeWrappedKeys(
     });
     // The writer epoch may still be uploading. If not, its keys are useless, and pruning deletes
     // them.
-    if (hasWriterEpoch === null) return;
-    for (const { name } of removed) await objects.delete(name, { signal });
+    if (hasWriterEpoch !== null) obsolete.push(...removed);
   });
+  // Deletions come last, so that all new copies exist even if the destination denies them.
+  await forAll(obsolete, ({ name }) => objects.delete(name, { signal }));
 }
 
 async function anyOpens(kek: Kek, keys: readonly StoredKey[], key: Buffer): Promise<boolean> {

@@ -227,11 +227,19 @@ export const keyErrors = {
     kept: "the key was not used, and nothing was changed",
     todo: "create and use a key of the type specified in docs/operations/keks.md",
   },
+  KEK_TOKEN_EXPIRING: {
+    retryable: false,
+    what: "the Vault token is about to expire and cannot be renewed any further",
+    kept: "the node keeps running, but once the token has expired, this KEK cannot start it again",
+    todo: "replace it with a periodic token, or use the AppRole, Kubernetes or JWT login",
+  },
   KEK_UNTRUSTED: {
     retryable: false,
     what: "the KMS's TLS certificate cannot be verified",
     kept: "no credentials were sent, and nothing was decrypted or changed",
-    todo: "configure the certificate authority of the KMS, or correct its certificate",
+    todo:
+      "add the KMS's authority to the system's certificate store, or set the KEK's `ca` " +
+      "parameter or AWS_CA_BUNDLE; otherwise correct its certificate",
   },
   KEK_REFUSED: {
     retryable: false,

@@ -21,15 +21,32 @@ export const platformErrors = {
     retryable: true,
     what: "the backup destination is not responding",
     kept: "objects that were stored before are not affected",
-    todo: "check the network and the service, or that the directory is mounted",
+    todo: "check the network, the proxy and the service, or that the directory is mounted",
   },
   DESTINATION_REFUSED: {
     retryable: false,
     what: "the backup destination rejected the request",
     kept: "objects that were stored before are not affected",
     todo:
-      "check that the bucket exists and that the credentials, region and endpoint are correct; " +
-      "for a directory, check its permissions",
+      "check that the bucket exists, that the credentials permit this operation, and that the " +
+      "region, endpoint and --backup-addressing are correct; a bucket policy may require " +
+      "--backup-sse; for a directory, check its permissions",
+  },
+  DESTINATION_UNTRUSTED: {
+    retryable: false,
+    what: "the backup destination's TLS certificate cannot be verified",
+    kept: "the request was not sent, and objects that were stored before are not affected",
+    todo:
+      "add its authority to the system's certificate store or to AWS_CA_BUNDLE, and restart; if " +
+      "the name does not match, check the endpoint and --backup-addressing",
+  },
+  DESTINATION_DELETE_DENIED: {
+    retryable: false,
+    what: "an old object may not be deleted from the backup destination",
+    kept: "new writes are still backed up, but the old objects remain",
+    todo:
+      "run `strongroom backup cleanup` regularly with credentials that permit s3:DeleteObject; " +
+      "a node that must never delete needs --backup-append-only",
   },
   DESTINATION_FULL: {
     retryable: true,

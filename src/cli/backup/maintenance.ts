@@ -1,12 +1,32 @@
 /**
- * `backup delete` and `backup rewrap`: the commands that change a timeline without its node.
+ * `backup cleanup`, `delete` and `rewrap`: the commands that change a timeline without its node.
  * @module
  */
 import { timelineNamed, timelinesAt } from "../../backup/read/source.ts";
+import { cleanUpTimeline } from "../../backup/write/cleanup.ts";
 import { deleteTimeline, describeOwn, rewrapTimeline } from "../../backup/write/old-timelines.ts";
-import { StrongroomError } from "../../base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { confirmed } from "../admin/call.ts";
 import { listOf, type Session } from "./session.ts";
+
+/** A timeline that cannot be read does not stop the cleanup of the others. @returns exit status. */
+export async function cleanupCommand(session: Session): Promise<number> {
+  const { source, timelines } = session;
+  const names = await timelinesAt(source);
+  if (names.length === 0) throw new StrongroomError("BACKUP_NOT_FOUND", source.objects.url);
+  let deleted = 0;
+  let skipped = 0;
+  for (const name of names)
+    try {
+      deleted += await cleanUpTimeline(timelines.of(name));
+    } catch (error) {
+      if (!isStrongroomError(error) || !/^(BACKUP|KEK)_/.test(error.code)) throw error;
+      source.warn(`skipped timeline ${name.timeline}: ${error.message}`);
+      skipped++;
+    }
+  session.print({ deleted, skipped }, () => [`deleted ${deleted} expired objects`]);
+  return skipped > 0 ? 1 : 0;
+}
 
 /** @returns the exit status. */
 export async function deleteCommand(session: Session, id: string): Promise<number> {

@@ -18,7 +18,7 @@ interface BackupCli {
   readonly end: (status: number) => void;
 }
 
-const always = ["backup", "backup-endpoint", "kek"];
+const always = ["backup", "backup-endpoint", "backup-addressing", "kek"];
 const where = "--backup /mnt/backup --kek file:/etc/strongroom/kek";
 
 interface Definition {
@@ -28,6 +28,8 @@ interface Definition {
   readonly examples: readonly string[];
   /** Additional settings that the help lists. */
   readonly shown?: readonly string[];
+  /** The default of `--retry-for`, if it is not ten minutes. */
+  readonly retryFor?: string;
   /** True if the command changes the destination. */
   readonly writes?: true;
   /**
@@ -48,7 +50,7 @@ function define(command: Command, cli: BackupCli, definition: Definition): void 
     .option(
       "--retry-for <duration>",
       "how long to keep retrying while the destination is unavailable",
-      "10m",
+      definition.retryFor ?? "10m",
     )
     .addOption(new Option("--default-key-file").hideHelp())
     .addHelpText("after", `\nExamples:\n${lines.map((line) => line.trimEnd()).join("\n")}`);
@@ -93,6 +95,8 @@ function addInspection(backup: Command, cli: BackupCli): void {
   define(backup.command("list"), cli, {
     summary: "show the time ranges that can be restored",
     description: "Shows each timeline with its restorable time ranges and any gaps.",
+    // It is often the first test of new settings, and has no progress to lose.
+    retryFor: "20s",
     examples: [""],
     run: async (session) => (await inspect()).list(session),
   });
@@ -196,6 +200,15 @@ function addMaintenance(backup: Command, cli: BackupCli): void {
     writes: true,
     run: async (session, id) => (await import("./maintenance.ts")).deleteCommand(session, id),
   });
+  define(backup.command("cleanup"), cli, {
+    summary: "delete the expired objects that an append-only node has left",
+    description:
+      "Deletes the objects that a node with --backup-append-only no longer needs. It removes " +
+      "nothing that can still be restored, and is safe while the nodes are running.",
+    examples: [""],
+    writes: true,
+    run: async (session) => (await import("./maintenance.ts")).cleanupCommand(session),
+  });
   const rewrap = withTimeline("rewrap");
   rewrap.option(
     "--remove <kek-id>",
@@ -208,6 +221,7 @@ function addMaintenance(backup: Command, cli: BackupCli): void {
       "Wraps the keys of a timeline under each given KEK, one of which must already open it. " +
       "`keys rewrap` does this for the timeline that a node is writing.",
     examples: ["--kek file:/etc/strongroom/kek-2 TIMELINE"],
+    shown: ["backup-sse", "backup-sse-key"],
     writes: true,
     run: async (session, id) => (await import("./maintenance.ts")).rewrapCommand(session, id),
   });

@@ -18,6 +18,7 @@ import { Progress } from "../admin/progress.ts";
 import type { Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
 import type { StopRequest } from "../serve/stop.ts";
+import { bucketOptionsOf } from "../settings/bucket.ts";
 import { settingsOf } from "../settings/read.ts";
 import type { Settings } from "../settings/resolve.ts";
 import { keksOf } from "../verify/command.ts";
@@ -92,7 +93,7 @@ export async function withSession<T>(
     setInterval(() => {}, aliveMs),
     clearInterval,
   );
-  const where = { environment: context.environment, endpoint: settings["backup-endpoint"] };
+  const where = { environment: context.environment, ...bucketOptionsOf(settings) };
   const store = held.adopt(openObjectStore(settings.backup, where), (one) => one.close());
   const objects = invoked.writes === true ? store : readOnly(store);
   const kekSet = held.adopt(await openKeks(specs), (one) => one.close());

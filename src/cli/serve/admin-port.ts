@@ -37,6 +37,7 @@ import {
 import { drawToken, keepToken } from "../../servers/admin/token.ts";
 import type { RedisServer } from "../../servers/redis/server/server.ts";
 import type { CliContext } from "../context.ts";
+import { bucketOptionsOf } from "../settings/bucket.ts";
 import type { Settings } from "../settings/resolve.ts";
 import type { Logger } from "./logger.ts";
 import type { StartProgress } from "./progress.ts";
@@ -128,7 +129,7 @@ function servicesOf(
     backend,
     random,
     overview: new Overview(backend, commands, auditLog?.measures, risks),
-    backupEndpoint: settings["backup-endpoint"],
+    bucket: bucketOptionsOf(settings),
     data: { redis, auditPage: auditLog?.page ?? null },
     queues,
     etcd: { etcdEndpoints: [...settings.etcd], etcdRoot: settings["etcd-root"] },

@@ -37,6 +37,7 @@ export const alarmMessages: Readonly<Record<string, string>> = {
   "kek-broken": "a configured KEK cannot be used",
   "kek-not-configured": "a KEK that wraps data keys is not configured",
   "kek-unavailable": "a KEK is not responding; the node will retry",
+  "kek-renewal-failed": "the token for a KEK could not be renewed; the next start may fail",
   "kek-unhealthy": "a KEK health check failed",
   "kek-wraps-missing": "a configured KEK cannot open all data keys",
   "keyring-not-published": "new nodes cannot join the cluster with the newest keys yet",

@@ -2,6 +2,7 @@
  * The settings of the continuous backup.
  * @module
  */
+import { addressingStyles, sseAlgorithms } from "../../platform/objects/bucket-choices.ts";
 import type { Setting } from "./spec.ts";
 
 const dayMs = 86_400_000;
@@ -18,6 +19,29 @@ export const backupSettings = {
     placeholder: "url",
     default: undefined,
     help: "address of an S3-compatible service; default: AWS_ENDPOINT_URL, or Amazon S3",
+  },
+  "backup-addressing": {
+    kind: "choice",
+    choices: addressingStyles,
+    default: "auto",
+    help: "name the bucket in the URL's path or in its host name (virtual); auto: as the AWS CLI",
+  },
+  "backup-sse": {
+    kind: "choice",
+    choices: sseAlgorithms,
+    default: "none",
+    help: "server-side encryption to request for each upload, if the bucket's policy requires it",
+  },
+  "backup-sse-key": {
+    kind: "text",
+    placeholder: "key",
+    default: undefined,
+    help: "id or ARN of the KMS key for --backup-sse aws:kms",
+  },
+  "backup-append-only": {
+    kind: "switch",
+    default: false,
+    help: "never delete at the destination; `backup cleanup` does that with other credentials",
   },
   "backup-keep": {
     kind: "duration",

@@ -235,7 +235,8 @@ function onlyWord({ words, origin }: FileEntry): string {
 export function settingText(name: string, row: Setting, word: string): string {
   // Such clients may connect without a certificate.
   if (name === "tls-auth-clients" && word.toLowerCase() === "optional") return "no";
-  if (row.kind === "choice") return word.toLowerCase();
+  if (row.kind === "choice")
+    return row.choices.find((choice) => choice.toLowerCase() === word.toLowerCase()) ?? word;
   const meaning = row.kind === "count" || row.kind === "size" ? meaningOf(name, [word]) : null;
   if (meaning?.use !== "effective") return textOf(word);
   return String(Math.min(Number(meaning.text), Number.MAX_SAFE_INTEGER));

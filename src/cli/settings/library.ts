@@ -15,11 +15,15 @@ import { settingTable } from "./table.ts";
 const shared = [
   "audit-log",
   "backup",
+  "backup-addressing",
+  "backup-append-only",
   "backup-endpoint",
   "backup-hold",
   "backup-keep",
   "backup-new-timeline",
   "backup-required",
+  "backup-sse",
+  "backup-sse-key",
   "busy-reply-threshold",
   "cache-bytes",
   "cache-warmup",
@@ -149,7 +153,7 @@ const ofBackups: Readonly<Record<string, Setting>> = {
 /**
  * Checks the options of a function that reads a backup.
  * @param names - The required and the optional options. It also takes `backup`, `kek`,
- *   `backupEndpoint` and `retryFor`.
+ *   `backupEndpoint`, `backupAddressing` and `retryFor`.
  * @throws CONFIG_INVALID.
  */
 export function checkBackupOptions(
@@ -162,7 +166,8 @@ export function checkBackupOptions(
   const needed = ["backup", "kek", ...(names.needed ?? [])];
   for (const name of needed)
     if (given[name] === undefined) refuse(`${caller} needs an object with the option ${name}`);
-  const all = [...needed, "backupEndpoint", "retryFor", ...(names.others ?? [])];
+  const optional = ["backupEndpoint", "backupAddressing", "retryFor"];
+  const all = [...needed, ...optional, ...(names.others ?? [])];
   const settings = all.map((name) => [name, known.get(name) ?? ofBackups[name]] as const);
   checkValues(caller, given, new Map(settings), memoryBytes);
 }

@@ -120,6 +120,13 @@ test("settings: empty values are refused, not ignored", () => {
   );
 });
 
+test("settings: a choice keeps its own spelling, whatever the case of the input", () => {
+  for (const given of ["AES256", "aes256"]) {
+    expect(resolve({ "backup-sse": given }).settings["backup-sse"]).toBe("AES256");
+    expect(resolve({}, {}, `backup-sse ${given}`).settings["backup-sse"]).toBe("AES256");
+  }
+});
+
 test("settings: secrets are removed from the environment and never printed", () => {
   const environment = { STRONGROOM_REQUIREPASS: "hunter2", STRONGROOM_PORT: "1" };
   expect(resolve({}, environment).settings.requirepass).toBe("hunter2");

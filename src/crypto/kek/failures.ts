@@ -6,13 +6,9 @@
  * @module
  */
 import { type ErrorCode, StrongroomError } from "../../base/errors.ts";
+import { proxyProblem } from "../../platform/net/proxy.ts";
+import { isUntrusted } from "../../platform/net/trust.ts";
 import type { Failure } from "./retry.ts";
-
-/** Error codes of Node and OpenSSL for a certificate that cannot be verified. */
-const untrusted = new RegExp(
-  "^(CERT_|CRL_|DEPTH_ZERO_SELF_SIGNED|SELF_SIGNED|UNABLE_TO_(GET|VERIFY|DECRYPT)|HOSTNAME_|" +
-    "INVALID_(CA|PURPOSE)|ERR_TLS_CERT|PATH_LENGTH_EXCEEDED)",
-);
 
 /** Connection errors, after which a retry may succeed. */
 const passing = new RegExp(
@@ -46,7 +42,7 @@ function systemCode(error: unknown): string {
       cause?: unknown;
       errors?: unknown;
     };
-    if (typeof code === "string" && (untrusted.test(code) || passing.test(code))) return code;
+    if (typeof code === "string" && (isUntrusted(code) || passing.test(code))) return code;
     if (typeof name === "string" && passing.test(name)) return name;
     at = cause ?? (Array.isArray(errors) ? errors[0] : undefined);
   }
@@ -55,9 +51,11 @@ function systemCode(error: unknown): string {
 
 /** Classifies a connection error; null for any other error. */
 export function connectionFailure(error: unknown): Failure | null {
+  const ofProxy = proxyProblem(error);
+  if (ofProxy !== null) return { error: new StrongroomError("KEK_UNAVAILABLE", ofProxy) };
   const code = systemCode(error);
   if (code === "") return null;
-  if (untrusted.test(code))
+  if (isUntrusted(code))
     return { error: new StrongroomError("KEK_UNTRUSTED", code, { cause: error }) };
   return { error: new StrongroomError("KEK_UNAVAILABLE", code, { cause: error }) };
 }

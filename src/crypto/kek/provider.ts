@@ -6,6 +6,14 @@
  * @module
  */
 
+/** Keeps a credential valid, so that the next startup can still use it. */
+export interface Renewal {
+  /** True if `run` should be called now. It is cheap, and stays true after a failure. */
+  isDue(): boolean;
+  /** @throws as `KekProvider.wrap`; KEK_TOKEN_EXPIRING. */
+  run(): Promise<void>;
+}
+
 /** `binding` is `cluster id 16 | purpose u8 | key_id u32`: authenticated, not stored. */
 export interface KekProvider {
   /**
@@ -34,6 +42,8 @@ export interface KekProvider {
    * @throws KEK_MISSING, KEK_REPLACED, KEK_PERMISSIONS, KEK_SIZE, KEK_UNAVAILABLE.
    */
   confirm?(): void;
+  /** Absent or null if the KEK has no credential that expires unless it is renewed. */
+  readonly renewal?: Renewal | null;
   /** Zeroes the key in memory. Idempotent. `wrap` and `unwrap` must not be called afterwards. */
   close(): void;
 }

@@ -9,10 +9,19 @@
  */
 import { assert } from "../../base/assert.ts";
 import { StrongroomError } from "../../base/errors.ts";
-import { dekBytes, type KekProvider, wrapBytesMax } from "./provider.ts";
+import { isRetryable } from "../../base/retry.ts";
+import { dekBytes, type KekProvider, type Renewal, wrapBytesMax } from "./provider.ts";
 import { type Attempt, Caller, type Failure, type RetryDeps } from "./retry.ts";
 
-export type KmsOperation = "wrap" | "unwrap" | "examine";
+export type KmsOperation = "wrap" | "unwrap" | "examine" | "renew";
+
+/** Names an operation in errors. The KEK's id follows. */
+const operationNames: Readonly<Record<KmsOperation, string>> = {
+  wrap: "encrypting with",
+  unwrap: "decrypting with",
+  examine: "reading the properties of",
+  renew: "renewing the token for",
+};
 
 /** The requests of one service. Each function makes one attempt, without delay or retry. */
 export interface RemoteKms {
@@ -27,6 +36,8 @@ export interface RemoteKms {
   unwrap(wrapped: Uint8Array, binding: Uint8Array, attempt: Attempt): Promise<Uint8Array>;
   /** Checks that the key exists, is enabled, and supports the binding. */
   examine(attempt: Attempt): Promise<void>;
+  /** As `Renewal`. Absent or null if there is nothing to renew. */
+  readonly renewal?: { isDue(): boolean; run(attempt: Attempt): Promise<void> } | null;
   /** Classifies an error. Not called for a StrongroomError, which is already classified. */
   judge(error: unknown, operation: KmsOperation): Failure;
   close(): void;
@@ -35,6 +46,7 @@ export interface RemoteKms {
 export class RemoteKek implements KekProvider {
   readonly id: string;
   readonly provider: string;
+  readonly renewal: Renewal | null;
   readonly #kms: RemoteKms;
   readonly #caller: Caller;
   #examined = false;
@@ -49,6 +61,11 @@ export class RemoteKek implements KekProvider {
     this.provider = kms.provider;
     this.#kms = kms;
     this.#caller = new Caller(kms.id, deps);
+    const { renewal = null } = kms;
+    this.renewal = renewal && {
+      isDue: () => this.#open && renewal.isDue(),
+      run: () => this.#call("renew", (attempt) => renewal.run(attempt)),
+    };
   }
 
   async wrap(dek: Uint8Array, binding: Uint8Array): Promise<Buffer> {
@@ -93,7 +110,15 @@ export class RemoteKek implements KekProvider {
   }
 
   #call<T>(operation: KmsOperation, work: (attempt: Attempt) => Promise<T>): Promise<T> {
-    return this.#caller.call(work, (error) => this.#kms.judge(error, operation));
+    return this.#caller.call(work, (cause) => {
+      const failure = this.#kms.judge(cause, operation);
+      const { error } = failure;
+      // The caller names the KEK itself when it gives up on a temporary failure.
+      if (isRetryable(error)) return failure;
+      const detail = `${operationNames[operation]} ${this.id}: ${error.detail}`;
+      const options = error.cause === undefined ? {} : { cause: error.cause };
+      return { ...failure, error: new StrongroomError(error.code, detail, options) };
+    });
   }
 }
 

@@ -48,7 +48,8 @@ export const readListed = (bytes: Uint8Array): MarkedOrder =>
  */
 export function requireUploads({ backup }: ErasureReplica): void {
   const problem = backup?.status().problem ?? "";
-  if (problem !== "")
+  // Denied deletions do not affect the uploads. They only delay the certificate.
+  if (problem !== "" && !problem.includes("[DESTINATION_DELETE_DENIED]"))
     throw new StrongroomError("ERASE_BLOCKED", `the backup is failing: ${problem}`);
 }
 
@@ -111,8 +112,11 @@ export class OldBackups {
     // The next regular base backup may be a day away.
     if (hasOlder) await backup.prune(cycle.baseMs);
     const { writerEpochs, versions } = await this.examine(backup, cycle.keys);
+    const advice = node.options.backupAppendOnly === true ? ": run `backup cleanup`" : "";
     if (writerEpochs.length > 0)
-      throw blocked(`${writerEpochs.length} writer epoch(s) in the backup still contain old keys`);
+      throw blocked(
+        `${writerEpochs.length} writer epoch(s) in the backup still contain old keys${advice}`,
+      );
     if (versions.length > 0)
       throw blocked(
         `the bucket has old versions of ${versions.length} object(s), such as ${versions[0]}`,

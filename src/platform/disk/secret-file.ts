@@ -3,7 +3,16 @@
  * replaced between a check by name and the read. The check therefore uses the opened descriptor.
  * @module
  */
-import { closeSync, constants, fstatSync, openSync, readSync } from "node:fs";
+import {
+  closeSync,
+  constants,
+  fstatSync,
+  openSync,
+  readdirSync,
+  readSync,
+  statSync,
+} from "node:fs";
+import { join } from "node:path";
 
 export interface SecretFileStatus {
   readonly regular: boolean;
@@ -65,4 +74,14 @@ export function readSecretFile(
   } finally {
     closeSync(fd);
   }
+}
+
+/**
+ * The names of the regular files in a folder, including symbolic links to such files.
+ * @throws Node's errors, with `code`.
+ */
+export function listFiles(folder: string): string[] {
+  const isFile = (name: string) =>
+    statSync(join(folder, name), { throwIfNoEntry: false })?.isFile();
+  return readdirSync(folder).filter(isFile);
 }

@@ -5,6 +5,7 @@
  * @module
  */
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
+import { clientContext } from "./trust.ts";
 
 /** The gRPC status codes that callers distinguish. */
 export const grpcStatus = {
@@ -77,7 +78,8 @@ export class GrpcConnection {
     const settings = { initialWindowSize: windowBytes, enablePush: false };
     const maxSessionMemory = sessionMemoryMebibytes;
     this.url = url;
-    this.session = connect(url, { ...tls, settings, maxSessionMemory });
+    const secure = url.startsWith("https:") ? { secureContext: clientContext(tls) } : {};
+    this.session = connect(url, { ...secure, settings, maxSessionMemory });
     this.session.on("connect", () => {
       // The caller may have closed the connection in the meantime.
       if (!this.session.destroyed) this.session.setLocalWindowSize(windowBytes);

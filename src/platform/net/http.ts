@@ -5,7 +5,9 @@
  * @module
  */
 import { request as requestHttp } from "node:http";
-import { request as requestHttps } from "node:https";
+import { type Agent, request as requestHttps } from "node:https";
+import { abortable } from "../../base/timeout.ts";
+import { type AgentOptions, httpsAgent } from "./agents.ts";
 
 interface HttpRequest {
   readonly method: "GET" | "POST" | "PUT";
@@ -13,8 +15,8 @@ interface HttpRequest {
   readonly url: URL;
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: string;
-  /** CA certificates in PEM that replace the system's. */
-  readonly ca?: string;
+  /** Proxy and certificates for `https:`. An `http:` request is always sent directly. */
+  readonly connection: AgentOptions;
   readonly signal: AbortSignal;
   /** Maximum size of the response. A longer one is an error. */
   readonly bytesMax: number;
@@ -27,17 +29,26 @@ export interface HttpResponse {
   readonly body: Buffer;
 }
 
-/** @throws Node's errors, with `code`; the signal's abort reason. */
+/** @throws Node's errors, with `code`; ProxyError; the signal's abort reason. */
 export type HttpClient = (request: HttpRequest) => Promise<HttpResponse>;
 
 /** The HttpClient on Node. Redirects are returned, not followed. */
-export const systemHttp: HttpClient = (request) =>
-  new Promise((resolve, reject) => {
-    const { method, url, headers, body = "", ca, signal, bytesMax } = request;
+export const systemHttp: HttpClient = async (request) => {
+  const agent = request.url.protocol === "https:" && httpsAgent(request.connection);
+  try {
+    return await abortable(exchange(request, agent), request.signal);
+  } finally {
+    if (agent !== false) agent.destroy();
+  }
+};
+
+function exchange(request: HttpRequest, agent: Agent | false): Promise<HttpResponse> {
+  return new Promise((resolve, reject) => {
+    const { method, url, headers, body = "", signal, bytesMax } = request;
     const send = url.protocol === "https:" ? requestHttps : requestHttp;
-    const options = { method, headers: { ...headers }, signal, agent: false as const };
+    const options = { method, headers: { ...headers }, signal, agent };
     if (body !== "") options.headers["content-length"] = String(Buffer.byteLength(body));
-    const outgoing = send(url, ca === undefined ? options : { ...options, ca }, (incoming) => {
+    const outgoing = send(url, options, (incoming) => {
       const parts: Buffer[] = [];
       let bytes = 0;
       incoming.on("data", (part: Buffer) => {
@@ -59,3 +70,4 @@ export const systemHttp: HttpClient = (request) =>
     outgoing.on("error", reject);
     outgoing.end(body);
   });
+}

@@ -5,8 +5,9 @@
  */
 import { connect as connectTcp, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
+import { clientContext } from "./trust.ts";
 
-/** PEM files. By default, Node.js's trusted certificates are used, with no client certificate. */
+/** PEM files. By default, the system's authorities are trusted, with no client certificate. */
 export interface OutgoingTls {
   readonly ca?: Buffer;
   readonly cert?: Buffer;
@@ -65,7 +66,8 @@ class OutgoingSocket implements Outgoing {
 
 function socketTo({ host, port, tls }: OutgoingPlace): Socket {
   if (tls === null) return connectTcp({ host, port });
-  return connectTls({ host, port, ...tls, ...(isIP(host) === 0 ? { servername: host } : {}) });
+  const name = isIP(host) === 0 ? { servername: host } : {};
+  return connectTls({ host, port, secureContext: clientContext(tls), ...name });
 }
 
 /** @throws Node's errors; `code` is ETIMEDOUT if the other side does not answer in time. */

@@ -398,7 +398,7 @@ function failureOf(error: unknown, root: string): unknown {
   if (syscall === undefined || code === undefined) return error;
   const place = path === undefined || path.startsWith("/proc/self/") ? root : path;
   const failure = (kind: "FULL" | "UNSUITABLE" | "REFUSED" | "UNREACHABLE") =>
-    new StrongroomError(`DESTINATION_${kind}`, `${place}: ${code}`, { cause: error });
+    new StrongroomError(`DESTINATION_${kind}`, `${syscall} ${place}: ${code}`, { cause: error });
   if (["ENOSPC", "EDQUOT"].includes(code)) return failure("FULL");
   if (syscall === "link" && ["EPERM", "ENOTSUP", "ENOSYS", "EXDEV"].includes(code))
     return failure("UNSUITABLE");

@@ -60,11 +60,13 @@ test("S3 takes its settings from the environment, and removes the credentials th
     endpoint: "http://s3:1",
   });
   expect(environment).not.toHaveProperty("AWS_SECRET_ACCESS_KEY");
-  expect(parseDestination("s3://b", { environment, endpoint: "https://flag" })).toMatchObject({
-    path: "",
-    endpoint: "https://flag",
-    credentials: { secretAccessKey: "secret" },
-  });
+  expect(parseDestination("s3://b", { environment, backupEndpoint: "https://flag" })).toMatchObject(
+    {
+      path: "",
+      endpoint: "https://flag",
+      credentials: { secretAccessKey: "secret" },
+    },
+  );
 });
 
 test.each(["", "gs://b/p", "s3:/b", "s3://", "s3://id:secret@b/p", "s3://b/../p"])(

@@ -5,7 +5,7 @@
  */
 
 import { assert } from "../../base/assert.ts";
-import { StrongroomError } from "../../base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { abortable, withTimeout } from "../../base/timeout.ts";
 import { keepAliveScheduler } from "../process/scheduler.ts";
 
@@ -38,8 +38,8 @@ export interface Space {
 }
 
 /**
- * `create` is never retried. All calls may throw DESTINATION_UNREACHABLE, DESTINATION_REFUSED and
- * DESTINATION_DRIVER_MISSING.
+ * `create` is never retried. All calls may throw DESTINATION_UNREACHABLE, DESTINATION_REFUSED,
+ * DESTINATION_UNTRUSTED and DESTINATION_DRIVER_MISSING.
  */
 export interface ObjectStore {
   /** For messages. It contains no secret. */
@@ -59,7 +59,7 @@ export interface ObjectStore {
    * @param prefix - Empty, or ends with `/`.
    */
   folders(prefix: string, options?: CallOptions): Promise<string[]>;
-  /** Succeeds even if there is no such object. */
+  /** Succeeds even if there is no such object. @throws DESTINATION_DELETE_DENIED. */
   delete(name: string, options?: CallOptions): Promise<void>;
   /** Deleted or replaced objects that a versioned bucket still holds. */
   oldVersions(prefix: string, options?: CallOptions): Promise<StoredObject[]>;
@@ -101,7 +101,7 @@ export async function within<T>(
 /**
  * Checks that a second `create` of a name fails. Some services ignore the condition, and two
  * writers would then overwrite each other's objects.
- * @param name - An otherwise unused name. The object is deleted afterwards.
+ * @param name - An otherwise unused name. The object is deleted afterwards, if permitted.
  * @throws DESTINATION_UNSUITABLE.
  */
 export async function checkCreateOnce(
@@ -111,7 +111,9 @@ export async function checkCreateOnce(
 ): Promise<void> {
   await store.create(name, Buffer.of(1), options);
   const second = await store.create(name, Buffer.of(2), options);
-  await store.delete(name, options);
+  await store.delete(name, options).catch((error: unknown) => {
+    if (!isStrongroomError(error, "DESTINATION_DELETE_DENIED")) throw error;
+  });
   if (second !== "exists") throw new StrongroomError("DESTINATION_UNSUITABLE", store.url);
 }
 
@@ -120,10 +122,18 @@ export function readOnly(store: ObjectStore): ObjectStore {
   const refuse = async (): Promise<never> => {
     throw new StrongroomError("DESTINATION_REFUSED", "this command may only read");
   };
+  return { ...appendOnly(store), create: refuse, delete: refuse };
+}
+
+/** A view of a store whose `delete` always throws DESTINATION_DELETE_DENIED. */
+export function appendOnly(store: ObjectStore): ObjectStore {
   return {
     url: store.url,
-    create: refuse,
-    delete: refuse,
+    create: (name, bytes, options) => store.create(name, bytes, options),
+    delete: async (name) => {
+      const detail = `${store.url}/${name}: the node runs with --backup-append-only`;
+      throw new StrongroomError("DESTINATION_DELETE_DENIED", detail);
+    },
     get: (name, options) => store.get(name, options),
     list: (prefix, options) => store.list(prefix, options),
     folders: (prefix, options) => store.folders(prefix, options),

@@ -1,25 +1,36 @@
 /**
- * Opens the object store for a destination. S3 uses the same environment variables as the AWS
+ * Opens the object store for a destination. S3 uses the same variables and profiles as the AWS
  * tools: https://docs.aws.amazon.com/sdkref/latest/guide/environment-variables.html
  * @module
  */
+import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { StrongroomError } from "../../base/errors.ts";
-import { readVariable, takeVariable } from "../process/variables.ts";
+import { awsSettings } from "../net/aws-settings.ts";
+import { type Environment, takeVariable } from "../process/variables.ts";
+import { addressingStyles, type sseAlgorithms } from "./bucket-choices.ts";
 import { DirectoryObjects } from "./directory.ts";
 import type { ObjectStore } from "./objects.ts";
 import { type S3Destination, S3Objects } from "./s3.ts";
 
-/**
- * Plain data, so that a worker thread can receive it. It may contain credentials: log only `url`.
- */
-export type Destination = { readonly kind: "directory"; readonly url: string } | S3Destination;
+/** It may contain credentials: log only `url`. */
+type Destination = { readonly kind: "directory"; readonly url: string } | S3Destination;
 
-interface DestinationOptions {
+/** The values of the `--backup-…` settings for a bucket. They override the environment. */
+export interface BucketOptions {
+  /** URL of a service other than Amazon S3. */
+  readonly backupEndpoint?: string | undefined;
+  /** Whether requests name the bucket in the path or in the host name. Default: `auto`. */
+  readonly backupAddressing?: (typeof addressingStyles)[number] | undefined;
+  /** The server-side encryption that uploads request. Default: `none`. */
+  readonly backupSse?: (typeof sseAlgorithms)[number] | undefined;
+  /** Id or ARN of the KMS key for `aws:kms`. Default: the bucket's key. */
+  readonly backupSseKey?: string | undefined;
+}
+
+interface DestinationOptions extends BucketOptions {
   /** Defaults to the process's environment. The credentials are removed from it. */
-  readonly environment?: Record<string, string | undefined>;
-  /** The value of `--backup-endpoint`. It overrides the environment. */
-  readonly endpoint?: string | null | undefined;
+  readonly environment?: Environment;
 }
 
 const invalid = (why: string) => new StrongroomError("DESTINATION_INVALID", why);
@@ -40,8 +51,8 @@ export function parseDestination(url: string, options: DestinationOptions = {}):
   if (bucket === undefined || parts.some((part) => part === "." || part === ".."))
     throw invalid("expected s3://BUCKET/PATH, without credentials or options");
   const { environment = process.env } = options;
-  const endpoint =
-    options.endpoint || readVariable(environment, ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"]);
+  const settings = awsSettings(environment);
+  const endpoint = options.backupEndpoint || settings.s3Endpoint;
   if (endpoint !== null && !(/^https?:\/\/[^@]+$/.test(endpoint) && URL.canParse(endpoint)))
     throw invalid("the endpoint must be https://HOST[:PORT] or http://HOST[:PORT]");
   return {
@@ -49,13 +60,44 @@ export function parseDestination(url: string, options: DestinationOptions = {}):
     url: ["s3:/", bucket, ...parts].join("/"),
     bucket,
     path: parts.map((part) => `${part}/`).join(""),
-    region: readVariable(environment, ["AWS_REGION", "AWS_DEFAULT_REGION"]) ?? "us-east-1",
+    region: settings.region ?? "us-east-1",
     endpoint,
+    usesPathStyle: usesPathStyle(options, settings.s3Addressing, endpoint),
+    encryption: encryptionOf(options),
+    connection: { environment, ...authoritiesIn(settings.caBundle) },
     credentials: credentialsIn(environment),
   };
 }
 
-function credentialsIn(environment: Record<string, string | undefined>) {
+/** Most services other than Amazon S3 have no DNS name for each bucket. */
+function usesPathStyle(
+  { backupAddressing = "auto" }: BucketOptions,
+  ofProfile: string | null,
+  endpoint: string | null,
+): boolean {
+  const style = backupAddressing === "auto" ? (ofProfile ?? "auto") : backupAddressing;
+  if (!addressingStyles.some((one) => one === style))
+    throw invalid(`addressing_style in the AWS profile must be ${addressingStyles.join(", ")}`);
+  return style === "auto" ? endpoint !== null : style === "path";
+}
+
+function encryptionOf(options: BucketOptions): S3Destination["encryption"] {
+  const { backupSse = "none", backupSseKey } = options;
+  if (backupSseKey && !backupSse.startsWith("aws:kms"))
+    throw invalid("backup-sse-key requires backup-sse to be aws:kms or aws:kms:dsse");
+  if (backupSse === "none") return {};
+  return { ServerSideEncryption: backupSse, ...(backupSseKey && { SSEKMSKeyId: backupSseKey }) };
+}
+
+function authoritiesIn(caBundle: string | null): { ca?: Buffer } {
+  try {
+    return caBundle === null ? {} : { ca: readFileSync(caBundle) };
+  } catch (error) {
+    throw invalid(`the AWS CA bundle ${caBundle} cannot be read: ${Object(error).code}`);
+  }
+}
+
+function credentialsIn(environment: Environment) {
   const accessKeyId = takeVariable(environment, ["AWS_ACCESS_KEY_ID"]);
   const secretAccessKey = takeVariable(environment, ["AWS_SECRET_ACCESS_KEY"]);
   const sessionToken = takeVariable(environment, ["AWS_SESSION_TOKEN"]);
@@ -64,11 +106,8 @@ function credentialsIn(environment: Record<string, string | undefined>) {
 }
 
 /** Makes no requests and creates nothing. @throws DESTINATION_INVALID. */
-export function openObjectStore(
-  where: string | Destination,
-  options?: DestinationOptions,
-): ObjectStore {
-  const destination = typeof where === "string" ? parseDestination(where, options) : where;
+export function openObjectStore(url: string, options?: DestinationOptions): ObjectStore {
+  const destination = parseDestination(url, options);
   return destination.kind === "s3"
     ? new S3Objects(destination)
     : new DirectoryObjects(destination.url);

@@ -7,8 +7,11 @@
  */
 import { hash } from "node:crypto";
 import type { Readable } from "node:stream";
-import type { S3Client } from "@aws-sdk/client-s3";
+import type { PutObjectRequest, S3Client } from "@aws-sdk/client-s3";
 import { StrongroomError } from "../../base/errors.ts";
+import { type AgentOptions, httpAgent, httpsAgent } from "../net/agents.ts";
+import { proxyProblem } from "../net/proxy.ts";
+import { isUntrusted } from "../net/trust.ts";
 import { loadSdk } from "../process/sdks.ts";
 import {
   assertName,
@@ -33,6 +36,11 @@ export interface S3Destination {
   readonly region: string;
   /** Null for AWS. */
   readonly endpoint: string | null;
+  /** False puts the bucket into the host name, if it is a valid part of one. */
+  readonly usesPathStyle: boolean;
+  /** Added to each upload. */
+  readonly encryption: Pick<PutObjectRequest, "ServerSideEncryption" | "SSEKMSKeyId">;
+  readonly connection: AgentOptions;
   /**
    * If null, the SDK uses its default credential sources, such as a profile or the instance role.
    */
@@ -48,16 +56,29 @@ interface Loaded {
   readonly client: S3Client;
 }
 
-async function load({ region, endpoint, credentials }: S3Destination): Promise<Loaded> {
+/** The SDK also uses these agents to get credentials from STS. @throws ProxyError. */
+function agentsOf({ endpoint, connection }: S3Destination) {
+  const { environment } = connection;
+  const isPlain = endpoint?.startsWith("http:") === true;
+  return {
+    httpsAgent: httpsAgent(connection),
+    httpAgent: httpAgent(isPlain ? { url: new URL(endpoint), environment } : undefined),
+  };
+}
+
+async function load(destination: S3Destination): Promise<Loaded> {
+  const { region, endpoint, credentials } = destination;
   const missing = "DESTINATION_DRIVER_MISSING";
   const sdk = await loadSdk("@aws-sdk/client-s3", missing, () => import("@aws-sdk/client-s3"));
   const client = new sdk.S3Client({
     region,
     maxAttempts: 1,
+    forcePathStyle: destination.usesPathStyle,
+    requestHandler: agentsOf(destination),
     // Not all services support the SDK's checksums. The objects are authenticated anyway.
     requestChecksumCalculation: "WHEN_REQUIRED",
     responseChecksumValidation: "WHEN_REQUIRED",
-    ...(endpoint === null ? { followRegionRedirects: true } : { endpoint, forcePathStyle: true }),
+    ...(endpoint === null ? { followRegionRedirects: true } : { endpoint }),
     ...(credentials === null ? {} : { credentials: { ...credentials } }),
   });
   return { sdk, client };
@@ -79,8 +100,9 @@ export class S3Objects implements ObjectStore {
   create(name: string, bytes: Uint8Array, options?: CallOptions): Promise<"created" | "exists"> {
     // A bucket with Object Lock requires a checksum.
     const body = { Body: bytes, ContentMD5: hash("md5", bytes, "base64"), IfNoneMatch: "*" };
-    const request = { ...this.#object(name), ...body };
+    const request = { ...this.#object(name), ...body, ...this.#at.encryption };
     return this.#call(
+      this.#describe("PutObject", name),
       requestTimeoutMs(bytes.length),
       options,
       async ({ sdk, client }, abortSignal) => {
@@ -99,7 +121,8 @@ export class S3Objects implements ObjectStore {
 
   async get(name: string, options?: CallOptions): Promise<Buffer | null> {
     const request = this.#object(name);
-    const answer = await this.#repeatable(options, ({ sdk, client }, abortSignal) =>
+    const what = this.#describe("GetObject", name);
+    const answer = await this.#repeatable(what, options, ({ sdk, client }, abortSignal) =>
       client.send(new sdk.GetObjectCommand(request), { abortSignal }).catch((error: unknown) => {
         if (nameOf(error) === "NoSuchKey") return null;
         throw error;
@@ -108,6 +131,7 @@ export class S3Objects implements ObjectStore {
     if (answer === null) return null;
     const body = answer.Body as Readable;
     const reading = this.#call(
+      what,
       requestTimeoutMs(answer.ContentLength ?? 8 << 20),
       options,
       async () => {
@@ -151,16 +175,22 @@ export class S3Objects implements ObjectStore {
 
   async delete(name: string, options?: CallOptions): Promise<void> {
     const request = this.#object(name);
-    await this.#repeatable(options, ({ sdk, client }, abortSignal) =>
-      client.send(new sdk.DeleteObjectCommand(request), { abortSignal }),
+    const what = this.#describe("DeleteObject", name);
+    await this.#repeatable(what, options, ({ sdk, client }, abortSignal) =>
+      client.send(new sdk.DeleteObjectCommand(request), { abortSignal }).catch((error) => {
+        // Other errors with status 403 mean that the credentials themselves are invalid.
+        if (nameOf(error) !== "AccessDenied" && statusOf(error) !== 405) throw error;
+        throw new StrongroomError("DESTINATION_DELETE_DENIED", failureOf(error, what).detail);
+      }),
     );
   }
 
   async oldVersions(prefix: string, options?: CallOptions): Promise<StoredObject[]> {
     const found: StoredObject[] = [];
+    const what = this.#describe("ListObjectVersions", prefix);
     for (let markers = {}; ; ) {
       const request = { Bucket: this.#at.bucket, Prefix: this.#at.path + prefix, ...markers };
-      const page = await this.#repeatable(options, ({ sdk, client }, abortSignal) =>
+      const page = await this.#repeatable(what, options, ({ sdk, client }, abortSignal) =>
         client.send(new sdk.ListObjectVersionsCommand(request), { abortSignal }).catch((error) => {
           if (statusOf(error) === 501) return null; // The service does not support versioning.
           throw error;
@@ -186,14 +216,20 @@ export class S3Objects implements ObjectStore {
     return { Bucket: this.#at.bucket, Key: this.#at.path + name };
   }
 
+  /** Names a request in errors. Object names contain no user data. */
+  #describe(operation: string, name: string): string {
+    return `${operation} ${this.url}/${name}`;
+  }
+
   #stored(one: { Key?: string | undefined; Size?: number | undefined }): StoredObject {
     return { name: (one.Key ?? "").slice(this.#at.path.length), bytes: one.Size ?? 0 };
   }
 
   async *#pages(prefix: string, more: object, options: CallOptions) {
+    const what = this.#describe("ListObjectsV2", prefix);
     for (let next = {}; ; ) {
       const request = { Bucket: this.#at.bucket, Prefix: this.#at.path + prefix, ...more, ...next };
-      const page = await this.#repeatable(options, ({ sdk, client }, abortSignal) =>
+      const page = await this.#repeatable(what, options, ({ sdk, client }, abortSignal) =>
         client.send(new sdk.ListObjectsV2Command(request), { abortSignal }),
       );
       yield page;
@@ -204,10 +240,11 @@ export class S3Objects implements ObjectStore {
 
   /** A server may close a connection that the SDK keeps for reuse. MinIO does so after a 412. */
   #repeatable<T>(
+    what: string,
     options: CallOptions | undefined,
     work: (loaded: Loaded, signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
-    return this.#call(requestTimeoutMs(), options, async (loaded, signal) => {
+    return this.#call(what, requestTimeoutMs(), options, async (loaded, signal) => {
       for (let attempt = 1; ; attempt++) {
         try {
           return await work(loaded, signal);
@@ -220,34 +257,40 @@ export class S3Objects implements ObjectStore {
   }
 
   #call<T>(
+    what: string,
     ms: number,
     options: CallOptions | undefined,
     work: (loaded: Loaded, signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
-    return within({ ...options, url: this.url, ms }, async (signal) => {
+    return within({ ...options, url: what, ms }, async (signal) => {
       this.#loaded ??= load(this.#at);
-      const loaded = await this.#loaded;
-      return work(loaded, signal).catch((error: unknown) => {
-        throw failureOf(error, this.url);
-      });
+      try {
+        return await work(await this.#loaded, signal);
+      } catch (error) {
+        throw failureOf(error, what);
+      }
     });
   }
 }
 
 /** The service's own message is left out, because it may quote a credential. */
-function failureOf(error: unknown, url: string): StrongroomError {
+function failureOf(error: unknown, what: string): StrongroomError {
   if (error instanceof StrongroomError) return error;
+  const ofProxy = proxyProblem(error);
+  if (ofProxy !== null)
+    return new StrongroomError("DESTINATION_UNREACHABLE", `${what}: ${ofProxy}`);
   const status = statusOf(error);
   const name = String(Object(error).code ?? nameOf(error))
     .replace(/\W/g, "")
     .slice(0, 60);
-  const detail = `${url}: ${name}${status >= 300 ? `, status ${status}` : ""}`;
+  const detail = `${what}: ${name}${status >= 300 ? `, status ${status}` : ""}`;
+  if (isUntrusted(name)) return new StrongroomError("DESTINATION_UNTRUSTED", detail);
   if (status === 507 || /QuotaExceeded|StorageFull/.test(name))
     return new StrongroomError("DESTINATION_FULL", detail);
   if (name === "CredentialsProviderError")
     return new StrongroomError(
       "DESTINATION_REFUSED",
-      `${url}: no credentials were found, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY`,
+      `${what}: no credentials were found, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY`,
     );
   // 409 means that another write to the same name is in progress.
   const passing = [408, 409, 429].includes(status) || name === "RequestTimeout";

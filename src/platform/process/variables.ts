@@ -7,7 +7,7 @@
 import { readFileSync, statSync } from "node:fs";
 import { StrongroomError } from "../../base/errors.ts";
 
-type Environment = Record<string, string | undefined>;
+export type Environment = Record<string, string | undefined>;
 
 /** Values that were removed from an environment; a second client may need the same variable. */
 const taken = new WeakMap<Environment, Map<string, string>>();

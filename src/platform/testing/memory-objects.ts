@@ -17,15 +17,15 @@ import {
 type ObjectCall = Exclude<keyof ObjectStore, "url" | "close">;
 
 /**
- * `down`, `refused` and `full` fail without an effect. `lost` has its effect, and then fails like
- * `down`.
+ * `lost` has its effect, and then fails like `down`. The others fail without an effect.
  */
-export type ObjectFault = "down" | "refused" | "full" | "lost";
+export type ObjectFault = "down" | "refused" | "kept" | "full" | "lost";
 
 const codes = {
   down: "DESTINATION_UNREACHABLE",
   lost: "DESTINATION_UNREACHABLE",
   refused: "DESTINATION_REFUSED",
+  kept: "DESTINATION_DELETE_DENIED",
   full: "DESTINATION_FULL",
 } as const;
 

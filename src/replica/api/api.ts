@@ -2,15 +2,17 @@
  * The interface of a running node for its servers, the command line and the library.
  * @module
  */
+
 import type { FailingJob } from "../../base/job.ts";
 import type { Encryption } from "../../control/guards.ts";
+import type { BucketOptions } from "../../platform/objects/open.ts";
 import type { BackupStatus } from "./backup-api.ts";
 import type { ErasureSummary } from "./erasure-api.ts";
 
 type AppendFsync = "always" | "everysec";
 
 /** Settings of a node. Sizes are in bytes. Each setting is a flag of `serve` with the same name. */
-export interface NodeOptions {
+export interface NodeOptions extends BucketOptions {
   readonly dataDir: string;
   /** Directory that records which database `dataDir` holds. Default: `~/.strongroom`. */
   readonly stateDir?: string;
@@ -77,8 +79,8 @@ export interface NodeOptions {
   readonly lockWithoutKekMs?: number | undefined;
   /** Destination of the continuous backup: a directory, or `s3://BUCKET/PATH`. Default: none. */
   readonly backup?: string | undefined;
-  /** URL of a service other than Amazon S3. */
-  readonly backupEndpoint?: string | undefined;
+  /** Never delete objects at the destination. `strongroom backup cleanup` deletes them instead. */
+  readonly backupAppendOnly?: boolean | undefined;
   /** Retention period of the backup, in milliseconds. Default 7 days. */
   readonly backupKeepMs?: number | undefined;
   /** Bytes that the node retains while the destination is down. Default 1 GiB. */

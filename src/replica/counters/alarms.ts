@@ -38,6 +38,7 @@ export const alarmEvents = [
   "kek-broken",
   "kek-not-configured",
   "kek-unavailable",
+  "kek-renewal-failed",
   "kek-unhealthy",
   "kek-wraps-missing",
   "keyring-not-published",

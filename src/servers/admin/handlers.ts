@@ -4,11 +4,13 @@
  * happens earlier.
  * @module
  */
+
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { HandlerContext, ServiceImpl } from "@connectrpc/connect";
 import { queueSubject } from "../../audit/event.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Random } from "../../base/ports.ts";
+import type { BucketOptions } from "../../platform/objects/open.ts";
 import {
   type AdminService,
   type AppliedSchema,
@@ -67,7 +69,7 @@ export interface HandlerDeps {
   readonly limits?: MutationLimits;
   readonly overview: Overview;
   readonly etcd?: EtcdPlace;
-  readonly backupEndpoint?: string | undefined;
+  readonly bucket?: BucketOptions;
   readonly data?: DataDeps;
   /** Null until the node is serving clients. */
   readonly queues?: () => QueueOperations | null;
@@ -443,10 +445,12 @@ type Surveying = Pick<
 >;
 
 function surveying(
-  { backend, overview, backupEndpoint }: HandlerDeps,
+  { backend, overview, bucket = {} }: HandlerDeps,
   groups: OtherGroups,
 ): Surveying {
   const list = shared(() => listBackup(backend));
+  const { backupEndpoint: endpoint = "", backupAddressing = "auto" } = bucket;
+  const addressing = backupAddressing === "auto" ? "" : backupAddressing;
   return {
     getHealth: answering(({ ownGroupOnly }) => overview.health(ownGroupOnly ? null : groups)),
     getLoad: ({ afterMs }) => ({
@@ -458,7 +462,7 @@ function surveying(
     listBackup: answering(async (_request, context: HandlerContext | undefined) => {
       const listed = await list();
       return context !== undefined && isOperator(principalOf(context))
-        ? { ...listed, endpoint: backupEndpoint ?? "" }
+        ? { ...listed, endpoint, addressing }
         : { ...listed, kekSpecs: [] };
     }),
     getCertificate: answering(async ({ id }) => ({

@@ -10,6 +10,7 @@ import type { Interceptor, Transport } from "@connectrpc/connect";
 import { createConnectTransport } from "@connectrpc/connect-node";
 import { isLoopback } from "../../base/address.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import { defaultAuthorities } from "../../platform/net/trust.ts";
 import { type AdminTarget, groupHeader } from "./find.ts";
 
 const answerMsMax = 120_000;
@@ -17,7 +18,7 @@ const answerBytesMax = 64 * 2 ** 20;
 
 function tlsOptions({ ca, cert, key, pinned }: AdminTarget): RequestOptions {
   const own = cert === undefined || key === undefined ? {} : { cert, key };
-  if (pinned === undefined) return ca === undefined ? own : { ...own, ca };
+  if (pinned === undefined) return { ...own, ca: ca ?? defaultAuthorities() };
   const { fingerprint256 } = new X509Certificate(pinned);
   return {
     ...own,

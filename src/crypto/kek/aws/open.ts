@@ -7,6 +7,8 @@
  */
 import type { KMSClient } from "@aws-sdk/client-kms";
 import { StrongroomError } from "../../../base/errors.ts";
+import { httpsAgent } from "../../../platform/net/agents.ts";
+import { awsSettings } from "../../../platform/net/aws-settings.ts";
 import { loadSdk } from "../../../platform/process/sdks.ts";
 import { takeVariable } from "../../../platform/process/variables.ts";
 import type { KekDeps } from "../deps.ts";
@@ -14,6 +16,7 @@ import { connectionFailure, safeErrorText, statusFailure, unknownFailure } from 
 import type { KekProvider } from "../provider.ts";
 import { type KmsOperation, Lazy, RemoteKek, type RemoteKms } from "../remote.ts";
 import type { Attempt, Failure } from "../retry.ts";
+import { readCertificates } from "../secrets.ts";
 import { type AwsSpec, parseAwsSpec } from "./spec.ts";
 
 const contextName = "strongroom";
@@ -106,9 +109,13 @@ class AwsKms implements RemoteKms {
     );
     const { region, endpoint, profile } = this.#spec;
     const credentials = this.#credentials();
+    const { environment } = this.#deps;
+    const { caBundle } = awsSettings(environment, profile);
+    const authorities = caBundle === null ? {} : { ca: readCertificates(caBundle) };
     const client = new sdk.KMSClient({
       region,
       maxAttempts: 1,
+      requestHandler: { httpsAgent: httpsAgent({ environment, ...authorities }) },
       ...(endpoint === null ? {} : { endpoint }),
       ...(profile === null ? {} : { profile }),
       ...(credentials === null ? {} : { credentials }),

@@ -9,6 +9,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
+import { makeCertificate, type TestCertificate } from "../../../platform/testing/certificate.ts";
 import { systemDeps } from "../deps.ts";
 import type { Environment } from "../env.ts";
 import { openKek } from "../open.ts";
@@ -18,7 +19,7 @@ import { kekSuite } from "../suite.ts";
 import { azureFailure } from "./errors.ts";
 import { decodeWrap, encodeWrap, signedDigest } from "./layout.ts";
 import { parseAzureSpec } from "./spec.ts";
-import { AzureKeyServer, makeTls, principal, type TlsFiles } from "./testing/server.ts";
+import { AzureKeyServer, principal } from "./testing/server.ts";
 
 // Loading the SDK takes longer than the time limits of these tests.
 await import("@azure/keyvault-keys");
@@ -27,9 +28,9 @@ await import("@azure/identity");
 const servers: AzureKeyServer[] = [];
 const keks: KekProvider[] = [];
 const folder = mkdtempSync(join(tmpdir(), "strongroom-azure-"));
-let tls: TlsFiles;
+let tls: TestCertificate;
 beforeAll(() => {
-  tls = makeTls(folder);
+  tls = makeCertificate(folder);
 });
 afterEach(() => {
   for (const kek of keks.splice(0)) kek.close();

@@ -8,10 +8,11 @@
 import type { DefaultAzureCredential } from "@azure/identity";
 import type { CryptographyClient, KeyClient, KeyClientOptions } from "@azure/keyvault-keys";
 import { StrongroomError } from "../../../base/errors.ts";
+import { httpAgent, httpsAgent } from "../../../platform/net/agents.ts";
 import { loadSdk } from "../../../platform/process/sdks.ts";
 import { readVariable, takeVariable } from "../../../platform/process/variables.ts";
 import type { KekDeps } from "../deps.ts";
-import { readSecretText } from "../secrets.ts";
+import { readCertificates } from "../secrets.ts";
 import type { AzureSpec } from "./spec.ts";
 
 /**
@@ -29,6 +30,8 @@ export interface AzureClients {
   readonly keys: KeyClient;
   /** Encrypts and decrypts with one version of the key. */
   version(version: string): CryptographyClient;
+  /** Closes the connections. */
+  close(): void;
 }
 
 /** @throws KEK_DRIVER_MISSING; KEK_CREDENTIALS if `ca` cannot be read. */
@@ -36,16 +39,26 @@ export async function loadAzure(spec: AzureSpec, deps: KekDeps): Promise<AzureCl
   const missing = "KEK_DRIVER_MISSING";
   const sdk = await loadSdk("@azure/keyvault-keys", missing, () => import("@azure/keyvault-keys"));
   const ids = await loadSdk("@azure/identity", missing, () => import("@azure/identity"));
-  const ca = spec.caFile === null ? null : readSecretText(spec.caFile, { shared: true });
+  const authorities = spec.caFile === null ? {} : { ca: readCertificates(spec.caFile) };
+  const agents = {
+    https: httpsAgent({ environment: deps.environment, ...authorities }),
+    http: httpAgent(),
+  };
   const transport = {
     retryOptions: { maxRetries: 0 },
     redirectOptions: { maxRetries: 0 },
-    ...(ca === null ? {} : { tlsOptions: { ca } }),
+    // Never used, because `agentPolicy` overrides it. Without it, the SDK would parse the proxy
+    // variables itself, and fail on an address without a scheme.
+    proxyOptions: { host: "http://unused.invalid", port: 1 },
+    additionalPolicies: [{ policy: agentPolicy(agents), position: "perRetry" as const }],
   };
   const credential = credentialOf(ids, transport, deps);
   const options: KeyClientOptions = {
     ...transport,
-    additionalPolicies: [{ policy: lastPolicy(spec), position: "perRetry" }],
+    additionalPolicies: [
+      { policy: lastPolicy(spec), position: "perRetry" },
+      ...transport.additionalPolicies,
+    ],
   };
   const made = new Map<string, CryptographyClient>();
   return {
@@ -61,6 +74,10 @@ export async function loadAzure(spec: AzureSpec, deps: KekDeps): Promise<AzureCl
       const client = new sdk.CryptographyClient(key, credential, options);
       made.set(version, client);
       return client;
+    },
+    close() {
+      agents.https.destroy();
+      agents.http.destroy();
     },
   };
 }
@@ -83,7 +100,21 @@ function credentialOf(ids: Identity, transport: object, deps: KekDeps): Credenti
   return new ids.DefaultAzureCredential(options);
 }
 
-/** Runs last before a request is sent, after the token was bound to the vault's own name. */
+/**
+ * Replaces the SDK's proxy support, which ignores `ca`. The only unencrypted requests go to the
+ * machine's metadata service or to the loopback, so they are sent directly.
+ */
+function agentPolicy(agents: Record<"https" | "http", ReturnType<typeof httpAgent>>): Policy {
+  return {
+    name: "strongroomAgentPolicy",
+    sendRequest(request, next) {
+      request.agent = request.url.startsWith("https:") ? agents.https : agents.http;
+      return next(request);
+    },
+  };
+}
+
+/** Runs shortly before a request is sent, after the token was bound to the vault's own name. */
 function lastPolicy({ vaultUrl, endpoint }: AzureSpec): Policy {
   return {
     name: "strongroomLastPolicy",

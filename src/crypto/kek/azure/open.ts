@@ -124,8 +124,7 @@ class AzureKms implements RemoteKms {
   }
 
   close(): void {
-    // The SDK owns the connections; idle ones do not keep the process alive.
-    this.#clients.end(() => {});
+    this.#clients.end((clients) => clients.close());
   }
 }
 

@@ -9,6 +9,7 @@
  */
 import type { KeyManagementServiceClient } from "@google-cloud/kms";
 import { StrongroomError } from "../../../base/errors.ts";
+import { httpAgent, httpsAgent } from "../../../platform/net/agents.ts";
 import { loadSdk } from "../../../platform/process/sdks.ts";
 import type { KekDeps } from "../deps.ts";
 import { connectionFailure, withoutCause } from "../failures.ts";
@@ -28,19 +29,24 @@ const algorithms: readonly unknown[] = [
   "EXTERNAL_SYMMETRIC_ENCRYPTION",
 ];
 
+type AuthClient = Awaited<ReturnType<KeyManagementServiceClient["auth"]["getClient"]>>;
+type Agents = Readonly<Record<"https" | "http", ReturnType<typeof httpAgent>>>;
+
 /** @throws KEK_SPEC_INVALID. */
 export function openGcp(rest: string, _scheme: string, deps: KekDeps): KekProvider {
-  return new RemoteKek(new GcpKms(parseGcpSpec(rest)), deps);
+  return new RemoteKek(new GcpKms(parseGcpSpec(rest), deps), deps);
 }
 
 class GcpKms implements RemoteKms {
   readonly id: string;
   readonly provider = "gcp";
   readonly #spec: GcpSpec;
+  readonly #agents: Agents;
   readonly #client = new Lazy(() => this.#load());
 
-  constructor(spec: GcpSpec) {
+  constructor(spec: GcpSpec, { environment }: KekDeps) {
     this.id = spec.id;
+    this.#agents = { https: httpsAgent({ environment }), http: httpAgent() };
     this.#spec = spec;
   }
 
@@ -98,6 +104,8 @@ class GcpKms implements RemoteKms {
 
   close(): void {
     this.#client.end((client) => client.close());
+    this.#agents.https.destroy();
+    this.#agents.http.destroy();
   }
 
   async #load(): Promise<KeyManagementServiceClient> {
@@ -120,6 +128,7 @@ class GcpKms implements RemoteKms {
     try {
       // Application Default Credentials. The environment only contains a path to them.
       await client.initialize();
+      useAgents(await client.auth.getClient(), this.#agents);
     } catch (error) {
       const failure = connectionFailure(error);
       if (failure !== null) throw withoutCause(failure).error;
@@ -127,6 +136,22 @@ class GcpKms implements RemoteKms {
     }
     return client;
   }
+}
+
+/**
+ * The SDK sets its own agent on each request, which ignores the proxy variables, and it has no
+ * option to change that. An interceptor runs later, and also sees the requests for access tokens.
+ */
+function useAgents(authClient: AuthClient, agents: Agents): void {
+  authClient.transporter.interceptors.request.add({
+    resolved: async (request) => {
+      request.agent = new URL(request.url).protocol === "https:" ? agents.https : agents.http;
+      return request;
+    },
+  });
+  // Impersonated credentials get their own token through another client.
+  const { sourceClient } = authClient as { sourceClient?: AuthClient };
+  if (sourceClient !== undefined) useAgents(sourceClient, agents);
 }
 
 /** The REST transport returns bytes; a missing field is empty. */

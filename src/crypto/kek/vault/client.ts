@@ -6,10 +6,12 @@
  */
 import { StrongroomError } from "../../../base/errors.ts";
 import type { HttpClient, HttpResponse } from "../../../platform/net/http.ts";
+import { type Environment, readVariable } from "../../../platform/process/variables.ts";
+import type { KekDeps } from "../deps.ts";
 import { statusFailure } from "../failures.ts";
 import type { Attempt } from "../retry.ts";
-import { readSecretText } from "../secrets.ts";
-import type { VaultSpec } from "./spec.ts";
+import { connectionOf } from "./connection.ts";
+import { type VaultSpec, variableNames } from "./spec.ts";
 
 const answerBytesMax = 64 * 1024;
 const redirectsMax = 2;
@@ -45,17 +47,14 @@ export class VaultClient {
   readonly #spec: VaultSpec;
   readonly #http: HttpClient;
   readonly #namespace: string | null;
-  readonly #caFile: string | null;
+  readonly #environment: Environment;
 
-  constructor(
-    spec: VaultSpec,
-    http: HttpClient,
-    defaults: { readonly namespace: string | null; readonly caFile: string | null },
-  ) {
+  constructor(spec: VaultSpec, { http, environment }: Pick<KekDeps, "http" | "environment">) {
     this.#spec = spec;
     this.#http = http;
-    this.#namespace = spec.namespace ?? defaults.namespace;
-    this.#caFile = spec.caFile ?? defaults.caFile;
+    this.#environment = environment;
+    this.#namespace =
+      spec.namespace ?? readVariable(environment, variableNames(spec.provider, "NAMESPACE"));
   }
 
   /**
@@ -99,7 +98,7 @@ export class VaultClient {
       signal,
       bytesMax: answerBytesMax,
       ...(body === null ? {} : { body: JSON.stringify(body) }),
-      ...(this.#caFile === null ? {} : { ca: readSecretText(this.#caFile, { shared: true }) }),
+      connection: connectionOf(this.#spec, this.#environment),
     });
   }
 

@@ -2,7 +2,7 @@
  * Obtains the token from VAULT_TOKEN, from a file that an agent updates, or from a login (AppRole,
  * Kubernetes, JWT). A token may expire while the node runs for months. The KEK is rarely used, so a
  * login token is not renewed. It is discarded shortly before it expires or when it is rejected, and
- * the next call logs in again.
+ * the next call logs in again. renewal.ts renews a token that the operator has provided.
  * @module
  */
 import { StrongroomError } from "../../../base/errors.ts";
@@ -11,19 +11,11 @@ import type { KekDeps } from "../deps.ts";
 import type { Attempt } from "../retry.ts";
 import { readSecretText } from "../secrets.ts";
 import { objectIn, textIn, type VaultClient, VaultRefusal } from "./client.ts";
-import type { VaultSpec } from "./spec.ts";
+import { type VaultSpec, variableNames } from "./spec.ts";
 
 const kubernetesTokenFile = "/var/run/secrets/kubernetes.io/serviceaccount/token";
 /** Fraction of its lease after which a token is treated as expired. */
 const leaseShare = 0.8;
-
-/**
- * The possible names of an environment variable. OpenBao's own name comes first, because both
- * products accept the VAULT_ names.
- */
-export function variableNames(provider: string, name: string): string[] {
-  return provider === "openbao" ? [`BAO_${name}`, `VAULT_${name}`] : [`VAULT_${name}`];
-}
 
 export class VaultLogin {
   readonly #spec: VaultSpec;
@@ -45,6 +37,15 @@ export class VaultLogin {
     if (this.#token !== null && this.#deps.clock.monotonicMs() < this.#endsMs) return this.#token;
     this.#endsMs = Number.POSITIVE_INFINITY;
     this.#token = this.#spec.auth === "token" ? this.#given() : await this.#login(attempt);
+    return this.#token;
+  }
+
+  /**
+   * The provided token that the next startup would use, which an agent may have replaced.
+   * @throws KEK_CREDENTIALS.
+   */
+  reread(): string {
+    this.#token = this.#given();
     return this.#token;
   }
 

@@ -14,7 +14,6 @@
  * @module
  */
 import { StrongroomError } from "../../../base/errors.ts";
-import { readVariable } from "../../../platform/process/variables.ts";
 import type { KekDeps } from "../deps.ts";
 import { connectionFailure, safeErrorText, unknownFailure } from "../failures.ts";
 import type { KekProvider } from "../provider.ts";
@@ -28,7 +27,8 @@ import {
   type VaultObject,
   VaultRefusal,
 } from "./client.ts";
-import { VaultLogin, variableNames } from "./login.ts";
+import { VaultLogin } from "./login.ts";
+import { TokenRenewal } from "./renewal.ts";
 import { parseVaultSpec, type VaultSpec } from "./spec.ts";
 
 const forms = { bound: 1, derived: 2 } as const;
@@ -45,6 +45,7 @@ export function openVault(rest: string, scheme: string, deps: KekDeps): KekProvi
 class TransitKms implements RemoteKms {
   readonly id: string;
   readonly provider: string;
+  readonly renewal: TokenRenewal | null;
   readonly #spec: VaultSpec;
   readonly #client: VaultClient;
   readonly #login: VaultLogin;
@@ -52,14 +53,13 @@ class TransitKms implements RemoteKms {
   #derived = false;
 
   constructor(spec: VaultSpec, deps: KekDeps) {
-    const variable = (name: string): string | null =>
-      readVariable(deps.environment, variableNames(spec.provider, name));
     this.id = spec.id;
     this.provider = spec.provider;
     this.#spec = spec;
-    const defaults = { namespace: variable("NAMESPACE"), caFile: variable("CACERT") };
-    this.#client = new VaultClient(spec, deps.http, defaults);
+    this.#client = new VaultClient(spec, deps);
     this.#login = new VaultLogin(spec, deps, this.#client);
+    this.renewal =
+      spec.auth === "token" ? new TokenRenewal(this.#client, this.#login, deps.clock) : null;
   }
 
   async examine(attempt: Attempt): Promise<void> {

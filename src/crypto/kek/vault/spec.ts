@@ -98,3 +98,11 @@ function idOf(query: URLSearchParams, refuse: Refuse): string | null {
   if (id === null) return null;
   return /^transit:[\x21-\x7e]{1,240}$/.test(id) ? id : refuse("id must begin with transit:");
 }
+
+/**
+ * The possible names of an environment variable. OpenBao's own name comes first, because both
+ * products accept the VAULT_ names.
+ */
+export function variableNames(provider: string, name: string): string[] {
+  return provider === "openbao" ? [`BAO_${name}`, `VAULT_${name}`] : [`VAULT_${name}`];
+}

@@ -1,11 +1,11 @@
 // Goal: a Transit key passes the common KEK tests, even if the service's responses are incomplete,
 // and its token is only sent to this service.
 // Method: use a local server that implements the documented HTTP API and simulates failures.
-import { execFileSync } from "node:child_process";
-import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, expect, test } from "vitest";
+import { makeCertificate } from "../../../platform/testing/certificate.ts";
 import { systemDeps } from "../deps.ts";
 import type { Environment } from "../env.ts";
 import { probeKek } from "../health.ts";
@@ -283,18 +283,8 @@ test("vault: redirects of a standby are followed, but not from https to http", a
 test("vault over TLS: only the configured CA is trusted, also after a redirect", {
   tags: "openssl",
 }, async () => {
-  const keyFile = join(folder, "tls.key");
-  const ca = join(folder, "tls.pem");
-  const subject = ["-subj", "/CN=vault", "-addext", "subjectAltName=IP:127.0.0.1"];
-  execFileSync(
-    "openssl",
-    ["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"].concat(
-      ["-days", "2", "-keyout", keyFile, "-out", ca],
-      subject,
-    ),
-    { stdio: "ignore" },
-  );
-  const tls = { cert: readFileSync(ca, "utf8"), key: readFileSync(keyFile, "utf8") };
+  const tls = makeCertificate(folder);
+  const ca = tls.caFile;
   const server = await serve(tls);
   const standby = await serve(tls);
   const untrusting = await open(specOf(server), byRoot(server));

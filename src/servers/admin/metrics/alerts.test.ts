@@ -89,6 +89,7 @@ const cases: readonly Case[] = [
   ],
   ["LocksSoon", 6, { 'strongroom_alarms_total{event="lock-soon"}': event }],
   ["RotationFailed", 6, { 'strongroom_alarms_total{event="rotation-failed"}': event }],
+  ["KekRenewalFailed", 22, { 'strongroom_alarms_total{event="kek-renewal-failed"}': "0+1x90" }],
   ["SidecarUnsettled", 6, { strongroom_encryption_sidecar_usable: always(0) }],
   [
     "RotationDue",

@@ -5,7 +5,13 @@
  * @module
  */
 import { createCipheriv, createDecipheriv, randomBytes, randomUUID } from "node:crypto";
-import { type Answer, type Asked, type FaultAnswers, KmsServer } from "../../testing/server.ts";
+import {
+  type Answer,
+  type Asked,
+  type FaultAnswers,
+  KmsServer,
+  type Tls,
+} from "../../testing/server.ts";
 
 interface Key {
   readonly arn: string;
@@ -45,8 +51,8 @@ export class AwsKmsServer extends KmsServer {
   /** Received operations. */
   requests: string[] = [];
 
-  constructor() {
-    super(faultAnswers);
+  constructor(tls: Tls | null = null) {
+    super(faultAnswers, tls);
   }
 
   createKey(spec = "SYMMETRIC_DEFAULT"): Key {

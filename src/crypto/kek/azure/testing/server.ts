@@ -6,38 +6,11 @@
  * certificate to FOLDER.
  * @module
  */
-import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { mkdtempSync, readFileSync } from "node:fs";
-import { join } from "node:path";
-import {
-  type Answer,
-  type Asked,
-  type FaultAnswers,
-  KmsServer,
-  type Tls,
-} from "../../testing/server.ts";
+import { mkdtempSync } from "node:fs";
+import { makeCertificate, type TestCertificate } from "../../../../platform/testing/certificate.ts";
+import { type Answer, type Asked, type FaultAnswers, KmsServer } from "../../testing/server.ts";
 import { type Body, describe, type Key, operate, pairOf, refusal } from "./keys.ts";
-
-export interface TlsFiles extends Tls {
-  /** Path of the certificate, for clients. */
-  readonly caFile: string;
-}
-
-/** Creates a self-signed certificate for 127.0.0.1 in a folder. */
-export function makeTls(folder: string): TlsFiles {
-  const keyFile = join(folder, "tls.key");
-  const caFile = join(folder, "tls.pem");
-  execFileSync(
-    "openssl",
-    ["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"].concat(
-      ["-days", "2", "-keyout", keyFile, "-out", caFile],
-      ["-subj", "/CN=azure", "-addext", "subjectAltName=IP:127.0.0.1"],
-    ),
-    { stdio: "ignore" },
-  );
-  return { cert: readFileSync(caFile, "utf8"), key: readFileSync(keyFile, "utf8"), caFile };
-}
 
 export const principal = {
   tenant: "11111111-2222-3333-4444-555555555555",
@@ -63,7 +36,7 @@ export class AzureKeyServer extends KmsServer {
   readonly #vaultUrl: string;
   readonly #caFile: string;
 
-  constructor(tls: TlsFiles, kind: "vault" | "managedhsm" = "vault") {
+  constructor(tls: TestCertificate, kind: "vault" | "managedhsm" = "vault") {
     super(faultAnswers, tls);
     this.#caFile = tls.caFile;
     this.#vaultUrl = `https://strongroom.${kind}.azure.net`;
@@ -148,7 +121,7 @@ function partsOf(url: URL) {
 
 if (import.meta.main) {
   const [port = "0", folder = mkdtempSync("azure-")] = process.argv.slice(2);
-  const server = await new AzureKeyServer(makeTls(folder)).listen(Number(port));
+  const server = await new AzureKeyServer(makeCertificate(folder)).listen(Number(port));
   const { tenant, client, secret } = principal;
   process.stdout.write(
     `AZURE_AUTHORITY_HOST=${server.origin} AZURE_TENANT_ID=${tenant} AZURE_CLIENT_ID=${client} ` +

@@ -14,7 +14,13 @@ import {
   verify,
 } from "node:crypto";
 import { writeFileSync } from "node:fs";
-import { type Answer, type Asked, type FaultAnswers, KmsServer } from "../../testing/server.ts";
+import {
+  type Answer,
+  type Asked,
+  type FaultAnswers,
+  KmsServer,
+  type Tls,
+} from "../../testing/server.ts";
 import { crc32c } from "../crc32c.ts";
 
 interface Version {
@@ -73,8 +79,8 @@ export class GcpKmsServer extends KmsServer {
   /** Modifies a response to `encrypt` or `decrypt` before it is sent. */
   spoil: ((body: Record<string, unknown>) => void) | null = null;
 
-  constructor() {
-    super(faultAnswers);
+  constructor(tls: Tls | null = null) {
+    super(faultAnswers, tls);
   }
 
   createKey(purpose: Key["purpose"] = "ENCRYPT_DECRYPT"): Key {

@@ -18,6 +18,13 @@ type Body = Readonly<Record<string, unknown>>;
 /** Capabilities by path. A `*` at the end matches any rest. */
 type Policy = readonly { readonly path: string; readonly capabilities: readonly string[] }[];
 
+/** Times in seconds. A renewal extends the token by `period`, but not beyond `endsMax`. */
+interface Lease {
+  readonly period: number;
+  readonly endsMax: number;
+  ends: number;
+}
+
 const faultAnswers: FaultAnswers = {
   broken: refusal(503, "Vault is sealed"),
   throttled: {
@@ -50,6 +57,9 @@ export class TransitServer extends KmsServer {
   /** Address to which a standby redirects its clients. */
   redirect: string | null = null;
   readonly #tokens = new Map<string, readonly string[]>();
+  /** The clock by which tokens expire. */
+  nowSeconds = (): number => Date.now() / 1000;
+  readonly #leases = new Map<string, Lease>();
   readonly #policies = new Map<string, Policy>();
 
   constructor(tls: Tls | null = null) {
@@ -61,6 +71,14 @@ export class TransitServer extends KmsServer {
   token(...policies: string[]): string {
     const token = `hvs.${randomBytes(18).toString("base64url")}`;
     this.#tokens.set(token, policies);
+    return token;
+  }
+
+  /** Creates a token with all rights that expires unless it is renewed. Times are in seconds. */
+  expiringToken(period: number, lifetimeMax = Number.POSITIVE_INFINITY): string {
+    const token = this.token("root");
+    const now = this.nowSeconds();
+    this.#leases.set(token, { period, ends: now + period, endsMax: now + lifetimeMax });
     return token;
   }
 
@@ -102,6 +120,9 @@ export class TransitServer extends KmsServer {
     if (/^auth\/[\w/-]+\/login$/.test(path)) return this.#login(body);
     const capability = { GET: "read", DELETE: "delete" }[method] ?? "update";
     const token = String(headers["x-vault-token"] ?? "");
+    if (this.nowSeconds() >= (this.#leases.get(token)?.ends ?? Infinity)) this.revoke(token);
+    if (/^auth\/token\/\w+-self$/.test(path) && this.#tokens.has(token))
+      return this.#ownToken(path, this.#leases.get(token));
     if (!this.#mayDo(token, path, capability)) return refusal(403, "permission denied");
     return this.#route(method, namespaceOf(headers), path, body);
   }
@@ -126,6 +147,19 @@ export class TransitServer extends KmsServer {
     if (transit === undefined)
       return refusal(404, `no handler for route "${path}". route entry not found.`);
     return transit.handle(method, action, key, verb, body);
+  }
+
+  #ownToken(path: string, lease: Lease | undefined): Answer {
+    const now = this.nowSeconds();
+    const isLookup = path.endsWith("/lookup-self");
+    if (lease === undefined)
+      return isLookup
+        ? { status: 200, body: { data: { ttl: 0, creation_ttl: 0, renewable: false } } }
+        : refusal(400, "lease is not renewable");
+    if (!isLookup) lease.ends = Math.min(now + lease.period, lease.endsMax);
+    const ttl = Math.floor(lease.ends - now);
+    const data = { ttl, creation_ttl: lease.period, renewable: true };
+    return { status: 200, body: isLookup ? { data } : { auth: { lease_duration: ttl } } };
   }
 
   #login(body: Body): Answer {

@@ -1,0 +1,122 @@
+/**
+ * The HTTP agents for all clients of outside services, so that they agree on the proxy and on the
+ * trusted authorities. HTTPS passes through a proxy in a CONNECT tunnel (RFC 9110, section 9.3.6),
+ * and the service's certificate is verified as usual. See docs/decisions/0150-outgoing.md.
+ * @module
+ */
+import { lookup as lookUpName } from "node:dns";
+import { type ClientRequest, Agent as HttpAgent, request as requestHttp } from "node:http";
+import { Agent as HttpsAgent, type RequestOptions, request as requestHttps } from "node:https";
+import { isIPv6, type LookupFunction } from "node:net";
+import { unescape as decodePercents } from "node:querystring";
+import type { Duplex } from "node:stream";
+import type { Environment } from "../process/variables.ts";
+import { ProxyError, proxyFor } from "./proxy.ts";
+import { type ClientTls, clientContext, defaultAuthorities } from "./trust.ts";
+
+/** A request that gives up earlier cannot cancel its tunnel, so the tunnel has its own limit. */
+const tunnelMsMax = 15_000;
+
+/**
+ * Names such as `bucket.localhost` mean the loopback, but many resolvers do not know that (RFC
+ * 6761, section 6.3).
+ */
+const lookup: LookupFunction = (host, options, done) =>
+  lookUpName(host.endsWith(".localhost") ? "localhost" : host, options, done);
+
+/** The same pool size as the AWS SDK's default. */
+const pool = { keepAlive: true, maxSockets: 50, lookup } as const;
+
+export interface AgentOptions extends ClientTls {
+  /** Provides the proxy variables. */
+  readonly environment: Environment;
+  /** The name that the certificate must contain. Default: the host of the URL. */
+  readonly servername?: string;
+}
+
+type Connected = (error: Error | null, socket: Duplex) => void;
+
+/** @param target - `HOST:PORT`. */
+function requestTunnel(proxy: URL, target: string, ca: ClientTls["ca"]): ClientRequest {
+  const headers: Record<string, string> = { host: target };
+  if (proxy.username !== "" || proxy.password !== "") {
+    const login = decodePercents(`${proxy.username}:${proxy.password}`);
+    headers["proxy-authorization"] = `Basic ${Buffer.from(login).toString("base64")}`;
+  }
+  const options = { method: "CONNECT", path: target, headers, agent: false, timeout: tunnelMsMax };
+  if (proxy.protocol === "http:") return requestHttp(proxy.origin, options);
+  // Without a server name, Node would expect the name in the Host header.
+  const servername = /^[\d.]+$|:/.test(proxy.hostname) ? "" : proxy.hostname;
+  const authorities = [...defaultAuthorities(), ...(ca === undefined ? [] : [ca])];
+  return requestHttps(proxy.origin, { ...options, servername, ca: authorities });
+}
+
+class TunnelAgent extends HttpsAgent {
+  readonly #given: AgentOptions;
+  readonly #opening = new Set<ClientRequest>();
+
+  constructor(given: AgentOptions) {
+    const { servername } = given;
+    super({ ...pool, ...(servername === undefined ? {} : { servername }) });
+    this.#given = given;
+  }
+
+  override createConnection(options: RequestOptions, connected?: Connected) {
+    const done = connected as (error: Error | null, socket?: Duplex | null) => void;
+    try {
+      // Created on first use, so that a client without TLS does not load any certificates.
+      const secure = { ...options, secureContext: clientContext(this.#given) };
+      const host = options.host ?? "localhost";
+      const target = `${isIPv6(host) ? `[${host}]` : host}:${options.port}`;
+      const proxy = proxyFor(new URL(`https://${target}`), this.#given.environment);
+      if (proxy === null) return super.createConnection(secure);
+      this.#openTunnel(proxy, target)
+        .then((socket) => super.createConnection({ ...secure, socket } as RequestOptions))
+        .then((socket) => done(null, socket), done);
+    } catch (error) {
+      done(error as Error);
+    }
+    return undefined;
+  }
+
+  override destroy(): void {
+    for (const request of this.#opening) request.destroy();
+    super.destroy();
+  }
+
+  /** @throws ProxyError. */
+  #openTunnel(proxy: URL, target: string): Promise<Duplex> {
+    const request = requestTunnel(proxy, target, this.#given.ca);
+    this.#opening.add(request);
+    return new Promise<Duplex>((resolve, reject) => {
+      const fail = (reason: string): void => {
+        reject(new ProxyError(`${proxy.host} did not connect to ${target}: ${reason}`));
+        request.destroy();
+      };
+      request.on("timeout", () => fail("no response"));
+      request.on("error", (error: NodeJS.ErrnoException) => fail(error.code ?? error.name));
+      request.on("connect", ({ statusCode = 0 }, socket) => {
+        socket.setTimeout(0);
+        if (statusCode >= 200 && statusCode < 300) return resolve(socket);
+        socket.destroy();
+        fail(`status ${statusCode}`);
+      });
+      request.end();
+    }).finally(() => this.#opening.delete(request));
+  }
+}
+
+/** An agent for `https:` URLs. Its requests may fail with ProxyError. Call `destroy` at the end. */
+export function httpsAgent(options: AgentOptions): HttpsAgent {
+  return new TunnelAgent(options);
+}
+
+/**
+ * An agent for unencrypted requests to one service.
+ * @param route - Default: a direct connection.
+ * @throws ProxyError.
+ */
+export function httpAgent(route?: { url: URL; environment: Environment }): HttpAgent {
+  const proxy = route === undefined ? null : proxyFor(route.url, route.environment);
+  return new HttpAgent(proxy === null ? pool : { ...pool, proxyEnv: { http_proxy: proxy.href } });
+}

@@ -1,0 +1,73 @@
+/**
+ * Reads the settings that the AWS CLI honours but the SDK for JavaScript ignores, or does not
+ * reveal to its caller. Variables take precedence over the profile in the shared configuration
+ * file. See the AWS SDKs and Tools Reference Guide, "Shared config and credentials files".
+ * @module
+ */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { type Environment, readVariable } from "../process/variables.ts";
+
+/** Each one is null if it is not set. */
+interface AwsSettings {
+  readonly region: string | null;
+  /** Path of a PEM file that replaces the default authorities. */
+  readonly caBundle: string | null;
+  readonly s3Endpoint: string | null;
+  /** `path`, `virtual` or `auto`; not validated. */
+  readonly s3Addressing: string | null;
+}
+
+/** @returns the values by `SECTION/name`, and nested ones by `SECTION/parent.name`. */
+function parseConfig(text: string): Map<string, string> {
+  const values = new Map<string, string>();
+  let section = "";
+  let parent = { name: "", indent: Number.POSITIVE_INFINITY };
+  for (const written of text.split(/\r?\n/)) {
+    const line = written.replace(/(^|\s)[#;].*/, "").trimEnd();
+    const header = /^\s*\[(.*)\]/.exec(line);
+    if (header !== null) {
+      section = header[1].trim().replaceAll('"', "").replace(/\s+/, " ");
+      if (section === "default") section = "profile default";
+      parent = { name: "", indent: Number.POSITIVE_INFINITY };
+    }
+    const [, space = "", name, value] = /^(\s*)([\w-]+)\s*=\s*(.*)$/.exec(line) ?? [];
+    if (name === undefined) continue;
+    const isNested = space.length > parent.indent;
+    if (value !== "") values.set(`${section}/${isNested ? `${parent.name}.` : ""}${name}`, value);
+    if (!isNested)
+      parent = { name, indent: value === "" ? space.length : Number.POSITIVE_INFINITY };
+  }
+  return values;
+}
+
+/** As in the AWS tools, a file that cannot be read counts as empty. */
+function readConfig(path: string): Map<string, string> {
+  try {
+    return parseConfig(readFileSync(path, "utf8"));
+  } catch {
+    return new Map();
+  }
+}
+
+/** @param profile - Overrides AWS_PROFILE. */
+export function awsSettings(environment: Environment, profile: string | null = null): AwsSettings {
+  const variable = (...names: string[]) => readVariable(environment, names);
+  const inHome = (path: string | null) =>
+    path?.startsWith("~/") ? join(variable("HOME") ?? "/", path.slice(2)) : path;
+  const config = readConfig(inHome(variable("AWS_CONFIG_FILE") ?? "~/.aws/config") as string);
+  const section = `profile ${profile ?? variable("AWS_PROFILE") ?? "default"}`;
+  const setting = (name: string) => config.get(`${section}/${name}`) ?? null;
+  const ignoresEndpoints =
+    variable("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS") ?? setting("ignore_configured_endpoint_urls");
+  const endpoint =
+    variable("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL") ??
+    config.get(`services ${setting("services")}/s3.endpoint_url`) ??
+    setting("endpoint_url");
+  return {
+    region: variable("AWS_REGION", "AWS_DEFAULT_REGION") ?? setting("region"),
+    caBundle: inHome(variable("AWS_CA_BUNDLE") ?? setting("ca_bundle")),
+    s3Endpoint: ignoresEndpoints?.toLowerCase() === "true" ? null : endpoint,
+    s3Addressing: setting("s3.addressing_style"),
+  };
+}
