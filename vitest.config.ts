@@ -36,7 +36,7 @@ const onlyInLongRun = [
   "test/faults/faults.test.ts",
   "test/console/data-cluster.test.ts",
   "test/clients/sentinel.test.ts",
-  "test/console/{cluster,data-cluster}.test.ts",
+  "test/console/{cluster,data-cluster,reverse-proxy}.test.ts",
   "test/install/{package,bundle}.test.ts",
   "test/poison/cluster.test.ts",
   "test/etcd/recovery.test.ts",

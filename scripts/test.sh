@@ -16,7 +16,7 @@ sh scripts/apt.sh redis-server redis-tools curl softhsm2 opensc openssl iproute2
 sh scripts/promtool.sh
 sh scripts/conda.sh redis-server=8.8.0 valkey-server=9.1.0
 # Only the process tests need these. They are built while the other steps run.
-nice sh scripts/apt.sh chromium &
+nice sh scripts/apt.sh chromium ${STRONGROOM_TEST_LONG:+nginx-light tinyproxy-bin} &
 nice sh scripts/moto.sh &
 nice sh scripts/conda.sh minio-server=2025.01.20.14.49.07 &
 nice sh -c 'sh scripts/etcd.sh

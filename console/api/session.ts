@@ -8,6 +8,7 @@ import { useContext } from "preact/hooks";
 import { SessionService } from "../../src/proto/strongroom/admin/v1/session_pb.ts";
 import { clientOf } from "./client.ts";
 import { sessionEvents } from "./problem.ts";
+import { rootPath } from "./root.ts";
 
 /** As in `GetSessionResponse`. */
 export type Right = "user" | "status" | "admin" | "operator";
@@ -37,5 +38,5 @@ export async function logIn(proof: { token: string } | { user: string; password:
 export async function logOut(onlyUser: boolean): Promise<void> {
   await sessions.logOut({ onlyUser });
   if (onlyUser) sessionEvents.dispatchEvent(new Event("doubt"));
-  else location.replace(`/${location.search}`);
+  else location.replace(`${rootPath}${location.search}`);
 }

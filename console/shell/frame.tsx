@@ -4,6 +4,7 @@
  * @module
  */
 import { useEffect, useErrorBoundary, useRef, useState } from "preact/hooks";
+import { rootPath } from "../api/root.ts";
 import { logOut, useSession } from "../api/session.ts";
 import { type PageEntry, pages } from "../pages/index.ts";
 import { Button } from "../ui/controls.tsx";
@@ -101,7 +102,7 @@ export function Frame() {
           Skip to content
         </button>
         <div class="brand">
-          <img src="/icon.svg" alt="" /> Strongroom
+          <img src={`${rootPath}icon.svg`} alt="" /> Strongroom
         </div>
         <nav aria-label="Pages">
           {pages.map(({ name, title, icon }) => (

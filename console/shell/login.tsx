@@ -4,6 +4,7 @@
  */
 import { useState } from "preact/hooks";
 import { type Problem, problemOf } from "../api/problem.ts";
+import { rootPath } from "../api/root.ts";
 import { logIn, useSession } from "../api/session.ts";
 import { Button, Copyable, Field } from "../ui/controls.tsx";
 import { Banner, Card } from "../ui/layout.tsx";
@@ -59,10 +60,10 @@ export function LoginPage({ problem }: { problem: Problem | null }) {
   return (
     <main class="login stack">
       <h1 class="brand">
-        <img src="/icon.svg" alt="" /> Strongroom
+        <img src={`${rootPath}icon.svg`} alt="" /> Strongroom
       </h1>
       {problem !== null && <ProblemBanner problem={problem} />}
-      {problem === null && location.pathname !== "/" && (
+      {problem === null && location.pathname !== rootPath && (
         <Banner tone="info" title="Your session has ended.">
           It has expired, its user was changed, or the node has restarted.
         </Banner>

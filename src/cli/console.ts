@@ -48,8 +48,10 @@ export function addConsole(program: Command, context: CliContext): void {
     .action(async (options: Options) => {
       const target = targetOf(context, options);
       const { createLoginToken } = await import("../servers/admin/client.ts");
-      const { token, validMs } = await createLoginToken(target);
-      const url = `${new URL(target.url).origin}/#token=${token}`;
+      const { token, validMs, publicUrl } = await createLoginToken(target);
+      // An explicit --url is the address that the caller can reach.
+      const isPublic = publicUrl !== "" && options.url === undefined;
+      const url = `${isPublic ? publicUrl : `${target.url}/`}#token=${token}`;
       print(context, options, { url, validMs }, () => [url]);
       if (options.json !== true)
         context.err(`This address can be used once, within ${validMs / 60_000} minutes.`);

@@ -38,6 +38,7 @@ const needs: Readonly<Record<string, readonly [text: string, check: string]>> = 
     "iproute2, /dev/net/tun and permission to create namespaces",
     `${unshare} --mount --net --pid --fork --mount-proc ip link && test -w /dev/net/tun`,
   ],
+  nginx: ["nginx (the Debian package nginx-light)", "test -x /usr/sbin/nginx"],
   openssl: ["openssl", "command -v openssl"],
   promtool: ["promtool (scripts/promtool.sh)", "test -x .promtool/promtool || command -v promtool"],
   python: [

@@ -29,13 +29,15 @@ export const adminErrors = {
     retryable: false,
     what: "the request's Host header does not match this server",
     kept: "nothing was changed or returned",
-    todo: "use an IP address, localhost, the name in --admin-bind or one in --admin-tls-cert",
+    todo:
+      "use an IP address, localhost, the name in --admin-bind or one in --admin-tls-cert; behind " +
+      "a proxy, set --admin-url and pass on the Host header",
   },
   ADMIN_ORIGIN_REFUSED: {
     retryable: false,
     what: "the request came from a web page that this port did not serve",
     kept: "nothing was changed or returned",
-    todo: "open the console at the admin port's address; a proxy must preserve the host and scheme",
+    todo: "open the console at the admin port's address; behind a proxy, set --admin-url",
   },
   ADMIN_NOT_PERMITTED: {
     retryable: false,

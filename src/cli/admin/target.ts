@@ -49,8 +49,8 @@ function text(options: Options, name: string): string | undefined {
 }
 
 function atUrl(context: CliContext, options: Options, url: string): AdminTarget {
-  if (!/^https?:\/\/[^/\s?#@]+\/?$/.test(url))
-    throw new StrongroomError("CONFIG_INVALID", "--url: must be http://HOST:PORT or https://…");
+  if (!/^https?:\/\/[^/\s?#@]+(\/[^\s?#]*)?$/.test(url))
+    throw new StrongroomError("CONFIG_INVALID", "--url: must be http(s)://HOST[:PORT][/PATH]");
   const file = (name: string, flag: string): string | undefined => {
     const path = text(options, name);
     return path === undefined ? undefined : readText(context, path, flag);

@@ -20,6 +20,7 @@ import { serveHealth } from "../../servers/admin/health-port.ts";
 import { type HttpServer, type HttpTls, listenerLimits } from "../../servers/admin/http-server.ts";
 import { metricsPage } from "../../servers/admin/metrics/page.ts";
 import { keyringFileProbe } from "../../servers/admin/preconditions.ts";
+import { parsePublicUrl } from "../../servers/admin/public-url.ts";
 import {
   identityOf,
   readRunFile,
@@ -170,11 +171,12 @@ export async function openAdminPort(
 ): Promise<AdminPort> {
   const { disk } = context;
   const tls = tlsOf(context, settings);
-  const stateDir = settings["state-dir"];
+  const { "state-dir": stateDir, "admin-url": publicUrl } = settings;
   const folder = stateFolderOf(stateDir, dataDir);
   const options = {
     ...tokensOf(context, stateDir, dataDir),
     host: settings["admin-bind"],
+    publicUrl: publicUrl === undefined ? undefined : parsePublicUrl(publicUrl),
     tls,
     listenerLimits: {
       ...listenerLimits,

@@ -7,6 +7,7 @@ import { StrongroomError } from "../../base/errors.ts";
 import { isKekSpec, kekForms } from "../../crypto/kek/spec.ts";
 import { cacheProblem } from "../../replica/api/memory-budget.ts";
 import { riskAreas } from "../../servers/admin/doctor/risks.ts";
+import { parsePublicUrl } from "../../servers/admin/public-url.ts";
 import { clusterAddresses } from "./cluster.ts";
 import type { Settings } from "./resolve.ts";
 
@@ -103,6 +104,7 @@ function checkSentinel(settings: Settings): void {
 function checkAdmin(settings: Settings): void {
   if (!settings["accept-risk"].every((name) => Object.hasOwn(riskAreas, name)))
     throw invalid(`accept-risk must be one of ${Object.keys(riskAreas).join(", ")}`);
+  if (settings["admin-url"] !== undefined) parsePublicUrl(settings["admin-url"]);
   const cert = settings["admin-tls-cert"] !== undefined;
   if (cert !== (settings["admin-tls-key"] !== undefined))
     throw invalid("admin-tls-cert and admin-tls-key must be used together");

@@ -418,6 +418,12 @@ export const settingTable = {
     default: "127.0.0.1",
     help: "address of the admin port; anything but loopback requires --admin-tls-cert",
   },
+  "admin-url": {
+    kind: "text",
+    placeholder: "url",
+    default: undefined,
+    help: "public URL of the console behind a reverse proxy, such as https://ops.example.com/db",
+  },
   "admin-tls-cert": {
     kind: "text",
     placeholder: "path",

@@ -23,6 +23,7 @@ import { RefusalSchema } from "../../proto/strongroom/admin/v1/admin_pb.ts";
 import { SessionService } from "../../proto/strongroom/admin/v1/session_pb.ts";
 import { groupHeader } from "./find.ts";
 import type { AdminRequest } from "./http-server.ts";
+import { forwardedFor } from "./public-url.ts";
 import type { Principal } from "./rights.ts";
 
 type Caller = Pick<AuditEvent, "who" | "user" | "from" | "port">;
@@ -38,9 +39,19 @@ export function auditAbout(context: HandlerContext | undefined, subject: AuditSu
 
 const subjectMax = 200;
 
-export function callerOf({ socket }: AdminRequest, { credential, user }: Principal): Caller {
+/**
+ * @param hasProxy - True to include the client address that a proxy reports. A direct client can
+ *   forge that address, so the address of the connection is always kept.
+ */
+export function callerOf(
+  { socket, headers }: AdminRequest,
+  { credential, user }: Principal,
+  hasProxy: boolean,
+): Caller {
   const { remoteAddress = "", remotePort = 0 } = socket;
-  const from = { from: remoteAddress, port: remotePort, ...(user && { user: user.name }) };
+  const client = hasProxy ? forwardedFor(headers) : null;
+  const address = client === null ? remoteAddress : `${client} via ${remoteAddress}`;
+  const from = { from: address, port: remotePort, ...(user && { user: user.name }) };
   if (credential === null) return from;
   if (credential !== "certificate") return { who: credential, ...from };
   const { subject } = (socket as TLSSocket).getPeerX509Certificate() ?? { subject: "" };

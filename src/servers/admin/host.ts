@@ -14,6 +14,8 @@ interface OwnNames {
   readonly host: string;
   /** The server's certificate, PEM. Clients may use the names in it. */
   readonly certificate?: Buffer | undefined;
+  /** A reverse proxy may pass on its host name. */
+  readonly publicUrl?: URL | undefined;
 }
 
 function readCertificate(pem: Buffer): X509Certificate {
@@ -32,7 +34,7 @@ function readCertificate(pem: Buffer): X509Certificate {
  */
 export function hostCheck(own: OwnNames): (given: string | undefined) => boolean {
   const certificate = own.certificate === undefined ? null : readCertificate(own.certificate);
-  const names = ["localhost", own.host.toLowerCase()];
+  const names = ["localhost", own.host.toLowerCase(), own.publicUrl?.hostname];
   return (given) => {
     if (given === undefined) return true;
     const match = /^(?:\[([^\]]*)\]|([^:]*))(?::\d*)?$/.exec(given);

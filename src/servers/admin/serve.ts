@@ -42,6 +42,7 @@ import {
   openHttpServer,
 } from "./http-server.ts";
 import { type Pages, pageOf, sendPage } from "./pages.ts";
+import { isForwarded } from "./public-url.ts";
 import {
   anonymous,
   type Credential,
@@ -71,6 +72,8 @@ export interface AdminOptions {
   /** 0 selects any free port. */
   readonly port: number;
   readonly tls?: HttpTls | undefined;
+  /** The address of a reverse proxy in front of this port, from `parsePublicUrl`. */
+  readonly publicUrl?: URL | undefined;
   /** The current startup step, which is the answer to all calls until `attach`. */
   readonly progress?: () => string;
   readonly listenerLimits?: HttpLimits;
@@ -145,6 +148,8 @@ async function callRoute(
     const body = universal.body as AsyncIterable<Uint8Array>;
     universal.body = bodies.read(route.method.input, type, body);
   }
+  // Otherwise nginx holds back the progress messages until the stream ends.
+  if (route.method.methodKind !== "unary") response.setHeader("x-accel-buffering", "no");
   await universalResponseToNodeResponse(await route(universal), res);
 }
 
@@ -166,13 +171,18 @@ class AdminRouter {
   readonly #audit: Audit;
   readonly #sessions = new Sessions(systemRandom, systemClock);
   readonly #bodies = new Bodies();
+  readonly #publicUrl: URL | null;
+  readonly #files: Pages;
 
   constructor(options: AdminOptions) {
     this.#audit = options.audit ?? noAudit;
     this.#routes = routesOf(null, this.#sessions, this.#audit);
     this.#isAdmin = tokenCheck(options.token);
     this.#isReader = tokenCheck(options.readToken);
-    this.#isOwnName = hostCheck({ host: options.host, certificate: options.tls?.cert });
+    const { host, tls, publicUrl } = options;
+    this.#isOwnName = hostCheck({ host, certificate: tls?.cert, publicUrl });
+    this.#publicUrl = publicUrl ?? null;
+    this.#files = consoleFiles(publicUrl?.pathname ?? "/");
     this.#progress = options.progress ?? (() => "");
     this.#pages = startingPages(this.#progress);
   }
@@ -198,28 +208,36 @@ class AdminRouter {
   #credentialOf(request: AdminRequest, { session }: Visit): Credential | null {
     const { authorization } = request.headers;
     if (session?.isOperator === true) return "console";
-    if (hasCertificate(request)) return "certificate";
+    // A proxy's own certificate would make all of its clients operators.
+    if (hasCertificate(request) && !isForwarded(request.headers)) return "certificate";
     if (this.#isAdmin(authorization)) return "token";
     return this.#isReader(authorization) ? "read token" : null;
+  }
+
+  /** A proxy on this machine makes remote clients look local, and need not mark its requests. */
+  #isLocal({ socket, headers }: AdminRequest): boolean {
+    if (this.#publicUrl !== null || isForwarded(headers)) return false;
+    return isLoopback(socket.remoteAddress ?? "");
   }
 
   /** Answers one request. Never throws. @returns the client's access level. */
   readonly answer = (request: AdminRequest, response: AdminResponse): Access => {
     response.on("error", () => {});
     const { host, ":authority": authority } = request.headers;
-    const visit = visitOf(request, this.#sessions);
+    const visit = visitOf(request, this.#sessions, this.#publicUrl);
     const isOwn = this.#isOwnName(host) && this.#isOwnName(authority as string | undefined);
     if (!isOwn || visit.isForeign) {
       const code = isOwn ? "ADMIN_ORIGIN_REFUSED" : "ADMIN_HOST_REFUSED";
-      noteRefusal(this.#audit, callerOf(request, anonymous), null, code);
+      const caller = callerOf(request, anonymous, this.#publicUrl !== null);
+      noteRefusal(this.#audit, caller, null, code);
       sendError(response, 403, new StrongroomError(code));
       return "unauthenticated";
     }
     const user = visit.session && this.#sessions.userOf(visit.session);
     const who = { credential: this.#credentialOf(request, visit), user };
-    const seesPages = who.credential !== null || isLoopback(request.socket.remoteAddress ?? "");
+    const seesPages = who.credential !== null || this.#isLocal(request);
     const page =
-      pageOf(consoleFiles, visit.path) ?? pageOf(seesPages ? this.#pages : {}, visit.path);
+      pageOf(this.#files, visit.path) ?? pageOf(seesPages ? this.#pages : {}, visit.path);
     if (page === null) this.#call(request, response, visit, who);
     else
       page(request.method ?? "").then(
@@ -229,13 +247,13 @@ class AdminRouter {
     const route = this.#routes.get(visit.path);
     const isOpen = route
       ? methodRights.get(route.method) === "anyone"
-      : Object.hasOwn(consoleFiles, visit.path);
+      : Object.hasOwn(this.#files, visit.path);
     return isOpen && accessOf(who) === "unauthenticated" ? "anonymous" : accessOf(who);
   };
 
   #call(request: AdminRequest, response: AdminResponse, visit: Visit, who: Principal): void {
     const route = this.#routes.get(visit.path);
-    const caller = callerOf(request, who);
+    const caller = callerOf(request, who, this.#publicUrl !== null);
     const refusal = refusalOf(who, (route && methodRights.get(route.method)) ?? "operator");
     if (refusal !== null) {
       const known = Object.hasOwn(this.#pages, visit.path) ? visit.path : route?.method.name;
@@ -286,7 +304,7 @@ export async function serveAdmin(options: AdminOptions): Promise<AdminServer> {
       adminRouter.attach(services);
     },
     prepareTls: (next) => {
-      const own = hostCheck({ host, certificate: next.cert });
+      const own = hostCheck({ host, certificate: next.cert, publicUrl: options.publicUrl });
       const renew = listener.prepareTls(next);
       return () => {
         adminRouter.rename(own);

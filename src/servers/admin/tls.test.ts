@@ -62,6 +62,19 @@ test("tls: a certificate from the CA replaces the token; another does not", asyn
   expect(await codeOf({ url, ca, ...server })).toBe("ADMIN_UNAUTHENTICATED");
 });
 
+test("tls: the certificate of a proxy does not make its clients operators", async () => {
+  port = await openTestPort({ tls: mutual });
+  const statusWith = (headers: Record<string, string>) =>
+    new Promise((resolve) => {
+      const options = { ca, ...operator, headers, agent: false };
+      request(`${port.url}/metrics`, options, (answer) =>
+        resolve(answer.resume().statusCode),
+      ).end();
+    });
+  expect(await statusWith({})).toBe(200);
+  expect(await statusWith({ "x-forwarded-for": "192.0.2.1" })).toBe(401);
+});
+
 test("tls: without a client CA, certificates are ignored", async () => {
   port = await openTestPort({ tls });
   expect(await codeOf({ url: port.url, ca, ...operator })).toBe("ADMIN_UNAUTHENTICATED");

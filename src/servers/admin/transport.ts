@@ -52,7 +52,7 @@ export function transportTo(target: AdminTarget): Transport {
     return next(request);
   };
   return createConnectTransport({
-    baseUrl: at.origin,
+    baseUrl: `${at.origin}${at.pathname}`,
     httpVersion: "1.1",
     // Each call uses a new connection, so that none keeps the process alive.
     nodeOptions: { agent: false, ...(at.protocol === "https:" ? tlsOptions(target) : {}) },

@@ -25,9 +25,10 @@ const headers = {
   "x-content-type-options": "nosniff",
 };
 
-async function read(name: string, type: string): Promise<Page> {
+async function read(name: string, type: string, root: string): Promise<Page> {
   try {
-    const text = await readFile(join(import.meta.dirname, "web", name));
+    const bytes = await readFile(join(import.meta.dirname, "web", name));
+    const text = type === "text/html" ? bytes.toString().replaceAll('="/', `="${root}`) : bytes;
     return { status: 200, type: `${type}; charset=utf-8`, text, headers };
   } catch {
     const text = `${new StrongroomError("CONSOLE_NOT_BUILT").explain()}\n`;
@@ -38,19 +39,22 @@ async function read(name: string, type: string): Promise<Page> {
 /**
  * All responses share one copy, so an unauthenticated client cannot exhaust memory with requests.
  */
-function file(name: string, type: string): () => Promise<Page> {
+function file(name: string, type: string, root: string): () => Promise<Page> {
   let kept: Promise<Page> | null = null;
   return async () => {
-    kept ??= read(name, type);
+    kept ??= read(name, type, root);
     const page = await kept;
     if (page.status !== 200) kept = null;
     return page;
   };
 }
 
-export const consoleFiles: Pages = {
-  "/": file("index.html", "text/html"),
-  "/console.js": file("console.js", "text/javascript"),
-  "/console.css": file("console.css", "text/css"),
-  "/icon.svg": file("icon.svg", "image/svg+xml"),
-};
+/** @param root - The path below which the page requests the other files. It ends with `/`. */
+export function consoleFiles(root: string): Pages {
+  return {
+    "/": file("index.html", "text/html", root),
+    "/console.js": file("console.js", "text/javascript", root),
+    "/console.css": file("console.css", "text/css", root),
+    "/icon.svg": file("icon.svg", "image/svg+xml", root),
+  };
+}

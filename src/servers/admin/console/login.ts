@@ -13,20 +13,26 @@ import { callerKey } from "../auditing.ts";
 import { wireError } from "../errors.ts";
 import { hasRight, isOperator, principalOf } from "../rights.ts";
 import { cookieHeader, type Visit, visitKey } from "./browser.ts";
-import { type Sessions, sessionLimits } from "./sessions.ts";
+import { type Session, type Sessions, sessionLimits } from "./sessions.ts";
 
 const visitIn = ({ values }: HandlerContext): Visit => values.get(visitKey) as Visit;
 /** The ACL stores names with one character per byte. */
 const aclName = (text: string): string => Buffer.from(text).toString("latin1");
 
-/** @returns the path of the session. */
+/** The session's path as the browser sees it. */
+function publicPath({ path }: Session, context: HandlerContext): string {
+  return `${visitIn(context).publicUrl?.pathname ?? "/"}${path.slice(1)}`;
+}
+
+/** @returns the public path of the session. */
 function logIn(sessions: Sessions, request: LogInRequest, context: HandlerContext): string {
   const { session: present, isTls } = visitIn(context);
   const begin = (...owner: Parameters<Sessions["begin"]>): string => {
     const { session, cookie } = sessions.begin(...owner);
     if (present !== null) sessions.end(present);
-    context.responseHeader.set("set-cookie", cookieHeader(session, cookie, isTls));
-    return session.path;
+    const path = publicPath(session, context);
+    context.responseHeader.set("set-cookie", cookieHeader(path, cookie, isTls));
+    return path;
   };
   if (request.token !== "") {
     sessions.useToken(request.token);
@@ -38,7 +44,7 @@ function logIn(sessions: Sessions, request: LogInRequest, context: HandlerContex
   const user = sessions.checkPassword(aclName(request.user), password, source);
   if (present?.isOperator !== true) return begin(false, user);
   sessions.setUser(present, user);
-  return present.path;
+  return publicPath(present, context);
 }
 
 export function loginHandlers(
@@ -51,7 +57,8 @@ export function loginHandlers(
       if (principalOf(context).credential === "console")
         throw wireError(new StrongroomError("ADMIN_NOT_PERMITTED", "the admin token is required"));
       audit.note({ event: "admin", what: "CreateLoginToken", ...context.values.get(callerKey) });
-      return { token: sessions.createToken(), validMs: sessionLimits.tokenMsMax };
+      const publicUrl = visitIn(context).publicUrl?.href ?? "";
+      return { token: sessions.createToken(), validMs: sessionLimits.tokenMsMax, publicUrl };
     },
     logIn: (request, context) => {
       const { user: _former, ...caller } = context.values.get(callerKey);
@@ -75,7 +82,8 @@ export function loginHandlers(
       if (onlyUser && session.isOperator) sessions.setUser(session, null);
       else {
         sessions.end(session);
-        context.responseHeader.set("set-cookie", cookieHeader(session, "", isTls));
+        const removal = cookieHeader(publicPath(session, context), "", isTls);
+        context.responseHeader.set("set-cookie", removal);
       }
       return {};
     },

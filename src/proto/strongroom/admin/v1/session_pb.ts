@@ -5,7 +5,8 @@
 // The sessions of the web console. docs/operations/console.md.
 //
 // A session has a path and a cookie. A call of any service belongs to the session if its URL begins
-// with the path, and if it has the cookie and the `Origin` header of the admin port.
+// with the path, and if it has the cookie and the `Origin` header of the admin port or of
+// `--admin-url`.
 
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
@@ -15,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file strongroom/admin/v1/session.proto.
  */
 export const file_strongroom_admin_v1_session: GenFile = /*@__PURE__*/
-  fileDesc("CiFzdHJvbmdyb29tL2FkbWluL3YxL3Nlc3Npb24ucHJvdG8SE3N0cm9uZ3Jvb20uYWRtaW4udjEiGQoXQ3JlYXRlTG9naW5Ub2tlblJlcXVlc3QiOwoYQ3JlYXRlTG9naW5Ub2tlblJlc3BvbnNlEg0KBXRva2VuGAEgASgJEhAKCHZhbGlkX21zGAIgASgNIj0KDExvZ0luUmVxdWVzdBINCgV0b2tlbhgBIAEoCRIMCgR1c2VyGAIgASgJEhAKCHBhc3N3b3JkGAMgASgJIh0KDUxvZ0luUmVzcG9uc2USDAoEcGF0aBgBIAEoCSIiCg1Mb2dPdXRSZXF1ZXN0EhEKCW9ubHlfdXNlchgBIAEoCCIQCg5Mb2dPdXRSZXNwb25zZSITChFHZXRTZXNzaW9uUmVxdWVzdCJLChJHZXRTZXNzaW9uUmVzcG9uc2USDAoEdXNlchgBIAEoCRIOCgZyaWdodHMYAiADKAkSFwoPZGVmYXVsdF9pc19vcGVuGAMgASgIMoMDCg5TZXNzaW9uU2VydmljZRJvChBDcmVhdGVMb2dpblRva2VuEiwuc3Ryb25ncm9vbS5hZG1pbi52MS5DcmVhdGVMb2dpblRva2VuUmVxdWVzdBotLnN0cm9uZ3Jvb20uYWRtaW4udjEuQ3JlYXRlTG9naW5Ub2tlblJlc3BvbnNlEk4KBUxvZ0luEiEuc3Ryb25ncm9vbS5hZG1pbi52MS5Mb2dJblJlcXVlc3QaIi5zdHJvbmdyb29tLmFkbWluLnYxLkxvZ0luUmVzcG9uc2USUQoGTG9nT3V0EiIuc3Ryb25ncm9vbS5hZG1pbi52MS5Mb2dPdXRSZXF1ZXN0GiMuc3Ryb25ncm9vbS5hZG1pbi52MS5Mb2dPdXRSZXNwb25zZRJdCgpHZXRTZXNzaW9uEiYuc3Ryb25ncm9vbS5hZG1pbi52MS5HZXRTZXNzaW9uUmVxdWVzdBonLnN0cm9uZ3Jvb20uYWRtaW4udjEuR2V0U2Vzc2lvblJlc3BvbnNlYgZwcm90bzM");
+  fileDesc("CiFzdHJvbmdyb29tL2FkbWluL3YxL3Nlc3Npb24ucHJvdG8SE3N0cm9uZ3Jvb20uYWRtaW4udjEiGQoXQ3JlYXRlTG9naW5Ub2tlblJlcXVlc3QiTwoYQ3JlYXRlTG9naW5Ub2tlblJlc3BvbnNlEg0KBXRva2VuGAEgASgJEhAKCHZhbGlkX21zGAIgASgNEhIKCnB1YmxpY191cmwYAyABKAkiPQoMTG9nSW5SZXF1ZXN0Eg0KBXRva2VuGAEgASgJEgwKBHVzZXIYAiABKAkSEAoIcGFzc3dvcmQYAyABKAkiHQoNTG9nSW5SZXNwb25zZRIMCgRwYXRoGAEgASgJIiIKDUxvZ091dFJlcXVlc3QSEQoJb25seV91c2VyGAEgASgIIhAKDkxvZ091dFJlc3BvbnNlIhMKEUdldFNlc3Npb25SZXF1ZXN0IksKEkdldFNlc3Npb25SZXNwb25zZRIMCgR1c2VyGAEgASgJEg4KBnJpZ2h0cxgCIAMoCRIXCg9kZWZhdWx0X2lzX29wZW4YAyABKAgygwMKDlNlc3Npb25TZXJ2aWNlEm8KEENyZWF0ZUxvZ2luVG9rZW4SLC5zdHJvbmdyb29tLmFkbWluLnYxLkNyZWF0ZUxvZ2luVG9rZW5SZXF1ZXN0Gi0uc3Ryb25ncm9vbS5hZG1pbi52MS5DcmVhdGVMb2dpblRva2VuUmVzcG9uc2USTgoFTG9nSW4SIS5zdHJvbmdyb29tLmFkbWluLnYxLkxvZ0luUmVxdWVzdBoiLnN0cm9uZ3Jvb20uYWRtaW4udjEuTG9nSW5SZXNwb25zZRJRCgZMb2dPdXQSIi5zdHJvbmdyb29tLmFkbWluLnYxLkxvZ091dFJlcXVlc3QaIy5zdHJvbmdyb29tLmFkbWluLnYxLkxvZ091dFJlc3BvbnNlEl0KCkdldFNlc3Npb24SJi5zdHJvbmdyb29tLmFkbWluLnYxLkdldFNlc3Npb25SZXF1ZXN0Gicuc3Ryb25ncm9vbS5hZG1pbi52MS5HZXRTZXNzaW9uUmVzcG9uc2ViBnByb3RvMw");
 
 /**
  * @generated from message strongroom.admin.v1.CreateLoginTokenRequest
@@ -47,6 +48,13 @@ export type CreateLoginTokenResponse = Message<"strongroom.admin.v1.CreateLoginT
    * @generated from field: uint32 valid_ms = 2;
    */
   validMs: number;
+
+  /**
+   * The value of `--admin-url`, ending with a slash; empty if it is not set.
+   *
+   * @generated from field: string public_url = 3;
+   */
+  publicUrl: string;
 };
 
 /**
@@ -90,7 +98,7 @@ export const LogInRequestSchema: GenMessage<LogInRequest> = /*@__PURE__*/
  */
 export type LogInResponse = Message<"strongroom.admin.v1.LogInResponse"> & {
   /**
-   * Such as `/session/0123…/`.
+   * Such as `/session/0123…/`, below the path of `--admin-url`.
    *
    * @generated from field: string path = 1;
    */
