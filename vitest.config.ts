@@ -34,6 +34,8 @@ const fewerCollections = [
 const onlyInLongRun = [
   "test/keys/{mutators,migration,rewrite,kms,kms-cloud}.test.ts",
   "test/faults/faults.test.ts",
+  "test/install/chart.test.ts",
+  "test/operations/company-network.test.ts",
   "test/console/data-cluster.test.ts",
   "test/clients/sentinel.test.ts",
   "test/console/{cluster,data-cluster,reverse-proxy}.test.ts",

@@ -85,7 +85,7 @@ daemon kube-proxy --kubeconfig=kubeconfig --conntrack-max-per-core=0 --oom-score
 daemon coredns -conf Corefile
 soon prints ' Ready' kubectl get nodes
 
-for n in $(seq 32); do
+for n in $(seq 40); do
   mkdir -p "volumes/$n"
   kubectl create -f - >/dev/null <<END
 ---

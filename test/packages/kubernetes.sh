@@ -45,7 +45,7 @@ run() { kubectl exec "$name-0" -- "$@"; }
 prints 'needs a key-encryption key' helm template "$FILES/strongroom-chart-$OLD.tgz"
 prints 'additional prop' helm template "$FILES/strongroom-chart-$OLD.tgz" --set cluster.node=3
 prints ServiceMonitor helm template "$FILES/strongroom-chart-$OLD.tgz" \
-  --set 'kek.services={aws-kms:x},serviceMonitor.enabled=true'
+  --set 'kek.services={aws:x},serviceMonitor.enabled=true'
 
 step "one node with a backup"
 name=strongroom-one tls=()
@@ -69,6 +69,32 @@ wipe $name-0
 run strongroom backup restore --data-dir /var/lib/strongroom/data >/dev/null
 deploy "$NEW" backup.existingClaim=backup
 helm uninstall $name --wait >/dev/null
+
+step "a cluster under an arbitrary user id, applied twice as Argo CD does, with the console"
+(
+  name=strongroom-any tls=()
+  ids=podSecurityContext.runAsUser=1000680000,podSecurityContext.runAsGroup=0
+  values=kek.existingSecret=kek,cluster.enabled=true,cluster.nodes=2,etcd.members=1
+  values=$values,$ids,podSecurityContext.fsGroup=1000680000
+  values=$values,console.url=https://ops.example.com/db,console.tlsSecret=tls
+  render() { helm template $name "$FILES/strongroom-chart-$OLD.tgz" --set "$values"; }
+  secrets() { kubectl get secret $name $name-etcd -o 'jsonpath={.items[*].data}'; }
+  render | kubectl apply -f - >/dev/null
+  ready $name 2
+  before=$(secrets)
+  # Kubernetes has filled in no field that the chart then resets.
+  render | kubectl diff -f -
+  kubectl delete job $name-setup >/dev/null
+  render | kubectl apply -f - >/dev/null
+  soon prints kept kubectl logs job/$name-setup
+  [ "$(secrets)" = "$before" ]
+  prints uid=1000680000 run id
+  replace $name-0
+  prints https://ops.example.com/db/#token= run strongroom console
+  console=$(kubectl get service $name-console -o 'jsonpath={.spec.clusterIP}')
+  soon prints /db/console.js curl -sk -H 'Host: ops.example.com' "https://$console:6381/db"
+  render | kubectl delete -f - >/dev/null
+)
 
 step "a cluster with TLS, after an installation with a wrong KEK"
 name=strongroom tls=(--tls --cacert tls.crt) count=0

@@ -28,6 +28,7 @@ const needs: Readonly<Record<string, readonly [text: string, check: string]>> = 
   etcd: ["etcd (scripts/etcd.sh)", "test -x .etcd/etcd"],
   glibc: ["the allocator of glibc", "getconf GNU_LIBC_VERSION"],
   go: ["Go 1.21 or later (scripts/faults.sh --build)", "test -x .faults/faults"],
+  helm: ["Helm (micromamba, scripts/conda.sh)", "test -f .conda/kubernetes-helm/installed"],
   minio: ["MinIO (micromamba, scripts/conda.sh)", "test -f .conda/minio-server/installed"],
   moto: [
     "moto, the AWS CLI and Celery (scripts/moto.sh)",
@@ -58,7 +59,9 @@ const needs: Readonly<Record<string, readonly [text: string, check: string]>> = 
     `php -r 'require "Predis/Autoloader.php";' && perl -MRedis -e 1 && ${python} -c 'import redis'`,
   ],
   softhsm: ["softhsm2 and opensc", "command -v softhsm2-util && command -v pkcs11-tool"],
+  tinyproxy: ["tinyproxy (the Debian package tinyproxy-bin)", "command -v tinyproxy"],
   valkey: ["Valkey 9.1 (micromamba, scripts/conda.sh)", "test -f .conda/valkey-server/installed"],
+  vault: ["Vault (micromamba, scripts/conda.sh)", "test -f .conda/vault/installed"],
 };
 
 export const tags = Object.entries(needs).map(([name, [text, check]]) => {

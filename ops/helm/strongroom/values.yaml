@@ -1,7 +1,16 @@
+# The folder `examples` has complete values for common setups.
+
+# The name of the StatefulSet and the prefix of all other names. Default: from the release's name.
+fullnameOverride: ""
+# Added to all objects and pods.
+commonLabels: {}
+
 image:
   repository: localhost/strongroom
   # Default: the version of the chart.
   tag: ""
+  # Pins the image, such as sha256:0123….
+  digest: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
@@ -11,13 +20,13 @@ kek:
   # A Secret whose entry `key` has 32 random bytes.
   existingSecret: ""
   key: kek
-  # Key services, in the form of --kek, such as aws-kms:ARN. See `serviceAccount` and `envFrom`.
+  # Key services, in the form of --kek, such as aws:ARN. See `serviceAccount` and `envFrom`.
   services: []
 
 auth:
-  # A Secret with the entry "password". Default: the chart creates one with a random password.
-  # Tools that only render the chart, such as Argo CD, need this value and `etcd.tlsSecret`.
+  # A Secret whose entry `key` has the password. Default: a hook creates one with a random password.
   existingSecret: ""
+  key: password
 
 tls:
   # A Secret with tls.crt and tls.key, as cert-manager writes it. Clients then need TLS.
@@ -28,6 +37,18 @@ tls:
 sqs:
   # Serves Amazon SQS clients on port 9324, with TLS if `tls` is set. They need an access key.
   enabled: false
+
+console:
+  # The address at which browsers reach the console through a proxy, such as https://HOST/PATH.
+  # This is enough for a proxy in `extraContainers`, which connects to 127.0.0.1:6381.
+  url: ""
+  # A Secret with tls.crt and tls.key. It opens the admin port to other pods, with TLS, and adds the
+  # Service NAME-console for an ingress controller.
+  tlsSecret: ""
+  # The address that the port then listens on. Use "::" in an IPv6 cluster.
+  bind: 0.0.0.0
+  # The number of the pod that this Service leads to.
+  node: 0
 
 cluster:
   # Decide this before the first installation. A later change needs `maintenance`.
@@ -42,12 +63,13 @@ etcd:
   endpoints: []
   # The beginning of the keys in etcd. Default: /strongroom/NAMESPACE/NAME.
   root: ""
-  # A Secret with ca.crt, tls.crt and tls.key. Default for the chart's own etcd: the chart creates
-  # one. Default for an existing etcd: no client certificate, and the authorities of Node.js.
+  # A Secret with ca.crt, tls.crt and tls.key. Default for the chart's own etcd: a hook creates
+  # one. Default for an existing etcd: no client certificate, and the default authorities.
   tlsSecret: ""
   image:
     repository: localhost/strongroom-etcd
     tag: ""
+    digest: ""
   # 1, 3 or 5. It cannot change after the first installation.
   members: 3
   persistence:
@@ -56,12 +78,24 @@ etcd:
   resources:
     requests: { cpu: 100m, memory: 512Mi }
     limits: { memory: 2Gi }
+  # As the values of the same names below, which apply only to the nodes.
+  affinity: {}
+  topologySpreadConstraints: []
+  podLabels: {}
+  podAnnotations: {}
 
 backup:
   # s3://BUCKET/PATH, or empty.
   destination: ""
   # The URL of a service that is compatible with S3.
   endpoint: ""
+  # path or virtual. Default: virtual for Amazon S3, and path for another endpoint.
+  addressing: ""
+  # The server-side encryption that the bucket requires: AES256, aws:kms or aws:kms:dsse.
+  sse: ""
+  sseKey: ""
+  # For credentials that may not delete. Run `strongroom backup cleanup` with other credentials.
+  appendOnly: false
   # Instead of `destination`: a PersistentVolumeClaim. That of a cluster needs ReadWriteMany.
   existingClaim: ""
   # How far back a restore can go, such as 7d.
@@ -72,6 +106,15 @@ config: ""
 # Variables of the nodes, such as the credentials of a cloud.
 env: []
 envFrom: []
+
+# Additions to the pods of the nodes, in the form of a pod's spec. The mounts are for the node's own
+# container.
+extraVolumes: []
+extraVolumeMounts: []
+extraContainers: []
+initContainers: []
+# Further objects, such as an Ingress or an ExternalSecret. They may contain template expressions.
+extraObjects: []
 
 persistence:
   size: 8Gi
@@ -91,19 +134,49 @@ resources:
   limits: { memory: 1Gi }
 
 serviceAccount:
+  # false uses the existing account `name`.
+  create: true
+  # Default: the name of the StatefulSet.
+  name: ""
+  # Mounts the account's token into the nodes' pods. auto: only if a KEK has auth=kubernetes. Set it
+  # to true for a sidecar that needs the token, such as Vault Agent.
+  automountToken: auto
   # For a cloud's workload identity.
   annotations: {}
 
 service:
   type: ClusterIP
+  loadBalancerSourceRanges: []
   annotations: {}
+
+# For all pods. Any user id works. The pods need an fsGroup to read their Secrets.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault }
+# For all containers, except those that you add.
+securityContext:
+  readOnlyRootFilesystem: true
+  allowPrivilegeEscalation: false
+  capabilities: { drop: [ALL] }
+# true omits the three ids above, so that OpenShift can assign them. auto detects OpenShift.
+openShift: auto
 
 # required: no two nodes on one machine, and no two members of etcd. preferred: where possible.
 antiAffinity: preferred
 nodeSelector: {}
 tolerations: []
+priorityClassName: ""
+# The following values apply only to the nodes. `affinity` is merged with `antiAffinity`.
+affinity: {}
+# A constraint without a labelSelector selects the nodes.
+topologySpreadConstraints: []
 podLabels: {}
 podAnnotations: {}
+terminationGracePeriodSeconds: 30
 
 networkPolicy:
   enabled: true
@@ -113,6 +186,11 @@ networkPolicy:
   # The sources that may read the metrics. Default: all pods of all namespaces.
   monitors:
     - namespaceSelector: {}
+  # The sources that may reach the console, with `console.tlsSecret`. Default: as for `monitors`.
+  console:
+    - namespaceSelector: {}
+  # Further ingress rules, such as for the port of a sidecar.
+  extraIngress: []
 
 serviceMonitor:
   # Needs the Prometheus Operator. The nodes then serve /metrics without credentials.

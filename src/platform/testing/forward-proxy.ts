@@ -8,6 +8,7 @@ import { createServer, type IncomingMessage, request as requestHttp } from "node
 import { type AddressInfo, connect } from "node:net";
 import { type Duplex, pipeline } from "node:stream";
 import { onTestFinished } from "vitest";
+import { splitAddress } from "../../base/address.ts";
 
 interface ForwardProxy {
   /** `127.0.0.1:PORT`. */
@@ -19,8 +20,12 @@ interface ForwardProxy {
 /**
  * The end of the test closes the proxy.
  * @param login - `USER:PASSWORD`; requests without it get status 407.
+ * @param portOf - Chooses the port for a tunnel. Default: the requested one.
  */
-export async function startProxy(login?: string): Promise<ForwardProxy> {
+export async function startProxy(
+  login?: string,
+  portOf?: (host: string) => number,
+): Promise<ForwardProxy> {
   const requests: string[] = [];
   const tunnels = new Set<Duplex>();
   const admits = ({ method, url, headers }: IncomingMessage): boolean => {
@@ -42,7 +47,8 @@ export async function startProxy(login?: string): Promise<ForwardProxy> {
   server.on("connect", (request: IncomingMessage, socket: Duplex) => {
     tunnels.add(socket.on("error", () => {}));
     if (!admits(request)) return void socket.end("HTTP/1.1 407 Log in\r\n\r\n");
-    const onward = connect(Number(request.url?.split(":").at(-1)), "127.0.0.1");
+    const { host, port } = splitAddress(request.url ?? "");
+    const onward = connect(portOf?.(host) ?? port, "127.0.0.1");
     socket.write("HTTP/1.1 200 Connected\r\n\r\n");
     pipeline(socket, onward, socket, () => {});
   });

@@ -1,7 +1,7 @@
 {{/* The names of pods add up to 9 characters, and their labels 11 more. */}}
 {{- define "strongroom.name" -}}
 {{- $name := ternary .Release.Name (printf "%s-strongroom" .Release.Name) (contains "strongroom" .Release.Name) -}}
-{{- $name | trunc 43 | trimSuffix "-" -}}
+{{- .Values.fullnameOverride | default $name | trunc 43 | trimSuffix "-" -}}
 {{- end }}
 
 {{/* Not empty if the chart runs its own etcd. */}}
@@ -23,65 +23,107 @@
 {{ .Values.auth.existingSecret | default (include "strongroom.name" .) }}
 {{- end }}
 
-{{/* The following ones take a list of the root and a component: "node" or "etcd". */}}
+{{- define "strongroom.passwordKey" -}}
+{{ ternary .Values.auth.key "password" (ne .Values.auth.existingSecret "") }}
+{{- end }}
+
+{{- define "strongroom.serviceAccount" -}}
+{{- if .Values.serviceAccount.name }}{{ .Values.serviceAccount.name }}
+{{- else if .Values.serviceAccount.create }}{{ include "strongroom.name" . }}
+{{- else }}default
+{{- end -}}
+{{- end }}
+
+{{/* `true` if the nodes get their service account's token, which Vault's Kubernetes login needs. */}}
+{{- define "strongroom.mountsToken" -}}
+{{- $chosen := toString .Values.serviceAccount.automountToken }}
+{{- if eq $chosen "auto" }}
+{{- contains "auth=kubernetes" (toJson (list .Values.kek.services .Values.config .Values.env)) }}
+{{- else }}{{ $chosen }}
+{{- end }}
+{{- end }}
+
+{{/* The settings of all pods. OpenShift assigns the ids itself, and refuses any others. */}}
+{{- define "strongroom.pod" -}}
+{{- $openShift := toString .Values.openShift }}
+{{- $context := .Values.podSecurityContext | default dict }}
+{{- if or (eq $openShift "true") (and (eq $openShift "auto") (.Capabilities.APIVersions.Has "security.openshift.io/v1")) }}
+{{- $context = omit $context "runAsUser" "runAsGroup" "fsGroup" }}
+{{- end -}}
+enableServiceLinks: false
+securityContext: {{ toJson $context }}
+{{- range $key, $value := pick .Values "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}
+{{- if $value }}
+{{ $key }}: {{ toJson $value }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Takes a list of the root and the values of an image. */}}
+{{- define "strongroom.container" -}}
+{{- $root := first . }}
+{{- $image := last . -}}
+image: "{{ $image.repository }}:{{ $image.tag | default $root.Chart.AppVersion }}{{ with $image.digest }}@{{ . }}{{ end }}"
+imagePullPolicy: {{ $root.Values.image.pullPolicy }}
+securityContext: {{ $root.Values.securityContext | default dict | toJson }}
+{{- end }}
+
+{{/* The following ones take a list that begins with the root and a component, such as "node". */}}
 {{- define "strongroom.labels" -}}
 app.kubernetes.io/name: strongroom
 app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
-app.kubernetes.io/component: {{ last . }}
+app.kubernetes.io/component: {{ index . 1 }}
 {{- end }}
 
-{{- define "strongroom.pod" -}}
-{{- $values := (first .).Values -}}
-enableServiceLinks: false
-automountServiceAccountToken: false
-securityContext:
-  runAsNonRoot: true
-  runAsUser: 10001
-  runAsGroup: 10001
-  fsGroup: 10001
-  fsGroupChangePolicy: OnRootMismatch
-  seccompProfile: { type: RuntimeDefault }
-imagePullSecrets: {{ toJson $values.imagePullSecrets }}
-nodeSelector: {{ toJson $values.nodeSelector }}
-tolerations: {{ toJson $values.tolerations }}
-{{- $labels := include "strongroom.labels" . | fromYaml }}
-{{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" $labels) }}
-affinity:
-  podAntiAffinity:
-    {{- if eq $values.antiAffinity "required" }}
-    requiredDuringSchedulingIgnoredDuringExecution: [{{ toJson $term }}]
-    {{- else }}
-    preferredDuringSchedulingIgnoredDuringExecution:
-      - { weight: 100, podAffinityTerm: {{ toJson $term }} }
-    {{- end }}
+{{/* Also takes a suffix for the name, and optionally annotations. */}}
+{{- define "strongroom.metadata" -}}
+{{- $root := first . }}
+{{- $labels := merge (include "strongroom.labels" . | fromYaml) $root.Values.commonLabels }}
+{{- $metadata := dict "name" (print (include "strongroom.name" $root) (index . 2)) "namespace" $root.Release.Namespace "labels" $labels }}
+{{- with and (gt (len .) 3) (last .) }}{{ $_ := set $metadata "annotations" . }}{{ end }}
+{{- toJson $metadata }}
+{{- end }}
+
+{{/* Also takes the values with the component's `affinity` and `topologySpreadConstraints`. */}}
+{{- define "strongroom.placement" -}}
+{{- $own := last . }}
+{{- $selector := dict "matchLabels" (include "strongroom.labels" . | fromYaml) }}
+{{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $selector }}
+{{- $apart := dict "preferredDuringSchedulingIgnoredDuringExecution" (list (dict "weight" 100 "podAffinityTerm" $term)) }}
+{{- if eq (first .).Values.antiAffinity "required" }}
+{{- $apart = dict "requiredDuringSchedulingIgnoredDuringExecution" (list $term) }}
+{{- end -}}
+affinity: {{ merge (deepCopy $own.affinity) (dict "podAntiAffinity" $apart) | toJson }}
+{{- with $own.topologySpreadConstraints }}
+topologySpreadConstraints:
+  {{- range . }}
+  - {{ ternary . (merge (dict "labelSelector" $selector) .) (hasKey . "labelSelector") | toJson }}
+  {{- end }}
+{{- end }}
 {{- end }}
 
 {{- define "strongroom.budget" -}}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-metadata:
-  name: {{ include "strongroom.name" (first .) }}-{{ last . }}
-  labels: {{- include "strongroom.labels" . | nindent 4 }}
+metadata: {{ include "strongroom.metadata" (append . (print "-" (last .))) }}
 spec:
   maxUnavailable: 1
   selector:
     matchLabels: {{- include "strongroom.labels" . | nindent 6 }}
 {{- end }}
 
-{{- define "strongroom.container" -}}
-imagePullPolicy: {{ .Values.image.pullPolicy }}
-securityContext:
-  readOnlyRootFilesystem: true
-  allowPrivilegeEscalation: false
-  capabilities: { drop: [ALL] }
-{{- end }}
-
-{{/* Takes `persistence` values by claim name. Kubernetes keeps the claims of a deleted release. */}}
+{{/*
+Takes `persistence` values by claim name. Kubernetes keeps the claims of a deleted release. It also
+fills in the kind and the volume mode, so Argo CD would report a difference without them.
+*/}}
 {{- define "strongroom.claims" -}}
 volumeClaimTemplates:
   {{- range $claim, $persistence := . }}
-  - metadata: { name: {{ $claim }} }
+  - apiVersion: v1
+    kind: PersistentVolumeClaim
+    metadata: { name: {{ $claim }} }
     spec:
+      volumeMode: Filesystem
       accessModes: [ReadWriteOnce]
       resources: { requests: { storage: {{ $persistence.size }} } }
       {{- with $persistence.storageClass }}

@@ -2,6 +2,7 @@
 {{- $name := printf "%s-etcd" (include "strongroom.name" .) }}
 {{- $domain := include "strongroom.etcdDomain" . }}
 {{- $labels := include "strongroom.labels" (list . "etcd") | fromYaml | toJson }}
+{{- $metadata := include "strongroom.metadata" (list . "etcd" "-etcd") }}
 {{- $members := list }}
 {{- range $n := until (int .Values.etcd.members) }}
 {{- $members = append $members (printf "%s-%d=https://%s-%d.%s:2380" $name $n $name $n $domain) }}
@@ -13,9 +14,7 @@
 {{- end }}
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ $name }}
-  labels: {{ $labels }}
+metadata: {{ $metadata }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -26,9 +25,7 @@ spec:
 ---
 apiVersion: apps/v1
 kind: StatefulSet
-metadata:
-  name: {{ $name }}
-  labels: {{ $labels }}
+metadata: {{ $metadata }}
 spec:
   serviceName: {{ $name }}
   replicas: {{ .Values.etcd.members }}
@@ -36,15 +33,19 @@ spec:
   selector: { matchLabels: {{ $labels }} }
   template:
     metadata:
-      labels: {{ $labels }}
+      labels: {{ merge (fromJson $labels) .Values.etcd.podLabels .Values.commonLabels | toJson }}
+      {{- with .Values.etcd.podAnnotations }}
+      annotations: {{ toJson . }}
+      {{- end }}
     spec:
-      {{- include "strongroom.pod" (list . "etcd") | nindent 6 }}
+      {{- include "strongroom.pod" . | nindent 6 }}
+      {{- include "strongroom.placement" (list . "etcd" .Values.etcd) | nindent 6 }}
+      automountServiceAccountToken: false
       containers:
         - name: etcd
-          image: "{{ .Values.etcd.image.repository }}:{{ .Values.etcd.image.tag | default .Chart.AppVersion }}"
-          {{- include "strongroom.container" . | nindent 10 }}
+          {{- include "strongroom.container" (list . .Values.etcd.image) | nindent 10 }}
           env:
-            - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
+            - { name: POD, valueFrom: { fieldRef: { apiVersion: v1, fieldPath: metadata.name } } }
           args:
             - --name=$(POD)
             - --listen-client-urls=https://0.0.0.0:2379
@@ -84,9 +85,7 @@ spec:
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
-metadata:
-  name: {{ $name }}
-  labels: {{ $labels }}
+metadata: {{ $metadata }}
 spec:
   podSelector: { matchLabels: {{ $labels }} }
   ingress:

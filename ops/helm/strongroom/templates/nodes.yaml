@@ -10,6 +10,9 @@
 {{- if and .Values.tls.verifyClients (not .Values.tls.existingSecret) }}
 {{- fail "tls.verifyClients needs certificates; nothing was changed. Set tls.existingSecret, too" }}
 {{- end }}
+{{- if and .Values.console.tlsSecret (not .Values.console.url) }}
+{{- fail "console.tlsSecret needs the address that browsers use; nothing was changed. Set console.url, too" }}
+{{- end }}
 {{- $claims := dict "data" .Values.persistence }}
 {{- if include "strongroom.hasStateVolume" . }}
 {{- $_ := set $claims "state" .Values.statePersistence }}
@@ -19,19 +22,16 @@
 {{- if and (ne $before $clustered) (not .Values.maintenance) }}
 {{- fail (printf "cluster.enabled was %s, and the nodes could not open their data; nothing was changed. Pass all values again, or --reset-then-reuse-values. To convert the data, set maintenance=true and follow docs/operations/attach-detach.md" $before) }}
 {{- end }}
+{{- if .Values.serviceAccount.create }}
+{{- $metadata := include "strongroom.metadata" (list . "node" "" .Values.serviceAccount.annotations) | fromJson }}
 apiVersion: v1
 kind: ServiceAccount
-metadata:
-  name: {{ $name }}
-  labels: {{- include "strongroom.labels" $node | nindent 4 }}
-  annotations: {{ toJson .Values.serviceAccount.annotations }}
+metadata: {{ set $metadata "name" (include "strongroom.serviceAccount" .) | toJson }}
+{{- end }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
-metadata:
-  name: {{ $name }}
-  labels: {{- include "strongroom.labels" $node | nindent 4 }}
-  annotations: { strongroom/cluster: {{ quote $clustered }} }
+metadata: {{ include "strongroom.metadata" (list . "node" "" (dict "strongroom/cluster" $clustered)) }}
 spec:
   serviceName: {{ $name }}-nodes
   replicas: {{ ternary .Values.cluster.nodes 1 .Values.cluster.enabled }}
@@ -41,25 +41,30 @@ spec:
     matchLabels: {{- include "strongroom.labels" $node | nindent 6 }}
   template:
     metadata:
-      labels: {{ merge (include "strongroom.labels" $node | fromYaml) .Values.podLabels | toJson }}
-      annotations: {{ merge (dict "checksum/config" (sha256sum .Values.config)) .Values.podAnnotations | toJson }}
+      labels: {{ merge (include "strongroom.labels" $node | fromYaml) .Values.podLabels .Values.commonLabels | toJson }}
+      annotations: {{ merge (dict "checksum/config" (sha256sum .Values.config) "kubectl.kubernetes.io/default-container" "strongroom") .Values.podAnnotations | toJson }}
     spec:
-      {{- include "strongroom.pod" $node | nindent 6 }}
-      serviceAccountName: {{ $name }}
+      {{- include "strongroom.pod" . | nindent 6 }}
+      {{- include "strongroom.placement" (list . "node" .Values) | nindent 6 }}
+      serviceAccountName: {{ include "strongroom.serviceAccount" . }}
+      automountServiceAccountToken: {{ include "strongroom.mountsToken" . }}
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      {{- with .Values.initContainers }}
+      initContainers: {{ toJson . }}
+      {{- end }}
       containers:
         - name: strongroom
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-          {{- include "strongroom.container" . | nindent 10 }}
+          {{- include "strongroom.container" (list . .Values.image) | nindent 10 }}
           # The settings are variables, so that commands in the pod have them, too.
           env:
             - { name: STRONGROOM_CONFIG, value: /etc/strongroom/config/strongroom.conf }
             - { name: STRONGROOM_STATE_DIR, value: /var/lib/strongroom{{ if $claims.state }}-state{{ end }}/state }
-            - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
+            - { name: POD, valueFrom: { fieldRef: { apiVersion: v1, fieldPath: metadata.name } } }
             # With a random id, a lost volume would leave a node that blocks the retirement of keys.
             - { name: STRONGROOM_NODE_ID, value: "$(POD)" }
             - name: STRONGROOM_REQUIREPASS
               valueFrom:
-                secretKeyRef: { name: {{ include "strongroom.passwordSecret" . }}, key: password }
+                secretKeyRef: { name: {{ include "strongroom.passwordSecret" . }}, key: {{ include "strongroom.passwordKey" . | quote }} }
             {{- $file := ternary (list "file:/etc/strongroom/kek/kek") list (ne .Values.kek.existingSecret "") }}
             - { name: STRONGROOM_KEK, value: {{ concat $file .Values.kek.services | join "," | quote }} }
             {{- if .Values.tls.existingSecret }}
@@ -73,6 +78,11 @@ spec:
             {{- end }}
             {{- if .Values.tls.verifyClients }}
             - { name: STRONGROOM_TLS_CA, value: /etc/strongroom/tls/ca.crt }
+            {{- end }}
+            {{- if .Values.console.tlsSecret }}
+            - { name: STRONGROOM_ADMIN_BIND, value: {{ quote .Values.console.bind }} }
+            - { name: STRONGROOM_ADMIN_TLS_CERT, value: /etc/strongroom/console/tls.crt }
+            - { name: STRONGROOM_ADMIN_TLS_KEY, value: /etc/strongroom/console/tls.key }
             {{- end }}
             {{- if .Values.cluster.enabled }}
             - { name: STRONGROOM_ANNOUNCE, value: "$(POD).{{ $name }}-nodes.{{ .Release.Namespace }}.svc:6380" }
@@ -94,22 +104,30 @@ spec:
             - { name: STRONGROOM_ETCD_KEY, value: /etc/strongroom/etcd/tls.key }
             {{- end }}
             {{- $backup := ternary "/var/backups/strongroom/backup" .Values.backup.destination (ne .Values.backup.existingClaim "") }}
-            {{- $metrics := ternary "yes" "" .Values.serviceMonitor.enabled }}
-            {{- range $key, $value := dict "BACKUP" $backup "BACKUP_ENDPOINT" .Values.backup.endpoint "BACKUP_KEEP" .Values.backup.keep "HEALTH_METRICS" $metrics }}
+            {{- $optional := dict "BACKUP" $backup "ADMIN_URL" .Values.console.url "HEALTH_METRICS" .Values.serviceMonitor.enabled }}
+            {{- range $key, $value := omit .Values.backup "destination" "existingClaim" }}
+            {{- $_ := set $optional (print "BACKUP_" (snakecase $key | upper)) $value }}
+            {{- end }}
+            {{- range $key, $value := $optional }}
             {{- if $value }}
-            - { name: STRONGROOM_{{ $key }}, value: {{ quote $value }} }
+            - { name: STRONGROOM_{{ $key }}, value: {{ ternary "yes" $value (kindIs "bool" $value) | quote }} }
             {{- end }}
             {{- end }}
             {{- range .Values.env }}
             - {{ toJson . }}
             {{- end }}
-          envFrom: {{ toJson .Values.envFrom }}
+          {{- with .Values.envFrom }}
+          envFrom: {{ toJson . }}
+          {{- end }}
           ports:
             - { name: redis, containerPort: 6380 }
             - { name: peers, containerPort: 6382 }
             - { name: health, containerPort: 6383 }
             {{- if .Values.sqs.enabled }}
             - { name: sqs, containerPort: 9324 }
+            {{- end }}
+            {{- if .Values.console.tlsSecret }}
+            - { name: console, containerPort: 6381 }
             {{- end }}
           {{- if .Values.maintenance }}
           command: [sh, -c, "trap exit TERM; while :; do sleep 1; done"]
@@ -132,7 +150,7 @@ spec:
             timeoutSeconds: 10
           {{- end }}
           resources: {{ toJson .Values.resources }}
-          {{- $secrets := dict "kek" .Values.kek.existingSecret "tls" .Values.tls.existingSecret "etcd" $etcdSecret }}
+          {{- $secrets := dict "kek" .Values.kek.existingSecret "tls" .Values.tls.existingSecret "etcd" $etcdSecret "console" .Values.console.tlsSecret }}
           volumeMounts:
             - { name: data, mountPath: /var/lib/strongroom }
             {{- if $claims.state }}
@@ -147,6 +165,12 @@ spec:
             {{- if .Values.backup.existingClaim }}
             - { name: backup, mountPath: /var/backups/strongroom }
             {{- end }}
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
+        {{- range .Values.extraContainers }}
+        - {{ toJson . }}
+        {{- end }}
       volumes:
         - name: config
           secret: { secretName: {{ $name }}-config, defaultMode: 256 }
@@ -163,6 +187,9 @@ spec:
         {{- end }}
         {{- with .Values.backup.existingClaim }}
         - { name: backup, persistentVolumeClaim: { claimName: {{ . }} } }
+        {{- end }}
+        {{- range .Values.extraVolumes }}
+        - {{ toJson . }}
         {{- end }}
   {{- include "strongroom.claims" $claims | nindent 2 }}
 {{- if .Values.cluster.enabled }}

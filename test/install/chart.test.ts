@@ -1,0 +1,173 @@
+// Goal: every example of the chart starts a node, and the chart fits OpenShift and Argo CD.
+// Method: a real node runs with the rendered variables and files. A proxy leads the host names of
+// the examples to MinIO and to the emulated key services, and SSL_CERT_FILE trusts their authority.
+// @module-tag helm
+// @module-tag minio
+// @module-tag openssl
+import { randomBytes } from "node:crypto";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { AwsKmsServer } from "../../src/crypto/kek/aws/testing/server.ts";
+import { AzureKeyServer, principal } from "../../src/crypto/kek/azure/testing/server.ts";
+import { GcpKmsServer, serviceAccount } from "../../src/crypto/kek/gcp/testing/server.ts";
+import { TransitServer } from "../../src/crypto/kek/vault/testing/server.ts";
+import { makeCertificate, type TestCertificate } from "../../src/platform/testing/certificate.ts";
+import { startProxy } from "../../src/platform/testing/forward-proxy.ts";
+import { until } from "../../src/platform/testing/wait.ts";
+import { chart, type Manifest, podsOf, preparePod, render, template } from "../support/chart.ts";
+import { startMinio } from "../support/minio.ts";
+import { program } from "../support/program.ts";
+import { freePort, Process, runProgram, temporaryFolder } from "../support/server.ts";
+
+const hosts = {
+  aws: "kms.eu-west-1.amazonaws.com",
+  gcp: "cloudkms.googleapis.com",
+  azure: "example.vault.azure.net",
+  vault: "vault.example.com",
+  s3: "backups.s3.eu-west-1.amazonaws.com",
+  ownS3: "s3.example.com",
+};
+
+/** @returns the port of each host. */
+async function startKeyServices(tls: TestCertificate): Promise<Record<string, number>> {
+  const aws = new AwsKmsServer(tls);
+  const arn = /arn:aws:kms\S+/.exec(readFileSync(join(chart, "examples/aws.yaml"), "utf8"))?.[0];
+  aws.keys.set(String(arn), { ...aws.createKey(), arn: String(arn) });
+  const gcp = new GcpKmsServer(tls);
+  gcp.createKey();
+  const azure = new AzureKeyServer(tls);
+  azure.createKey();
+  const vault = new TransitServer(tls);
+  vault.mount("|transit").handle("POST", "keys", "strongroom", "", {});
+  vault.logins.set("strongroom", "token of the pod");
+  const ports: Record<string, number> = {};
+  for (const [name, server] of Object.entries({ aws, gcp, azure, vault })) {
+    onTestFinished(() => server.close());
+    ports[hosts[name as keyof typeof hosts]] = (await server.listen()).port;
+  }
+  // The emulated login service of Azure knows itself only by this address.
+  return { ...ports, "127.0.0.1": azure.port };
+}
+
+/** The variables that a cloud's workload identity would provide, or their closest equivalents. */
+function identitiesIn(top: string, azurePort: number) {
+  writeFileSync(join(top, "google.json"), serviceAccount());
+  return {
+    GOOGLE_APPLICATION_CREDENTIALS: join(top, "google.json"),
+    AZURE_AUTHORITY_HOST: `https://127.0.0.1:${azurePort}`,
+    AZURE_TENANT_ID: principal.tenant,
+    AZURE_CLIENT_ID: principal.client,
+    AZURE_CLIENT_SECRET: principal.secret,
+  };
+}
+
+/** @returns the variables of the example's pod. */
+async function prepareExample(name: string): Promise<Record<string, string>> {
+  const top = temporaryFolder();
+  const tls = makeCertificate(top, ...Object.values(hosts));
+  const minio = await startMinio({ tls, domain: "s3.eu-west-1.amazonaws.com" });
+  onTestFinished(() => minio.close());
+  await minio.bucket({ name: "backups" });
+  const { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY } = minio.environment;
+  const ports = await startKeyServices(tls);
+  const proxy = await startProxy(undefined, (host) => ports[host] ?? minio.port);
+  const certificate = { "tls.crt": tls.cert, "tls.key": tls.key };
+  const existing = {
+    "db-strongroom": { password: "from the hook" },
+    "strongroom-password": { password: "own" },
+    "strongroom-kek": { kek: randomBytes(32) },
+    "strongroom-tls": certificate,
+    "strongroom-console-tls": certificate,
+    "s3-credentials": { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY },
+    "company-ca": { "ca.crt": tls.cert },
+  };
+  const objects = render("--values", join(chart, "examples", name));
+  const pod = preparePod(objects, existing, top);
+  if (podsOf(objects).strongroom.automountServiceAccountToken) {
+    writeFileSync(join(top, "token"), "token of the pod", { mode: 0o640 });
+    pod.STRONGROOM_KEK += `&jwt-file=${top}/token`;
+  }
+  const inherited = ["AWS_CA_BUNDLE", "NO_PROXY", "no_proxy", "https_proxy"];
+  // An example with a proxy must bring its own authority and credentials.
+  const ofCloud = { SSL_CERT_FILE: tls.caFile, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY };
+  return {
+    ...Object.fromEntries(inherited.map((variable) => [variable, ""])),
+    ...("HTTPS_PROXY" in pod ? {} : { ...identitiesIn(top, ports[hosts.azure]), ...ofCloud }),
+    ...pod,
+    HTTPS_PROXY: proxy.address,
+  };
+}
+
+test.each(readdirSync(join(chart, "examples")))("chart: %s starts a node, twice", async (name) => {
+  const environment = await prepareExample(name);
+  environment.STRONGROOM_PORT ??= "6380";
+  for (const [variable, value] of Object.entries(environment))
+    if (/^STRONGROOM_.*PORT$/.test(variable) && value !== "0")
+      environment[variable] = String(await freePort());
+  const local = ["--bind", "127.0.0.1", "--admin-bind", "127.0.0.1", "--admin-port", "0"];
+  const hasBackup = "STRONGROOM_BACKUP" in environment;
+  for (const _ of ["new", "again"]) {
+    const node = new Process([process.execPath, program, "serve", ...local], { environment });
+    await until(() => node.output.includes("is ready") || !node.alive);
+    expect(node.output).toContain("is ready");
+    const isCurrent = async (): Promise<boolean> => {
+      const { output } = await runProgram(["status", "--json"], environment);
+      return JSON.parse(output).backup?.state === (hasBackup ? "current" : undefined);
+    };
+    await until(isCurrent, () => node.output);
+    node.signal("SIGTERM");
+    const { status, output } = await node.ended;
+    expect([status, output]).toEqual([0, expect.not.stringContaining('"level":50')]);
+  }
+});
+
+const cluster = ["--set", "kek.existingSecret=kek,cluster.enabled=true"];
+
+test("chart: rendering is repeatable, and only the hook may create Secrets", () => {
+  expect(template(cluster)).toBe(template(cluster));
+  const kindsOf = (...flags: string[]) => render(...cluster, ...flags).map(({ kind }) => kind);
+  expect(kindsOf()).toContain("Job");
+  const own = kindsOf("--set", "auth.existingSecret=a,etcd.tlsSecret=b");
+  expect(own.filter((kind) => /Job|Role/.test(kind))).toEqual([]);
+});
+
+test("chart: on OpenShift, no pod asks for an id", () => {
+  const idsOf = (...flags: string[]) =>
+    Object.values(podsOf(render(...cluster, ...flags))).map(({ securityContext: context }) =>
+      [context.runAsNonRoot, context.runAsUser, context.runAsGroup, context.fsGroup].join(),
+    );
+  const detected = ["--api-versions", "security.openshift.io/v1"];
+  expect(idsOf(...detected)).toEqual(Array(3).fill("true,,,"));
+  expect(idsOf("--set", "openShift=true")).toEqual(Array(3).fill("true,,,"));
+  const chosen = "openShift=false,podSecurityContext.runAsUser=1000680000";
+  expect(idsOf(...detected, "--set", chosen)).toEqual(Array(3).fill("true,1000680000,10001,10001"));
+});
+
+test("chart: additions reach the nodes' pods, and keep the chart's own settings", () => {
+  const values = {
+    extraContainers: [{ name: "sidecar" }],
+    initContainers: [{ name: "first" }],
+    affinity: { nodeAffinity: { own: 1 } },
+    topologySpreadConstraints: [{ topologyKey: "zone" }],
+    serviceAccount: { create: false, name: "own" },
+    commonLabels: { team: "a" },
+  };
+  const objects = render(...cluster, "--set-json", JSON.stringify(values));
+  const { strongroom, etcd } = podsOf(objects);
+  expect(strongroom).toMatchObject({
+    containers: [{ name: "strongroom" }, { name: "sidecar" }],
+    initContainers: values.initContainers,
+    affinity: { ...values.affinity, podAntiAffinity: expect.anything() },
+    topologySpreadConstraints: [{ topologyKey: "zone", labelSelector: expect.anything() }],
+    serviceAccountName: "own",
+    automountServiceAccountToken: false,
+  });
+  expect(etcd.containers).toHaveLength(1);
+  for (const { metadata } of objects as Manifest[])
+    expect(metadata).toMatchObject({ namespace: "apps", labels: values.commonLabels });
+});
+
+test("chart: a KEK that the node would refuse fails before the installation", () => {
+  expect(() => template(["--set", "kek.services={aws-kms:x}"])).toThrow(/kek.services/);
+});
