@@ -224,6 +224,7 @@ NAPI_MODULE_INIT() {
       {"setSlice", schedule_slice},
       {"forbidCoreDumps", forbid_core_dumps},
       {"mapFile", map_file},               {"exitProcess", exit_process},
+      {"receivedAgoMs", sockets_received_ago},
       {"socketsOpen", sockets_open},
       {"socketsWatch", sockets_watch},     {"socketsClose", sockets_close},
       {"socketsReceive", sockets_receive}, {"socketsSendMany", sockets_send_many},

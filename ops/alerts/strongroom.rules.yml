@@ -239,7 +239,7 @@ groups:
           summary: 'The keyring file (encryption/keys.json) is not up to date'
           description: 'Check free space and permissions of the data directory, then run `strongroom keys resync`'
       - alert: StrongroomRotationDue
-        expr: 'strongroom_encryption_key_writes_left{state="active", purpose!="index"} < 16777216'
+        expr: 'strongroom_encryption_key_writes_left{state="active", purpose=~"storage|log"} < 16777216'
         for: 15m
         labels:
           severity: warning
@@ -270,6 +270,14 @@ groups:
         annotations:
           summary: '1 % of writes take longer than 100 ms'
           description: 'Check the disk of the log'
+      - alert: StrongroomSlowReads
+        expr: 'histogram_quantile(0.99, sum by (instance, le) (rate(strongroom_command_duration_seconds_bucket{kind="read"}[5m]))) > 0.1'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: '1 % of reads take longer than 100 ms'
+          description: 'Look for slow commands (SLOWLOG), and check the disk and --cache-bytes'
       - alert: StrongroomEventLoopSlow
         expr: 'nodejs_eventloop_lag_p99_seconds > 0.1 and on (job, instance) strongroom_info'
         for: 10m

@@ -45,7 +45,6 @@ import type {
   WatchToken,
 } from "./api/engine-api.ts";
 import type { Observers } from "./api/observers.ts";
-import { Histogram } from "./counters/histogram.ts";
 import type { CommandProbe } from "./counters/latency-probe.ts";
 import type { MemoryLimit } from "./eviction/memory-limit.ts";
 import { FastRequests } from "./fast-requests.ts";
@@ -78,11 +77,6 @@ import { saveStatus } from "./status.ts";
 
 /** Connections stop reading above this many proposed bytes that are not durable yet. */
 const proposedBytesMax = 32 << 20;
-
-/**
- * Measures one read in 256, because measuring every read would cost as much as a short read itself.
- */
-const sampleMask = 255;
 
 /** Units of read and dry-run work after which the engine yields to other clients (about 0.1 s). */
 const turnUnitsMax = 20_000_000;
@@ -128,9 +122,6 @@ type Look = Omit<QueuedCommand, "local">;
 
 export class GroupEngine implements Engine {
   checkpointing = false;
-  /** The duration of a sampled read. One in every `sampleMask + 1` reads is timed. */
-  readonly reads = new Histogram();
-  private readCount = 0;
   readonly settings: EngineSettings;
   readonly memoryLimits: Engine["memoryLimits"];
   readonly sharedSettings: Engine["sharedSettings"];
@@ -397,7 +388,6 @@ export class GroupEngine implements Engine {
     databases.beginCommand(true);
     const isQuiet = client?.session?.noTouch === true && spec.name !== "touch";
     databases.accesses.noting = spec.touches !== false && !isQuiet;
-    const begin = (this.readCount++ & sampleMask) === 0 ? this.deps.clock.monotonicMs() : 0;
     const mark = reply.mark ?? 0;
     const group = machine.midEntry ? machine.appliedIndex + 1 : this.transaction;
     const { cold, turnUnits } = this;
@@ -422,7 +412,6 @@ export class GroupEngine implements Engine {
     if (attempt !== undefined) cold.end(attempt);
     this.keyEvents.deliver(null);
     if (failure !== null) throw readError(failure);
-    if (begin !== 0) this.reads.add(this.deps.clock.monotonicMs() - begin, 1);
     this.trim();
   }
 

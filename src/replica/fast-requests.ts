@@ -4,7 +4,6 @@
  * path produces the error or waits.
  * @module
  */
-import type { Clock } from "../base/ports.ts";
 import type { Args } from "../state/commands/args.ts";
 import { price } from "../state/keyspace/budget.ts";
 import { slotBytesMax } from "../state/keyspace/resident/arena.ts";
@@ -14,26 +13,20 @@ import type { ScannedCommands } from "../state/machine/fast-path/scanned.ts";
 import type { StateMachine } from "../state/machine/machine.ts";
 import type { ReplicatedLog } from "../storage/log/log.ts";
 import type { Client, FastOutput, FastPathApi } from "./api/engine-api.ts";
-import type { Histogram } from "./counters/histogram.ts";
 import type { AdmissionDeps } from "./prepare/admission.ts";
 import type { WritePreloader } from "./prepare/preload.ts";
 import type { EncodedWrites, Proposer } from "./propose/proposer.ts";
 import type { CommandBlocks } from "./shared/command-blocks.ts";
-
-/** One call in this many is timed for the metric of reads. */
-const samplePeriod = 256;
 
 interface FastRequestsDeps extends AdmissionDeps {
   readonly machine: StateMachine;
   readonly proposer: Proposer;
   readonly blocks: CommandBlocks;
   readonly log: ReplicatedLog;
-  readonly clock: Clock;
 }
 
 /** The state that all reads of an engine share. */
 interface Reads {
-  readonly reads: Histogram;
   turnUnits: number;
   setReadTime(): void;
 }
@@ -46,7 +39,6 @@ export class FastRequests implements FastPathApi, EncodedWrites {
   private readonly engine: Reads;
   /** The scanned command with which the current `write` begins. */
   private firstWrite = 0;
-  private readsUntilSample = 0;
 
   constructor(
     path: FastPath,
@@ -70,20 +62,14 @@ export class FastRequests implements FastPathApi, EncodedWrites {
 
   read(client: Client, db: number, from: number, to: number, output: FastOutput): number {
     const { path, scanned, engine } = this;
-    const { log, clock } = this.deps;
+    const { log } = this.deps;
     if (!log.mayRead) return 0;
     let end = to;
     // A write that changes nothing must still be refused where any other write would be.
     if (!this.acceptsWrites) for (end = from; end < to && scanned.isRead(end); ) end++;
     engine.setReadTime();
-    const beginMs = this.readsUntilSample <= 0 ? clock.monotonicMs() : 0;
     const done = path.read(db, from, end, output.resp3, client.session?.noTouch === true);
     if (done === 0) return 0;
-    if (beginMs !== 0) {
-      engine.reads.add((clock.monotonicMs() - beginMs) / done, 1);
-      this.readsUntilSample += samplePeriod;
-    }
-    this.readsUntilSample -= done;
     engine.turnUnits += done * price.command + path.outputEnd * price.examinedByte;
     output.rawFrom(path.output, 0, path.outputEnd);
     return done;

@@ -29,8 +29,6 @@ export interface NodeMetrics {
   /** Time from the append of a batch until its commands were answered, counted per command. */
   readonly writes: Histogram;
   readonly batches: number;
-  /** The duration of a sampled read. One in every 256 reads is timed. */
-  readonly reads: Histogram;
   /** Number of keys, by database. */
   readonly databases: readonly { readonly db: number; readonly keys: number }[];
   readonly disk: { readonly freeBytes: number; readonly reserveBytes: number };
@@ -80,6 +78,8 @@ export interface CommandMetrics {
   readonly rejectedTotal: number;
   readonly inputBytes: number;
   readonly outputBytes: number;
+  /** Time from the arrival of a read until its reply is ready. A busy node samples them. */
+  readonly reads: Histogram;
   readonly sqs?: QueueCounters & { readonly connections: number };
   readonly commands: readonly {
     readonly name: string;
@@ -106,7 +106,6 @@ export function metricsOf(group: Replica): NodeMetrics {
     alarmCodes: node.alarmCounts.codes,
     writes: proposer.durations,
     batches: proposer.batches,
-    reads: engine.reads,
     // The count may need the disk, and most callers do not read it.
     get databases() {
       return engine.databases();

@@ -151,3 +151,14 @@ napi_value sockets_names(napi_env env, napi_callback_info info) {
   }
   return result;
 }
+
+/* receivedAgoMs(fd): milliseconds since a TCP socket last received data; 0 if that is unknown. */
+napi_value sockets_received_ago(napi_env env, napi_callback_info info) {
+  struct call call;
+  int fd = -1;
+  if (!call_begin(&call, env, info, 1) || !call_descriptor(&call, 0, &fd)) return NULL;
+  struct tcp_info tcp = {0};
+  socklen_t size = sizeof tcp;
+  if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &tcp, &size) != 0) return int_value(env, 0);
+  return int_value(env, tcp.tcpi_last_data_recv);
+}

@@ -254,6 +254,8 @@ export interface NativeAddon extends NativeIo, NativeHeap, NativeSocketCalls, En
   dispose(key: number): void;
   /** Non-blocking send(2) of `data[at, +length)`. Returns the bytes sent, or a negated errno. */
   send(fd: number, data: Uint8Array, at: number, length: number): number;
+  /** The time since a TCP socket last received data, in kernel ticks; 0 for other descriptors. */
+  receivedAgoMs(fd: number): number;
   /** flock(2), LOCK_EX | LOCK_NB. Returns 0 or a negated errno. */
   flock(fd: number): number;
   /** CRC-32 as in zlib of `data[at, +length)`, continued from the CRC `start`. */

@@ -49,7 +49,7 @@ const watchWrite = 2;
 export class NativeSocket {
   private readonly set: NativeSockets;
   private readonly slot: number;
-  /** File descriptor, for display. */
+  /** File descriptor, for display and statistics. */
   readonly fd: number;
   readonly events: SocketEvents;
   /** The events to watch, and the events that epoll is currently watching. */

@@ -4,7 +4,7 @@
  * @module
  */
 import type { LoadSample } from "../../proto/strongroom/admin/v1/admin_pb.ts";
-import { durationBounds } from "../../replica/counters/histogram.ts";
+import { durationBounds, Histogram } from "../../replica/counters/histogram.ts";
 import type { CommandMetrics, NodeMetrics } from "../../replica/metrics.ts";
 import type { Plain } from "./convert.ts";
 
@@ -32,7 +32,7 @@ function countersOf(node: NodeMetrics, commands: CommandMetrics | null) {
     hits: node.hits,
     misses: node.misses,
     writeCounts: node.writes.counts.slice(),
-    readCounts: node.reads.counts.slice(),
+    readCounts: (commands?.reads ?? new Histogram()).counts.slice(),
     events: new Map(node.alarms),
   };
 }

@@ -11,7 +11,7 @@ import type { BufferPool, Chunk } from "../../resp/pool.ts";
 import type { Connection } from "../redis/connection/connection.ts";
 import type { Transport } from "../redis/connection-api.ts";
 import type { Outbox, Sender } from "./outbox.ts";
-import type { SocketNames, Traffic } from "./socket.ts";
+import { receivedAgoMs, type SocketNames, type Traffic } from "./socket.ts";
 
 /** Larger output is sent immediately, so that output limits see what the client is not reading. */
 const bytesDeferredMax = 64 * 1024;
@@ -64,6 +64,10 @@ export class NativeTransport implements Transport, SocketEvents, Sender {
 
   get fd(): number {
     return this.socket.fd;
+  }
+
+  get receivedAgoMs(): number {
+    return receivedAgoMs(this.fd);
   }
 
   get sentMark(): number {

@@ -51,6 +51,10 @@ interface Queue {
 
 const native = loadNative();
 
+/** See `Transport.receivedAgoMs`. It is only known for TCP, and only with the addon. */
+export const receivedAgoMs = (fd: number): number =>
+  native === null || fd < 0 ? 0 : native.receivedAgoMs(fd);
+
 /** Byte and call counts for all connections. */
 export interface Traffic {
   inputBytes: number;
@@ -102,6 +106,10 @@ export class SocketTransport implements Transport {
 
   get fd(): number {
     return descriptorOf(this.socket);
+  }
+
+  get receivedAgoMs(): number {
+    return receivedAgoMs(this.fd);
   }
 
   get unsentBytes(): number {

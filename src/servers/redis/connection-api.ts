@@ -17,6 +17,7 @@ import type {
 } from "./context.ts";
 import type { TotalOutput } from "./output-limits.ts";
 import type { PipelinePrefetch } from "./pipeline-prefetch.ts";
+import type { ReadLatency } from "./read-latency.ts";
 
 /** The socket of a connection. */
 export interface Transport {
@@ -24,6 +25,8 @@ export interface Transport {
   readonly localAddress: string;
   readonly unix: boolean;
   readonly fd: number;
+  /** The time since the kernel last received data on this socket; 0 or absent if it is unknown. */
+  readonly receivedAgoMs?: number;
   /** The client is connected to another node, which sends its commands here. */
   readonly relayed?: true;
   /**
@@ -89,6 +92,7 @@ export interface ConnectionServer extends ServerContext {
   readonly guardsAll: boolean;
   /** Other groups of the cluster own some of the hash slots. */
   readonly isDivided: boolean;
+  readonly readLatency: ReadLatency;
   readonly prefetch: PipelinePrefetch;
   readonly totalOutput: TotalOutput;
   readonly eviction: ClientEviction;

@@ -26,8 +26,11 @@ const dirty = {
   strongroom_resident_dirty_bytes: always(40),
   strongroom_resident_limit_bytes: always(100),
 };
-const slow = (le: string): string =>
-  `strongroom_command_duration_seconds_bucket{kind="write",le="${le}"}`;
+function slow(kind: string): Case[2] {
+  const bucket = (le: string): string =>
+    `strongroom_command_duration_seconds_bucket{kind="${kind}",le="${le}"}`;
+  return { [bucket("0.1")]: always(0), [bucket("1")]: "0+9x90", [bucket("+Inf")]: "0+9x90" };
+}
 
 const cases: readonly Case[] = [
   ["Halted", 6, { 'strongroom_state{state="halted"}': event }],
@@ -105,7 +108,8 @@ const cases: readonly Case[] = [
     },
   ],
   ["StoreBehind", 11, dirty],
-  ["SlowWrites", 16, { [slow("0.1")]: always(0), [slow("1")]: "0+9x90", [slow("+Inf")]: "0+9x90" }],
+  ["SlowWrites", 16, slow("write")],
+  ["SlowReads", 16, slow("read")],
   ["EventLoopSlow", 11, { nodejs_eventloop_lag_p99_seconds: always(0.2) }],
   ["ConnectionsRefused", 12, { strongroom_connections_rejected_total: "0+1x90" }],
   ["ClockRefused", 6, { 'strongroom_alarm_codes_total{code="NODE_CLOCK_AHEAD"}': event }],
@@ -124,9 +128,10 @@ const cases: readonly Case[] = [
 /** Alerts that a problem of another one also causes. */
 const along: Readonly<Record<string, readonly string[]>> = { NoKekHealthy: ["KekUnhealthy"] };
 
-/** Another program that the same Prometheus monitors, and a node that has a new address. */
+/** Includes another program that Prometheus monitors, and a node that has a new address. */
 const harmless = {
   strongroom_info: always(1),
+  'strongroom_encryption_key_writes_left{state="active",purpose="peer"}': always(0),
   'up{instance="app",job="app"}': always(0),
   'nodejs_eventloop_lag_p99_seconds{instance="app"}': always(1),
   'strongroom_info{instance="old",node="c"}': "1 stale",

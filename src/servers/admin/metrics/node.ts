@@ -4,6 +4,7 @@
  */
 import { codeIn } from "../../../audit/event.ts";
 import type { NodeStatus } from "../../../replica/api/api.ts";
+import { Histogram } from "../../../replica/counters/histogram.ts";
 import { riskAreas } from "../doctor/risks.ts";
 import {
   counter,
@@ -178,10 +179,10 @@ const memory: readonly Family[] = [
 const commands: readonly Family[] = [
   histogram(
     "strongroom_command_duration_seconds",
-    "Writes: time until durable and answered. Reads: execution time of one read in 256",
-    ({ node }) => [
+    "Writes: time until durable and answered. Reads: time from arrival until answered",
+    ({ node, commands }) => [
       [{ kind: "write" }, node.writes],
-      [{ kind: "read" }, node.reads],
+      [{ kind: "read" }, commands?.reads ?? new Histogram()],
     ],
   ),
   counter("strongroom_batches_total", "Batches of writes appended to the log", ({ node }) => {

@@ -163,7 +163,6 @@ export class NodeDouble implements AdminBackend, KeyOperations {
       alarmCodes: new Map(),
       writes: this.writes,
       batches: 2,
-      reads: new Histogram(),
       databases: [{ db: 0, keys: 3 }],
       hits: 1,
       misses: 1,

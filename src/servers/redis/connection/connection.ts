@@ -49,7 +49,6 @@ import { FastCommands } from "./fast-commands.ts";
 import { LookAhead } from "./look-ahead.ts";
 import { ConnectionMemory } from "./memory.ts";
 import { checkedAgain, noteScriptDenial, recheckWait } from "./permissions.ts";
-import { RecordedReply } from "./recorded-reply.ts";
 import { ReplyQueue, type WaitingCommand, waitingCommand } from "./reply-queue.ts";
 import { runRead } from "./run-read.ts";
 import {
@@ -76,7 +75,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   session: Session;
   private readonly server: ConnectionServer;
   private readonly parser: RespParser;
-  private readonly order = new ReplyQueue();
+  private readonly order: ReplyQueue;
   /** Commands need further checks. */
   private guarded = false;
   /** The barrier or the promise that the waiting command needs has completed. */
@@ -115,6 +114,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     this.id = id;
     this.writer = new RespWriter(pool, this);
     this.parser = new RespParser(server.limits);
+    this.order = new ReplyQueue(server.readLatency.timerFor(transport));
     this.ahead = new LookAhead(server, this.parser, this, () => this.resume(disk));
     this.memory = new ConnectionMemory(this, this.parser, this.order, this.input, server);
     this.fast = new FastCommands(server, this, this.parser, this.order);
@@ -208,6 +208,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
       this.hold(chunk, start, end);
       return;
     }
+    this.order.timer.received(this.activeMs);
     this.parser.feed(chunk, start, end);
     this.listed = true;
     this.proceed();
@@ -431,6 +432,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
       if (writer.pending > outputBytesHigh && !this.unread.isOver) this.awaitOutput();
     }
     this.parsing = this.confirmed = false;
+    this.order.timer.paused(this.pausedBy === blocked || this.pausedBy === output);
     this.server.engine.noteProgress();
     this.relay?.flush();
     if (this.closed) {
@@ -700,7 +702,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   private read(entry: TableEntry, args: Args, db: number, wait?: DiskWait): void {
     this.passed = false;
     if (this.tracked) this.server.tracking.noteRead(this, entry, args);
-    runRead(this.server, this, entry, args, db, wait);
+    if (runRead(this.server, this, entry, args, db, wait)) this.order.timer.answered++;
   }
 
   private boundDeferred(): void {
@@ -711,6 +713,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     for (let item = this.order.nextReady(); item !== null; item = this.order.nextReady()) {
       if (item.recorded !== null) item.recorded.replay(this.writer);
       else this.read(item.entry!, item.args!, item.db);
+      this.order.timer.record(item.arrival);
     }
   }
 
@@ -731,10 +734,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
       write(this.writer);
       return;
     }
-    const recorded = new RecordedReply(this.writer.resp3);
-    write(recorded);
-    if (recorded.empty) return;
-    this.order.deferReply(recorded, argumentBytes);
+    this.order.deferReply(write, this.writer.resp3, argumentBytes);
     this.boundDeferred();
   }
 

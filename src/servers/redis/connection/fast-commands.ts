@@ -53,6 +53,7 @@ export class FastCommands {
     if (done === 0) return false;
     parser.skipTo(path.scanned.offsetOf(done));
     for (let n = 0; n < done; n++) this.entryOf(path, n).stats.calls++;
+    order.timer.answered += answered;
     server.stats.commands += done;
     client.totals.commands += done;
     client.lastCommand = this.entryOf(path, done - 1).name;

@@ -4,10 +4,12 @@
  * @module
  */
 
+import type { Reply } from "../../../resp/reply.ts";
 import type { Args } from "../../../state/commands/args.ts";
 import type { CommandTable, TableEntry } from "../context.ts";
+import type { Arrival, ReadTimer } from "../read-latency.ts";
 import { copyArgs } from "./copy-args.ts";
-import type { RecordedReply } from "./recorded-reply.ts";
+import { RecordedReply } from "./recorded-reply.ts";
 
 /** Maximum number of reads and replies that wait for pending writes. */
 const deferredMax = 1024;
@@ -43,6 +45,8 @@ interface Deferred {
   readonly entry: TableEntry | null;
   readonly args: Args | null;
   readonly db: number;
+  /** Set for a read that is timed. */
+  readonly arrival: Arrival | null;
 }
 
 export class ReplyQueue {
@@ -52,8 +56,13 @@ export class ReplyQueue {
   completed = 0;
   /** Size of the arguments of the deferred commands, since the queue was last empty. */
   bytes = 0;
+  readonly timer: ReadTimer;
   private deferred: Deferred[] = [];
   private at = 0;
+
+  constructor(timer: ReadTimer) {
+    this.timer = timer;
+  }
 
   /** True if no submission is pending and no reply is queued. */
   /** True if every submitted command has completed. */
@@ -77,14 +86,19 @@ export class ReplyQueue {
    * @param argumentBytes - The size of its command's arguments, which a reply such as ECHO's
    *   repeats.
    */
-  deferReply(recorded: RecordedReply, argumentBytes: number): void {
+  deferReply(write: (reply: Reply) => void, resp3: boolean, argumentBytes: number): void {
+    const recorded = new RecordedReply(resp3);
+    write(recorded);
+    if (recorded.empty) return;
     this.bytes += argumentBytes;
-    this.deferred.push({ after: this.submitted, recorded, entry: null, args: null, db: 0 });
+    const after = this.submitted;
+    this.deferred.push({ after, recorded, entry: null, args: null, db: 0, arrival: null });
   }
 
   deferRead(entry: TableEntry, args: Args, db: number): void {
+    const { arrival } = this.timer;
     this.bytes += args.totalBytes;
-    this.deferred.push({ after: this.submitted, recorded: null, entry, args, db });
+    this.deferred.push({ after: this.submitted, recorded: null, entry, args, db, arrival });
   }
 
   /** Removes and returns the next item that is ready, or null if there is none. */

@@ -9,7 +9,7 @@ import type { Client, DiskWait } from "../engine-api.ts";
 
 type Reader = ClientConnection & Client & { readonly scriptUser: string | null };
 
-/** Writes the reply or the error, unless `wait.isWaiting` is true afterwards. */
+/** Writes the reply or the error. @returns false if the read must wait for the disk instead. */
 export function runRead(
   server: ConnectionServer,
   client: Reader,
@@ -17,7 +17,7 @@ export function runRead(
   args: Args,
   db: number,
   wait?: DiskWait,
-): void {
+): boolean {
   const calls = server.callsToTime(entry);
   const beginMs = calls > 0 ? server.host.clock.monotonicMs() : 0;
   try {
@@ -27,5 +27,7 @@ export function runRead(
     server.countError(entry, text);
     client.reply.error(text);
   }
-  if (calls > 0 && !wait?.isWaiting) server.timed(client, entry, args, beginMs, calls);
+  if (wait?.isWaiting) return false;
+  if (calls > 0) server.timed(client, entry, args, beginMs, calls);
+  return true;
 }

@@ -20,6 +20,7 @@ export function commandMetrics(server: RedisServer): CommandMetrics {
     rejectedTotal: stats.rejected,
     inputBytes: stats.inputBytes,
     outputBytes: stats.outputBytes,
+    reads: server.readLatency.durations,
     commands,
   };
 }

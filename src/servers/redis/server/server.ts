@@ -53,6 +53,7 @@ import { showToMonitors } from "../monitor/monitor.ts";
 import { noteSlow } from "../monitor/slowlog.ts";
 import { OutputLimits, TotalOutput } from "../output-limits.ts";
 import { PipelinePrefetch } from "../pipeline-prefetch.ts";
+import { ReadLatency } from "../read-latency.ts";
 import { ClientTracking } from "../tracking.ts";
 import { ClientPause } from "./client-pause.ts";
 import { makeTable } from "./command-table.ts";
@@ -110,6 +111,7 @@ export class RedisServer implements ConnectionServer {
   readonly errorCounts = new Map<string, number>();
   readonly slowLog: SlowEntry[] = [];
   readonly latency = new Latency();
+  readonly readLatency: ReadLatency;
   readonly prefetch: PipelinePrefetch;
   readonly audit: ClientAudit;
   readonly pubsub: PubSubChannels;
@@ -166,6 +168,7 @@ export class RedisServer implements ConnectionServer {
     const isSentinel = this.dataServer !== null;
     this.prefetch = new PipelinePrefetch(this);
     this.host = options.host;
+    this.readLatency = new ReadLatency(options.host.clock);
     this.pubsub = new PubSubChannels(options.host);
     const { totalMemoryBytes } = options.host.processStats();
     const temporaryMax = isSentinel ? sentinelBytesMax : options.engine.memoryLimits.temporaryMax;
