@@ -16,6 +16,8 @@ await build({
   platform: "node",
   // The operator installs the SDK of a cloud only if a KEK or the backup needs it.
   external: Object.keys(manifest.peerDependencies),
+  // The global `Buffer` is an accessor, which V8 would call at each use.
+  transform: { inject: { Buffer: ["node:buffer", "Buffer"] } },
   logLevel: "warn",
   output: {
     dir: process.argv[2],

@@ -383,6 +383,8 @@ export interface CommandDefinition<Parsed = unknown> extends CommandDocs {
 export interface CommandSpec<Parsed = unknown> extends CommandDefinition<Parsed> {
   readonly cost: CostHints<Parsed>;
   readonly preload: PreloadHints<Parsed>;
+  /** True for a name such as "object|encoding". */
+  readonly isSubcommand: boolean;
 }
 
 /**
@@ -392,6 +394,43 @@ export interface CommandSpec<Parsed = unknown> extends CommandDefinition<Parsed>
 export function isWrite(spec: CommandSpec | null | undefined): boolean {
   return spec !== null && spec !== undefined && spec.code !== 0;
 }
+
+/** Every field of a definition, in one order, so that V8 gives all commands one hidden class. */
+const absentFields: Record<keyof CommandDefinition, undefined> = {
+  name: undefined,
+  code: undefined,
+  arity: undefined,
+  flags: undefined,
+  keys: undefined,
+  keySpecs: undefined,
+  audited: undefined,
+  cost: undefined,
+  preload: undefined,
+  isOwn: undefined,
+  frees: undefined,
+  runsScripts: undefined,
+  isLocal: undefined,
+  touches: undefined,
+  categories: undefined,
+  parse: undefined,
+  changesNothing: undefined,
+  deniesOom: undefined,
+  run: undefined,
+  waits: undefined,
+  blocking: undefined,
+  subcommands: undefined,
+  findKeys: undefined,
+  keyFlags: undefined,
+  readsOtherKeys: undefined,
+  group: undefined,
+  since: undefined,
+  summary: undefined,
+  complexity: undefined,
+  arguments: undefined,
+  deprecated: undefined,
+  isSystem: undefined,
+  tips: undefined,
+};
 
 /**
  * Checks the types of `parse` and `run` against each other. The table stores CommandSpec<unknown>.
@@ -403,5 +442,6 @@ export function defineCommand<Parsed>(definition: CommandDefinition<Parsed>): Co
   const { keys, readsNothing, isShort, appends, wakes } = definition.preload ?? {};
   const cost = { changes, ranges, argumentUnits, unitsMax, resultBytesMin, stringEnd };
   const preload = { keys, readsNothing, isShort, appends, wakes };
-  return { ...definition, cost, preload } as CommandSpec<Parsed>;
+  const isSubcommand = definition.name.includes("|");
+  return { ...absentFields, ...definition, cost, preload, isSubcommand } as CommandSpec<Parsed>;
 }

@@ -54,9 +54,9 @@ export function payForArguments(budget: Budget, spec: CommandSpec, args: Args): 
 }
 
 /** @param args - Without the names of the command and its subcommand. */
-export function hasArity({ name, arity }: CommandSpec, { count }: Args): boolean {
+export function hasArity({ isSubcommand, arity }: CommandSpec, { count }: Args): boolean {
   // The arity of a subcommand counts both names.
-  return arityFits(arity, name.includes("|") ? count + 1 : count);
+  return arityFits(arity, isSubcommand ? count + 1 : count);
 }
 
 /** True if the write needs no log entry, because it changes nothing or its reply is an error. */

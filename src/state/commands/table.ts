@@ -75,7 +75,7 @@ const byCode = new Map(writes.map((spec) => [spec.code, spec]));
  * @param name - Case-insensitive.
  */
 export function commandNamed(name: string): CommandSpec | undefined {
-  return byName.get(name.toLowerCase());
+  return byName.get(name) ?? byName.get(name.toLowerCase());
 }
 
 /**

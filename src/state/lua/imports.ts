@@ -5,6 +5,7 @@
  * @module
  */
 import type { LuaApi } from "./api.ts";
+import type { WasmFunction } from "./webassembly.ts";
 
 /** The limit that a script has exceeded. */
 export type StopReason = "fuel" | "depth" | "memory" | "time" | "crash";
@@ -75,6 +76,8 @@ const withoutSystem = {
 };
 
 export function importsFor(instance: Instance): object {
+  /** Caches the module's function table, whose entries never change once they are set. */
+  const functions: WasmFunction[] = [];
   return {
     env: {
       ...withoutSystem,
@@ -100,7 +103,8 @@ export function importsFor(instance: Instance): object {
         const calls = api.depth.value;
         api.depth.value = calls + protectedDepth;
         try {
-          api.__indirect_function_table.get(index)(one, other);
+          functions[index] ??= api.__indirect_function_table.get(index);
+          functions[index](one, other);
         } catch (error) {
           if (error !== longJump) throw error;
           api.stackRestore(stack);

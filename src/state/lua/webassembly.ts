@@ -45,5 +45,7 @@ export function compile(bytes: Uint8Array): WasmModule {
 
 /** Creates an instance of the module. @returns its exports. */
 export function instantiate<Exports>(module: WasmModule, imports: object): Exports {
-  return new WebAssembly.Instance(module, imports).exports as Exports;
+  const { exports } = new WebAssembly.Instance(module, imports);
+  // V8 keeps the exports in a hash table, but treats the fields of a prototype as constants.
+  return Object.create({ ...(exports as object) });
 }

@@ -153,7 +153,7 @@ export class Arena {
     }
     const address = number * slabBytes + (free - 1) * size;
     const words = this.pieceWords[Math.floor(address / pieceBytes)];
-    this.setField(number, slab.free, words[(address % pieceBytes) >>> 2]);
+    this.setField(number, slab.free, words[(address & (pieceBytes - 1)) >>> 2]);
     return free - 1;
   }
 
@@ -247,8 +247,8 @@ export class Arena {
     }
     if ((this.field(number, slab.state) & draining) !== 0) return;
     const words = this.pieceWords[Math.floor(address / pieceBytes)];
-    words[(address % pieceBytes) >>> 2] = this.field(number, slab.free);
-    this.setField(number, slab.free, (address % slabBytes) / size + 1);
+    words[(address & (pieceBytes - 1)) >>> 2] = this.field(number, slab.free);
+    this.setField(number, slab.free, this.offset(address) / size + 1);
     if (!this.isListed(number)) this.list(number);
   }
 
@@ -327,6 +327,7 @@ export class Arena {
   }
 
   offset(address: number): number {
-    return address < 0 ? 0 : address % slabBytes;
+    // V8 computes the remainder of a double in a slow runtime function.
+    return address < 0 ? 0 : address & (slabBytes - 1);
   }
 }
