@@ -7,7 +7,7 @@
 import {
   createCipheriv,
   createDecipheriv,
-  createHash,
+  hash,
   createHmac,
   createSecretKey,
   hkdfSync,
@@ -201,6 +201,6 @@ export const nodePrimitives: Primitives = {
     return Buffer.from(hkdfSync("sha256", ikm, salt, info, length));
   },
   sha256(data) {
-    return createHash("sha256").update(data).digest();
+    return hash("sha256", data, "buffer");
   },
 };
