@@ -7,19 +7,16 @@
  * @module
  */
 import { isStrongroomError } from "../base/errors.ts";
+import { indexedRecordBytes } from "../formats/codec/record.ts";
 import { internalKeyspace } from "../state/keyspace/internal-database.ts";
-import { physicalBytes } from "../state/keyspace/resident/entries.ts";
 import { fullShare } from "./flush/flusher.ts";
 import type { ReplicaParts } from "./parts.ts";
-import { BackgroundFetch, wantAll } from "./read/background-fetch.ts";
 import type { RecordLoader } from "./read/record-loader.ts";
 
-/** Records that are fetched from the disk together. */
-const fetchedRecords = 1024;
-/** Records that are decrypted together; the store prefetches no more. */
-const batchRecords = 16;
-/** Milliseconds of loading after which clients get their turn. */
-const sliceMs = 1;
+/** Records that are loaded before clients get their turn, which takes less than a millisecond. */
+const stepRecords = 128;
+/** The store reads and decrypts at most this many records together. */
+const prefetchedRecords = 16;
 /** Minimum time between warm-ups, which matters if the data is about as large as the cache. */
 const intervalMs = 600_000;
 
@@ -31,14 +28,11 @@ type WarmupParts = Pick<
 export class CacheWarmup {
   private readonly replica: WarmupParts;
   private readonly source: RecordLoader;
-  private readonly fetch: BackgroundFetch;
-  private sliceEndMs = 0;
   private hasUnreadable = false;
 
   constructor(replica: WarmupParts, source: RecordLoader) {
     this.replica = replica;
     this.source = source;
-    this.fetch = new BackgroundFetch(replica.store.fetcher);
   }
 
   /** Adds the job, which runs on the leader and on followers. */
@@ -57,12 +51,18 @@ export class CacheWarmup {
     const { state, store, databases } = this.replica;
     if (databases.resident.holds === "all" || !state.isRunning) return false;
     const keyspaces = [internalKeyspace, ...databases.ids];
-    return keyspaces.reduce((sum, id) => sum + store.bytesOf(id), 0) <= this.bytesMax;
+    const bytes = keyspaces.reduce((sum, id) => sum + store.bytesOf(id), 0);
+    return bytes - store.indexRecords * indexedRecordBytes <= this.bytesMax;
   }
 
   private async run(signal: AbortSignal): Promise<void> {
-    const { store, databases } = this.replica;
+    const { node, state, store, databases } = this.replica;
     const { resident } = databases;
+    const mayContinue = (): boolean =>
+      !signal.aborted &&
+      state.isRunning &&
+      resident.holds === "loading" &&
+      resident.bytes <= this.bytesMax;
     resident.holds = "loading";
     this.hasUnreadable = false;
     let isComplete = false;
@@ -70,10 +70,13 @@ export class CacheWarmup {
       let cursor = 0n;
       do {
         const physicals: Buffer[] = [];
-        cursor = store.scanRecords(cursor, fetchedRecords, (each) =>
+        cursor = store.scanRecords(cursor, stepRecords, (each) =>
           physicals.push(Buffer.from(each)),
         );
-        if (!(await this.loadAll(physicals, signal))) return;
+        const fetched = await this.loadOrFetch(physicals);
+        await node.scheduler.yieldNow();
+        if (!mayContinue()) return;
+        this.load(fetched);
       } while (cursor !== 0n);
       isComplete = !this.hasUnreadable;
     } finally {
@@ -81,37 +84,44 @@ export class CacheWarmup {
     }
   }
 
-  /** @returns false if the warm-up must end. */
-  private async loadAll(physicals: readonly Buffer[], signal: AbortSignal): Promise<boolean> {
-    const { node, state, store, databases } = this.replica;
-    const { resident } = databases;
-    await new Promise<void>((resolve) => {
-      if (this.fetch.isReady(() => wantAll(store, physicals), resolve)) resolve();
-    });
-    for (let at = 0; at < physicals.length; at += batchRecords) {
-      if (at === 0 || node.clock.monotonicMs() >= this.sliceEndMs) {
-        await node.scheduler.yieldNow();
-        this.sliceEndMs = node.clock.monotonicMs() + sliceMs;
+  /**
+   * Loads the records that are in the kernel's page cache, and has other threads read the rest into
+   * it.
+   * @returns the physical keys of the rest.
+   */
+  private loadOrFetch(physicals: readonly Buffer[]): Promise<Buffer[]> {
+    const { fetcher } = this.replica.store;
+    return new Promise((resolve) => {
+      let cold: Buffer[] = [];
+      fetcher.begin();
+      try {
+        cold = this.load(physicals);
+        if (fetcher.missedBytes === 0) resolve(cold);
+      } finally {
+        fetcher.end(() => resolve(cold));
       }
-      if (signal.aborted || !state.isRunning) return false;
-      if (resident.holds !== "loading" || resident.bytes > this.bytesMax) return false;
-      this.loadBatch(Buffer.concat(physicals.slice(at, at + batchRecords)));
-    }
-    return !signal.aborted;
+    });
   }
 
-  /** @param physicals - Physical keys, one after the other. */
-  private loadBatch(physicals: Buffer): void {
+  /** @returns the physical keys of the records that the fetcher has queued instead. */
+  private load(physicals: readonly Buffer[]): Buffer[] {
     const { store, databases } = this.replica;
-    store.prefetch(physicals, physicals.length / physicalBytes);
-    for (let at = 0; at < physicals.length; at += physicalBytes)
+    const cold: Buffer[] = [];
+    for (const [n, physical] of physicals.entries()) {
+      if (n % prefetchedRecords === 0) {
+        const next = physicals.slice(n, n + prefetchedRecords);
+        store.prefetch(Buffer.concat(next), next.length);
+      }
       try {
         // Expired keys are loaded too, because the time of a log entry may be earlier.
-        const record = this.source.loadPhysical(physicals, at);
+        const record = this.source.loadPhysical(physical, 0);
         if (record !== null && databases.isLive(record.keyspace)) databases.resident.adopt(record);
       } catch (error) {
         if (!isStrongroomError(error)) throw error;
-        this.hasUnreadable = true;
+        if (isStrongroomError(error, "STORE_RECORD_COLD")) cold.push(physical);
+        else this.hasUnreadable = true;
       }
+    }
+    return cold;
   }
 }

@@ -51,6 +51,8 @@ export const recordTextAt = recordNonceAt + 12;
 export const recordTagBytes = 16;
 /** Size of an encrypted put without its body: 80 bytes. */
 export const sealedPutOverhead = recordTextAt + recordTagBytes;
+/** Average memory that the store's index needs for one record, including its free slots. */
+export const indexedRecordBytes = 64;
 
 const controlKeyAt = 13;
 export const controlSequenceAt = 3;

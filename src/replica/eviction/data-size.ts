@@ -1,10 +1,11 @@
 /**
  * Measures the data that `maxmemory` limits: the bytes that the newest records of all keys and
- * pages occupy in the store, or will occupy after the next flush.
+ * pages occupy in the store and its index, or will occupy after the next flush. That is also about
+ * the memory which they need if all of them are in the cache.
  * @module
  */
 import type { PhysicalKeys } from "../../crypto/physical-keys.ts";
-import { sealedPutOverhead } from "../../formats/codec/record.ts";
+import { indexedRecordBytes, sealedPutOverhead } from "../../formats/codec/record.ts";
 import { rootHeaderBytes } from "../../formats/codec/root.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
 import { flag, keyspaceOf } from "../../state/keyspace/resident/entries.ts";
@@ -12,7 +13,7 @@ import { isAmong } from "../../state/keyspace/resident/eviction.ts";
 import type { Store } from "../../storage/store/store.ts";
 
 /** Bytes of a record besides its name and value. */
-const recordBytes = sealedPutOverhead + rootHeaderBytes;
+const recordBytes = sealedPutOverhead + rootHeaderBytes + indexedRecordBytes;
 
 /** Approximate number of unflushed entries that an estimate looks up in the store. */
 const samplesMax = 4096;

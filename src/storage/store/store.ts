@@ -163,7 +163,10 @@ export interface Store {
   onDisk(physical: Uint8Array, at: number): boolean;
   /** Returns the number of existing roots of a keyspace, including pending ones. O(1). */
   count(keyspace: number): number;
-  /** Bytes of the newest records of a keyspace's keys and pages, without tombstones. O(1). */
+  /**
+   * Bytes of the newest records of a keyspace's keys and pages, each with `indexedRecordBytes`.
+   * Tombstones do not count. O(1).
+   */
   bytesOf(keyspace: number): number;
   /** The part of `bytesOf` that belongs to one key or page. */
   lengthOf(physical: Uint8Array, at: number): number;

@@ -7,7 +7,7 @@
  * @module
  */
 import { assert } from "../../../base/assert.ts";
-import { sameBytes } from "../../../base/bytes.ts";
+import { detachBuffer, sameBytes } from "../../../base/bytes.ts";
 import { type HashSecret, hashIn, hashSecret } from "../pages/hash.ts";
 import { Arena, slotBytesMax } from "./arena.ts";
 import { putSlot, shiftBack } from "./hash-table.ts";
@@ -256,15 +256,17 @@ export class EntryTable {
     return id;
   }
 
+  /** The old tables are freed at once, because the garbage collector might keep them for hours. */
   private grow(): void {
     this.capacity = Math.ceil(this.capacity * (this.capacity < largeTable ? 2 : 1.25));
     const lines = new Int32Array(this.capacity * words);
     lines.set(this.i32);
+    detachBuffer(this.i32);
     this.i32 = lines;
     this.f64 = new Float64Array(lines.buffer);
-    const free = new Int32Array(this.capacity);
-    free.set(this.freeIds);
-    this.freeIds = free;
+    // The table grows only when no id is free.
+    detachBuffer(this.freeIds);
+    this.freeIds = new Int32Array(this.capacity);
     this.moves++;
   }
 
@@ -282,6 +284,7 @@ export class EntryTable {
     const shard = new Int32Array(old.length * 2);
     for (let at = 0; at < old.length; at += 2)
       if (old[at + 1] !== 0) putSlot(shard, old[at], old[at + 1]);
+    detachBuffer(old);
     this.shards[number] = shard;
     this.moves++;
     return shard;

@@ -7,6 +7,7 @@
  */
 
 import { assert } from "../../../base/assert.ts";
+import { indexedRecordBytes } from "../../../formats/codec/record.ts";
 import { Budget } from "../budget.ts";
 import { DeletionFilter } from "../deletions.ts";
 import { treesForm } from "../pages/page/layout.ts";
@@ -58,7 +59,7 @@ export class ResidentSet {
   dirty = new IdList();
   /** Estimated size of a flush of the dirty set, in bytes. */
   dirtyBytes = 0;
-  /** The sum of `dirtyBytes` at all freezes. */
+  /** `dirtiedBytes` at the last freeze. */
   private frozenDirtyBytes = 0;
   /** Part of `dirtyBytes`: entries that the current flush keeps in memory anyway. */
   sharedBytes = 0;
@@ -103,7 +104,7 @@ export class ResidentSet {
 
   /** Grows at least as much as the data does. */
   get dirtiedBytes(): number {
-    return this.frozenDirtyBytes + this.dirtyBytes;
+    return this.frozenDirtyBytes + this.dirtyBytes + this.dirty.length * indexedRecordBytes;
   }
 
   /**
@@ -380,8 +381,8 @@ export class ResidentSet {
   }
 
   /**
-   * Takes the dirty set as the next set to flush. Its entries do not change before they are
-   * encoded. The previous flush must have ended, because the flags of an entry cannot tell two
+   * Freezes the dirty set for the next flush. Its entries do not change before they are
+   * encoded. The previous flush must have finished, because the flags of an entry cannot tell two
    * flushes apart.
    * @returns the ids, valid until the next freeze.
    */
@@ -389,10 +390,10 @@ export class ResidentSet {
     const { dirty } = this;
     const frozen = dirty.view;
     let bytes = 0;
+    this.frozenDirtyBytes = this.dirtiedBytes;
     this.dirty = this.frozen;
     this.dirty.clear();
     this.frozen = dirty;
-    this.frozenDirtyBytes += this.dirtyBytes;
     this.dirtyBytes = 0;
     this.sharedBytes = 0;
     this.changes = 0;
@@ -449,10 +450,11 @@ export class ResidentSet {
     }
   }
 
-  /** Bytes that one entry takes, with overhead. */
+  /** Memory for one entry, including its overhead here and in the store's index. */
   bytesOf(id: number): number {
     const entries = this.entries;
-    return entryBytes + physicalBytes + entries.keyLength(id) + entries.valueLength(id);
+    const overheadBytes = entryBytes + physicalBytes + indexedRecordBytes;
+    return overheadBytes + entries.keyLength(id) + entries.valueLength(id);
   }
 }
 

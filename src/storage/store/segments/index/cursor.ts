@@ -4,6 +4,7 @@
  * and across restarts. A key that exists during the whole scan is visited exactly once.
  * @module
  */
+import { assert } from "../../../../base/assert.ts";
 import type { VisitSample } from "../../store.ts";
 import { isLiveRoot, type RecordIndex } from "./record-index.ts";
 import {
@@ -90,6 +91,7 @@ function scan(
       wanted--;
       visit(keyOf(words, at));
     }
+    assert(words === index.shards.words[shard], "the index grew during a scan");
   }
   return 0n;
 }
@@ -184,6 +186,7 @@ export class IndexCursor {
         }
         if (!used || !each(words, at, this.shard)) at += shards.stride;
       }
+      assert(words === shards.words[this.shard], "the index grew during a walk");
       this.next = null;
       this.shard = (this.shard + 1) % shardCount;
       if (this.shard === 0) return true;

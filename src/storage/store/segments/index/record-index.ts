@@ -6,7 +6,7 @@
  * @module
  */
 import { assert } from "../../../../base/assert.ts";
-import { collectionRecord, kindTombstone, pageRecord } from "../../../../formats/codec/record.ts";
+import { collectionRecord, indexedRecordBytes, kindTombstone, pageRecord } from "../../../../formats/codec/record.ts";
 import { nativeCachePrefetchSlots } from "../../../../platform/native/slots.ts";
 import { KeyspaceCounts } from "./keyspace-counts.ts";
 import {
@@ -65,6 +65,9 @@ export function isLiveRoot(flags: number): boolean {
   if ((flags & slotPending) !== 0) return true;
   return (flags & (slotPlaced | slotTombstone | slotPendingDelete)) === slotPlaced;
 }
+
+/** The bytes that a record counts for: its body, and its share of the index. */
+const sizeOf = (length: number): number => length + indexedRecordBytes;
 
 interface RecordLocation {
   segment: number;
@@ -169,9 +172,9 @@ export class RecordIndex {
   set access(field: number) {
     this.words[this.at + wordAccess] = field;
   }
-  /** `length` if the newest record on disk is a put, otherwise 0. */
+  /** The `sizeOf` the newest record on disk if it is a put, otherwise 0. */
   get putLength(): number {
-    return (this.flags & (slotPlaced | slotTombstone)) === slotPlaced ? this.length : 0;
+    return (this.flags & (slotPlaced | slotTombstone)) === slotPlaced ? sizeOf(this.length) : 0;
   }
   get keyspace(): number {
     return this.words[this.at + wordKeyspace];
@@ -257,7 +260,8 @@ export class RecordIndex {
   count(keyspace: number, what: number, length: number, deadLength: number): void {
     const counts = this.keyspaceCounts.of(keyspace);
     counts.records++;
-    counts.bytes += (what & putAfter ? length : 0) - (what & putBefore ? deadLength : 0);
+    if ((what & putAfter) !== 0) counts.bytes += sizeOf(length);
+    if ((what & putBefore) !== 0) counts.bytes -= sizeOf(deadLength);
     counts.live += ((what >>> 2) & 1) - ((what >>> 1) & 1);
     if ((what & placedCollection) !== 0) this.hasCollections = true;
     const expiring = ((what >>> 4) & 1) - ((what >>> 3) & 1);
@@ -315,7 +319,7 @@ export class RecordIndex {
   move(segment: number, offset: number, length: number, tombstone: boolean): void {
     const { putLength } = this;
     if (putLength > 0)
-      this.keyspaceCounts.of(this.keyspace).bytes += (tombstone ? 0 : length) - putLength;
+      this.keyspaceCounts.of(this.keyspace).bytes += (tombstone ? 0 : sizeOf(length)) - putLength;
     this.words[this.at + wordSegment] = segment;
     this.words[this.at + wordOffset] = offset;
     this.words[this.at + wordLength] = length;

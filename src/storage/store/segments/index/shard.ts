@@ -13,6 +13,7 @@
  * @module
  */
 import { assert } from "../../../../base/assert.ts";
+import { detachBuffer } from "../../../../base/bytes.ts";
 
 export const shardBits = 10;
 export const shardCount = 1 << shardBits;
@@ -66,6 +67,8 @@ export class Shards {
   readonly used = new Int32Array(shardCount);
   readonly capacity = new Uint32Array(shardCount);
   total = 0;
+  /** The memory that the shards share while they are loaded. */
+  private reserved: ArrayBuffer | null = null;
 
   constructor(stride: number) {
     this.stride = stride;
@@ -143,6 +146,7 @@ export class Shards {
     const words = (homes + slackOf(homes)) * this.stride;
     // One allocation, which the kernel can back with huge pages.
     const memory = new ArrayBuffer(shardCount * words * 4);
+    this.reserved = memory;
     this.generation = ++generations;
     for (let shard = 0; shard < shardCount; shard++) {
       assert(this.capacity[shard] === 0, "memory must be reserved before the first key is added");
@@ -178,7 +182,7 @@ export class Shards {
     this.rebuild(shard, Math.max(wanted, capacityMin), this.stride);
   }
 
-  /** Rebuilds a shard with at least `capacity` homes and a different stride. */
+  /** Rebuilds a shard with at least `capacity` homes. Frees the old array, so its views are empty. */
   private rebuild(shard: number, capacity: number, stride: number): void {
     const old = this.words[shard];
     for (let homes = capacity; ; homes += (homes >>> 3) + 8) {
@@ -187,6 +191,7 @@ export class Shards {
       if (this.spread(shard, old, words, stride)) {
         this.words[shard] = words;
         this.generation = ++generations;
+        if (old.length > 0 && old.buffer !== this.reserved) detachBuffer(old);
         return;
       }
     }
@@ -211,6 +216,8 @@ export class Shards {
     for (let shard = 0; shard < shardCount; shard++)
       if (this.capacity[shard] !== 0) this.rebuild(shard, homesFor(this.used[shard]), slotWords);
     this.stride = slotWords;
+    this.reserved?.transfer(0);
+    this.reserved = null;
   }
 
   /** Asserts order, reachability and counts. For tests only: it reads every slot. */
