@@ -125,6 +125,8 @@ test.each(["memory", "store"])(
     rig.barred.add(nameOf(leader));
     await expect(leader.run("append", poisonKey, "x")).rejects.toThrow("NODE_APPLY_DEFECT");
     await until(() => rig.runs.includes(nameOf(follower)));
+    // In etcd, a follower's flush cannot delete the entries that the leader needs when it reopens.
+    rig.cluster.group.truncates = false;
     if (place === "store") await follower.node.checkpoint();
     rig.admit(nameOf(leader));
     await until(() => leader.alarms.join().includes("entry-dropped"));

@@ -9,7 +9,8 @@ import { defaultPolicy } from "../state/keyspace/resident/access.ts";
 import { SegmentStore } from "../storage/store/segments/store.ts";
 import { openTestNode } from "./testing/harness.ts";
 
-const value = "v".repeat(900);
+/** With its overhead, each key counts about 1,000 bytes. */
+const value = "v".repeat(836);
 const limit = 200_000;
 const oom = "-OOM command not allowed when used memory > 'maxmemory'.\r\n";
 

@@ -142,6 +142,8 @@ describe("fast path", { tags: "addon" }, () => {
       const send = await open();
       await send(...times(200, "INCR n"), "LPUSH n x");
       await send(...times(150, "GET n"), "GET none");
+      // This section reads the internal database, whose lookups must not count.
+      await send("INFO memory");
       const info = await send("INFO commandstats errorstats stats");
       const counts = /cmdstat_\w+:calls=\d+|failed_calls=\d+|keyspace_\w+:\d+|errorstat\S+/g;
       await send("SLOWLOG RESET", "CONFIG SET slowlog-log-slower-than 0");

@@ -5,6 +5,7 @@ import { expect, test, vi } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
 import { openTestNode, type TestNode } from "../node/testing/harness.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { MemoryPageCache } from "../platform/testing/memory-page-cache.ts";
 import { LuaEngine } from "../state/lua/engine.ts";
 import type { NodeOptions } from "./api/api.ts";
 import type { Replica } from "./replica.ts";
@@ -21,7 +22,7 @@ async function restarted(valueBytes: number, options: Partial<NodeOptions> = {})
   await first.node.close();
   const node = await openTestNode(disk, { cacheWarmup: "on", ...options });
   const replica: Replica = Reflect.get(node.node, "replica");
-  return { node, replica, resident: replica.databases.resident };
+  return { disk, node, replica, resident: replica.databases.resident };
 }
 
 async function runsOfScript(node: TestNode): Promise<number> {
@@ -39,6 +40,17 @@ test("warm-up: all records return to the cache, so that scripts run once", async
   expect(await runsOfScript(node)).toBe(1);
   for (let n = 0; n < keys; n++) expect(await node.run("get", `key:${n}`)).toContain(`\n${n}.`);
   expect(await node.run("hvals", "hash")).toMatch(new RegExp(`^\\*${keys}\r`));
+  await node.node.close();
+});
+
+test("warm-up: the main thread never waits for the disk", async () => {
+  const { disk, node, resident } = await restarted(10);
+  const pageCache = new MemoryPageCache();
+  disk.pageCache = pageCache;
+  await expect.poll(() => resident.holds).toBe("all");
+  expect(pageCache.blockingReads).toBe(0);
+  expect(pageCache.fetches).toBeGreaterThan(keys);
+  expect(resident.entries.count).toBeGreaterThan(keys);
   await node.node.close();
 });
 

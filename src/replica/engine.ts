@@ -35,6 +35,7 @@ import type { DiskWait } from "./api/disk-wait.ts";
 import type {
   Client,
   DatabaseInfo,
+  DataFigures,
   Engine,
   EngineCounters,
   EngineObserver,
@@ -325,9 +326,14 @@ export class GroupEngine implements Engine {
     return this.deps.memory.isExceeded;
   }
 
-  dataSize(): { bytes: number; peakBytes: number } {
-    const { size } = this.deps.memory;
-    return { bytes: size.estimate(), peakBytes: size.peakBytes };
+  dataSize(): DataFigures {
+    const { memory, store, machine } = this.deps;
+    return {
+      bytes: memory.size.estimate(),
+      peakBytes: memory.size.peakBytes,
+      indexBytes: store.stats().indexBytes,
+      isCached: machine.databases.resident.holds === "all",
+    };
   }
 
   get isTurnLong(): boolean {

@@ -7,9 +7,9 @@
 import {
   createCipheriv,
   createDecipheriv,
-  hash,
   createHmac,
   createSecretKey,
+  hash,
   hkdfSync,
   type KeyObject,
 } from "node:crypto";

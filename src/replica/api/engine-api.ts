@@ -198,6 +198,17 @@ export interface EngineCounters {
   readonly keyspaceMisses: number;
 }
 
+/** Sizes for INFO memory. */
+export interface DataFigures {
+  /** The size that `maxmemory` limits, now and at its peak. */
+  readonly bytes: number;
+  readonly peakBytes: number;
+  /** Memory of the store's index. */
+  readonly indexBytes: number;
+  /** True if all data is in the cache. */
+  readonly isCached: boolean;
+}
+
 /** The state of the disk writes, for INFO persistence. */
 export interface SaveStatus {
   /** Number of flushes since the process started. */
@@ -489,7 +500,7 @@ interface EngineControl {
   /** True if commands that may add data get OOM, because of `maxmemory`. */
   readonly isOutOfMemory: boolean;
   /** The bytes that count towards `maxmemory`. With very many unflushed keys it is an estimate. */
-  dataSize(): { readonly bytes: number; readonly peakBytes: number };
+  dataSize(): DataFigures;
   /** Sets `maxmemory`, `maxmemory-policy`, `maxmemory-samples` and `lfu-*`. */
   setAccessPolicy(policy: AccessPolicy): void;
 

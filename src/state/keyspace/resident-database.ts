@@ -108,7 +108,7 @@ export class ResidentDatabase implements Database {
     const id = resident.lookup(this.keyspaceId, buffer, start, end, now);
     const { owner } = this;
     if (id !== 0 && owner.accesses.noting) owner.accesses.note(id, now);
-    if (owner.counting) owner.count(id !== 0);
+    this.count(id !== 0);
     if (id === 0 && reports && owner.listener !== null)
       owner.implied.missed(this.number, buffer, start, end);
     return id;
@@ -128,7 +128,7 @@ export class ResidentDatabase implements Database {
       this.replyMissed(reply, buffer, start, end);
       return;
     }
-    if (owner.counting) owner.count(true);
+    this.count(true);
     this.mustBeString(id);
     if (owner.accesses.noting) owner.accesses.note(id, now);
     if (this.isLong(id)) {
@@ -150,7 +150,7 @@ export class ResidentDatabase implements Database {
       return true;
     }
     if (root.type === typeLongString) return false;
-    if (owner.counting) owner.count(true);
+    this.count(true);
     if (root.type !== typeString) throw wrongType();
     resident.budget.charge((root.valueEnd - root.valueStart) * price.copiedByte);
     reply.bulkFrom(root.buffer, root.valueStart, root.valueEnd);
@@ -159,7 +159,7 @@ export class ResidentDatabase implements Database {
 
   private replyMissed(reply: BulkReply, buffer: Buffer, start: number, end: number): void {
     const { owner } = this;
-    if (owner.counting) owner.count(false);
+    this.count(false);
     if (owner.listener !== null) owner.implied.missed(this.number, buffer, start, end);
     reply.nil();
   }
@@ -498,6 +498,11 @@ export class ResidentDatabase implements Database {
   setAccesses(key: Uint8Array, known: Partial<Accesses>): void {
     const id = this.resident.peek(this.keyspaceId, asBuffer(key), 0, key.length, this.nowMs);
     if (id > 0) this.owner.accesses.replace(id, known, this.nowMs);
+  }
+
+  /** Counts a hit or a miss, except in the internal database, which only the node itself reads. */
+  private count(isHit: boolean): void {
+    if (this.owner.counting && this.number >= 0) this.owner.count(isHit);
   }
 
   /** Bytes of the key's value in memory, 0 if the key is not resident. Changes nothing. */

@@ -131,7 +131,7 @@ export class RedisServer implements ConnectionServer {
   readonly rates = { commands: 0, inputBytes: 0, outputBytes: 0 };
 
   readonly entryOf = new Map<CommandSpec, TableEntry>();
-  readonly fastEntries: readonly (TableEntry | null)[];
+  fastEntries: readonly (TableEntry | null)[] = fastCommands.map(() => null);
   /** The pool to which written buffers return. */
   readonly buffers = new BufferPool();
   private ready: ParkedConnection[] = [];
@@ -211,7 +211,11 @@ export class RedisServer implements ConnectionServer {
     for (const entry of this.table.all)
       for (const spec of [entry.spec, entry.spec?.blocking?.spec])
         if (spec) this.entryOf.set(spec, entry);
-    this.fastEntries = fastCommands.map(({ spec }) => this.entryOf.get(spec) ?? null);
+    // The addon knows a command by its original name, which `rename-command` may have taken away.
+    this.fastEntries = fastCommands.map(({ spec }) => {
+      const entry = this.table.find(Buffer.from(spec.name), 0, spec.name.length);
+      return entry?.spec === spec ? entry : null;
+    });
     followLeadership(this);
   }
 

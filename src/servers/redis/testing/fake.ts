@@ -217,7 +217,7 @@ export class FakeEngine implements Engine {
   }
   readonly isOutOfMemory = false;
   dataSize() {
-    return { bytes: 0, peakBytes: 0 };
+    return { bytes: 0, peakBytes: 0, indexBytes: 0, isCached: true };
   }
   setAccessPolicy(): void {}
   evictAll(): Promise<void> {

@@ -6,7 +6,12 @@
  * @module
  */
 import { assert } from "../../../../base/assert.ts";
-import { collectionRecord, indexedRecordBytes, kindTombstone, pageRecord } from "../../../../formats/codec/record.ts";
+import {
+  collectionRecord,
+  indexedRecordBytes,
+  kindTombstone,
+  pageRecord,
+} from "../../../../formats/codec/record.ts";
 import { nativeCachePrefetchSlots } from "../../../../platform/native/slots.ts";
 import { KeyspaceCounts } from "./keyspace-counts.ts";
 import {

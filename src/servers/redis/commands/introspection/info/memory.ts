@@ -21,7 +21,8 @@ export function memoryStats(server: ServerContext): Figure[] {
   const process = server.host.processStats();
   const { resident } = server.engine.status();
   const keys = server.engine.databases().reduce((sum, { keys: n }) => sum + n, 0);
-  const used = process.heapBytes + resident.bytes;
+  const dataBytes = resident.bytes + server.engine.dataSize().indexBytes;
+  const used = process.heapBytes + dataBytes;
   const scripts = server.engine.scripts();
   return [
     ["peak.allocated", process.rssBytesPeak],
@@ -36,9 +37,9 @@ export function memoryStats(server: ServerContext): Figure[] {
     ["functions.caches", scripts.memory.libraries],
     ["overhead.total", process.heapBytes],
     ["keys.count", keys],
-    ["keys.bytes-per-key", keys === 0 ? 0 : Math.floor(resident.bytes / keys)],
-    ["dataset.bytes", resident.bytes],
-    ["dataset.percentage", (100 * resident.bytes) / Math.max(used, 1)],
+    ["keys.bytes-per-key", keys === 0 ? 0 : Math.floor(dataBytes / keys)],
+    ["dataset.bytes", dataBytes],
+    ["dataset.percentage", (100 * dataBytes) / Math.max(used, 1)],
     ["peak.percentage", (100 * used) / Math.max(process.rssBytesPeak, 1)],
     ["fragmentation", process.rssBytes / Math.max(used, 1)],
     ["fragmentation.bytes", process.rssBytes - used],
@@ -100,8 +101,8 @@ export function memorySection(server: ServerContext): Field[] {
   const { rssBytes, heapBytes } = process;
   const { resident } = server.engine.status();
   const data = server.engine.dataSize();
-  const used = heapBytes + resident.bytes;
-  const reserved = process.heapReservedBytes + resident.bytes;
+  const used = heapBytes + resident.bytes + data.indexBytes;
+  const reserved = process.heapReservedBytes + resident.bytes + data.indexBytes;
   return [
     // As in Redis, this is the number that `maxmemory` limits.
     ...sized("used_memory", data.bytes),
@@ -134,5 +135,7 @@ export function memorySection(server: ServerContext): Field[] {
     ["resident_bytes", resident.bytes],
     ["resident_bytes_max", resident.limit],
     ["resident_dirty_bytes", resident.dirtyBytes],
+    ["resident_complete", Number(data.isCached)],
+    ["index_bytes", data.indexBytes],
   ];
 }
