@@ -182,7 +182,7 @@ export class Shards {
     this.rebuild(shard, Math.max(wanted, capacityMin), this.stride);
   }
 
-  /** Rebuilds a shard with at least `capacity` homes. Frees the old array, so its views are empty. */
+  /** Rebuilds a shard with at least `capacity` homes, and frees its old array. */
   private rebuild(shard: number, capacity: number, stride: number): void {
     const old = this.words[shard];
     for (let homes = capacity; ; homes += (homes >>> 3) + 8) {
