@@ -76,7 +76,7 @@ export function peerKeyIdOf(document: KeyringFileDocument): number {
   return document.clear?.keyId ?? activeKey(document, "peer");
 }
 
-/** Derives the 32 bytes that the nodes use. @throws CRYPTO_KEY_UNKNOWN. */
+/** Derives the 32-byte key that the nodes use. @throws CRYPTO_KEY_UNKNOWN. */
 export function peerSecretOf(keystore: Keystore, keyId: number): Buffer {
   return keystore.macKey(keyId, "peers");
 }

@@ -9,7 +9,7 @@ import type { Replica } from "../replica/replica.ts";
 import type { ClusterLog } from "../storage/log/cluster-log.ts";
 
 const pollMs = 500;
-/** If no leader has passed the entry within this time, the member retries it. */
+/** If no leader has advanced past the entry within this time, the member retries it. */
 const haltMsMax = 30_000;
 
 export function addEntryRepairJob(replica: Replica, log: ClusterLog): void {

@@ -52,7 +52,7 @@ const storeCalls = new Map(storeOperations.map((name) => [name, keyCallOf(name)]
 /** Other nodes cannot run any other key operation. */
 export const keyCalls = [...leaderCalls.values(), ...storeCalls.values()];
 
-/** How long a follower waits until it has applied the leader's change. */
+/** Maximum time that a follower waits for the leader's change to be applied locally. */
 const applyMsMax = 5000;
 const pollMs = 100;
 
@@ -64,7 +64,7 @@ async function onLeader(present: () => Replica, call: KeyCall, args: unknown[]):
     const leader = peers.leads() ? null : present().cluster?.leader;
     throw isOfKek && leader ? errorAtNode(error, leader.nodeId) : error;
   });
-  // The operator may look at the result on this node.
+  // The operator may query this node for the result right away.
   for (
     let ms = 0;
     present().machine.appliedIndex < done.appliedIndex && ms < applyMsMax;
@@ -74,7 +74,7 @@ async function onLeader(present: () => Replica, call: KeyCall, args: unknown[]):
   return done;
 }
 
-/** @returns the result of this node. @throws an error that names the node that has failed. */
+/** @returns this node's result. @throws an error that identifies the failed node. */
 async function onEveryNode({ node }: Replica, call: KeyCall, args: unknown[]) {
   const [result] = await node.peers.atEveryNode(call, args, (error, member) => {
     if (member === null) throw error;

@@ -23,7 +23,7 @@ export class KeyringPublisher {
   private readonly node: NodeContext;
   /** This node's document at the last check. */
   private checked: KeyringFileDocument | null = null;
-  /** The shared document that this node last wrote or found to be correct. */
+  /** The shared document that this node last wrote or verified. */
   private good: Buffer | null = null;
   /** A valid shared document that is newer than `checked`. */
   private newer: Buffer | null = null;

@@ -20,7 +20,7 @@ import { refuseOldCopy } from "./storage-registration.ts";
 
 /** The maximum time that a client waits to learn the outcome of a write. */
 const outcomeMsMax = 5000;
-/** A client waits for this many failure timeouts instead, if that is longer. */
+/** The same limit as a number of failure timeouts. The longer of the two applies. */
 const outcomeTimeouts = 2.5;
 /** The delay after a failed registration, which lets another node take over. */
 const failedPauseMs = 1000;
@@ -92,7 +92,8 @@ export class Leadership {
   private async run(): Promise<void> {
     while (!this.ends) {
       await this.replica.applier.follow();
-      // Only founders write the first entry, and only a recovery continues a shorter log.
+      // Only founding nodes write the first entry, and only a recovery may continue a truncated
+      // log.
       const { appliedIndex } = this.replica.machine;
       if (appliedIndex === 0 || appliedIndex > this.log.last) throw new StrongroomError("LOG_LOST");
       this.lead();
@@ -143,7 +144,7 @@ export class Leadership {
     replica.role.lead();
     await replica.role.reportDrop();
     await ended;
-    // A halt has its own alarm, and the next leader tries again.
+    // A halt raises its own alarm, and the next leader retries.
     rotateSoon(replica, purposes).catch(() => {});
   }
 

@@ -38,11 +38,11 @@ const stuckMsMax = 5000;
  * While the leader lease cannot be renewed, clients wait this many failure timeouts for a write.
  */
 const answerTimeouts = 1.5;
-/** After a long request, a renewal has this fraction of the failure timeout to arrive. */
+/** Grace period for a lease renewal after a long request, as a fraction of the failure timeout. */
 const renewalShare = 0.1;
-/** The delay before a job that has not reached its goal runs again. */
+/** The delay before an unfinished job runs again. */
 const retryMs = 200;
-/** A node that is farther behind would need too long to take over. */
+/** A node that lags further behind would take too long to take over. */
 const behindEntriesMax = 50;
 /** How long a starting node waits for the other groups' documents. */
 const meetingMsMax = 2000;
@@ -80,7 +80,10 @@ export class Membership implements ClusterRole {
   private expiredMs: number | null = null;
   /** True from the expiry of the lease until the next renewal arrives. */
   private isExpired = false;
-  /** Since when the leader has lacked a KEK, disk space or a correct clock; 0 if it does not. */
+  /**
+   * The time since which the leader has been without a KEK, disk space or a correct clock, or 0 if
+   * it is healthy.
+   */
   private stuckSinceMs = 0;
 
   /** @param changed - Called after each change of `leads`. */
@@ -243,7 +246,10 @@ export class Membership implements ClusterRole {
     void this.handOver();
   }
 
-  /** A leader whose only problem is refusing writes stays on if no other node would accept them. */
+  /**
+   * A leader whose only problem is that it refuses writes keeps its role if no other node would
+   * accept them.
+   */
   private async handOver(): Promise<void> {
     const { state, executor } = this.replica;
     const fails = state.haltedBy !== null || executor.waiting;
@@ -351,7 +357,7 @@ export class Membership implements ClusterRole {
     return new RemoteSide(this.groupCalls, group);
   }
 
-  /** Sets how the node reopens its replica, which it does as soon as it has to leave the log. */
+  /** Sets the callback that reopens the replica when the node has to stop following the log. */
   reopenWith(rejoin: () => Promise<void>): void {
     this.rejoin = rejoin;
     void this.leadership.ended.then(() => (this.mustReopen ? rejoin() : null));

@@ -33,7 +33,7 @@ export const serviceCalls = [positionCall, durableCall, digestCall, adoptCall];
 export class PeerService implements PositionSource, SnapshotSource {
   /** Changes when this node installs a snapshot. */
   replica: Replica;
-  /** Null unless the node is about to join its group or is waiting. */
+  /** Null unless the node is waiting or about to join its group. */
   waiting: Waiting | null = null;
   private readonly secret: Uint8Array;
   private running: RunningDigest | null = null;
@@ -60,7 +60,8 @@ export class PeerService implements PositionSource, SnapshotSource {
 
   private get follows(): boolean {
     const { state, entryGuard } = this.replica;
-    // The state of a node that has omitted entries is uncertain until the verdict.
+    // The state of a node that has omitted entries is uncertain until the log has decided their
+    // outcome.
     return state.isServing && state.fault === null && entryGuard.omittedFrom === 0;
   }
 

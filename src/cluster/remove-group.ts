@@ -42,7 +42,7 @@ function partnersOf(state: SlotState): number[] {
   return [...state.sources.filter(isOpen), ...target];
 }
 
-/** The reason why a group is still needed; null if there is none. */
+/** The reason why a group is still needed, or null if it can be removed. */
 function useOf(state: SlotState): string | null {
   if (state.owned.includes(1)) return `it owns the slots ${formatSlots(state.owned)}`;
   if (state.rows.has(queuesRow)) return "it has queues; see `strongroom queues list`";
@@ -93,9 +93,7 @@ function lastStep(state: SlotState, lost: number, orphans: SlotTable): RowChange
     : [];
 }
 
-/**
- * Applies changes until none is left, because other nodes may change the same rows concurrently.
- */
+/** Applies changes until none remain, because other nodes may change the same rows concurrently. */
 async function changeAll(sides: readonly Side[], changesOf: (state: SlotState) => RowChange[]) {
   for (const side of sides)
     for (let changes = changesOf(await side.state()); changes.length > 0; ) {

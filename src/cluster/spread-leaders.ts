@@ -8,8 +8,8 @@ import type { GroupSummary } from "../storage/log/cluster-groups.ts";
 import type { Member } from "../storage/log/cluster-log.ts";
 
 /**
- * A handover must remain advisable for this long, so that leaders do not move while machines
- * restart.
+ * An imbalance must persist for this long before a handover, so that leaders do not move while
+ * machines restart.
  */
 export const steadyMs = 30_000;
 

@@ -46,7 +46,7 @@ export function refuseOldCopy(replica: Replica, keyId: number): void {
   );
 }
 
-/** After these errors, this node must stop. All other errors are the leader's problem. */
+/** Errors that are fatal for this node. All other errors are left to the leader. */
 export const finalRefusals = ["NODE_ID_COLLISION", "WRITER_CLONED", "WRITER_ROLLED_BACK"] as const;
 /** Errors that a retry may resolve, because this node has not applied a key change yet. */
 const passing = ["CONTROL_KEY_NOT_ACTIVE", "CONTROL_KEY_UNKNOWN", "CONTROL_KEY_FENCED"] as const;
@@ -79,7 +79,10 @@ export class StorageRegistration {
   private readonly log: ClusterLog;
   /** Planned, but perhaps not registered yet. An unanswered request is repeated unchanged. */
   private planned: Registration | null = null;
-  /** A key that the leader has replaced. Every further request would add a rejection to the log. */
+  /**
+   * A key that the leader has replaced. Any further request with it would add a rejection to the
+   * log.
+   */
   private replaced: number | null = null;
   /** True until the first registration of a new data directory. */
   private isNew: boolean;

@@ -140,7 +140,7 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
     return new Map([...this.groups].filter(([group]) => group !== this.own));
   }
 
-  /** The list, including this node's group and the newest floors. */
+  /** The list of groups, including this node's group and the latest minimum peer keys. */
   get known(): GroupList {
     return new Map([...(this.list ?? []), ...this.groups]);
   }
@@ -193,7 +193,7 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
     return secret !== undefined && sameTag(this.tagOf(secret, text), tag);
   }
 
-  /** One read runs at a time. */
+  /** Only one read runs at a time. */
   reread(group = this.own): void {
     const { clock } = this.system;
     if (this.list?.get(group)?.removed) return;
@@ -244,7 +244,7 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
     return {
       place: { root: this.parts.root.place.root, group },
       cluster: listed?.cluster ?? known?.cluster ?? null,
-      // Another group may be replaced by its restored backup.
+      // Another group may be replaced with its restored backup.
       historyId: group === this.own ? (known?.historyId ?? "") : "",
       floor: Math.max(listed?.floor ?? 0, known?.floor ?? 0),
       encryption: this.system.options.encryption,
@@ -286,7 +286,7 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
     else alarm("document-refused", problem, detail);
   }
 
-  /** Zeroes all keys. Close logs and links first. */
+  /** Zeroes all keys. Logs and links must be closed first. */
   close(): void {
     this.closed = true;
     for (const { secrets } of this.groups.values())

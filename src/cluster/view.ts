@@ -160,7 +160,7 @@ export class MemberView implements ClusterMembership {
     });
   }
 
-  /** One member per node. After a restart, etcd lists two for a few seconds. */
+  /** Lists one member per node. After a restart, etcd briefly lists the node twice. */
   private get newest(): Member[] {
     const aliveLast = this.members.toSorted((one, other) => +one.alive - +other.alive);
     return [...new Map(aliveLast.map((member) => [member.nodeId, member])).values()];

@@ -41,7 +41,9 @@ const givenUp: readonly ErrorCode[] = [
   "KEY_WRAP_DAMAGED",
 ];
 
-/** @returns the reason to rebuild the keyring file; null if the error must abort the startup. */
+/**
+ * @returns the reason for rebuilding the keyring file, or null if the error must abort the startup.
+ */
 export function keyringFileRebuildReason(error: unknown, asked: boolean): "older" | "asked" | null {
   if (isStrongroomError(error, "SIDECAR_OLDER")) return "older";
   return asked && isStrongroomError(error, ...givenUp) ? "asked" : null;

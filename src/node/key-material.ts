@@ -59,7 +59,7 @@ export interface KeyMaterialDeps {
   readonly random: Random;
   readonly primitives: Primitives;
   readonly keks: readonly Kek[];
-  /** Why a configured KEK could not be opened. */
+  /** The reason why a configured KEK could not be opened. */
   readonly broken?: StrongroomError | null;
   /** Waits for an unreachable KEK. By default, startup fails immediately, as in `verify`. */
   readonly waiting?: KekWaiting;
@@ -67,9 +67,9 @@ export interface KeyMaterialDeps {
   readonly known?: KnownData;
   /** The cluster's shared storage, from which a new node gets its keys. */
   readonly root?: ClusterRoot;
-  /** For a member of a cluster, which may have to wait for its founders. */
+  /** Set for a cluster member, which may have to wait for the founding nodes. */
   readonly joining?: NodeSystem & { readonly cluster: ClusterParts };
-  /** Called before a database is created. Throws to prevent it. */
+  /** Called before a database is created. It can throw to prevent the creation. */
   readonly mayCreate?: () => Promise<void>;
   /**
    * Opens the directory read-only, possibly on a read-only disk. It must already hold a database.

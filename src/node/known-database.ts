@@ -24,10 +24,10 @@ const othersWrite = 0o022;
 
 /** Identity of the database that a node opened or is about to create. */
 export interface DatabaseIdentity {
-  /** Authenticated by the KEK, or by a key that the KEK opened. */
+  /** Authenticated by the KEK, or by a key that the KEK has unwrapped. */
   readonly cluster: Uint8Array;
   readonly nodeId: string;
-  /** The index key of a database that has no other keys; null once it has encryption keys. */
+  /** The index key of a database that has no other keys, or null once it has encryption keys. */
   readonly clear: object | null;
 }
 
@@ -137,7 +137,7 @@ export class KnownData {
     this.lock.release();
   }
 
-  /** The node that first served the database; null if none is recorded. */
+  /** The node that first served the database, or null if none is recorded. */
   get nodeId(): string | null {
     return this.record?.nodeId ?? null;
   }

@@ -146,7 +146,7 @@ function openLog({ options, disk, scheduler, clock, keeper }: NodeContext, at: G
     cluster: keeper.document.cluster as never,
     group: at.group,
     scheduler,
-    // In this mode clients do not wait for most writes, so none of them runs on the event loop.
+    // In this mode clients do not wait for most writes, so no write runs on the event loop.
     ...(isBehind ? {} : { clock }),
     limits: {
       entryBytesMax,

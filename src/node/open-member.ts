@@ -34,7 +34,7 @@ import { serveReplicaCalls } from "./peer-calls.ts";
  */
 const formerLivenessTimeouts = 3;
 const pollMs = 50;
-/** If a poll takes longer, the process was paused. */
+/** A poll that takes longer than this indicates that the process was paused. */
 const pollMsMax = 500;
 
 /**
@@ -69,8 +69,8 @@ export class MemberOpening {
   /** Number of closers that stay registered for the whole lifetime of the node. */
   private readonly kept: number;
   /**
-   * A second membership after a snapshot. Without it, the others would delete the entries after the
-   * snapshot while this node opens its new store.
+   * A second membership, held after a snapshot is installed. It prevents the other nodes from
+   * deleting the entries after the snapshot while this node opens its new store.
    */
   private holder: ClusterLog | null = null;
 
@@ -213,10 +213,10 @@ export class MemberOpening {
 }
 
 /**
- * Refuses a second process with the id of a live node: a clone, or the same `--node-id` twice.
- * Hazard: the liveness record of a terminated process briefly looks alive whenever this node sees
- * it afresh, for example in a restored etcd or after a pause. Only a record that stays alive
- * therefore counts.
+ * Refuses a second process with the id of a live node: a clone, or the same `--node-id` twice. The
+ * liveness record of a terminated process briefly appears alive whenever this node first sees it,
+ * for example in a restored etcd or after a pause, so only a record that stays alive is treated as
+ * a conflict.
  */
 export async function requireOwnId(
   { scheduler, clock }: Pick<NodeContext, "scheduler" | "clock">,

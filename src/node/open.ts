@@ -76,9 +76,9 @@ import { ServingNode, type StrongroomNode } from "./serving-node.ts";
 
 export type { StrongroomNode } from "./serving-node.ts";
 
-/** Replacements for the system's resources, for tests and host programs. */
+/** Overrides for system resources, used by tests and host programs. */
 export interface NodeDeps {
-  /** Overrides the supported feature levels, to act as another version. */
+  /** Overrides the supported feature levels in order to simulate another version. */
   readonly build?: Build;
   /** The program version, which is recorded in each base backup. */
   readonly version?: string;
@@ -91,7 +91,7 @@ export interface NodeDeps {
   readonly random?: Random;
   readonly scheduler?: Scheduler;
   readonly primitives?: Primitives;
-  /** Null makes the node run every command in TypeScript, although the addon is loaded. */
+  /** If null, the node runs every command in TypeScript, even if the addon is loaded. */
   readonly nativeEntries?: EntriesNative | null;
   /** Makes the node a member of a cluster. Without it, the node has its own log. */
   readonly cluster?: ClusterParts;
@@ -103,7 +103,7 @@ export interface NodeDeps {
   readonly shutdown?: () => Promise<void>;
   /** Called when `lockWithoutKekMs` has passed without a KEK. It must close the node. */
   readonly revoked?: (error: StrongroomError) => void;
-  /** Opens a KEK by its spec. */
+  /** Opens the KEK that a spec describes. */
   readonly openKek?: OpenKek;
   /** True once the node has been asked to stop, which cancels a startup that is waiting. */
   readonly stopping?: () => boolean;
@@ -116,8 +116,8 @@ export interface NodeDeps {
 }
 
 /**
- * A member of a cluster that has to wait is returned before it has joined: see `joined`.
- * @throws StrongroomError: why the node cannot start. Nothing is left open.
+ * A cluster member that has to wait is returned before it has joined (see `joined`).
+ * @throws StrongroomError if the node cannot start. Nothing is left open.
  */
 export function openNode(options: NodeOptions, deps: NodeDeps = {}): Promise<StrongroomNode> {
   return withOpening(options, deps, (opening) => opening.open(deps));
@@ -237,7 +237,7 @@ class Opening {
     const { options, disk, random, primitives, scheduler, alarm, stopping } = system;
     checkLockable(options);
     this.checkDeadline(0);
-    // A new database has nothing to unlock, so a wrong KEK is a mistake in the settings.
+    // A new database has nothing to unlock, so an unusable KEK indicates a configuration error.
     const awaitsRevoked =
       options.lockWithoutKekMs !== undefined && holdsData(disk, options.dataDir);
     const waiting = { scheduler, alarm, stopping, awaitsRevoked };
@@ -376,7 +376,7 @@ class Opening {
     }
   }
 
-  /** Opens a directory for `convert.ts`: without a cluster, and without serving. */
+  /** Opens a directory for `convert.ts`, without joining a cluster or serving clients. */
   async stopped(given: NodeDeps): Promise<StoppedNode> {
     const { deps, kekSet } = await this.claim(given);
     const mark = this.closers.length;

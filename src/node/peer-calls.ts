@@ -26,7 +26,7 @@ const replicaCalls = [
   ...erasureCalls,
 ];
 
-/** Answers these calls from this replica, in place of any earlier one. */
+/** Routes these calls to this replica, replacing any earlier one. */
 export function serveReplicaCalls(replica: Replica): void {
   const { peers } = replica.node;
   peers.serve(replica, replicaCalls);

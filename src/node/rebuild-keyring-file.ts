@@ -52,7 +52,7 @@ interface RebuildInput {
   readonly keks: readonly Kek[];
   readonly waiting?: KekWaiting | undefined;
   readonly encryption: Encryption;
-  /** From the configuration, and from an authentic but older keyring file. */
+  /** Taken from the configuration and from an authentic but older keyring file. */
   readonly nodeId: string | null;
   readonly formerNodeId: string | null;
   /** The node that served the database, from the state directory. */
@@ -105,7 +105,7 @@ function plan(input: RebuildInput): KeyringFileDocument {
   return document;
 }
 
-/** An epoch later than any planned one; 0 for a key under which this node has never written. */
+/** An epoch later than any planned epoch, or 0 if this node has never written under the key. */
 function beyond(lastSeen: number): number {
   if (lastSeen === 0) return 0;
   return Math.max(lastSeen, Math.min(lastSeen + epochJump, epochMax - epochJump));
@@ -133,7 +133,7 @@ function nodeIdFor(
   throw new StrongroomError("NODE_ID_CHANGED", `node ${id} never wrote here`);
 }
 
-/** Opens the log for reading only. A log changes nothing until it is started. */
+/** Opens the log read-only. A log does not modify its files until it is started. */
 function openedLog({ disk, dataDir }: RebuildInput): SegmentLog | null {
   const { group, log: directory } = keyringGroup(dataDir);
   const cluster = clusterOfLog(disk, directory);

@@ -29,7 +29,7 @@ import type { Joined, MemberOpening } from "./open-member.ts";
 import { serveReplicaCalls } from "./peer-calls.ts";
 import { beginServing, completeLater } from "./reads-first.ts";
 
-/** A node in this process. */
+/** A node running in this process. */
 export interface StrongroomNode {
   /** A cluster member replaces its engine when it loads a snapshot from another node. */
   readonly engine: GroupEngine;
@@ -63,13 +63,13 @@ export interface StrongroomNode {
    * Verifies the store and the log while the node is serving. A `bytesPerSecond` of 0 means 64 MiB.
    */
   verify(bytesPerSecond: number): AsyncIterable<VerifyProgress>;
-  /** The data for metrics. */
+  /** The data from which metrics are computed. */
   metrics(): NodeMetrics;
   /** Flushes and closes everything. Idempotent. */
   close(): Promise<void>;
 }
 
-/** The parts that only a cluster member has. */
+/** The components that exist only in a cluster member. */
 interface ServingMember {
   readonly opening: MemberOpening;
   /** Null while the node is waiting to join. */
@@ -144,7 +144,7 @@ export class ServingNode implements StrongroomNode {
     return setInterval(() => lock.tick(), lockTickMs).unref();
   }
 
-  /** Serves clients and operators from this group. */
+  /** Starts serving client and admin requests from this group. */
   private use(group: Replica): void {
     const former: GroupEngine | undefined = this.engine;
     this.replica = group;

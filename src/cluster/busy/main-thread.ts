@@ -7,7 +7,7 @@
 
 /** Several times the duration of the largest work budget. */
 const blockedMsMax = 60_000;
-/** A thread that waits for the disk between its steps still uses this share of a CPU. */
+/** Minimum share of a CPU that a busy thread uses, even if it waits for the disk between steps. */
 const workingShare = 0.01;
 
 export interface Sample {
@@ -15,7 +15,7 @@ export interface Sample {
   readonly turn: number;
   /** Monotonic time. */
   readonly nowMs: number;
-  /** Total CPU time of the process, without that of the observing thread. */
+  /** Total CPU time of the process, excluding the observing thread. */
   readonly cpuMs: number;
 }
 

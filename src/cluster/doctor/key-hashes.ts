@@ -7,7 +7,7 @@
 const loadMax = 0.75;
 /** Two words for the name, and two for the state. */
 const rowWords = 4;
-/** Values of `ends` for an unused row, and for a key that was deleted. */
+/** Sentinel values in `ends` that mark an unused row and a deleted key. */
 const unused = 0;
 const deleted = -1;
 

@@ -25,7 +25,8 @@ const stepMs = 5;
 const stepPagesMax = 50;
 const pageKeys = 50;
 /**
- * Maximum number of changed keys left for the chosen entry. Clients wait while these are hashed.
+ * Maximum number of changed keys that may remain to be hashed at the chosen entry. Clients wait
+ * while these are hashed.
  */
 const changedKeysKept = 2000;
 /** Above this number, keys are changing faster than the node can hash them. */
@@ -47,7 +48,7 @@ export class RunningDigest implements ChangeObserver {
   private scanned = 0;
   /** The number of the database as one character, then one character per byte of the name. */
   private readonly changedKeys = new Set<string>();
-  /** By index; null until the entry is applied. */
+  /** Results by log index. A result is null until its entry is applied. */
   private readonly results = new Map<number, DigestReport["result"]>();
   /** Kept until the computation stops, so that the other nodes can be compared in the meantime. */
   private failure: Error | null = null;
@@ -139,7 +140,7 @@ export class RunningDigest implements ChangeObserver {
       if (this.lastQueue !== null) this.scanQueues(this.lastQueue);
       else if (!this.isScanned) this.scanPage();
     }
-    // An idle log would never reach the chosen entry.
+    // Without new writes, the log would never reach the chosen entry.
     const isAwaited = [...this.results.keys()].some((index) => index > machine.appliedIndex);
     if (isAwaited && state.notLeader === null && proposer.writes === 0) proposer.expire(0, []);
   }

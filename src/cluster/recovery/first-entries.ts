@@ -24,7 +24,7 @@ interface EntrySource {
   readonly clock: Clock;
 }
 
-/** The first entry that a start with this incarnation would propose. */
+/** The first entry that the node would propose if it started with this incarnation. */
 function openingEntry(source: EntrySource, incarnation: IncarnationPlan): Buffer {
   const { state, document, macs, clock } = source;
   const step = nextStep(state, incarnation, document.clear === null ? "on" : "off");

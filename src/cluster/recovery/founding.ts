@@ -15,7 +15,7 @@ interface FoundingDeps {
   readonly peerAddress: string;
   /** The number of nodes in the group. If undefined, this node never creates a database. */
   readonly founders: number | undefined;
-  /** Why this node must not create a database, or null if it may. */
+  /** The reason why this node must not create a database, or null if it may. */
   readonly objection: string | null;
   /** Creates the keys. */
   readonly create: () => Promise<{ readonly document: Buffer; readonly entry: Buffer }>;
@@ -25,11 +25,11 @@ interface FoundingDeps {
   readonly stopping: () => boolean;
 }
 
-/** The nodes of a new cluster may start this far apart without raising an alarm. */
+/** Maximum time between the starts of a new cluster's nodes before an alarm is raised. */
 const retryDeadlineMs = 3000;
 /** The interval between offers, before and after `retryDeadlineMs`. */
 const pausesMs = { first: 50, later: 400 } as const;
-/** An offer remains valid for this long after this node saw it change. */
+/** How long an offer remains valid after this node last saw it change. */
 const offerValidMs = 2000;
 
 /** Counts the nodes whose offers are being renewed. The offer of a dead process stays in etcd. */
@@ -79,7 +79,7 @@ export async function awaitDocument(deps: FoundingDeps): Promise<Buffer> {
   throw new StrongroomError("NODE_STOPPING");
 }
 
-/** @returns what is missing; null if etcd may have a document now. */
+/** @returns what is still missing, or null if etcd may now have a document. */
 async function tryToFound(deps: FoundingDeps, offers: Offers): Promise<string | null> {
   const { recovery, founders, clock } = deps;
   if (founders === undefined) return "this node was started without --founders";

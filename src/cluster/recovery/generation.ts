@@ -78,7 +78,7 @@ export async function offerPeerKey(replica: Replica, root: ClusterRoot, seen: Bu
   const own = node.keeper.document;
   const claimed = claimedDocument(seen, root.place);
   const known = claimed === null ? firstKeyIds.peer : activeKey(claimed, "peer");
-  // A key whose entry is lost must not become the floor of other nodes.
+  // A key whose log entry was lost must not become the minimum peer key of other nodes.
   if (activeKey(own, "peer") <= known || own.appliedIndex > control.keyringIndex) return;
   // No node can have missed a key created by a restore, and its document would lock out the
   // original's nodes.

@@ -14,7 +14,7 @@ import { matchLog, reportLoss } from "./log-match.ts";
 /** The delay between flush attempts on a full disk. */
 const retryMs = 1000;
 
-/** True for a halt after which the node reopens its group and compares it with the log. */
+/** True if the halt requires the node to reopen its group and compare it with the log. */
 export function isDeparture(error: unknown): boolean {
   const codes = ["NODE_LEFT_BEHIND", "NODE_RESYNC_NEEDED", "LOG_LOST", "LOG_REPLACED"] as const;
   return isStrongroomError(error, ...codes);

@@ -51,7 +51,7 @@ export const adoptCall = definePeerCall(
 
 /** No lease is valid for more than 30 s, and clock rates may differ by 10 %. */
 const readWindowsMs = 33_000;
-/** The recovery ends after this time, even if there is no leader yet. */
+/** The recovery times out after this long, even if there is no leader yet. */
 const startMsMax = 60_000;
 const jobsMax = 16;
 
@@ -63,7 +63,7 @@ type Progress = Omit<RecoveryProgress, "isNew">;
 
 /** A recovery that an operator has requested. */
 interface Job {
-  /** The result of its last step. */
+  /** The result of the recovery's most recent step. */
   phase: string;
   /** True once the job has seen the log closed. It never closes a reopened log again. */
   hasClosed: boolean;
@@ -76,7 +76,7 @@ const nothing = { leftMs: 0, nodes: [], logLast: 0, chosen: "" } as const;
 export class Recovery {
   private readonly deps: RecoveryDeps;
   private readonly turns = new TurnQueue();
-  /** By id, least recently used first. */
+  /** Keyed by id, least recently used first. */
   private readonly jobs = new Map<string, Job>();
   /** The last closure that this node has seen, and when it first saw it. */
   private closed = { closure: "", atMs: 0 };
@@ -111,7 +111,7 @@ export class Recovery {
       if (job.ordered !== null) return this.starting(job.ordered);
       if (job.hasClosed || request.from === "") return { ...nothing, phase: "intact" };
     }
-    // A mistyped id must not stop a cluster.
+    // A mistyped id must not bring down a cluster.
     if (!job.hasClosed && request.from !== "") requireRunning(log, request.from);
     const closure = await this.deps.recovery.close();
     job.hasClosed = true;
@@ -141,8 +141,8 @@ export class Recovery {
     if (leftMs > 0) return { ...progress, phase: "closed" };
     const answers = all.filter((one): one is Answer => one.report?.settledIn === closure);
     const counted = nodes.filter(({ state }) => state === "ready").length;
-    // A running node that is not responding may have the newest data, however many others have
-    // replied.
+    // A running node that is not responding may have the newest data, no matter how many others
+    // have replied.
     const areEnough = counted >= request.nodes && answers.length === all.length;
     const [newest] = answers.toSorted((a, b) => b.report.position.index - a.report.position.index);
     const named = answers.find(({ member }) => member.nodeId === request.from);
@@ -173,7 +173,7 @@ export class Recovery {
     }
   }
 
-  /** Null if the node contains the positions of all nodes, and the end of the log. */
+  /** Null if the node's history includes the positions of all nodes and the end of the log. */
   private async objection(
     { member, report }: Answer,
     answers: readonly Answer[],

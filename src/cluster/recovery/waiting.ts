@@ -50,7 +50,7 @@ const pauseMs = 250;
 const stopPollMs = 50;
 
 export class Waiting {
-  /** The id of the closure under which this node has applied everything it can. */
+  /** The id of the log closure for which this node has applied all available entries. */
   settledIn: string | null = null;
   private readonly replica: Replica;
   private readonly log: ClusterLog;
@@ -118,7 +118,7 @@ export class Waiting {
     else replica.node.alarm("history-forked", reason);
   }
 
-  /** @returns an error if the node has to wait; null if the log has changed meanwhile. */
+  /** @returns an error if the node has to wait, or null if the log has changed in the meantime. */
   private async examine(copyFrom: number): Promise<Entrance | StrongroomError | null> {
     const { replica, log } = this;
     const { root } = this.parts;
@@ -129,14 +129,14 @@ export class Waiting {
       this.logMatch = await matchLog(replica);
       const seen = await recovery.inspect();
       if (seen.isLost !== isLost) return null;
-      // Entries from a closed log are applied only in memory. Without that log, only the store
-      // counts.
+      // Entries from a closed log are applied only in memory, so if that log is gone, only the
+      // store's state is valid.
       const isUnflushed = replica.machine.appliedIndex > replica.store.durable.appliedIndex;
       if (isUnflushed && this.logMatch !== "continues") return "reopen";
       const lineage = lineageOf(seen, replica.node);
       const isApart = this.logMatch === "ahead" || this.logMatch === "fork";
       if (lineage === "foreign" && isApart) return this.forked("etcd has another database");
-      // The operator may replace a closed group by its restored backup.
+      // The operator may replace a closed group with its restored backup.
       if (lineage === "copy" && seen.closure === null && this.logMatch !== "continues")
         return this.forked(otherCopy);
       // If the log is lost, the document may come from a waiting node.

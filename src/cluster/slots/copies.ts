@@ -20,11 +20,11 @@ import { discardReply } from "../../state/machine/discard.ts";
 import { CopyQueue } from "./copy-queue.ts";
 import { ValueCopies } from "./value-copies.ts";
 
-/** Index slots per step. Each may require a disk read. */
+/** Number of index slots scanned per step. Each may require a disk read. */
 const scanStep = 32;
-/** The time limit for reading one part, because clients wait in the meantime. */
+/** The time limit for reading one batch, because clients are blocked in the meantime. */
 const partMsMax = 4;
-/** This many elements take about as long to copy as one key. */
+/** Number of elements that take about as long to copy as one key. */
 const elementsPerKey = 10;
 
 export interface CopiesDeps {
@@ -49,7 +49,7 @@ export class SlotCopies implements ChangeObserver {
   private readonly deletes: boolean;
   /** Keys that the scan has found but that have not been read yet. */
   private found: Buffer[] = [];
-  /** Null after the last step of the scan. */
+  /** Null once the scan is complete. */
   private cursor: bigint | null = 0n;
   private isScanned = false;
   /**
@@ -75,7 +75,7 @@ export class SlotCopies implements ChangeObserver {
     this.isFlushed = true;
   }
 
-  /** From 0 to 1. */
+  /** Progress as a fraction between 0 and 1. */
   get scannedShare(): number {
     return this.isScanned ? 1 : Math.min(1, this.keys.passed / Math.max(1, this.keys.all));
   }
@@ -109,7 +109,8 @@ export class SlotCopies implements ChangeObserver {
   }
 
   /**
-   * Reads some of the changes. @param msMax - The time limit. @throws the same errors as `next`.
+   * Reads a batch of changed keys. @param msMax - The time limit. @throws the same errors as
+   * `next`.
    */
   nextChanged(msMax = partMsMax): MovedKey[] {
     return this.part(({ db }) => {
@@ -132,7 +133,7 @@ export class SlotCopies implements ChangeObserver {
     requireLeader();
     const begin = monotonicMs();
     let failure: unknown = null;
-    // The engine would turn an error into a reply for clients.
+    // Otherwise the engine would convert the error into a client reply.
     const run = (context: CommandContext): void => {
       try {
         while (queue.hasRoom && (values.copyMore(context.db) || step(context)))

@@ -18,7 +18,7 @@ interface KeyEdit {
 
 type Item = MovedKey | KeyEdit;
 
-/** A single item may be larger. */
+/** A single item may exceed this limit. */
 const partBytesMax = 512 << 10;
 /** The memory overhead of an item. It also limits a part to 2,048 items. */
 const itemBytes = 256;
@@ -39,7 +39,7 @@ export class CopyQueue {
     return this.items.length;
   }
 
-  /** False if the items fill a part. */
+  /** False once the queued items fill a whole part. */
   get hasRoom(): boolean {
     return this.bytes < partBytesMax;
   }

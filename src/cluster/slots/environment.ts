@@ -13,7 +13,7 @@ import { commandNamed, withoutContainer } from "../../state/commands/table.ts";
 
 const parts = ["ACL users", "functions", "settings"] as const;
 
-/** The code of each library. */
+/** The source code of each library. */
 async function libraries({ engine }: Replica): Promise<string[]> {
   const args = Args.of("list", "withcode");
   const spec = withoutContainer(commandNamed("function") as CommandSpec, args);

@@ -39,7 +39,7 @@ const isMovedKey = ({ key, expireAt, payload }: MovedKey): boolean =>
   Buffer.isBuffer(key) && typeof expireAt === "number" && Buffer.isBuffer(payload);
 
 const reads = { idempotent: true };
-/** A repeated change would find the rows changed, and report a conflict. */
+/** A retry would find the rows already changed and report a conflict. */
 const writes = { idempotent: false };
 
 const stateCall = definePeerCall("slots.state", reads, async ({ own }: LocalGroup) => [
@@ -81,7 +81,7 @@ const writeCall = definePeerCall(
 
 export const slotCalls = [stateCall, timeCall, environmentCall, beginCall, changeCall, writeCall];
 
-/** Reaches the leaders of all groups. */
+/** Sends calls to the leader of any group. */
 export interface GroupCalls {
   /** The number of this node's group. */
   readonly own: number;
@@ -110,7 +110,7 @@ export function groupCallsOf(
       if (!isHere && find(group) === undefined)
         throw new StrongroomError("SLOTS_GROUP_UNKNOWN", `group ${group}`);
       try {
-        // A migration may be holding its clients, so it must not wait for a leader.
+        // A migration may have paused its clients, so it must not wait for a leader.
         return await peers.atGroup(group, call, request, { waitMs: 0 });
       } catch (error) {
         // Another node may be the leader by now.
@@ -130,7 +130,7 @@ export function groupCallsOf(
   };
 }
 
-/** Any group, reached through its leader. */
+/** A handle for any group, whose calls go to that group's leader. */
 export class RemoteSide implements GroupSide {
   private readonly groups: GroupCalls;
   private readonly group: number;

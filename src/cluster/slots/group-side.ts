@@ -65,7 +65,7 @@ export class OwnSide implements GroupSide {
     return readInternalLocally(this.replica.engine, (db) => db.nowMs);
   }
 
-  /** Like a client, it waits while the group has too much unflushed data. */
+  /** Waits, as a client would, while the group has too much unflushed data. */
   async write(row: RowChange, keys: readonly MovedKey[]): Promise<boolean> {
     const { replica } = this;
     const check = (): void => {
@@ -76,7 +76,7 @@ export class OwnSide implements GroupSide {
     };
     const late = (): Error => new StrongroomError("PEER_UNREACHABLE", "the log does not respond");
     const args = movedKeysArgs(row, keys);
-    // Two groups that migrate slots to each other both hold their clients.
+    // Two groups that migrate slots to each other may both have paused their clients.
     const options = { check, late, ignoresHolds: true };
     const refusal = errorIn(await call(replica.engine, movedKeys as CommandSpec, 0, args, options));
     if (refusal === null) return true;

@@ -35,9 +35,9 @@ export interface MigrationDeps {
   readonly unwatch: (copies: SlotCopies) => void;
   /** Pauses all of this node's clients until the returned function is called. */
   readonly hold: () => () => void;
-  /** True while an erasure is searching for keys, which must not leave with their slots. */
+  /** True while an erasure is searching for keys, during which slots must not be migrated. */
   readonly isErasing: () => boolean;
-  /** Resolves when this node would send clients to the new owner. */
+  /** Resolves once this node redirects clients to the new owner. */
   readonly isKnown: (migration: OutgoingMigration) => Promise<void>;
   readonly scheduler: Scheduler;
   readonly monotonicMs: () => number;
@@ -59,7 +59,7 @@ const failed = (why: string): StrongroomError => new StrongroomError("SLOTS_MOVE
 const undone = (): StrongroomError => failed("another node has rolled back the migration");
 const newLeader = (): StrongroomError => failed("the group's leader has changed");
 
-/** One slot migration, from its first step to its last. */
+/** Drives one slot migration from start to finish. */
 class Migration {
   private readonly deps: MigrationDeps;
   private readonly migration: OutgoingMigration;
@@ -131,7 +131,7 @@ class Migration {
     const end = deps.monotonicMs() + holdMsMax;
     const release = deps.hold();
     try {
-      // An unresponsive group must not keep clients paused for longer.
+      // An unresponsive group must not extend the client pause.
       const isReady = await withTimeout(deps.scheduler, holdMsMax, () => this.prepare(end));
       if (!isReady) throw failed(copies.changes > 0 ? tooFast : "a group did not respond in time");
       await this.give();
@@ -190,7 +190,7 @@ class Migration {
     }
   }
 
-  /** Resolves when the target owns the slots, and this node can send clients there. */
+  /** Resolves once the target owns the slots and this node can redirect clients to it. */
   private async taken(): Promise<void> {
     const { deps } = this;
     const given = (await deps.own.state()).outgoing as OutgoingMigration;

@@ -20,7 +20,10 @@ import type { CopyQueue } from "./copy-queue.ts";
 /** The size limits for a collection that is copied in one piece. */
 const wholeElementsMax = 1000;
 const wholeBytesMax = 256 << 10;
-/** If the queue holds more than this, copying a changing collection stops and restarts later. */
+/**
+ * If the queue exceeds this size, the copy of a changing collection is abandoned and restarted
+ * later.
+ */
 const queuedBytesMax = 128 << 20;
 
 const nothing = Buffer.alloc(0);
@@ -39,7 +42,7 @@ export class ValueCopies {
   firstExpiryMs = Number.POSITIVE_INFINITY;
   private readonly databases: Databases;
   private readonly queue: CopyQueue;
-  /** By name, one character per byte. */
+  /** Keyed by name, encoded as one character per byte. */
   private readonly large = new Map<string, LargeKey>();
   private readonly unfinished = new Set<LargeKey>();
 

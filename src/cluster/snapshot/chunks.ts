@@ -21,13 +21,13 @@ const aadBytes = 9;
 const nonceBytes = 12;
 const tagBytes = 16;
 const textAt = aadBytes + nonceBytes;
-/** Plaintext bytes of a full chunk. */
+/** Size of a full chunk's plaintext, in bytes. */
 export const chunkTextBytes = 1 << 20;
 
 interface SnapshotHeader {
   readonly cluster: Buffer;
   readonly group: number;
-  /** The snapshot is the state after this entry, and the log up to that entry has this digest. */
+  /** The index of the last entry included in the snapshot, and the log digest at that entry. */
   readonly index: number;
   readonly logDigest: Buffer;
   readonly salt: Buffer;

@@ -13,7 +13,7 @@ import { discardIncoming, type Receiver, receiveSnapshot } from "./receive.ts";
 const pauseMs = 200;
 /** The delay after all senders have failed. */
 const failedPauseMs = 1000;
-/** The number of attempts without a new complete file before another node is tried. */
+/** The number of attempts that may fail to complete a file before another node is tried. */
 const attemptsMax = 5;
 
 /** Orders the senders by preference. The leader comes last, because it is the busiest. */
@@ -52,7 +52,7 @@ export async function fetchSnapshot(
   return false;
 }
 
-/** After a lost connection, it keeps the complete files and requests the rest. */
+/** After a lost connection, the complete files are kept and only the rest are requested. */
 async function fetchFrom(
   { peers: { network }, scheduler, stopping }: NodeSystem,
   log: ClusterLog,

@@ -19,7 +19,7 @@ export interface Receiver {
   readonly cluster: Buffer;
   readonly group: number;
   readonly secret: Uint8Array;
-  /** The position of the current store. The sender must contain it. */
+  /** The position of the current store. The sender's history must include it. */
   readonly position: Position;
   /**
    * Called when the current store is discarded, before the first file of the new one is written.
@@ -151,7 +151,7 @@ class IncomingFiles {
     if (this.size === 0) await this.end();
   }
 
-  /** The node relays its clients in the meantime, so it must not block on the disk. */
+  /** The node forwards client requests in the meantime, so it must not block on the disk. */
   private async end(): Promise<void> {
     const { file } = this;
     if (file !== null)

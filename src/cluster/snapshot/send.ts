@@ -90,7 +90,7 @@ function* pieces(file: DiskFile, buffer: Buffer): Generator<Buffer> {
   }
 }
 
-/** Deletes a directory with its files. */
+/** Deletes a directory and the files in it. */
 export function removeFolder(disk: Disk, directory: string): void {
   if (disk.status(directory) === null) return;
   for (const name of disk.list(directory)) disk.unlink(`${directory}/${name}`);

@@ -101,7 +101,7 @@ export function exportRdb(request: ExportRequest, deps: RestoreDeps): Promise<Ex
   });
 }
 
-/** A directory that was taken over from a killed export is left in place. */
+/** A directory inherited from a killed export is left in place. */
 function removeEmpty(disk: Disk, path: string): void {
   if (disk.status(path)?.kind === "directory" && disk.list(path).length === 0)
     disk.removeDirectory(path);

@@ -84,7 +84,9 @@ export class NewDirectory implements Disposable {
     }
   }
 
-  /** Allows nodes to start in the directory. Everything in it must already be durable. */
+  /**
+   * Marks the directory as ready for a node to start in. All its contents must already be durable.
+   */
   keep(): void {
     markUsed(this.disk, this.path);
     this.disk.unlink(markerOf(this.path));
@@ -104,7 +106,7 @@ export class NewDirectory implements Disposable {
     return this.keepsDownloads;
   }
 
-  /** Deletes all data but the downloads. */
+  /** Deletes all data except the downloads. */
   private clear(): void {
     const stays: string[] = [folders.lock, folders.restoring, ofVolumes];
     if (this.disk.status(`${this.path}/${folders.downloaded}`)?.kind === "directory")

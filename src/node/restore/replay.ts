@@ -39,7 +39,7 @@ import { openGroup } from "../open-group.ts";
 import { removeTree } from "./new-directory.ts";
 
 interface Replay {
-  /** Its options specify the directory. */
+  /** The directory is specified by its options. */
   readonly system: NodeSystem;
   readonly kekSet: KekSet;
   readonly cut: Cut;

@@ -30,7 +30,7 @@ export interface RestoredGroup {
   readonly group: number;
   readonly dataDir: string;
   readonly nodeId: string;
-  /** Including keys of slots that the group no longer owns. */
+  /** Includes keys in slots that the group no longer owns. */
   readonly keys: number;
 }
 
@@ -39,7 +39,7 @@ export function checkTarget(disk: Disk, dataDir: string): void {
   requireVacant(disk, dataDir, (name) => /^group-\d+$/.test(name));
 }
 
-/** The path may have held another database, which the next start would otherwise insist on. */
+/** The path may have held another database, which the next start would otherwise still expect. */
 function forgetFormer(disk: Disk, stateDir: string | undefined, dataDir: string): void {
   if (!stateDir || disk.status(stateFolderOf(stateDir, dataDir)) === null) return;
   const known = KnownData.claim(disk, stateDir, dataDir);
@@ -66,7 +66,7 @@ async function restoreGroup(
     const step = `group ${cut.group}: creating new keys`;
     source.progress(step, 0);
     await renew(replica, cut);
-    // The new history id keeps a member out of the group from which it was copied.
+    // The new history id prevents a member from joining the group from which it was copied.
     const kind = request.cluster ? { historyId: newHistoryId(random) } : { generation: 0 };
     await keeper.write({ ...keeper.document, ...kind });
     source.progress(step, 1);

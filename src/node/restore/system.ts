@@ -20,7 +20,7 @@ export interface RestoreDeps
   readonly kekSet: KekSet;
 }
 
-/** The settings of `serve` that matter for the files and for memory. */
+/** The `serve` settings that affect files and memory use. */
 export type RestoreOptions = Pick<
   NodeOptions,
   | "dataDir"
@@ -35,7 +35,7 @@ export type RestoreOptions = Pick<
 >;
 
 /**
- * Runs `work`, which gets a system for each directory that it writes.
+ * Runs `work`, which can obtain a system for each directory that it writes.
  * @throws RESTORE_WRITE_FAILED instead of disk errors.
  */
 export async function withSystems<T>(

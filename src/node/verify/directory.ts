@@ -94,7 +94,10 @@ class DirectoryCheck {
     return this.lay(encryption, { formerNodeId: nodeId, generation });
   }
 
-  /** Without the keyring file, only the store says whether the data is encrypted: try both. */
+  /**
+   * Without the keyring file, only the store can show whether the data is encrypted, so try both
+   * ways.
+   */
   private async rebuilt(): Promise<KeyMaterial> {
     try {
       return await this.lay("off", null);
@@ -157,7 +160,7 @@ class DirectoryCheck {
   }
 }
 
-/** As `verifyDirectory`, for a directory that is known to hold data. */
+/** Like `verifyDirectory`, but for a directory that is known to hold data. */
 export async function verifyWithKeks(
   deps: VerifyDeps,
   dataDir: string,
@@ -178,7 +181,7 @@ export async function verifyDirectory(
   const opened = await openKeks(specs);
   try {
     const result = await verifyWithKeks(deps, dataDir, opened.keks);
-    // The operator would otherwise believe that this KEK opens the directory, too.
+    // Otherwise the operator would assume that this KEK can also unlock the directory.
     if (result.corruption.length === 0 && opened.broken.length > 0) throw opened.broken[0].error;
     return result;
   } finally {

@@ -9,9 +9,9 @@ import { StrongroomError } from "../../base/errors.ts";
 interface Corruption {
   /** Relative to the data directory. */
   readonly path: string;
-  /** Offset in the file; -1 for the whole file. */
+  /** Offset in the file, or -1 if the whole file is affected. */
   readonly offset: number;
-  /** `[CODE] …`, without data. */
+  /** A message of the form `[CODE] …`. It contains no user data. */
   readonly problem: string;
 }
 

@@ -67,7 +67,7 @@ class LogCheck {
   private readonly findings: Findings;
   private readonly sessions = new Map<bigint, SubkeyInputs>();
   private readonly openers = new Map<bigint, LogOpener>();
-  /** Index of the bootstrap entry; 0 if it is no longer in the log. */
+  /** Index of the bootstrap entry, or 0 if it is no longer in the log. */
   private bootstrapAt = 0;
 
   constructor(input: LogInput, findings: Findings) {

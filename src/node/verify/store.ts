@@ -31,7 +31,7 @@ import type { Findings } from "./findings.ts";
 interface VerifiedStore {
   /** Registered incarnations in the store, which are needed to decrypt the log. */
   readonly incarnations: readonly IncarnationRow[];
-  /** The recovered state; null if startup would fail. */
+  /** The recovered state, or null if startup would fail. */
   readonly recovered: Recovered | null;
 }
 

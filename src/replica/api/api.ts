@@ -19,11 +19,13 @@ export interface NodeOptions extends BucketOptions {
   /** KEK specs, `file:PATH` or `env:NAME`. Every KEK in the list wraps every new DEK. */
   readonly keks: readonly string[];
   readonly encryption: Encryption;
-  /** Limit of the resident set. Default 256 MiB. */
+  /** Size limit of the resident set. Default 256 MiB. */
   readonly cacheBytes: number;
   /** Compress string values of 4 KiB or more with zstd before sealing. */
   readonly compress: boolean;
-  /** `everysec`: a crash may lose the writes of the last second. Only for an embedded log. */
+  /**
+   * With `everysec`, a crash may lose the last second of writes. Applies only to an embedded log.
+   */
   readonly appendfsync?: AppendFsync;
   /** Ignore a keyring file that fails verification, and rebuild it from the store. */
   readonly rebuildSidecar?: boolean;
@@ -33,7 +35,7 @@ export interface NodeOptions extends BucketOptions {
   readonly founders?: number | undefined;
   /** Milliseconds that a recovery waits after it has closed the log. Default 33 s. */
   readonly recoveryWaitMs?: number | undefined;
-  /** Index of a log entry that the start must not apply. Its writes are lost. */
+  /** Index of a log entry to skip at startup. Its writes are lost. */
   readonly skipEntry?: number | undefined;
   /** Refuse any database other than the one with this id, and never create one. 32 hex digits. */
   readonly clusterId?: string | undefined;
@@ -45,7 +47,10 @@ export interface NodeOptions extends BucketOptions {
   readonly nodeId?: string;
   /** Largest value in bytes (proto-max-bulk-len). Default 512 MiB. */
   readonly valueBytesMax: number;
-  /** Units of work of one command, transaction or script: 100,000 to 2^31 - 1, the default. */
+  /**
+   * Work budget of one command, transaction or script, from 100,000 units to 2^31 - 1 (the
+   * default).
+   */
   readonly workBudget?: number;
   /**
    * Milliseconds after which a read or a read-only script is aborted. Default 5000; 0 disables the
@@ -53,12 +58,14 @@ export interface NodeOptions extends BucketOptions {
    */
   readonly busyReplyThreshold?: number;
   /**
-   * `guarded` (default): the node refuses writes while its clock is hours away from the last
-   * commit.
-   * `trusted`: the operator has checked the clock.
+   * With `guarded` (the default), the node refuses writes while its clock differs from the last
+   * commit by hours. `trusted` means that the operator has checked the clock.
    */
   readonly clock?: "guarded" | "trusted";
-  /** `on` (default): after a start, load all data into the cache in the background, if it fits. */
+  /**
+   * If `on` (the default), all data is loaded into the cache in the background after startup,
+   * provided that it fits.
+   */
   readonly cacheWarmup?: "on" | "off";
   /** Unflushed bytes at which a flush to the store starts. Default 16 MiB. */
   readonly flushBytes?: number;
@@ -83,7 +90,7 @@ export interface NodeOptions extends BucketOptions {
   readonly backupAppendOnly?: boolean | undefined;
   /** Retention period of the backup, in milliseconds. Default 7 days. */
   readonly backupKeepMs?: number | undefined;
-  /** Bytes that the node retains while the destination is down. Default 1 GiB. */
+  /** Maximum number of bytes that the node retains while the destination is down. Default 1 GiB. */
   readonly backupHold?: number | undefined;
   /** Start even if the backup is newer than the data, and begin a new timeline. */
   readonly backupNewTimeline?: boolean | undefined;
@@ -111,10 +118,15 @@ export interface NodeStatus {
   readonly nodeId: string;
   readonly clusterId: string;
   readonly encryption: boolean;
-  /** `waiting`: a member of a cluster cannot follow the log. `writesRefused` has the reason. */
+  /**
+   * `waiting` means that a cluster member cannot follow the log. `writesRefused` gives the reason.
+   */
   readonly state: "serving" | "waiting" | "halted" | "stopping";
   readonly haltReason?: string;
-  /** The error that a write would get now: a full disk, a wrong clock, a halt. Absent if none. */
+  /**
+   * The error that a write would currently fail with, such as a full disk, a wrong clock or a halt.
+   * Absent if writes are accepted.
+   */
   readonly writesRefused?: string;
   readonly appliedIndex: number;
   readonly durableIndex: number;
@@ -137,7 +149,7 @@ export interface NodeStatus {
   readonly cluster?: ClusterStatus;
   /** Absent until the node is serving. */
   readonly erasure?: ErasureSummary;
-  /** Absent without a backup. */
+  /** Absent if no backup is configured. */
   readonly backup?: BackupStatus;
   /** Background jobs that keep failing, each with its last error. Absent if there are none. */
   readonly failingJobs?: readonly FailingJob[];
@@ -148,7 +160,7 @@ export interface ClusterStatus {
   readonly role: "leader" | "follower";
   /** Set if the node has neither been the leader nor reached it for 5 s; otherwise null. */
   readonly cutOff: string | null;
-  /** Id of the leader; null if there is none. */
+  /** Id of the leader, or null if there is none. */
   readonly leader: string | null;
   /** Ids of the KEKs that the node has opened. */
   readonly kekIds: readonly string[];
@@ -158,7 +170,7 @@ export interface ClusterStatus {
   readonly peerKeyFloors: Readonly<Record<number, number>>;
   /** Ids of the keys that the node has unwrapped. */
   readonly heldKeys: readonly number[];
-  /** The reason why the node could not encrypt its data; null if it could. */
+  /** The reason why the node could not encrypt its data, or null if there was no problem. */
   readonly incapable: string | null;
   /** Progress of an outgoing slot migration: the fraction of keys scanned, from 0 to 1. */
   readonly movedShare?: number;

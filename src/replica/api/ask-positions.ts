@@ -10,7 +10,10 @@ import type { Peers } from "./peers.ts";
 import type { PositionReport } from "./recovery-api.ts";
 
 export interface PositionSource {
-  /** The node's position, and which of the `others` it contains. It answers even while it waits. */
+  /**
+   * Returns the node's position, and which of the `others` its history includes. A node responds
+   * even while it is waiting.
+   */
   position(others: readonly Position[]): Promise<PositionReport>;
   /**
    * The index up to which the node's store is durable, after a flush that this call may start.
@@ -55,7 +58,7 @@ interface ClusterNode {
   readonly node: { readonly peers: Peers };
 }
 
-/** True if another node leads and confirms that it has applied the entry. */
+/** True if another node is the leader and confirms that it has applied the entry. */
 export async function leaderHasApplied(
   { cluster, node }: ClusterNode,
   index: number,

@@ -18,11 +18,11 @@ export interface BackupStatus {
    * not known. `gap`: entries are missing, and the base after them is not complete.
    */
   readonly state: "standby" | "starting" | "current" | "gap";
-  /** 32 hex digits; empty before the first one. */
+  /** The timeline id as 32 hex digits. Empty until the first timeline is created. */
   readonly timeline: string;
   /** The newest record as `NUMBER:DIGEST`, for `backup restore --expect`; empty if unknown. */
   readonly head: string;
-  /** The last entry at the destination. */
+  /** The last entry that has been uploaded to the destination. */
   readonly shippedIndex: number;
   /** Age of the oldest write that a restore would miss, in milliseconds; 0 if there is none. */
   readonly lagMs: number;
@@ -46,7 +46,7 @@ export interface BackupStatus {
   readonly problem: string;
 }
 
-/** The places at the destination from which data can still be decrypted. */
+/** The locations at the destination from which data can still be decrypted. */
 export interface Leftovers {
   readonly writerEpochs: readonly (TimelineName & { readonly writerEpoch: number })[];
   /** Names of deleted objects for which a versioned bucket keeps an old version. */
@@ -64,7 +64,9 @@ export interface GroupBackup {
   begun(): Promise<void>;
   /** Answered from memory. A follower knows only the destination and the timeline. */
   status(): BackupStatus;
-  /** The source of the erasures that each base lists. It is called for the base's record. */
+  /**
+   * Supplies the erasures that each base backup lists. Called when the base's record is written.
+   */
   readonly erasures: () => readonly Uint8Array[];
   /**
    * Takes a base backup with everything that was applied before the call, under a new writer epoch.
@@ -82,9 +84,9 @@ export interface GroupBackup {
    */
   prune(beforeMs: number): Promise<Pruned>;
   /**
-   * Lists the places that hold the key, for a proof: the writer epochs of all of this database's
-   * timelines, and old object versions. A destination that cannot be examined also counts. Works on
-   * any node.
+   * Lists the locations that hold the key, for use in a proof: the writer epochs of all of this
+   * database's timelines, and old object versions. A destination that cannot be examined also
+   * counts. Works on any node.
    */
   surfaces(keyId: number): Promise<ProofCount[]>;
   /**
@@ -110,7 +112,10 @@ export interface GroupBackup {
   finish(): Promise<void>;
   /** Downloads and decrypts a base. @throws BACKUP_OBJECT_*, DESTINATION_*, KEK_*. */
   readBack(base: BasePlace): Promise<void>;
-  /** Lets the log delete its current entries. Waits up to 10 s for uploads, then risks a gap. */
+  /**
+   * Allows the log to delete its current entries. Waits up to 10 s for uploads, then proceeds even
+   * if that leaves a gap.
+   */
   releaseFiles(): Promise<void>;
   /** Removes the hard links of a base backup in progress, which restarts with the current files. */
   releaseLinks(): Promise<void>;

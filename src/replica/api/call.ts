@@ -31,7 +31,8 @@ export interface CallOptions {
    */
   readonly check?: () => void;
   /**
-   * Submits a write even while clients are held (`EngineObserver.hold`). For the node's own work.
+   * Submits a write even while clients are paused (`EngineObserver.hold`). Used for the node's
+   * internal writes.
    */
   readonly ignoresHolds?: boolean;
 }
@@ -152,7 +153,7 @@ function mayRead(engine: CommandEngine): Promise<void> {
   return new Promise((resolve, reject) => sendOne(discardReply, ask, { late }, resolve, reject));
 }
 
-/** The text of an error reply; null for any other reply. */
+/** Returns the text of an error reply, or null for any other reply. */
 export function errorIn(reply: Value): string | null {
   return reply instanceof ReplyError ? reply.message : null;
 }

@@ -9,7 +9,7 @@ import { StrongroomError } from "../../base/errors.ts";
 export interface LeaderReach {
   /** True while this node leads, accepts writes, and has a valid leader lease. */
   readonly isLeader: boolean;
-  /** Set once the node has neither been such a leader nor reached one for several seconds. */
+  /** Set once the node has gone several seconds without being such a leader or reaching one. */
   readonly loss: StrongroomError | null;
 }
 
@@ -21,7 +21,7 @@ export interface ClusterRole {
   readonly clockFloorMs: number;
   /** True if the leader refused to register this node, which must apply a key change first. */
   readonly knowsOldKey: boolean;
-  /** The slot migration that this node drives; null if there is none. */
+  /** The slot migration that this node is running, or null if there is none. */
   readonly migration: { readonly scannedShare: number } | null;
   /** Closes the replica and opens a new one. Resolves once the node has joined again. */
   reopen(): Promise<void>;

@@ -16,7 +16,7 @@ export const folders = {
   reserve: "reserve",
   /** A file that exists until a restore from a backup has finished. */
   restoring: "restoring",
-  /** Hard links to the files of the store while another node or the backup reads them. */
+  /** Hard links to the store's files, kept while another node or the backup reads them. */
   snapshot: "snapshot",
   store: "store",
 } as const;
@@ -88,7 +88,7 @@ export function markIncoming(disk: Disk, dataDir: string): void {
 /** fsck(8) creates this directory at the root of a volume. */
 export const ofVolumes = "lost+found";
 
-/** Names in the directory that neither this program nor a file system creates. */
+/** Lists the directory entries that were created neither by this program nor by the file system. */
 export function foreignNames(disk: Disk, dataDir: string): string[] {
   return disk.list(dataDir).filter((name) => !knownNames.includes(name) && name !== ofVolumes);
 }

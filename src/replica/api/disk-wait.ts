@@ -31,7 +31,7 @@ export class DiskWait {
    */
   miss = 0;
   repeats = 0;
-  /** The sequence from which the command draws random numbers. */
+  /** The command's random number sequence. */
   draws = 0;
   /** Called in a later tick, outside of any command. */
   readonly resume: () => void;

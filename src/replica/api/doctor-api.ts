@@ -10,7 +10,7 @@ export interface ExaminedNode {
   readonly nodeId: string;
   /** The last entry that the node has applied. */
   readonly index: number;
-  /** Ids of the nodes whose position this node does not contain. */
+  /** Ids of the nodes whose position is not part of this node's history. */
   readonly lacks: readonly string[];
   /** The result of checking all KEKs; null if the check timed out. */
   readonly keyring: KeyringInfo | null;
@@ -40,7 +40,10 @@ interface ComparedReplica {
   readonly nodeId: string;
   readonly scanned: number;
   readonly keys: number;
-  /** Nodes with equal data share a number, starting at 1; 0 if the node has no result. */
+  /**
+   * Nodes with identical data get the same number, starting at 1. It is 0 if the node has no
+   * result.
+   */
   readonly variant: number;
   /** The reason why the node has no result; empty if the cause lies elsewhere. */
   readonly failure: string;
@@ -48,7 +51,7 @@ interface ComparedReplica {
 
 export interface Comparison {
   readonly isDone: boolean;
-  /** The entry after which the nodes were compared; 0 if none was chosen. */
+  /** The entry at which the nodes were compared, or 0 if none was chosen. */
   readonly index: number;
   readonly replicas: readonly ComparedReplica[];
 }
