@@ -71,7 +71,9 @@ function fingerprint(headers) {
   const files = sourcesIn(/\.[ch]$/);
   files.push(fileURLToPath(import.meta.url), join(headers, "node_version.h"));
   for (const file of files.sort()) hash.update(readFileSync(file)).update("\0");
-  return hash.update(process.arch).digest("hex");
+  // A folder may be shared between a host with glibc and a container with musl.
+  const isMusl = process.report.getReport().header.glibcVersionRuntime === undefined;
+  return hash.update(`${process.arch} ${isMusl}`).digest("hex");
 }
 
 function findCompiler() {
@@ -102,14 +104,18 @@ function reason(text) {
 }
 
 function main() {
-  if (process.platform !== "linux") return say("the native addon is built on Linux alone");
+  // The addon uses epoll. The banner of a node says that it runs without the addon.
+  if (process.platform !== "linux") return;
   const headers = findHeaders();
   if (headers === undefined) return say("no Node headers: running without the native addon");
   const wanted = fingerprint(headers);
   if (existsSync(addon) && existsSync(stamp) && readFileSync(stamp, "utf8") === wanted) return;
   const compiler = findCompiler();
   if (compiler === undefined) {
-    return say("no C compiler: running without the native addon, slower (Debian: gcc libc6-dev)");
+    return say(
+      "no C compiler: running without the native addon, slower (Debian: gcc libc6-dev; Alpine: " +
+        "gcc musl-dev)",
+    );
   }
   mkdirSync(buildFolder, { recursive: true });
   const result = compile(compiler, headers);

@@ -31,7 +31,7 @@ install() {
     if fresh; then return 0; fi
   fi
   if ! command -v npm >/dev/null 2>&1; then
-    echo "strongroom: npm is missing (Debian: apt-get install npm)" >&2
+    echo "strongroom: npm is missing (Debian: apt-get install npm; macOS: brew install node)" >&2
     return 1
   fi
   echo "strongroom: installing dependencies" >&2
@@ -49,11 +49,15 @@ install() {
   replace
 }
 
+# Waits for an exclusive lock on descriptor 9. macOS has no flock command, but it has Perl.
+lock() {
+  if command -v flock >/dev/null 2>&1; then
+    flock 9
+  elif command -v perl >/dev/null 2>&1; then
+    perl -e 'open(F, "<&=9") and flock(F, 2)'
+  fi
+}
+
 if fresh; then exit 0; fi
-if command -v flock >/dev/null 2>&1; then
-  # If two starts run at once, the second one waits for the first. The lock is on the directory
-  # itself.
-  (flock 9 && { fresh || install 9<&-; }) 9<.
-else
-  install
-fi
+# If two starts run at once, the second one waits for the first. The lock is on the directory.
+(lock && { fresh || install 9<&-; }) 9<.

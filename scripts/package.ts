@@ -56,13 +56,26 @@ function compile(): void {
 /** Import paths that the compiler does not rewrite: those in declarations. */
 const leftover = /((?:\bfrom |\bimport\(|\bimport )"\.{1,2}\/[^"\n]*)\.ts"/g;
 
-function nameJavaScript(): void {
+const builtinImport = /^import \{([^}]*)\} from ("node:[\w/]+");$/gm;
+
+/**
+ * Replaces named imports of Node's modules with namespace imports. If an old Node lacks one of the
+ * names, it reports a SyntaxError before any code runs, including the check of its version.
+ */
+function withNamespaces(text: string): string {
+  return text.replace(builtinImport, (_, names: string, module: string, at: number) => {
+    const bindings = names.replaceAll(" as ", ": ");
+    return `import * as builtin${at} from ${module}; const {${bindings}} = builtin${at};`;
+  });
+}
+
+function rewriteImports(): void {
   for (const entry of readdirSync(dist, { recursive: true, withFileTypes: true })) {
     if (!entry.isFile()) continue;
     const path = join(entry.parentPath, entry.name);
     const text = readFileSync(path, "utf8");
     const renamed = text.replace(leftover, '$1.js"');
-    if (renamed !== text) writeFileSync(path, renamed);
+    writeFileSync(path, path.endsWith(".js") ? withNamespaces(renamed) : renamed);
   }
 }
 
@@ -86,7 +99,7 @@ function packedManifest(source: Record<string, unknown>): Record<string, unknown
 async function prepack(): Promise<void> {
   takeBack();
   compile();
-  nameJavaScript();
+  rewriteImports();
   copyFileSync(join(root, "ops/npm/launch.js"), join(dist, "bin/launch.js"));
   copyFileSync(join(root, "scripts/supervise.sh"), join(dist, "bin/supervise.sh"));
   await buildConsole(join(dist, "servers/admin/console/web"));

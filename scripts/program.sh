@@ -25,11 +25,21 @@ intact() {
   (cd ".bundle/$sum" && checksums | cmp -s - checksums) 2>/dev/null
 }
 
+is_running() {
+  if [ -d /proc/self ]; then
+    echo "$1" | grep -qsFf - /proc/[0-9]*/cmdline
+  else
+    # If ps fails, the bundle may be in use.
+    commands=$(ps -A -ww -o args=) || return 0
+    case $commands in *"$1"*) ;; *) return 1 ;; esac
+  fi
+}
+
 # Removes the bundles that are older than an hour, unless a process runs them. Another copy of
 # the repository has bundles with the same names.
 prune() {
   find .bundle -mindepth 1 -maxdepth 1 -mmin +60 | while read -r old; do
-    echo "$root/$old/" | grep -qsFf - /proc/[0-9]*/cmdline || rm -rf "$old"
+    is_running "$root/$old/" || rm -rf "$old"
   done
 }
 
@@ -37,7 +47,7 @@ prune() {
 build() {
   partial=.bundle/partial-$$
   mkdir -p "$partial" || return 1
-  [ ! -d /proc/self ] || prune
+  prune
   [ ! -d ".bundle/$sum" ] || intact || rm -rf ".bundle/$sum"
   sh scripts/run.sh scripts/console.ts "$partial/web" ||
     echo "strongroom: the web console was not built. Run 'npm ci', and delete $root/.bundle"

@@ -13,6 +13,7 @@
  * Start the host program with `node --disable-sigusr1`, or every local user can open its debugger.
  * @module
  */
+import "./platform/process/node-version.ts";
 import { EventEmitter } from "node:events";
 import { type AuditEvent, codeOf, noAudit } from "./audit/event.ts";
 import type { AuditLog } from "./audit/log.ts";

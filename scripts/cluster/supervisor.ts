@@ -3,8 +3,8 @@
  * find, kill and pause them.
  * @module
  */
-import { type ChildProcess, spawn } from "node:child_process";
-import { closeSync, openSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { closeSync, existsSync, openSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 
@@ -130,6 +130,10 @@ async function end(child: ChildProcess): Promise<void> {
  */
 function ownsDirectory(pid: number, dataDir: string): boolean {
   try {
+    if (!existsSync("/proc/self")) {
+      const command = execFileSync("ps", ["-ww", "-o", "args=", "-p", String(pid)]);
+      return `${String(command).trim()} `.includes(` ${dataDir} `);
+    }
     return readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0").includes(dataDir);
   } catch {
     return false;

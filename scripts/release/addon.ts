@@ -1,11 +1,12 @@
 /**
  * Builds the native addon for glibc 2.28, which is also the oldest that Node.js 24 supports. The
- * headers and libraries of that glibc come from conda-forge.
+ * headers and libraries of that glibc come from conda-forge. The npm package also has an addon
+ * for musl, the C library of Alpine Linux, which is built with Debian's musl packages.
  * @module
  */
-import { existsSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { type Arch, cpus, type Release, root, run } from "./tools.ts";
+import { type Arch, cpus, downloadDebian, type Release, root, run } from "./tools.ts";
 
 export const compilerOf = (arch: Arch): string => `${cpus[arch].gnu}-linux-gnu-gcc`;
 
@@ -21,6 +22,25 @@ export function buildAddon({ work }: Release, arch: Arch): string {
   const headers = ["-nostdinc", "-isystem", own, "-isystem", `${sysroot}/usr/include`];
   const libraries = [`-B${sysroot}/usr/lib64`, `-L${sysroot}/usr/lib64`, `-L${sysroot}/lib64`];
   const flags = [`--sysroot=${sysroot}`, ...headers, ...libraries, "-pthread", "-ldl", "-s"];
+  run([process.execPath, "native/build.mjs", "--release", output, compilerOf(arch), ...flags]);
+  return output;
+}
+
+/** @returns the path of the addon. */
+export function buildMuslAddon({ work }: Release, arch: Arch): string {
+  const output = join(work, `linux-${arch}-musl.node`);
+  const sysroot = join(work, `musl-${arch}`);
+  downloadDebian(arch, ["musl", "musl-dev"], sysroot);
+  for (const file of readdirSync(sysroot)) run(["dpkg-deb", "--extract", file, "."], sysroot);
+  const target = `${cpus[arch].gnu}-linux-musl`;
+  const own = run([compilerOf(arch), "-print-file-name=include"]).trim();
+  const headers = ["-nostdinc", "-isystem", `${sysroot}/usr/include/${target}`, "-isystem", own];
+  // musl's loader resolves the name libc.so to itself, whatever the distribution calls its file.
+  const folders = [`-B${sysroot}/usr/lib/${target}`, `-L${sysroot}/lib/${target}`];
+  const libraries = ["-nodefaultlibs", ...folders, "-l:libc.so", "-lgcc"];
+  // The out-of-line atomics in Debian's libgcc call a private function of glibc.
+  const atomics = arch === "arm64" ? ["-mno-outline-atomics"] : [];
+  const flags = [...headers, ...atomics, ...libraries, "-s"];
   run([process.execPath, "native/build.mjs", "--release", output, compilerOf(arch), ...flags]);
   return output;
 }

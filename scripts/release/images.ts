@@ -6,7 +6,7 @@
 import { mkdirSync, readdirSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { userId, writeImage } from "./oci.ts";
-import { type Arch, cache, cpus, put, type Release, root, run } from "./tools.ts";
+import { type Arch, cpus, downloadDebian, put, type Release, root, run } from "./tools.ts";
 import { buildTree } from "./tree.ts";
 
 const basePackages = ["libc6", "libstdc++6", "libgcc-s1", "busybox"];
@@ -16,23 +16,9 @@ const secondNs = 1e9;
 /** Debian's packages in the images that were built, for the SBOM. */
 export const debianPackages: { name: string; version: string; arch: string }[] = [];
 
-/** Downloads `basePackages` from this machine's apt sources, with package lists of its own. */
-function download(arch: Arch, folder: string): void {
-  const { debian } = cpus[arch];
-  const state = join(cache, `apt-${debian}`);
-  for (const path of [join(state, "lists/partial"), folder]) mkdirSync(path, { recursive: true });
-  const settings = [
-    ...[`APT::Architecture=${debian}`, `APT::Architectures=${debian}`, "Acquire::Languages=none"],
-    ...[`Dir::State=${state}`, `Dir::Cache=${state}`, "Dir::State::status=/dev/null"],
-  ];
-  const apt = ["apt-get", "-qq", ...settings.flatMap((setting) => ["-o", setting])];
-  run([...apt, "update"]);
-  run([...apt, "download", ...basePackages], folder);
-}
-
 function unpackBase(arch: Arch, top: string): void {
   const downloads = `${top}-packages`;
-  download(arch, downloads);
+  downloadDebian(arch, basePackages, downloads);
   for (const file of readdirSync(downloads)) {
     run(["dpkg-deb", "--extract", file, top], downloads);
     const control = run(["dpkg-deb", "--field", file], downloads);

@@ -3,9 +3,9 @@
  * @module
  */
 import { cpSync, mkdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
-import { buildAddon } from "./addon.ts";
+import { buildAddon, buildMuslAddon } from "./addon.ts";
 import { type Arch, archive, put, type Release, run } from "./tools.ts";
 
 export function buildNpmPackage(release: Release, arches: readonly Arch[]): void {
@@ -19,6 +19,7 @@ export function buildNpmPackage(release: Release, arches: readonly Arch[]): void
   const own = { ...packed, version: release.version, files: [...files, "native/prebuilt"] };
   put(path, `${JSON.stringify(own, null, 2)}\n`);
   for (const arch of arches)
-    cpSync(buildAddon(release, arch), join(folder, `package/native/prebuilt/linux-${arch}.node`));
+    for (const addon of [buildAddon(release, arch), buildMuslAddon(release, arch)])
+      cpSync(addon, join(folder, "package/native/prebuilt", basename(addon)));
   archive(release, join(release.out, `strongroom-${release.version}.tgz`), folder, "package");
 }

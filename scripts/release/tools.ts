@@ -65,3 +65,17 @@ export function archive(release: Release, path: string, folder: string, ...more:
   const gzip = path.endsWith("gz") ? ["--use-compress-program=gzip -n"] : [];
   run(["tar", "-cf", path, ...fixed, ...owner, ...gzip, "-C", folder, ...more]);
 }
+
+/** Downloads packages from this machine's apt sources, with package lists of its own. */
+export function downloadDebian(arch: Arch, packages: readonly string[], folder: string): void {
+  const { debian } = cpus[arch];
+  const state = join(cache, `apt-${debian}`);
+  for (const path of [join(state, "lists/partial"), folder]) mkdirSync(path, { recursive: true });
+  const settings = [
+    ...[`APT::Architecture=${debian}`, `APT::Architectures=${debian}`, "Acquire::Languages=none"],
+    ...[`Dir::State=${state}`, `Dir::Cache=${state}`, "Dir::State::status=/dev/null"],
+  ];
+  const apt = ["apt-get", "-qq", ...settings.flatMap((setting) => ["-o", setting])];
+  run([...apt, "update"]);
+  run([...apt, "download", ...packages], folder);
+}

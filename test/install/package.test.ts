@@ -101,6 +101,18 @@ test("package: the library opens, stores data and closes", async () => {
   expect(await useIt({ STRONGROOM_NATIVE: "off" })).toEqual({ ...expected, primitives: "node" });
 });
 
+test("package: an old Node is told which version is needed", { tags: "oldNode" }, async () => {
+  for (const words of [
+    [program, "serve"],
+    ["--input-type=module", "-e", 'import "strongroom"'],
+  ]) {
+    const { status, output } = await new Process(["/usr/bin/node", ...words], { folder: project })
+      .ended;
+    expect(output).toContain("Strongroom needs Node.js 24.12 or newer");
+    expect(status).toBe(1);
+  }
+});
+
 test("package: a TypeScript program compiles with the declarations", async () => {
   const tsc = join(root, "node_modules/.bin/tsc");
   const flags = ["--noEmit", "--strict", "--module", "nodenext", "--target", "es2024"];

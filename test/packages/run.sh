@@ -4,7 +4,7 @@
 # of its own. With KEEP=1, it keeps the files of an earlier run instead of building them again.
 set -euo pipefail
 cd "$(dirname -- "$0")/../.."
-all=(tarball arm64 npm debian podman compose kubernetes)
+all=(tarball arm64 npm musl debian podman compose kubernetes)
 [ $# -gt 0 ] || set -- "${all[@]}"
 for part; do
   [[ " ${all[*]} " = *" $part "* ]] || { echo "unknown part $part; use: ${all[*]}" >&2 && exit 2; }
@@ -13,7 +13,8 @@ done
 
 sh scripts/apt.sh gcc libc6-dev gcc-aarch64-linux-gnu libstdc++6-arm64-cross qemu-user binutils \
   podman crun runc netavark aardvark-dns catatonit containerd containernetworking-plugins \
-  iptables conntrack iproute2 mmdebstrap systemd-container lintian redis-tools curl openssl
+  iptables conntrack iproute2 mmdebstrap systemd-container lintian redis-tools curl openssl \
+  musl-tools
 sh scripts/conda.sh docker-compose=5.5.1 kubernetes-helm=4.2.0 coredns=1.8.4 \
   kubernetes-{server,node,client}=1.34.3
 sh scripts/etcd.sh
@@ -43,7 +44,7 @@ for part; do
   chmod 755 "$work"
   isolated=(bash "$ROOT/test/packages/isolated.sh")
   # npm needs its registry.
-  [ "$part" != npm ] || isolated=()
+  [[ $part != npm && $part != musl ]] || isolated=()
   if (cd "$work" && "${isolated[@]}" bash "$ROOT/test/packages/$part.sh"); then
     rm -rf "$work"
   else

@@ -40,6 +40,7 @@ const needs: Readonly<Record<string, readonly [text: string, check: string]>> = 
     `${unshare} --mount --net --pid --fork --mount-proc ip link && test -w /dev/net/tun`,
   ],
   nginx: ["nginx (the Debian package nginx-light)", "test -x /usr/sbin/nginx"],
+  oldNode: ["a Node.js before 24 in /usr/bin", "/usr/bin/node -v | grep -E '^v(1[89]|2[0-3])'"],
   openssl: ["openssl", "command -v openssl"],
   promtool: ["promtool (scripts/promtool.sh)", "test -x .promtool/promtool || command -v promtool"],
   python: [

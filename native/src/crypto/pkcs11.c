@@ -324,7 +324,13 @@ napi_value pkcs11_call(napi_env env, napi_callback_info info) {
                                       &job->answer) != napi_ok)
     return job_free(job), throw_type(env, "a function is needed"), NULL;
   napi_threadsafe_function answer = job->answer;
-  if (pthread_create(&thread, NULL, run, job) != 0) {
+  /* A token's library may need as much stack as glibc provides; musl's default is only 128 KiB. */
+  pthread_attr_t attributes;
+  pthread_attr_init(&attributes);
+  pthread_attr_setstacksize(&attributes, 8 << 20);
+  int failed = pthread_create(&thread, &attributes, run, job);
+  pthread_attr_destroy(&attributes);
+  if (failed != 0) {
     napi_release_threadsafe_function(answer, napi_tsfn_release);
     return job_free(job), throw_plain(env, "no thread for it"), NULL;
   }

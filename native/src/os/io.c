@@ -16,6 +16,11 @@
 /* read(2), NOTES: Linux transfers at most this much with one call. */
 #define READ_BYTES_MAX 0x7ffff000u
 
+/* The kernel's value, which musl defines only from version 1.2.5. */
+#ifndef RWF_NOWAIT
+#define RWF_NOWAIT 8
+#endif
+
 /* The smallest page size of the page cache. */
 #define PAGE_BYTES 4096
 
@@ -32,16 +37,11 @@ static ssize_t read_at(int fd, uint8_t *target, uint32_t length, off_t position)
  * this.
  */
 static bool read_cached(int fd, uint8_t *target, uint32_t length, off_t position, int *error) {
-#ifdef RWF_NOWAIT
   ssize_t bytes;
   do bytes = direct_preadv2(fd, target, length, position, RWF_NOWAIT);
   while (bytes < 0 && errno == EINTR);
   *error = bytes < 0 ? errno : 0;
   return bytes == (ssize_t)length;
-#else
-  *error = EOPNOTSUPP;
-  return false;
-#endif
 }
 
 /* Returns the bytes read or a negated errno: -EAGAIN if the read would wait for the disk. */

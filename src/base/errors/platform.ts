@@ -66,13 +66,17 @@ export const platformErrors = {
     retryable: false,
     what: "the data directory cannot be locked against a second process",
     kept: "nothing was opened or changed",
-    todo: "install a C compiler, or install util-linux (which provides `flock`), then start again",
+    todo:
+      "use a local file system. On Linux, also install a C compiler or the program `flock` " +
+      "(util-linux)",
   },
   DISK_PROC_MISSING: {
     retryable: false,
-    what: "without /proc, files in an untrusted directory cannot be opened safely",
+    what: "without /proc, a directory that other users can write to cannot be read safely",
     kept: "nothing was opened or changed",
-    todo: "mount /proc in this container or chroot",
+    todo:
+      "make this user the directory's owner and run `chmod -R go-w` on it. On Linux, you can " +
+      "mount /proc instead",
   },
   STATE_DIR_UNUSABLE: {
     retryable: false,

@@ -106,12 +106,11 @@ test("settings: errors in a file are reported with their line", () => {
 });
 
 test("settings: empty values are refused, not ignored", () => {
-  for (const name of settingNames) {
+  // As in Redis, an empty `notify-keyspace-events` turns the events off.
+  for (const name of settingNames.filter((one) => one !== "notify-keyspace-events")) {
     const variable = environmentName(name);
     expect(() => resolve({ [name]: "" }), name).toThrow(`[CONFIG_INVALID] --${name}: `);
     expect(() => resolve({}, { [variable]: "" }), name).toThrow(`[CONFIG_INVALID] ${variable}: `);
-    // Each stock redis.conf has this line.
-    if (name === "notify-keyspace-events") continue;
     expect(() => resolve({}, {}, `${name} ""`), name).toThrow("[CONFIG_INVALID] s.conf:1: ");
   }
   // A flag overrides the environment, even an invalid value there.

@@ -4,6 +4,7 @@
  * @module
  */
 import { readFileSync } from "node:fs";
+import { softLimit } from "../process/limits.ts";
 
 /** The soft limit in the text of /proc/pid/limits (proc(5)); Infinity if there is none. */
 export function openFilesIn(limits: string): number {
@@ -23,6 +24,6 @@ function read(): number {
   try {
     return openFilesIn(readFileSync("/proc/self/limits", "latin1"));
   } catch {
-    return Number.POSITIVE_INFINITY;
+    return softLimit("openFiles");
   }
 }

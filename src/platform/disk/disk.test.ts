@@ -4,7 +4,7 @@
 import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import type { FileLock } from "../../base/ports.ts";
 import { loadNative } from "../native/native.ts";
 import { MemoryDisk } from "../testing/memory-disk.ts";
@@ -120,4 +120,24 @@ test("disk: a lock taken without the addon excludes one taken with it", () => {
   expect(new NodeDisk().lock(join(directory, "lock"))).toBeNull();
   lock!.release();
   cleanUp();
+});
+
+test("disk: without the addon and the flock program, Perl takes the same lock", () => {
+  const { directory, cleanUp } = realDirectory();
+  const path = join(directory, "lock");
+  symlinkSync("/usr/bin/perl", join(directory, "perl"));
+  const { PATH } = process.env;
+  onTestFinished(() => {
+    process.env.PATH = PATH;
+    cleanUp();
+  });
+  process.env.PATH = directory;
+  const lock = lockFile(path, null);
+  expect(lock).not.toBeNull();
+  expect(lockFile(path, null)).toBeNull();
+  process.env.PATH = PATH;
+  expect(lockFile(path, loadNative())).toBeNull();
+  lock?.release();
+  process.env.PATH = join(directory, "none");
+  expect(() => lockFile(path, null)).toThrow("DISK_LOCK_UNSUPPORTED");
 });

@@ -44,7 +44,12 @@ import { unlinkInPieces } from "./unlink.ts";
 
 const directoryMode = 0o700;
 const fileMode = 0o600;
-/** Linux only. Elsewhere direct I/O is not requested. */
+/** The Finder of macOS leaves this file in the folders that it shows. It is never listed. */
+const finderFile = ".DS_Store";
+/**
+ * Linux only. Elsewhere each write is followed by a sync, which Node performs with F_FULLFSYNC on
+ * macOS. There, O_DSYNC and fsync(2) alone would leave the data in the drive's cache.
+ */
 const directFlag = constants.O_DIRECT ?? 0;
 /** A block of aligned memory for the probing read in `openDirect`. */
 const probe = alignedBuffer(directAlignment);
@@ -84,7 +89,9 @@ export class NodeDisk implements Disk {
 
   list(directory: string): string[] {
     try {
-      return readdirSync(directory).sort();
+      return readdirSync(directory)
+        .filter((name) => name !== finderFile)
+        .sort();
     } catch (error) {
       if (codeOf(error) === "ENOENT") return [];
       throw error;
@@ -148,7 +155,13 @@ export class NodeDisk implements Disk {
   }
 
   removeDirectory(path: string): void {
-    rmdirSync(path);
+    try {
+      rmdirSync(path);
+    } catch (error) {
+      if (codeOf(error) !== "ENOTEMPTY" || readdirSync(path).join() !== finderFile) throw error;
+      unlinkSync(join(path, finderFile));
+      rmdirSync(path);
+    }
   }
 
   unlinkInPieces(path: string): Promise<void> {

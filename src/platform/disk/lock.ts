@@ -1,8 +1,8 @@
 /**
  * Locks a data directory for one process with an exclusive flock(2). The kernel releases the lock
- * when its last holder dies, so no stale lock remains. Node has no flock. Without the addon the
- * `flock` command of util-linux locks the inherited descriptor; the lock belongs to the open file
- * description, so it remains when the command ends.
+ * when its last holder dies, so no stale lock remains. Node has no flock, so the lock is taken by
+ * the addon or, on macOS, by open(2) itself. Otherwise a helper program locks an inherited
+ * descriptor; the lock belongs to the open file description, so it remains when the helper exits.
  *
  * Hazard: the holder may remove the lock file. One process could then lock the removed file while
  * another creates and locks a new one. A lock therefore counts only if the file still has its name
@@ -23,6 +23,16 @@ type Open = (path: string, flags: number, mode?: number) => number;
 const fileMode = 0o600;
 /** Number of attempts if the file is removed while it is being locked. */
 const goneMax = 16;
+/** O_EXLOCK of macOS, which Node passes on but does not export. See open(2) of macOS. */
+const exclusiveLock = 0x20;
+const locksAtOpen = process.platform === "darwin";
+
+/** Each program locks descriptor 3, and exits with `heldStatus` if another process has the lock. */
+const helpers = [
+  ["flock", "-x", "-n", "3"],
+  ["perl", "-e", 'open(F, "<&=3") or exit 2; exit(flock(F, 6) ? 0 : $!{EWOULDBLOCK} ? 1 : 2)'],
+];
+const heldStatus = 1;
 
 /**
  * Takes the lock; null if another process holds it. Creates a missing file with mode 0600.
@@ -35,10 +45,12 @@ export function lockFile(
   open: Open = openSync,
 ): FileLock | null {
   for (let gone = 0; gone < goneMax; gone++) {
-    const { fd, made } = mode === "existing" ? openExisting(path, open) : openOrMake(path, open);
+    const opened = openLockFile(path, mode, open);
+    if (opened === null) return null;
+    const { fd, made } = opened;
     let held = false;
     try {
-      const free = native === null ? lockByHelper(fd) : lockByAddon(fd, native);
+      const free = locksAtOpen || (native === null ? lockByHelper(fd) : lockByAddon(fd, native));
       if (!free) return null;
       // The previous holder may have removed the file in the meantime, in which case the lock is
       // useless.
@@ -49,6 +61,21 @@ export function lockFile(
     }
   }
   return null;
+}
+
+/** On macOS, this also takes the lock, and returns null if another process holds it. */
+function openLockFile(path: string, mode: "existing" | undefined, open: Open) {
+  const openAs = mode === "existing" ? openExisting : openOrMake;
+  if (!locksAtOpen) return openAs(path, open);
+  const locking = exclusiveLock | constants.O_NONBLOCK;
+  try {
+    return openAs(path, (name, flags, bits) => open(name, flags | locking, bits));
+  } catch (error) {
+    const { code, errno = 0 } = error as NodeJS.ErrnoException;
+    if (code === "EAGAIN") return null;
+    if (code !== "ENOTSUP" && -errno !== system.errno.EOPNOTSUPP) throw error;
+    throw new StrongroomError("DISK_LOCK_UNSUPPORTED", "the file system has no locks");
+  }
 }
 
 function heldLock(path: string, fd: number, made: boolean): FileLock {
@@ -117,11 +144,13 @@ function lockByAddon(fd: number, native: NativeAddon): boolean {
 }
 
 function lockByHelper(fd: number): boolean {
-  const helper = spawnSync("flock", ["-x", "-n", "3"], {
-    stdio: ["ignore", "ignore", "ignore", fd],
-  });
-  if (helper.status === 0) return true;
-  // flock(1), EXIT STATUS: 1 is "could not be taken" for -n.
-  if (helper.status === 1) return false;
-  throw new StrongroomError("DISK_LOCK_UNSUPPORTED", `flock exited with status ${helper.status}`);
+  for (const [program, ...words] of helpers) {
+    const { status, error } = spawnSync(program, words, {
+      stdio: ["ignore", "ignore", "ignore", fd],
+    });
+    if (status === 0 || status === heldStatus) return status === 0;
+    if (error === undefined)
+      throw new StrongroomError("DISK_LOCK_UNSUPPORTED", `${program} exited with status ${status}`);
+  }
+  throw new StrongroomError("DISK_LOCK_UNSUPPORTED", "there is no addon, flock or perl");
 }

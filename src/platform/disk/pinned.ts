@@ -6,6 +6,9 @@
  * So each component of a path is pinned with O_PATH, which opens nothing, and its type is taken
  * from the descriptor. Node has no openat(2), but `/proc/self/fd/N` always leads to the pinned
  * inode, whatever has happened to its name. See open(2), proc_pid_fd(5).
+ *
+ * Without /proc, as on macOS, each component is checked by name instead. That is only safe if no
+ * other user can replace it afterwards, so directories that others can write to are refused there.
  * @module
  */
 import * as fs from "node:fs";
@@ -19,12 +22,9 @@ const { O_DIRECTORY, O_NOFOLLOW } = fs.constants;
 const descriptors = "/proc/self/fd";
 
 const open = promisify(fs.open);
-let hasDescriptors = false;
 
-/** Without this check, every pinned file would seem to be missing. */
-function requireDescriptors(): void {
-  hasDescriptors ||= fs.existsSync(descriptors);
-  if (!hasDescriptors) throw new StrongroomError("DISK_PROC_MISSING");
+function hasDescriptors(): boolean {
+  return process.platform === "linux" && fs.existsSync(descriptors);
 }
 
 /** The type of a file, for messages. */
@@ -34,31 +34,29 @@ export function typeOf(status: fs.Stats): string {
   return status.isFile() ? "a regular file" : "a special file";
 }
 
-/** One inode. The methods throw Node's errors. */
-export class Pinned implements Disposable {
+/** One inode. The methods throw Node's errors, and DISK_PROC_MISSING. */
+export abstract class Pinned implements Disposable {
   /** The path by which it was found, for messages. */
   readonly name: string;
-  readonly #fd: number;
+  /** Refers to this inode until it is disposed. Check its status before opening it. */
+  readonly path: string;
 
-  private constructor(fd: number, name: string) {
-    this.#fd = fd;
+  protected constructor(path: string, name: string) {
+    this.path = path;
     this.name = name;
   }
 
   /** Pins a directory that the operator specified. Links in this path are followed. */
   static rootSync(path: string): Pinned {
-    requireDescriptors();
-    return new Pinned(fs.openSync(path, pathOnly | O_DIRECTORY), path);
+    if (hasDescriptors()) return new ByDescriptor(fs.openSync(path, pathOnly | O_DIRECTORY), path);
+    const real = fs.realpathSync.native(path);
+    return new ByName(real, path, fs.lstatSync(real)).asFolder();
   }
 
   static async root(path: string): Promise<Pinned> {
-    requireDescriptors();
-    return new Pinned(await open(path, pathOnly | O_DIRECTORY), path);
-  }
-
-  /** Refers to this inode until it is disposed. Check its status before opening it. */
-  get path(): string {
-    return `${descriptors}/${this.#fd}`;
+    if (hasDescriptors()) return new ByDescriptor(await open(path, pathOnly | O_DIRECTORY), path);
+    const real = await fs.promises.realpath(path);
+    return new ByName(real, path, await fs.promises.lstat(real)).asFolder();
   }
 
   /** The path of an entry of this directory, for calls that do not follow a link at the end. */
@@ -68,10 +66,29 @@ export class Pinned implements Disposable {
   }
 
   /** Pins an entry of any type. For a link, the link itself is pinned. */
+  abstract entrySync(entry: string): Pinned;
+  abstract entry(entry: string): Promise<Pinned>;
+  /** Pins a subdirectory. @throws ENOTDIR for anything else, including a link to a directory. */
+  abstract folder(entry: string): Promise<Pinned>;
+  abstract statusSync(): fs.Stats;
+  abstract status(): Promise<fs.Stats>;
+  /** The inode's path, without links. Does not block on the file system. */
+  abstract realPath(): string;
+  abstract [Symbol.dispose](): void;
+}
+
+class ByDescriptor extends Pinned {
+  readonly #fd: number;
+
+  constructor(fd: number, name: string) {
+    super(`${descriptors}/${fd}`, name);
+    this.#fd = fd;
+  }
+
   entrySync(entry: string): Pinned {
     const name = `${this.name}/${entry}`;
     try {
-      return new Pinned(fs.openSync(this.pathOf(entry), pathOnly | O_NOFOLLOW), name);
+      return new ByDescriptor(fs.openSync(this.pathOf(entry), pathOnly | O_NOFOLLOW), name);
     } catch (error) {
       throw Object.assign(error as Error, { path: name });
     }
@@ -81,7 +98,6 @@ export class Pinned implements Disposable {
     return this.#pin(entry, 0);
   }
 
-  /** Pins a subdirectory. @throws ENOTDIR for anything else, including a link to a directory. */
   folder(entry: string): Promise<Pinned> {
     return this.#pin(entry, O_DIRECTORY);
   }
@@ -89,7 +105,7 @@ export class Pinned implements Disposable {
   async #pin(entry: string, flags: number): Promise<Pinned> {
     const name = `${this.name}/${entry}`;
     try {
-      return new Pinned(await open(this.pathOf(entry), pathOnly | O_NOFOLLOW | flags), name);
+      return new ByDescriptor(await open(this.pathOf(entry), pathOnly | O_NOFOLLOW | flags), name);
     } catch (error) {
       throw Object.assign(error as Error, { path: name });
     }
@@ -103,7 +119,6 @@ export class Pinned implements Disposable {
     return promisify(fs.fstat)(this.#fd);
   }
 
-  /** The inode's current path, without links. Does not block on the file system. */
   realPath(): string {
     return fs.readlinkSync(this.path);
   }
@@ -111,4 +126,52 @@ export class Pinned implements Disposable {
   [Symbol.dispose](): void {
     fs.closeSync(this.#fd);
   }
+}
+
+class ByName extends Pinned {
+  readonly #status: fs.Stats;
+
+  /** @param status - From lstat(2). */
+  constructor(path: string, name: string, status: fs.Stats) {
+    super(path, name);
+    this.#status = status;
+    const isOwn = status.uid === 0 || status.uid === process.geteuid?.();
+    if (status.isDirectory() && (!isOwn || (status.mode & 0o022) !== 0))
+      throw new StrongroomError("DISK_PROC_MISSING", JSON.stringify(name));
+  }
+
+  /** @throws ENOTDIR, like open(2) with O_DIRECTORY. */
+  asFolder(): Pinned {
+    if (this.#status.isDirectory()) return this;
+    const details = { code: "ENOTDIR", syscall: "open", path: this.name };
+    throw Object.assign(new Error(`ENOTDIR: not a directory, open '${this.name}'`), details);
+  }
+
+  entrySync(entry: string): Pinned {
+    const path = this.pathOf(entry);
+    return new ByName(path, `${this.name}/${entry}`, fs.lstatSync(path));
+  }
+
+  async entry(entry: string): Promise<ByName> {
+    const path = this.pathOf(entry);
+    return new ByName(path, `${this.name}/${entry}`, await fs.promises.lstat(path));
+  }
+
+  async folder(entry: string): Promise<Pinned> {
+    return (await this.entry(entry)).asFolder();
+  }
+
+  statusSync(): fs.Stats {
+    return this.#status;
+  }
+
+  async status(): Promise<fs.Stats> {
+    return this.#status;
+  }
+
+  realPath(): string {
+    return this.path;
+  }
+
+  [Symbol.dispose](): void {}
 }

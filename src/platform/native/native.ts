@@ -4,6 +4,7 @@
  * STRONGROOM_NATIVE=off.
  * @module
  */
+import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 
 /**
@@ -292,10 +293,22 @@ export interface NativeAddon extends NativeIo, NativeHeap, NativeSocketCalls, En
 
 const version = 19;
 
+/** "-musl" if this process uses the C library of Alpine Linux, which needs its own build. */
+function librarySuffix(): string {
+  try {
+    return /\/ld-musl-|musl\/libc\.so/.test(readFileSync("/proc/self/maps", "latin1"))
+      ? "-musl"
+      : "";
+  } catch {
+    return "";
+  }
+}
+
 function load(): NativeAddon | null {
   if (process.env.STRONGROOM_NATIVE === "off") return null;
   // package.json lists the paths of a locally built addon and of the prebuilt ones in a release.
-  for (const name of ["#addon", `#prebuilt/${process.platform}-${process.arch}`])
+  const prebuilt = `#prebuilt/${process.platform}-${process.arch}${librarySuffix()}`;
+  for (const name of ["#addon", prebuilt])
     try {
       const addon = createRequire(import.meta.url)(name) as NativeAddon;
       if (addon.version === version) return addon;

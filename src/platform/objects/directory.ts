@@ -40,6 +40,9 @@ const depthMax = 16;
  */
 const callsAtOnceMax = 2;
 
+/** The errors of unlink(2) for a missing file and for a directory. */
+const notUnlinkable = ["ENOENT", process.platform === "darwin" ? "EPERM" : "EISDIR"];
+
 const codeOf = (error: unknown): string => String((error as NodeJS.ErrnoException | null)?.code);
 
 /** Runs `work`, and returns `otherwise` if it fails with one of `codes`. */
@@ -313,7 +316,7 @@ export class DirectoryObjects implements ObjectStore {
   async #incoming(held: DisposableStack, root: Pinned): Promise<Pinned> {
     const found = await unless(["ENOENT", "ENOTDIR"], root.folder(incoming), null);
     if (found !== null) return held.use(found);
-    await unless(["ENOENT", "EISDIR"], fs.unlink(root.pathOf(incoming)), null);
+    await unless(notUnlinkable, fs.unlink(root.pathOf(incoming)), null);
     return madeFolderAt(held, root, [incoming]);
   }
 
@@ -323,7 +326,7 @@ export class DirectoryObjects implements ObjectStore {
     using folder = root && (await unless(["ENOENT", "ENOTDIR"], root.folder(incoming), null));
     if (folder === null) return;
     for await (const { name } of entriesOf(folder))
-      await unless(["ENOENT", "EISDIR"], fs.unlink(folder.pathOf(name)), null);
+      await unless(notUnlinkable, fs.unlink(folder.pathOf(name)), null);
   }
 
   /** The operator's path may contain links, but must keep resolving to the same directory. */

@@ -1,0 +1,12 @@
+/**
+ * Throws when it is loaded by a version of Node.js that is too old. The entry points of the npm
+ * package import it first, so it must import nothing and use only long-established syntax.
+ * @module
+ */
+
+const [major, minor] = process.versions.node.split(".").map(Number);
+if (major < 24 || (major === 24 && minor < 12))
+  throw new Error(
+    `Strongroom needs Node.js 24.12 or newer, but this is ${process.version}. Nothing was opened ` +
+      "or changed. Install a newer version from https://nodejs.org",
+  );
