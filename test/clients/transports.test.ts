@@ -84,3 +84,21 @@ test("transports: a Unix socket, and a data directory that is a symbolic link", 
   expect(cli("-s", path, "get", "k")).toBe("over a file");
   expect(statSync(join(folder, "disk", "store")).isDirectory()).toBe(true);
 });
+
+test("transports: a sentinel port with TLS and a password leads to the TLS port", async () => {
+  const tlsPort = await freePort();
+  const port = await freePort();
+  const tls = ["--tls-port", `${tlsPort}`, "--tls-cert", cert, "--tls-key", key];
+  await serve([...tls, "--sentinel-port", `${port}`, "--sentinel-tls", "--sentinel-password", "s"]);
+  const trust = { ca: readFileSync(cert), servername: "localhost" };
+  const client = new Redis({
+    sentinels: [{ host: "127.0.0.1", port }],
+    name: "mymaster",
+    sentinelPassword: "s",
+    sentinelTLS: trust,
+    enableTLSForSentinelMode: true,
+    tls: trust,
+  });
+  expect(await client.client("INFO")).toContain(`laddr=127.0.0.1:${tlsPort} `);
+  client.disconnect();
+});

@@ -38,6 +38,11 @@ sqs:
   # Serves Amazon SQS clients on port 9324, with TLS if `tls` is set. They need an access key.
   enabled: false
 
+sentinel:
+  # Serves Sentinel clients on port 26379, with TLS if `tls` is set. The port has no password, unless
+  # you set STRONGROOM_SENTINEL_PASSWORD in `env`.
+  enabled: false
+
 console:
   # The address at which browsers reach the console through a proxy, such as https://HOST/PATH.
   # This is enough for a proxy in `extraContainers`, which connects to 127.0.0.1:6381.

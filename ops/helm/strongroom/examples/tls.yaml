@@ -1,4 +1,4 @@
-# TLS for Redis and SQS clients, a password from your own Secret, and a backup on a volume.
+# TLS for Redis, SQS and Sentinel clients, a password from your own Secret, and a backup on a volume.
 kek:
   existingSecret: strongroom-kek
 auth:
@@ -6,6 +6,8 @@ auth:
 tls:
   existingSecret: strongroom-tls
 sqs:
+  enabled: true
+sentinel:
   enabled: true
 backup:
   existingClaim: strongroom-backup

@@ -14,6 +14,9 @@ spec:
     {{- if .Values.sqs.enabled }}
     - { name: sqs, port: 9324, targetPort: sqs }
     {{- end }}
+    {{- if .Values.sentinel.enabled }}
+    - { name: sentinel, port: 26379, targetPort: sentinel }
+    {{- end }}
 ---
 # The names of the pods. Nodes must find each other before they are ready.
 apiVersion: v1
@@ -49,6 +52,9 @@ spec:
     - { ports: [{ port: 6380 }], from: {{ toJson .Values.networkPolicy.clients }} }
     {{- if .Values.sqs.enabled }}
     - { ports: [{ port: 9324 }], from: {{ toJson .Values.networkPolicy.clients }} }
+    {{- end }}
+    {{- if .Values.sentinel.enabled }}
+    - { ports: [{ port: 26379 }], from: {{ toJson .Values.networkPolicy.clients }} }
     {{- end }}
     - { ports: [{ port: 6382 }], from: [{ podSelector: { matchLabels: {{ $labels }} } }] }
     {{- if .Values.serviceMonitor.enabled }}

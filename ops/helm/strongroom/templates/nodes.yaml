@@ -76,6 +76,10 @@ spec:
             {{- if .Values.sqs.enabled }}
             - { name: STRONGROOM_SQS_{{ if .Values.tls.existingSecret }}TLS_{{ end }}PORT, value: "9324" }
             {{- end }}
+            {{- if .Values.sentinel.enabled }}
+            - { name: STRONGROOM_SENTINEL_PORT, value: "26379" }
+            - { name: STRONGROOM_SENTINEL_TLS, value: {{ ternary "yes" "no" (ne .Values.tls.existingSecret "") | quote }} }
+            {{- end }}
             {{- if .Values.tls.verifyClients }}
             - { name: STRONGROOM_TLS_CA, value: /etc/strongroom/tls/ca.crt }
             {{- end }}
@@ -125,6 +129,9 @@ spec:
             - { name: health, containerPort: 6383 }
             {{- if .Values.sqs.enabled }}
             - { name: sqs, containerPort: 9324 }
+            {{- end }}
+            {{- if .Values.sentinel.enabled }}
+            - { name: sentinel, containerPort: 26379 }
             {{- end }}
             {{- if .Values.console.tlsSecret }}
             - { name: console, containerPort: 6381 }
