@@ -64,7 +64,7 @@ export function slowLog(
   const hasArguments = readsAllKeys(admit(server.users, actor, "slowlog|get"));
   const describe = ({ id, unixSeconds, usec, args, address }: SlowEntry) => {
     // Only a name from the command table is shown to everyone.
-    const container = server.table.byName(args[0].toLowerCase());
+    const container = server.table.byName(server.table.renames.originalOf(args[0].toLowerCase()));
     const name = (container?.subcommands?.get(args[1]?.toLowerCase()) ?? container)?.name ?? "";
     return {
       id: BigInt(id),

@@ -96,7 +96,8 @@ async function converse(
   const read = expect?.command === undefined ? null : parseCommand(table, expect.command.words);
   const refusal = refusals.find((text) => text !== null) ?? (read && refusalOf(read, user, false));
   if (refusal !== null) return errorReply(refusal);
-  const isolates = ["watch", "multi", "exec"].every((name) => mayRun(user, name));
+  const isUsable = (name: string) => mayRun(user, name) && table.renames.nameOf(name) === name;
+  const isolates = ["watch", "multi", "exec"].every(isUsable);
   const failed = read && (await check(connection, read, expect!.reply, isolates));
   return failed ?? (isolates ? transact : oneByOne)(connection, commands);
 }
