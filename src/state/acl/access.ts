@@ -13,10 +13,10 @@ import type {
 } from "../commands/command.ts";
 import { findListed } from "./catalog.ts";
 
-/** Channels in the arguments of a command: the first one, all of them, or patterns of channels. */
+/** Which arguments of a command are channels: the first, all of them, or channel patterns. */
 export type ChannelUse = "first" | "all" | "patterns";
 
-/** The parts of a command's definition that say which keys and channels it accesses. */
+/** The parts of a command's definition that specify which keys and channels it accesses. */
 interface AccessRules
   extends Partial<Pick<CommandSpec, "keys" | "keySpecs" | "findKeys" | "keyFlags">> {
   readonly channels?: ChannelUse;
@@ -27,7 +27,7 @@ interface AccessRules
 interface FoundKey {
   /** Position in the arguments after the command name (and subcommand). */
   readonly at: number;
-  /** Such as "RW access update". */
+  /** For example, "RW access update". */
   readonly flags: string;
 }
 
@@ -50,7 +50,7 @@ const noKeys: KeyRange = { first: 0, last: 0, step: 0 };
 /** Marks shard channels, which have a hash slot like keys. */
 const notKey = "not_key";
 
-/** The permissions that flags such as "RW access update" need. */
+/** Returns the permissions required by flags such as "RW access update". */
 export function needOf(flags: string): number {
   const need = /\baccess\b/.test(flags) ? reads : 0;
   return /\b(insert|update|delete)\b/.test(flags) ? need | writes : need;
@@ -69,10 +69,10 @@ export class CommandAccess {
   /** Null if the positions or the flags depend on the arguments. */
   readonly fixed: readonly FixedKeys[] | null;
   readonly rules: AccessRules;
-  /** Number of words in the name. */
+  /** Number of words in the command name. */
   private readonly words: number;
 
-  /** @param name - Full name in lower case, "object|encoding". */
+  /** @param name - Full name in lower case, such as "object|encoding". */
   constructor(name: string, isWrite: boolean, rules: AccessRules) {
     this.name = name;
     this.id = findListed(name)?.id ?? -1;
@@ -136,14 +136,17 @@ export class CommandAccess {
   }
 }
 
-/** Positions of counted keys. None if their number is invalid. */
+/** Returns the positions of keys that follow a key count, or none if the count is invalid. */
 function countedKeys(args: Args, { countAt, step = 1 }: CountedKeys): number[] {
   const count = parseInt64(args.buffer, args.start(countAt - 1), args.end(countAt - 1)) ?? 0n;
   if (count < 1n || (Number(count) - 1) * step >= args.count - countAt) return [];
   return Array.from({ length: Number(count) }, (_, n) => countAt + n * step);
 }
 
-/** Positions after each such option, because the command may use the last one. */
+/**
+ * Returns the position after every occurrence of the option, because the command may use the last
+ * one.
+ */
 function keysAfter(args: Args, { keyword, startFrom }: KeywordKeys): number[] {
   const found: number[] = [];
   for (let at = startFrom - 1; at + 1 < args.count; at++)

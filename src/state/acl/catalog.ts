@@ -9,16 +9,16 @@ import { commands } from "../commands/table.ts";
 import { batchedActions, queueActions, queueCommandName, queueContainer } from "./queue-actions.ts";
 
 export interface ListedCommand {
-  /** Position in `listedCommands`. Never stored, because it changes with new commands. */
+  /** Position in `listedCommands`. Never stored, because it changes when commands are added. */
   readonly id: number;
-  /** Full name, "client|list". */
+  /** The full name, such as "client|list". */
   readonly name: string;
   readonly categories: readonly string[];
   /** Ids of the subcommands of a container. */
   readonly subcommands: readonly number[];
 }
 
-/** All commands in the order of their names. */
+/** All commands, sorted by name. */
 export const listedCommands: readonly ListedCommand[] = listed();
 
 const byName = new Map(listedCommands.map((command) => [command.name, command]));
@@ -29,7 +29,7 @@ function listed(): ListedCommand[] {
   const all = new Map(serverCategories);
   for (const spec of commands.flatMap((each) => [each, ...(each.subcommands ?? [])]))
     all.set(spec.name, categoriesOf(spec));
-  // Has no categories, so that a category rule cannot affect all of its subcommands.
+  // A container has no categories, so that a category rule cannot affect all of its subcommands.
   all.set(queueContainer, []);
   for (const [action, kind] of Object.entries(queueActions))
     all.set(queueCommandName(action), kind.categories);
@@ -47,7 +47,7 @@ export function findListed(name: string): ListedCommand | undefined {
   return byName.get(name.toLowerCase());
 }
 
-/** Commands of a category, by id; undefined if the category does not exist. */
+/** Returns the ids of the commands in a category, or undefined if the category does not exist. */
 export function idsIn(category: string): readonly number[] | undefined {
   return idsByCategory.get(category.toLowerCase());
 }

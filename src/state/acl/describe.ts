@@ -21,7 +21,7 @@ export function describeSelector(selector: Selector): SelectorText {
   };
 }
 
-/** All rules of a selector, "~a* resetchannels -@all +get". */
+/** All rules of a selector, for example "~a* resetchannels -@all +get". */
 export function selectorRules(selector: Selector): string {
   const { keys, channels, commands } = describeSelector(selector);
   const reset = selector.allChannels ? "" : "resetchannels";

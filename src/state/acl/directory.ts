@@ -21,16 +21,16 @@ const fileRow = "acl file";
 /** The row with the digests of startup passwords that were later replaced, newest first. */
 const replacedRow = "replaced passwords";
 const replacedMax = 32;
-/** Precedes the name of a CONFIG parameter. The text of such a row is "=" and the value. */
+/** Prefix for the name of a CONFIG parameter. Such a row contains "=" followed by the value. */
 export const parameterRows = "config ";
-/** Precedes the id of an access key. The text of such a row is "user secret created". */
+/** Prefix for the id of an access key. Such a row contains "user secret created". */
 const accessKeyRows = "access key ";
 /**
  * The row that counts new access keys, and users who were deleted or reset. Concurrent changes of
  * this kind conflict on this row, so no key escapes a revocation.
  */
 const accessKeyGuard = "access keys";
-/** Precedes a command's code and a user's name. See `replica/shared/command-blocks.ts`. */
+/** Prefix for a command's code and a user's name. See `replica/shared/command-blocks.ts`. */
 export const blockRows = "blocked command ";
 export const blockRowName = (user: string, code: number): string => `${blockRows}${code} ${user}`;
 const accessKeysMax = 10_000;
@@ -43,7 +43,7 @@ export interface SharedUsers {
   readonly all: ReadonlyMap<string, string>;
   /**
    * Changes users. Resolves when the change is durable and applied, or with false if nothing
-   * changed, because one of the users had different rules than expected.
+   * changed, because one of the users did not have the expected rules.
    * @throws CommandError if the node does not accept writes.
    */
   change(changes: readonly RowChange[]): Promise<boolean>;
@@ -59,14 +59,14 @@ interface AccessKey {
   readonly createdMs: number;
 }
 
-/** A user who has logged in with one of these passwords, which are digests. */
+/** A logged-in user, with the digests of the passwords that the login may have used. */
 export type Login = Pick<User, "name" | "passwords">;
 
 export interface Hasher {
   readonly sha256: (data: Uint8Array) => Buffer;
 }
 
-/** Compares in constant time for given lengths. */
+/** Compares in a time that depends only on the lengths. */
 function isEqual(one: string, other: string): boolean {
   let difference = one.length ^ other.length;
   for (let n = 0; n < one.length; n++) difference |= one.charCodeAt(n) ^ other.charCodeAt(n);
@@ -103,7 +103,7 @@ export class UserDirectory {
   private required: string | null = null;
   /** In a cluster: digest of the `requirepass` with which this node was started. */
   private started: string | null = null;
-  /** Digest of an ACL file whose rules are not in effect yet; null if there is none. */
+  /** Digest of an ACL file whose rules are not in effect yet, or null if there is none. */
   private awaitedFile: string | null = null;
   /** In a cluster: the id of this node, if it has an ACL file. */
   fileOwner: string | null = null;
@@ -120,13 +120,13 @@ export class UserDirectory {
 
   private observe(): void {
     this.shared.onChange = (name) => {
-      // The new rules contain the passwords that were valid before.
+      // The new rules include the previously valid passwords.
       if (name === defaultName) this.required = null;
       this.refresh(name);
     };
   }
 
-  /** Reads all users from `shared` from now on. */
+  /** Switches to reading all users from `shared`. */
   use(shared: SharedUsers): void {
     const before = this.shared.all;
     const names = new Set([defaultName, ...before.keys(), ...shared.all.keys()]);
@@ -159,10 +159,11 @@ export class UserDirectory {
     else this.users.set(name, user);
   }
 
-  /** The user "default" without the effect of `require`. */
+  /** The "default" user, ignoring the effect of `require`. */
   private storedDefault(): User {
     const rules = this.shared.all.get(defaultName) ?? defaultRules;
-    // Rules from a later version may be unknown here. In that case, nobody can log in as this user.
+    // Rules from a later version may be unknown here. In that case, no client can log in as this
+    // user.
     return User.parse(defaultName, rules) ?? new User(defaultName);
   }
 
@@ -177,7 +178,7 @@ export class UserDirectory {
     return this.users.get(defaultName) as User;
   }
 
-  /** New connections need no password. */
+  /** True if new connections do not need a password. */
   get isOpen(): boolean {
     return this.default.enabled && this.default.nopass && !this.isLocked;
   }
@@ -216,7 +217,7 @@ export class UserDirectory {
   /**
    * Stores the password of `require` or `requireAtStart` as the "default" user's only password.
    * Otherwise a start without it would accept the former passwords again.
-   * @param write - Default: a write of this node.
+   * @param write - Defaults to a write proposed by this node.
    * @throws CommandError if the node does not accept writes.
    */
   storeRequired(write?: SharedUsers["change"]): Promise<void> {
@@ -235,7 +236,7 @@ export class UserDirectory {
     return this.shared.all.get(replacedRow)?.split(" ") ?? [];
   }
 
-  /** The values of `configure`, by the names of their parameters. */
+  /** The values stored by `configure`, keyed by parameter name. */
   get configured(): [name: string, value: string][] {
     return [...this.shared.all]
       .filter(([name]) => name.startsWith(parameterRows))
@@ -401,13 +402,13 @@ export class UserDirectory {
     return this.isLocked;
   }
 
-  /** Records that this node has the file, so that it counts as unchanged at the next start. */
+  /** Records that this node has the file, so that it is treated as unchanged at the next start. */
   noteFile(text: string, write?: SharedUsers["change"]): Promise<void> {
     const own = (): RowChange[] => this.fileChanges(text).slice(1);
     return this.commit(write, () => own().filter(({ from, to }) => from !== to));
   }
 
-  /** The group's row, then this node's. */
+  /** The group's row, followed by this node's row. */
   private fileChanges(text: string): RowChange[] {
     const digest = this.host.sha256(Buffer.from(text, "latin1")).toString("hex");
     const own = this.fileOwner === null ? [] : [`${fileRow} ${this.fileOwner}`];
@@ -418,7 +419,7 @@ export class UserDirectory {
    * Replaces all users with those in an ACL file. The "default" user is kept if the file does not
    * mention it, because it would otherwise lose its password.
    * @param text - The whole file.
-   * @param write - Default: a write of this node.
+   * @param write - Defaults to a write proposed by this node.
    * @throws CommandError if the node does not accept writes.
    */
   async load(found: ReadonlyMap<string, User>, text: string, write?: SharedUsers["change"]) {
@@ -443,7 +444,7 @@ export class UserDirectory {
 
   /**
    * @param users - The new users by name, null for a deleted one.
-   * @param reset - Names of the users who stay, but lose their access keys.
+   * @param reset - Names of the users who are kept but lose their access keys.
    */
   private rowsOf(users: ReadonlyMap<string, User | null>, reset: string[] = []): RowChange[] {
     const rows = [...users].map(([name, user]) => this.row(name, user?.toString() ?? ""));
@@ -472,7 +473,7 @@ export class UserDirectory {
     return { name, from: this.shared.all.get(name) ?? "", to };
   }
 
-  /** `rows` runs again if the same rows were changed concurrently. */
+  /** `rows` is called again if the same rows were changed concurrently. */
   private async commit(write: SharedUsers["change"] | undefined, rows: () => RowChange[]) {
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       const changes = rows();

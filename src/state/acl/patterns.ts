@@ -12,7 +12,7 @@ export class NamePattern {
   /** One character per byte. */
   readonly text: string;
   private readonly bytes: Buffer;
-  /** The bytes before a trailing star. Null for other patterns. */
+  /** The bytes before a trailing star, or null for any other kind of pattern. */
   private readonly prefix: Buffer | null;
 
   constructor(text: string) {

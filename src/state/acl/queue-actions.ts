@@ -5,7 +5,7 @@
  * @module
  */
 
-/** The ACL categories, and the access to the key, of each kind of action. */
+/** The ACL categories and the key access for each kind of action. */
 const kinds = {
   list: { categories: ["read", "slow"], flags: "RO" },
   read: { categories: ["read", "slow"], flags: "RO access" },
@@ -46,5 +46,5 @@ export const queueContainer = "sqs";
 export const queueCommandName = (action: string): string =>
   `${queueContainer}|${action.toLowerCase()}`;
 
-/** The key that stands for a queue in ACL rules and in the prefixes of an erasure. */
+/** The key that represents a queue in ACL rules and in the prefixes of an erasure. */
 export const queueKeyName = (queue: string): string => `sqs:${queue}`;

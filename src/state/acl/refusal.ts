@@ -12,7 +12,7 @@ import type { User } from "./user.ts";
 
 const known = new WeakMap<CommandSpec, CommandAccess>();
 
-/** @param spec - For a container, its subcommand. */
+/** @param spec - For a container, the spec of its subcommand. */
 export function accessOf(spec: CommandSpec): CommandAccess {
   const found = known.get(spec) ?? new CommandAccess(spec.name, isWrite(spec), spec);
   known.set(spec, found);
@@ -38,8 +38,9 @@ export function accessNamed(name: string, args: Args): CommandAccess {
 }
 
 /**
- * Null if the user may run the command.
- * @param spec - For a container, its subcommand. `args` begin after both names.
+ * Returns null if the user may run the command.
+ * @param spec - For a container, the spec of its subcommand. In that case `args` start after both
+ *   names.
  */
 export function denialOf(user: User, spec: CommandSpec, args: Args): Denial | null {
   return user.unrestricted ? null : user.denial(accessOf(spec), args);
@@ -67,7 +68,7 @@ export function deniedOptionText(option: string): string {
   return `ERR ${option} option of SORT denied due to insufficient ACL permissions.`;
 }
 
-/** The complete error reply; null if the user may run the command. */
+/** The complete error reply, or null if the user may run the command. */
 export function refusalOf(user: User, spec: CommandSpec, args: Args): string | null {
   const denial = denialOf(user, spec, args);
   if (denial !== null) return denialText(denial, user, spec.name);

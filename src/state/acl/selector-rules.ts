@@ -15,7 +15,7 @@ const useless = (flag: string, reset: string, of: string): string =>
   `Adding a pattern after the * pattern (or the '${flag}' flag) is not valid and does not have ` +
   `any effect. Try '${reset}' to start with an empty list of ${of}`;
 
-/** Redis refuses white space and NUL in names and patterns. */
+/** Redis rejects whitespace and NUL in names and patterns. */
 export const isBlank = (text: string): boolean => /[\0\t-\r ]/.test(text);
 
 /** @returns the reason why the rule is invalid, or null. */
@@ -30,7 +30,7 @@ export function changeSelector(selector: Selector, rule: string): string | null 
   else if (rule.startsWith("~") || rule.startsWith("%")) return addKeys(selector, rule);
   else if (rule.startsWith("&")) return addChannels(selector, rule.slice(1));
   else if (/^[+-]/.test(rule)) return changeCommands(selector, word);
-  // Valkey writes this rule for each user. All users have all databases here.
+  // Valkey writes this rule for each user. Here, every user can access all databases.
   else if (word !== "alldbs") return syntaxError;
   return null;
 }
@@ -110,14 +110,17 @@ function changeCommand(selector: Selector, name: string, allowed: 0 | 1): string
   return null;
 }
 
-/** `get`, `config|get`, or `select|0`: a command that is allowed only with this first argument. */
+/**
+ * Handles `get`, `config|get` and `select|0`. The last form allows a command only with that first
+ * argument.
+ */
 function addCommand(selector: Selector, text: string): string | null {
   const bar = text.lastIndexOf("|");
   const command = findListed(bar < 0 ? text : text.slice(0, bar));
   if (bar < 0 || command === undefined) return changeCommand(selector, text, 1);
   if (command.name.includes("|")) return ofSubcommand;
   const first = text.slice(bar + 1);
-  // The rules are stored as words with spaces between them.
+  // The rules are stored as space-separated words.
   if (first === "" || isBlank(first)) return syntaxError;
   if (command.subcommands.length > 0) return changeCommand(selector, text, 1);
   if (selector.commands[command.id] === 1) return null;

@@ -15,32 +15,34 @@ export const denials = { command: 1, key: 2, channel: 3 } as const;
 
 export interface Denial {
   readonly reason: keyof typeof denials;
-  /** Position of the key or channel in the arguments; 0 for a command. */
+  /** Position of the key or channel in the arguments, or 0 if the command itself is denied. */
   readonly at: number;
 }
 
 const deniedCommand: Denial = { reason: "command", at: 0 };
 
 export class Selector {
-  /** 1 for each allowed command, by its id. */
+  /** Indexed by command id. The value is 1 if the command is allowed. */
   readonly commands = new Uint8Array(listedCommands.length);
-  /** Commands that later versions add are allowed, too. */
+  /** True if commands added by later versions are also allowed. */
   future = false;
   /** For denied commands: the first arguments with which they are allowed, as in `+select|0`. */
   readonly firstArguments = new Map<number, readonly string[]>();
-  /** The rules for commands since `+@all` or `-@all`, without those that later ones replace. */
+  /**
+   * The command rules since the last `+@all` or `-@all`, excluding those superseded by later rules.
+   */
   commandRules: readonly string[] = [];
   allKeys = false;
   keys: readonly KeyPattern[] = [];
   allChannels = false;
   channels: readonly NamePattern[] = [];
 
-  /** True if nothing is forbidden. */
+  /** True if there are no restrictions. */
   get unrestricted(): boolean {
     return this.future && this.allKeys && this.allChannels && !this.commands.includes(0);
   }
 
-  /** Null if the command may run with these arguments. */
+  /** Returns null if the command may run with these arguments. */
   denial(access: CommandAccess, args: Args): Denial | null {
     if (this.commands[access.id] !== 1 && !this.allowsFirst(access.id, args)) return deniedCommand;
     if (!this.allKeys) {

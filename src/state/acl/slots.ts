@@ -23,7 +23,7 @@ function slotAt(args: Args, at: number): number {
   return slotIn(args.buffer, args.start(at), args.end(at));
 }
 
-/** The slot of the keys and shard channels of a command, or `noSlot`, or `crossing`. */
+/** Returns the slot of a command's keys and shard channels, or else `noSlot` or `crossing`. */
 export function slotOfKeys(access: CommandAccess, args: Args): number {
   const { fixed, keySpecs } = access;
   if (keySpecs.length === 0) return noSlot;
@@ -71,7 +71,7 @@ export class ScriptSlots {
     this.rows = rows;
   }
 
-  /** False if this group owns all slots. Then `refusal` is always null. */
+  /** False if this group owns all slots, in which case `refusal` always returns null. */
   get areDivided(): boolean {
     return this.rows.all.has("owned");
   }

@@ -30,7 +30,7 @@ export class User {
   /** One character per byte. */
   readonly name: string;
   enabled = false;
-  /** Any password is accepted. */
+  /** True if any password is accepted. */
   nopass = false;
   /** SHA-256 of the passwords, as lower-case hexadecimal text. */
   passwords: readonly string[] = [];
@@ -38,7 +38,7 @@ export class User {
   readonly root: Selector;
   selectors: readonly Selector[] = [];
   private readonly options: UserOptions;
-  /** The value of `unrestricted`; null after a change. */
+  /** The cached value of `unrestricted`. Reset to null after a change. */
   private known: boolean | null = null;
 
   constructor(name: string, options: UserOptions = { openChannels: false }) {
@@ -53,7 +53,7 @@ export class User {
     return selector;
   }
 
-  /** Reads rules that `toString` wrote. */
+  /** Parses rules written by `toString`. */
   static parse(name: string, rules: string, options?: UserOptions): User | null {
     const user = new User(name, options);
     const { merged, open } = mergeSelectors(rules.split(" "));
@@ -122,7 +122,9 @@ export class User {
     return this.known;
   }
 
-  /** Null if the command may run. Otherwise the best explanation of all selectors. */
+  /**
+   * Returns null if the command may run, otherwise the most informative denial among all selectors.
+   */
   denial(access: CommandAccess, args: Args): Denial | null {
     let found = this.root.denial(access, args);
     for (let n = 0; found !== null && n < this.selectors.length; n++) {
@@ -142,7 +144,7 @@ export class User {
     return allowed ? null : option;
   }
 
-  /** True if the user may access the key in some way. */
+  /** True if the user has any kind of access to the key. */
   allowsName(key: Buffer): boolean {
     return [this.root, ...this.selectors].some((selector) => selector.allowsName(key));
   }
@@ -172,7 +174,7 @@ function isBetter(one: Denial, other: Denial): boolean {
 
 /**
  * Joins the words of each selector: `(~a`, `+get)` becomes `(~a +get)`. `open` is the first word of
- * a selector without its closing parenthesis; null if there is none.
+ * a selector without its closing parenthesis, or null if there is none.
  */
 export function mergeSelectors(words: readonly string[]): {
   readonly merged: readonly string[];

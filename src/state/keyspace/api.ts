@@ -42,7 +42,7 @@ export interface SetOptions {
   readonly keepTtl?: boolean;
   /** The value is derived from the old one, as with INCR, so it is not reported as overwritten. */
   readonly isUpdate?: boolean;
-  /** OBJECT ENCODING reports raw, whatever the value is. */
+  /** OBJECT ENCODING reports raw, regardless of the value. */
   readonly isRaw?: boolean;
 }
 
@@ -53,7 +53,10 @@ export interface BulkReply {
   bulkOf(pieces: readonly Buffer[]): void;
 }
 
-/** Accesses of a key on this node. Depending on `maxmemory-policy`, only one number is known. */
+/**
+ * A key's access statistics on this node. Only one of the numbers is known, depending on
+ * `maxmemory-policy`.
+ */
 export interface Accesses {
   /** Whole seconds since the last access (OBJECT IDLETIME), or null under an LFU policy. */
   readonly idleSeconds: number | null;
@@ -72,25 +75,29 @@ export interface AccessNotes {
 /** Maximum number of keys that `Database.prefetch` prepares in one call. */
 export const prefetchKeysMax = 16;
 
-/** One of the databases at one moment. Do not hold it across an await. */
+/** A view of one database at a point in time. It must not be held across an await. */
 export interface Database {
   readonly number: number;
-  /** Milliseconds since 1970. Writes see the entry's time, reads max(applied, local clock). */
+  /**
+   * Milliseconds since 1970. Writes see the entry's time, and reads see the later of the applied
+   * time and the local clock.
+   */
   readonly nowMs: number;
   /** The budget of the current request. Lookups, visits and changes charge it. */
   readonly budget: Budget;
-  /** For hash tables of elements that clients have chosen. */
+  /** Used for hash tables whose elements are chosen by clients. */
   readonly secret: HashSecret;
 
   /**
-   * Announces the value that will replace the value of `key`. Call before the first change.
+   * Declares the value that will replace the value of `key`. Call before the first change.
    * @throws OverBudget if the request cannot afford it.
    */
   reserve(key: Uint8Array, size: ValueSize): void;
 
   /**
-   * Announces that the next calls will read keys[from], keys[from + 1] …, at most `prefetchKeysMax`
-   * keys. The call is a hint: it prepares several lookups together and changes no result.
+   * Indicates that the next calls will read keys[from], keys[from + 1] and so on, up to
+   * `prefetchKeysMax` keys. The call is a hint: it prepares several lookups together and changes no
+   * result.
    */
   prefetch(keys: readonly Uint8Array[], from: number): void;
 
@@ -101,36 +108,43 @@ export interface Database {
   /** Returns 0 if the key has no expiry, and -1 if it does not exist. */
   expireAt(key: Uint8Array): number;
   /**
-   * Sets the expiry; 0 removes it. A time at or before nowMs deletes the key. Returns false if
-   * there is no such key.
+   * Sets the expiry, or removes it if the time is 0. A time at or before nowMs deletes the key.
+   * Returns false if there is no such key.
    * @throws OverBudget, as do `rename` and `copy`. They rewrite a whole record, so they must come
    *   before the reply and before other changes.
    */
   setExpireAt(key: Uint8Array, expireAt: number): boolean;
-  /** Moves value and expiry to `to` and replaces its value. @returns false if `from` is absent. */
+  /**
+   * Moves the value and expiry to `to`, replacing any existing value. @returns false if `from` does
+   * not exist.
+   */
   rename(from: Uint8Array, to: Uint8Array): boolean;
-  /** Copies value, expiry and accesses to `to` in `target`. @returns false if `from` is absent. */
+  /**
+   * Copies the value, expiry and access statistics to `to` in `target`. @returns false if `from`
+   * does not exist.
+   */
   copy(from: Uint8Array, target: Database, to: Uint8Array): boolean;
   modified(key: Uint8Array): Modified | null;
 
   /**
-   * View or copy of a string's bytes, or null. The caller charges for the bytes that it uses.
-   * @param bytesMax - The caller has no use for a longer string, which may therefore be truncated,
-   *   though never to this length or less.
+   * Returns a view or a copy of a string's bytes, or null. The caller charges for the bytes that it
+   * uses.
+   * @param bytesMax - The longest string that the caller needs. A longer string may be truncated,
+   *   but always remains longer than this.
    * @throws CommandError WRONGTYPE for other types.
    */
   getString(key: Uint8Array, bytesMax?: number): Buffer | null;
   /** Length of a string, or -1. @throws CommandError WRONGTYPE for other types. */
   stringLength(key: Uint8Array): number;
   /**
-   * GET: writes the string with the key buffer[start, end), or nil. While memory is full, a value
-   * becomes resident only when it is read again soon.
+   * Implements GET by writing the string at key buffer[start, end), or nil. While memory is full, a
+   * value becomes resident only when it is read again soon.
    * @throws CommandError WRONGTYPE for other types.
    */
   replyWithString(reply: BulkReply, buffer: Buffer, start: number, end: number): void;
-  /** SET without options: key and value are ranges of `buffer`. */
+  /** Implements SET without options. The key and the value are ranges of `buffer`. */
   setPlain(buffer: Buffer, key: number, keyEnd: number, value: number, valueEnd: number): void;
-  /** Replaces the value of any type. The value is copied. */
+  /** Replaces the existing value, whatever its type. The new value is copied. */
   setString(key: Uint8Array, value: Uint8Array, options?: SetOptions): void;
 
   /**
@@ -161,30 +175,35 @@ export interface Database {
 
   /** The encoding as Redis's OBJECT ENCODING reports it (int, embstr, raw …), or null. */
   encoding(key: Uint8Array): string | null;
-  /** Node-local, and not an access itself: what is known about the accesses of a key. */
+  /** Returns this node's access statistics for a key. The call does not count as an access. */
   accesses(key: Uint8Array): Accesses | null;
   /**
    * Replaces the access statistic that the node keeps. Has no effect on a key that is not resident.
    */
   setAccesses(key: Uint8Array, known: Partial<Accesses>): void;
-  /** Memory of a resident entry in bytes, with overhead (MEMORY USAGE); -1 if absent. */
+  /**
+   * The memory used by a resident entry, including overhead (MEMORY USAGE), or -1 if the key is
+   * absent.
+   */
   memoryBytes(key: Uint8Array): number;
 }
 
-/** One page of SCAN. */
+/** One page of SCAN results. */
 export interface ScanPage {
   /** 0n if the iteration is complete. Otherwise it is below 2^32, so that Lua can represent it. */
   readonly cursor: bigint;
   readonly keys: Buffer[];
 }
 
-/** All keys, resident or not. Node-local: only reads may use it, never writes. */
+/** Covers all keys, whether resident or not. It is node-local, so only reads may use it. */
 export interface KeyCatalog {
   /** DBSIZE. */
   count(database: number): number;
-  /** The same, excluding expired keys that have not been deleted yet. May scan the whole index. */
+  /**
+   * The key count, excluding expired keys that have not been deleted yet. May scan the whole index.
+   */
   unexpired(database: number): number;
-  /** Keys with an expiry. Expired keys that are not deleted yet are included. */
+  /** Number of keys with an expiry, including expired keys that have not been deleted yet. */
   expiring(database: number): number;
   /**
    * Visits at least `count` slots, or fewer at the end. Expired keys are skipped, and so are
@@ -210,7 +229,7 @@ export interface Keyspace {
   readonly databaseCount: number;
   /** Call before each command. */
   beginCommand(isRead: boolean): void;
-  /** Count lookups as hits and misses. `beginCommand` sets it for reads. */
+  /** If true, lookups are counted as hits and misses. `beginCommand` sets it for reads. */
   counting: boolean;
   readonly accesses: AccessNotes;
   readonly directory: KeyCatalog;
@@ -221,7 +240,10 @@ export interface Keyspace {
   readonly slots: TextRows;
   /** The progress of erasures, and their certificates. */
   readonly erasures: TextRows;
-  /** The number of the database that has this keyspace id now; -1 if FLUSHDB has replaced it. */
+  /**
+   * Returns the number of the database that currently has this keyspace id, or -1 if FLUSHDB has
+   * replaced it.
+   */
   numberOf(keyspaceId: number): number;
   /** The timeline of the group's backup. See `commands/server/backup-rows.ts`. */
   readonly backup: TextRows;
@@ -231,10 +253,10 @@ export interface Keyspace {
    */
   random(bound: number): number;
   database(number: number): Database;
-  /** Replicated data that no client can reach, such as scripts. */
+  /** Replicated data that clients cannot access directly, such as scripts. */
   readonly internal: Database;
   readonly budget: Budget;
-  /** FLUSHDB: empties the database in O(1). */
+  /** Empties the database in constant time, for FLUSHDB. */
   flush(database: number): void;
   /** SWAPDB, O(1). */
   swap(one: number, other: number): void;

@@ -16,52 +16,52 @@ import { type MemoryLimits, widestLimits } from "./memory-limits.ts";
 export const budgetMax = 2 ** 31 - 1;
 
 /**
- * Prices in units of work. A unit is one call or one loop iteration in Lua, about 5 ns. The prices
- * are part of the meaning of a log entry.
+ * Costs in units of work. A unit is one call or one loop iteration in Lua, about 5 ns. These costs
+ * are part of the semantics of a log entry.
  */
 export const price = {
   command: 100,
   argument: 20,
-  /** The lookup of a key. */
+  /** Cost of looking up a key. */
   key: 150,
-  /** The search for an element by its name or position. */
+  /** Cost of finding an element by name or position. */
   search: 100,
-  /** A step to the next element. */
+  /** Cost of stepping to the next element. */
   visit: 16,
-  /** An element that is added, replaced or removed. */
+  /** Cost of adding, replacing or removing an element. */
   change: 150,
   /**
-   * An element that a command collects in memory. One request can afford fewer than 2^24 of them.
+   * Cost of collecting an element in memory. It limits a request to fewer than 2^24 such elements.
    */
   kept: 160,
-  /** A comparison while elements are sorted. */
+  /** Cost of one comparison during a sort. */
   comparison: 8,
-  /** A byte that is copied, or read from the store. */
+  /** Cost of copying a byte or reading it from the store. */
   copiedByte: 1 / 16,
-  /** A byte that JavaScript examines. */
+  /** Cost of examining a byte in JavaScript. */
   examinedByte: 1 / 4,
-  /** A byte in a JavaScript string. This keeps the strings of one request below 1 GiB. */
+  /** Cost of a byte in a JavaScript string. It keeps the strings of one request below 1 GiB. */
   textByte: 2,
 } as const;
 
 /**
- * The part of its cost that is free for a command of the fast path, outside transactions and
- * scripts. The addon applies only calls that stay below all three numbers, and charges nothing, so
- * replicas agree whichever of them use the addon. The size of a log entry bounds the total.
+ * The free allowance for a fast-path command outside transactions and scripts. The addon applies
+ * only calls that stay below all three limits, and charges nothing, so replicas agree whether or
+ * not they use the addon. The size of a log entry bounds the total.
  */
 export const shortWrite = { units: 8192, bytes: 12 * 1024, pageChanges: 2 } as const;
 
-/** Units to find a key with a name of this length. */
+/** Cost of looking up a key whose name has this length. */
 export const keyUnits = (length: number): number => price.key + 2 * length * price.examinedByte;
 
-/** Bytes that a key takes in memory and in a flush, besides its name and value. */
+/** Per-key overhead in memory and in a flush, excluding the name and the value. */
 export const keyOverheadBytes = 64;
 
 /** Units for looking up an element in a Map, and additional units for inserting a new one. */
 export const mapUnits = (length: number): number => price.search + length * price.examinedByte;
 export const keptTextUnits = (length: number): number => price.kept + length * price.textByte;
 
-/** Units to sort `count` elements with a total size of `bytes`. */
+/** Cost of sorting `count` elements with a total size of `bytes`. */
 export function sortingUnits(count: number, bytes: number): number {
   return (32 - Math.clz32(count)) * (count * price.comparison + (bytes * price.copiedByte) / 4);
 }
@@ -74,20 +74,22 @@ type Limit =
 /** Work between two deadline checks: about a quarter of a millisecond. */
 const deadlineUnits = 50_000;
 
-/** V8 collects smaller copies soon enough on its own. */
+/** V8 garbage-collects smaller copies quickly enough without help. */
 const largeCopyBytes = 1 << 20;
 
-/** The time limit of a read outside the log. The layer that has a clock provides it. */
+/**
+ * The time limit for a read outside the log. It is supplied by a layer that has access to a clock.
+ */
 export interface Deadline {
   hasPassed(): boolean;
 }
 
 const explanations = new Map<Limit, string>();
 
-/** A request has reached a limit. The command that throws it has changed nothing. */
+/** Thrown when a request reaches a limit. The command that throws it has not changed anything. */
 export class OverBudget extends CommandError {
   readonly limit: Limit;
-  /** The message without "ERR". */
+  /** The message without the "ERR" prefix. */
   readonly explanation: string;
 
   constructor(limit: Limit) {
@@ -104,31 +106,36 @@ export interface CountedPages {
   /** The size of all pages before the first change. The count cannot exceed it. */
   readonly all: number;
   counted: number;
-  /** Part of `counted`: members that range removals took from a sorted set's first tree. */
+  /**
+   * The part of `counted` that is due to members which range removals deleted from a sorted set's
+   * first tree.
+   */
   members: number;
 }
 
-/** The counts of one log entry, one dry run, or one read. A new budget has no limits. */
+/** Tracks the resource usage of one log entry, dry run or read. A new budget has no limits. */
 export class Budget {
-  /** Units of work. */
+  /** Units of work used so far. */
   used = 0;
   /** Bytes of values and pages that were changed. They stay in memory until the next flush. */
   changed = 0;
   /**
    * True while the command may be stopped at any point: in a read, and inside `reading`. Otherwise
-   * `charge` only counts, because a write must not end between two changes.
+   * `charge` only counts, because a write must not be aborted between two changes.
    */
   isStrict = false;
   /**
    * Keyed by the entry of a collection's root. A changed root keeps its entry until it is flushed.
    */
   readonly pages = new Map<number, CountedPages>();
-  /** Number of further changes of pages that are not counted; see `shortWrite`. */
+  /** Number of further page changes that are free of charge. See `shortWrite`. */
   freePageChanges = 0;
-  /** Digests of the scripts whose compilation has been charged, and the bytes of their code. */
+  /** Digests of the scripts whose compilation has been charged, and the size of their code. */
   readonly compiled = new Set<string>();
   compiledBytes = 0;
-  /** A work limit that no request reaches unless a command fails to pay in advance. */
+  /**
+   * A work limit that no request reaches unless a command fails to charge for its work in advance.
+   */
   ceiling = Number.POSITIVE_INFINITY;
   /** The limit that most recently stopped a command. */
   reached: OverBudget | null = null;
@@ -144,12 +151,14 @@ export class Budget {
   private tooLong: Limit = "REQUEST_TOO_LONG";
   private readonly tooLarge: Limit;
 
-  /** @param tooLarge - The error for a change that would fit without the earlier ones. */
+  /**
+   * @param tooLarge - The error for a change that would have fit if not for the earlier changes.
+   */
   constructor(tooLarge: Limit = "COMMAND_CHANGES_TOO_MUCH") {
     this.tooLarge = tooLarge;
   }
 
-  /** Forgets all counts. */
+  /** Resets all counters. */
   reset(): void {
     this.used = this.changed = this.held = 0;
     this.reached = null;
@@ -162,13 +171,13 @@ export class Budget {
     this.compiledBytes = 0;
   }
 
-  /** Allows the next request to use `units` more. */
+  /** Allows the next request to use `units` additional units. */
   allow(units: number, tooLong: Limit = "REQUEST_TOO_LONG"): void {
     this.usedMax = this.used + units;
     this.tooLong = tooLong;
   }
 
-  /** Sets the limit of `changed`. */
+  /** Sets the limit for `changed`. */
   allowChanges(bytesMax: number): void {
     this.changedMax = bytesMax;
   }
@@ -185,7 +194,7 @@ export class Budget {
   }
 
   /**
-   * Lets a deadline stop the next read. A short read never checks it.
+   * Sets a deadline for the next read. A short read never checks it.
    * @param graceUnits - Work before the first check.
    */
   limitTime(deadline: Deadline | null, graceUnits = deadlineUnits): void {
@@ -194,7 +203,8 @@ export class Budget {
   }
 
   /**
-   * For a long loop that does not pay as it goes. @throws OverBudget if the deadline has passed.
+   * Checks the deadline in a long loop that does not charge incrementally. @throws OverBudget if it
+   * has passed.
    */
   checkTime(): void {
     if (this.deadline === null) return;
@@ -239,8 +249,8 @@ export class Budget {
   }
 
   /**
-   * Counts work before the first change of a command. If the budget is insufficient, the rest of it
-   * is spent, so that the count does not depend on the order of the payments.
+   * Charges for work before a command's first change. If the budget is insufficient, the remainder
+   * is consumed, so that the total does not depend on the order of the charges.
    * @throws OverBudget
    */
   pay(units: number): void {
@@ -297,14 +307,14 @@ export class Budget {
   }
 }
 
-/** Longer elements fill a page of their own. */
+/** An element longer than this occupies its own page. */
 const inlineBytesMax = 512;
-/** The slot and the lengths of an element. */
+/** Overhead of an element's slot and length fields. */
 export const elementBytes = 8;
 /** Pages are about two thirds full. */
 const slack = 1.5;
 
-/** The bytes of pages that a new element takes in one tree. */
+/** The page space that a new element occupies in one tree, in bytes. */
 export function storedBytes(bytes: number): number {
   return bytes > inlineBytesMax ? bytes + 128 : (bytes + elementBytes) * slack;
 }

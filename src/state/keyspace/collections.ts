@@ -32,21 +32,24 @@ export type FieldVisitor = (
   expireAt?: number,
 ) => unknown;
 
-/** Decides from a field's name whether its long value is loaded. If not, the value is empty. */
+/**
+ * Decides, based on a field's name, whether to load its long value. If not, an empty value is
+ * passed.
+ */
 export type ValueFilter = (field: Buffer, start: number, end: number) => boolean;
 
 /** Receives part of a string, and its offset in the string. */
 export type PieceVisitor = (piece: Buffer, offset: number) => unknown;
 
 /**
- * The bytes of a string. A long string costs only the parts that are used. Ranges are [from, to),
- * and are clamped to the string.
+ * The bytes of a string. For a long string, only the parts that are accessed are charged. Ranges
+ * are [from, to), and are clamped to the string.
  */
 export interface StringView {
   readonly exists: boolean;
-  /** 0 for an absent key. */
+  /** The length is 0 if the key does not exist. */
   readonly length: number;
-  /** A view or a copy. The caller charges for the bytes that it uses. */
+  /** Returns a view or a copy. The caller charges for the bytes that it uses. */
   read(from: number, to: number): Buffer;
   /** Visits a range in order. Memory use does not grow with the range. */
   visit(from: number, to: number, visitor: PieceVisitor): void;
@@ -58,18 +61,19 @@ export interface StringView {
   /**
    * Writes at an offset, and fills a gap before it with zeros. An absent key is created; the expiry
    * is kept. The key counts as changed, and its encoding becomes raw.
-   * @param bytes - Not a view of this string. May be empty only at an offset within the string.
+   * @param bytes - Must not be a view of this string. May be empty only if the offset is within the
+   *   string.
    */
   write(offset: number, bytes: Uint8Array): void;
 }
 
-/** For `HashView.set`: the field keeps its expiry. */
+/** Tells `HashView.set` to keep the field's current expiry. */
 export const keptExpiry = -1;
 
 interface Collection<Visitor> {
   /** Number of elements, or 0 if the key does not exist. */
   readonly length: number;
-  /** Visits `count` elements from position `from` on, or fewer at the end. */
+  /** Visits up to `count` elements, starting at position `from`. */
   visit(from: number, count: number, visitor: Visitor): void;
   /**
    * Checks that the request can afford to change `count` elements at arbitrary positions. A command
@@ -77,14 +81,14 @@ interface Collection<Visitor> {
    * @throws OverBudget
    */
   requireChangeBudget(count: number): void;
-  /** The same for the removal of `count` adjacent elements. @throws OverBudget */
+  /** Checks that the request can afford to remove `count` adjacent elements. @throws OverBudget */
   requireRemovalBudget(count: number): void;
 }
 
 interface Fillable {
   /**
-   * Fills an absent key with at least one element, with the same result as adding them one by one.
-   * Call `Database.reserve` first. Except in a list, the members must be distinct.
+   * Creates a key with at least one element, with the same result as adding them one by one. Call
+   * `Database.reserve` first. Except in a list, the members must be distinct.
    */
   fill(members: Members): void;
 }
@@ -103,7 +107,7 @@ interface Scannable<Visitor> extends Collection<Visitor> {
 
 /** A field whose expiry is at or before the database's time is absent. Times are ms since 1970. */
 export interface HashView extends Scannable<FieldVisitor> {
-  /** The key exists until an entry removes its last field, even if `length` is 0. */
+  /** The key exists until a log entry removes its last field, even if `length` is 0. */
   readonly exists: boolean;
   /** The earliest expiry of any field, even one that has already passed, or 0 for none. */
   readonly firstExpireAt: number;
@@ -128,7 +132,8 @@ export interface HashView extends Scannable<FieldVisitor> {
 export interface SetView extends Scannable<MemberVisitor>, Fillable {
   has(member: Uint8Array): boolean;
   /**
-   * Chooses the encoding before `count` members are added, as Redis does. `add` must follow.
+   * Chooses the encoding before `count` members are added, as Redis does. The caller must call
+   * `add` afterwards.
    * @param hasText - If true, a new set does not start as an integer set.
    */
   beginAdds(count: number, hasText: boolean): void;
@@ -138,37 +143,39 @@ export interface SetView extends Scannable<MemberVisitor>, Fillable {
   delete(member: Uint8Array): boolean;
 }
 
-/** Positions count from 0 and are below `length`, except for `insert`. */
+/** Positions are zero-based and must be less than `length`, except in `insert`. */
 export interface ListView extends Collection<MemberVisitor>, Fillable {
   get(index: number): Buffer | null;
   set(index: number, value: Uint8Array): void;
-  /** Inserts before the element at `index`; `length` appends. */
+  /** Inserts before the element at `index`. If `index` equals `length`, the element is appended. */
   insert(index: number, value: Uint8Array): void;
-  /** Removes `count` elements from `index` on. */
+  /** Removes `count` elements starting at `index`. */
   delete(index: number, count: number): void;
   /** @param bytesMax - For a longer element, the visitor may use only its length, `end - start`. */
   visit(from: number, count: number, visitor: MemberVisitor, bytesMax?: number): void;
-  /** Visits `count` elements from position `from` on towards the first one. */
+  /** Visits `count` elements in reverse order, starting at position `from`. */
   visitBackwards(from: number, count: number, visitor: MemberVisitor, bytesMax?: number): void;
 }
 
 /** Ordered by score, then by the bytes of the member. */
 export interface SortedSetView extends Scannable<ScoredVisitor>, Fillable {
-  /** NaN if there is no such member. */
+  /** Returns NaN if there is no such member. */
   score(member: Uint8Array): number;
-  /** @param score - Not NaN. @returns whether the member is new. */
+  /** @param score - Must not be NaN. @returns whether the member is new. */
   set(member: Uint8Array, score: number): boolean;
   /** @returns whether the member existed. */
   delete(member: Uint8Array): boolean;
   /** Zero-based position of a member, or -1 if there is no such member. */
   rank(member: Uint8Array): number;
-  /** Number of elements with a lower score; with `orEqual`, with a lower or equal score. */
+  /** Number of elements with a lower score, or with a lower or equal score if `orEqual` is set. */
   countBelow(score: number, orEqual: boolean): number;
-  /** The same for members, for a sorted set in which all scores are equal (ZRANGEBYLEX). */
+  /**
+   * Like the previous method, but compares members. All scores must be equal, as for ZRANGEBYLEX.
+   */
   countBelowMember(member: Uint8Array, orEqual: boolean): number;
-  /** Removes `count` elements from position `from` on. */
+  /** Removes `count` elements starting at position `from`. */
   deleteRange(from: number, count: number): void;
-  /** Visits `count` elements from position `from` on towards the first one. */
+  /** Visits `count` elements in reverse order, starting at position `from`. */
   visitBackwards(from: number, count: number, visitor: ScoredVisitor): void;
 }
 
@@ -179,11 +186,12 @@ export interface SortedSetView extends Scannable<ScoredVisitor>, Fillable {
  */
 export interface StreamView extends Collection<FieldVisitor> {
   /**
-   * Only in a dry run that may need pages from the store. Call this for a write that takes the
-   * first records of a sequence, because pending writes may take the ones before them.
-   * @param load - Receives the number of records that pending writes take, and reads the ones after
-   *   them. Returns the number that this write takes.
-   * @param part - Names the records, if the tree has several such sequences.
+   * Present only in a dry run that may need pages from the store. Call this for a write that
+   * consumes the first records of a sequence, because pending writes may consume earlier records
+   * first.
+   * @param load - Receives the number of records that pending writes consume, and reads the ones
+   *   after them. Returns the number that this write consumes.
+   * @param part - Identifies the records, if the tree has several such sequences.
    */
   loadAhead?(load: (taken: number) => number, part?: string): void;
   /** Does not read the value. */
@@ -194,15 +202,15 @@ export interface StreamView extends Collection<FieldVisitor> {
   /** @returns whether the record existed. */
   delete(section: number, key: Uint8Array): boolean;
   /**
-   * Removes records that exist, but not the last one of the stream. Their keys must be in ascending
-   * order.
+   * Removes existing records, which must not include the stream's last remaining record. Their keys
+   * must be in ascending order.
    */
   deleteAll(section: number, keys: Members): void;
-  /** Number of records before this key; with `orEqual`, including a record with this key. */
+  /** Number of records before this key. If `orEqual` is set, a record with this key is included. */
   countBelow(section: number, key: Uint8Array, orEqual?: boolean): number;
-  /** Removes `count` records from position `from` on. */
+  /** Removes `count` records starting at position `from`. */
   deleteRange(from: number, count: number): void;
-  /** Visits `count` records from position `from` on towards the first one. */
+  /** Visits `count` records in reverse order, starting at position `from`. */
   visitBackwards(from: number, count: number, visitor: FieldVisitor): void;
 }
 

@@ -24,20 +24,23 @@ import { StoredRows } from "./stored-rows.ts";
 import { TimedHashes } from "./timed-hashes.ts";
 import { Collections } from "./types/collections.ts";
 
-/** The first keyspace id of a database above the default number. FLUSHDB never reaches these. */
+/**
+ * The first keyspace id for databases beyond the default count. FLUSHDB never allocates ids this
+ * high.
+ */
 export const firstIdOf = (number: number): number =>
   number < databasesDefault ? number + 1 : 0x7000_0000 + number;
-/** Units for FLUSHDB and SWAPDB, which mark all keys and leave work for the store. */
+/** Cost of FLUSHDB and SWAPDB, which mark all keys and leave work for the store. */
 const remappingUnits = 20_000;
 
 export class Databases implements Keyspace, SharedState {
   /** All keys known to this node. */
   private readonly catalog: KeyCatalog;
-  /** The same for scripts in log entries. */
+  /** The equivalent catalog for scripts that run in log entries. */
   readonly scriptCatalog: ScriptCatalog;
   /**
-   * True while a script of a log entry runs. Its reads, too, must have the same results on every
-   * replica.
+   * True while a script is running as part of a log entry. Its reads must also return the same
+   * results on every replica.
    */
   isScripted = false;
   readonly resident: ResidentSet;
@@ -46,23 +49,23 @@ export class Databases implements Keyspace, SharedState {
   readonly allIds = Uint32Array.from({ length: databasesMax }, (_, n) => firstIdOf(n));
   private usedIds = this.allIds.subarray(0, databasesDefault);
   nextId = databasesDefault + 1;
-  /** Ids that FLUSHDB replaced. Their records are not reclaimed yet. */
+  /** Keyspace ids that FLUSHDB has replaced and whose records have not been reclaimed yet. */
   droppedKeyspaces: number[] = [];
   /** True if the mapping has changed. The node makes the mapping durable, then clears the flag. */
   changed = true;
   /** True if the next command is the first one of the current entry. Set before each command. */
   firstInEntry = false;
-  /** Time that commands see. Set before each entry and each read. */
+  /** The current time as commands see it. Set before each entry and each read. */
   nowMs = 0;
   counting = false;
-  /** If the resident set is larger, GET keeps a value in memory only if it is read again soon. */
+  /** If the resident set exceeds this size, GET caches a value only if it is read again soon. */
   fullBytes = Number.POSITIVE_INFINITY;
   readonly accesses: AccessRecorder;
-  /** Counted lookups that found a key, and counted lookups that did not. */
+  /** Number of keyspace hits and misses. */
   hits = 0;
   misses = 0;
   private readonly views: ResidentDatabase[] = [];
-  /** Replicated data that no command can reach. */
+  /** Replicated data that commands cannot access directly. */
   readonly internal: ResidentDatabase;
   /**
    * Called after SWAPDB with the two databases, and after FLUSHDB with the same database as both
@@ -76,7 +79,7 @@ export class Databases implements Keyspace, SharedState {
   readonly erasures: StoredRows;
   readonly backup: StoredRows;
   readonly collections: Collections;
-  /** Receives keyspace events; null if there are no subscribers. */
+  /** Receives keyspace events. Null if there are no subscribers. */
   listener: KeyEventListener | null = null;
   readonly implied = new ImpliedEvents(this);
   readonly timedHashes = new TimedHashes(this);
@@ -84,7 +87,9 @@ export class Databases implements Keyspace, SharedState {
   /** Orders the members of collections by their hashes, in the same way on every replica. */
   readonly orderSecret: HashSecret;
 
-  /** @param orderSeed - 32 secret bits, the same for all replicas and forever. */
+  /**
+   * @param orderSeed - A secret 32-bit value that is the same on all replicas and never changes.
+   */
   constructor(resident: ResidentSet, directory: KeyCatalog, orderSeed = 0) {
     const secret = hashSecret(orderSeed);
     this.orderSecret = secret;
@@ -131,7 +136,7 @@ export class Databases implements Keyspace, SharedState {
     return this.ids.indexOf(keyspaceId);
   }
 
-  /** Lets the node's own read see the data at this time, without counting hits and misses. */
+  /** Prepares an internal read at the given time. Hits and misses are not counted. */
   readAt(nowMs: number): void {
     this.nowMs = nowMs;
     this.counting = false;
@@ -178,9 +183,9 @@ export class Databases implements Keyspace, SharedState {
   }
 
   /**
-   * Marks every key as possibly deleted, because FLUSHDB and SWAPDB log no deletion per key. If the
-   * command is the first of its entry, the previous index is enough: a key that was absent before
-   * the entry is still absent, and no value was visible in between.
+   * Marks every key as possibly deleted, because FLUSHDB and SWAPDB do not log per-key deletions.
+   * If the command is the first of its entry, the previous index is enough: a key that was absent
+   * before the entry is still absent, and no value was visible in between.
    */
   private remapped(): void {
     const { deletions, index } = this.resident;

@@ -12,9 +12,9 @@
 export const deletionBuckets = 1024;
 
 export class DeletionFilter {
-  /** Log index of the last such entry in each bucket, 0 for none. */
+  /** For each bucket, the log index of the last such entry, or 0 if there is none. */
   readonly buckets = new Float64Array(deletionBuckets);
-  /** Set by `note`. The code that makes the buckets durable clears it. */
+  /** Set by `note`, and cleared by the code that persists the buckets. */
   changed = false;
 
   note(keyspace: number, buffer: Uint8Array, start: number, end: number, index: number): void {
@@ -33,7 +33,7 @@ export class DeletionFilter {
   }
 }
 
-/** FNV-1a, 32 bits, over keyspace id and key. Every replica computes the same bucket. */
+/** A 32-bit FNV-1a hash of the keyspace id and the key. Every replica computes the same bucket. */
 function bucketOf(keyspace: number, buffer: Uint8Array, start: number, end: number): number {
   let hash = 0x811c9dc5;
   for (let shift = 24; shift >= 0; shift -= 8)

@@ -16,10 +16,10 @@ export class Draws {
   private index = 0;
   private ordinal = 0;
   private drawn = 0;
-  /** Reads draw from numbered sequences, which may differ between nodes. */
+  /** Reads take their random numbers from numbered sequences, which may differ between nodes. */
   private sequence = 0;
   private readDraws = 0;
-  /** The log index at the first read, so that each start yields different numbers. */
+  /** The log index at the first read, so that the numbers differ after each restart. */
   private readIndex = 0;
   private isRead = true;
 
@@ -37,13 +37,13 @@ export class Draws {
     this.drawn = 0;
   }
 
-  /** Lets reads draw from the beginning of a sequence, so that a read can run again. A u32. */
+  /** Rewinds reads to the start of a sequence (a u32), so that a read can be retried. */
   restart(sequence: number): void {
     this.sequence = sequence;
     this.readDraws = 0;
   }
 
-  /** An integer in [0, bound). */
+  /** Returns an integer in [0, bound). */
   next(bound: number): number {
     const { input, isRead } = this;
     input[0] = isRead ? 1 : 0;

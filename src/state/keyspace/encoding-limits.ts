@@ -7,7 +7,7 @@
  */
 import { fieldBytesMax, slotsMax } from "./pages/page/layout.ts";
 
-/** Stored records contain the values in this order, so new names come last. */
+/** Stored records contain the values in this order, so new names must be added at the end. */
 export const limitNames = [
   "hash-max-listpack-entries",
   "hash-max-listpack-value",
@@ -25,7 +25,7 @@ export const limitNames = [
   "stream-node-max-entries",
 ] as const;
 
-/** The log has one byte for the number of a database. */
+/** The log encodes a database number in one byte. */
 export const databasesMax = 256;
 export const databasesDefault = 16;
 
@@ -39,11 +39,11 @@ const addedBytesMax = 7;
 
 /** Redis has the same limit for a listpack. */
 const streamNodeBytesMax = 1 << 30;
-/** The record of a node counts its entries in a u16. */
+/** A node's record stores its entry count as a u16. */
 const streamNodeEntriesMax = 0xffff;
 
 export class EncodingLimits {
-  /** The values that CONFIG GET shows, i64, with Redis's defaults. */
+  /** The values that CONFIG GET reports, as i64, initialized to Redis's defaults. */
   readonly values: Record<LimitName, bigint> = {
     "hash-max-listpack-entries": 512n,
     "hash-max-listpack-value": 64n,
@@ -62,7 +62,7 @@ export class EncodingLimits {
   };
   /** True if the store does not have these values yet. */
   changed = false;
-  /** The effective limits: the number of entries, and the bytes of a field, value or member. */
+  /** The effective limits on the number of entries and on the size of a field, value or member. */
   hashEntries = 0;
   hashValue = 0;
   sortedSetEntries = 0;
@@ -72,7 +72,7 @@ export class EncodingLimits {
   setValue = 0;
   /** Length of a HyperLogLog in the sparse encoding, in bytes. */
   hyperLogLogSparse = 0;
-  /** Size of a node of a stream. */
+  /** Size limit for a stream node. */
   streamNodeBytes = 0;
   streamNodeEntries = 0;
   /** Maximum number of entries that an approximate trim without LIMIT removes. */

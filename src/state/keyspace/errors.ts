@@ -7,7 +7,9 @@
 export class CommandError extends Error {
   override readonly name = "CommandError";
 
-  /** @param text - The whole error reply, such as "ERR syntax error". Never contains user data. */
+  /**
+   * @param text - The complete error reply, such as "ERR syntax error". Never contains user data.
+   */
   constructor(text: string) {
     // Clients may cause many errors. Capturing the stack would take most of the time, and it is
     // never read.

@@ -14,7 +14,7 @@ import { flag } from "./resident/entries.ts";
 import { type ResidentSet, typeString, visibleType } from "./resident/resident.ts";
 
 export interface KeyEventListener {
-  /** Whether any subscriber wants events of this class. */
+  /** True if any subscriber is interested in events of this class. */
   wants(type: EventClass): boolean;
   /** @param database - Number of the database. */
   keyEvent(
@@ -36,7 +36,7 @@ interface Observed {
   readonly listener: KeyEventListener | null;
 }
 
-/** Expired keys that were reported and still have to be deleted. */
+/** Expired keys that have been reported but not yet deleted. */
 const reportedMax = 10_000;
 
 /** Redis reports a replaced value after these events, and before any other. */
@@ -48,7 +48,7 @@ export class ImpliedEvents {
   /** The key that the current command deleted most recently, with its keyspace id. */
   private removed: Buffer | null = null;
   private removedFrom = 0;
-  /** Type of its value; 0 if it was not replaced as a whole. */
+  /** The type of its value, or 0 if the value was not replaced entirely. */
   private removedType = 0;
   /** A replaced value that is reported with the next event of the command. */
   private replaced: { database: number; key: Buffer; isRetyped: boolean } | null = null;
@@ -121,7 +121,10 @@ export class ImpliedEvents {
     return this.wants("o") || this.wants("c");
   }
 
-  /** Type of a key's value; 0 if it has none or no subscriber needs it, -1 if it is not known. */
+  /**
+   * Returns the type of a key's value, 0 if it has no value or no subscriber needs the type, or -1
+   * if it is unknown.
+   */
   typeBefore(database: number, key: Buffer): number {
     if (database < 0 || !this.wantsReplacements) return 0;
     if (!this.isLive(database, key, 0, key.length)) return 0;
@@ -183,7 +186,9 @@ export class ImpliedEvents {
     this.report("x", "expired", database, key);
   }
 
-  /** Reports a key that has expired and is not deleted yet, once. */
+  /**
+   * Reports a key that has expired but has not been deleted yet. Each key is reported only once.
+   */
   private findExpired(database: number, buffer: Buffer, start: number, end: number): void {
     const { ids, nowMs, resident } = this.owner;
     const keyspace = ids[database];
@@ -204,7 +209,7 @@ export class ImpliedEvents {
     this.report("x", "expired", database, key);
   }
 
-  /** Whether a key exists. Loads its record only if the store's index cannot decide. */
+  /** Checks whether a key exists. Loads its record only if the store's index is inconclusive. */
   private isLive(database: number, buffer: Buffer, start: number, end: number): boolean {
     const { ids, nowMs, resident } = this.owner;
     const keyspace = ids[database];
@@ -221,7 +226,7 @@ export class ImpliedEvents {
   }
 
   private report(type: EventClass, event: string, database: number, key: Buffer): void {
-    // The internal database has the number -1 and no events.
+    // The internal database has the number -1 and does not generate events.
     if (database >= 0) this.owner.listener?.keyEvent(type, event, database, key);
   }
 }

@@ -6,7 +6,7 @@
  */
 import { ResidentDatabase } from "./resident-database.ts";
 
-/** FLUSHDB assigns ids from 17 on and never reaches this one. */
+/** FLUSHDB assigns ids starting at 17 and never reaches this one. */
 export const internalKeyspace = 0x7fff_ffff;
 
 export class InternalDatabase extends ResidentDatabase {

@@ -14,7 +14,9 @@ import { sortedIndexes } from "./pages/sorting.ts";
 const firstBytes = 128;
 const sortKey = new NumberKey();
 
-/** The memory of a member in a buffer that grows by doubling, in the flush, and in the arrays. */
+/**
+ * The memory cost of a member: in a buffer that grows by doubling, in the flush, and in the arrays.
+ */
 export const memberBytes = (length: number): number => 4 * length + 32;
 
 /** Member `n` is `bytes[starts[n], ends[n])`. */
@@ -36,7 +38,7 @@ export class Members {
     return this.starts.length;
   }
 
-  /** Appends a copy of `buffer[start, end)`. It is a visitor for views. @throws OverBudget */
+  /** Appends a copy of `buffer[start, end)`. Can be used as a view's visitor. @throws OverBudget */
   readonly add = (buffer: Buffer, start: number, end: number, score = 0): void => {
     this.budget?.pay(keptTextUnits(end - start));
     this.budget?.hold(memberBytes(end - start));
@@ -73,7 +75,7 @@ export class Members {
     return compareBytes(bytes, starts[one], ends[one], bytes, starts[other], ends[other]);
   };
 
-  /** Keeps the members with these indexes, in this order. */
+  /** Keeps only the members with these indexes, in the given order. */
   arrange(order: readonly number[]): this {
     const { starts, ends, scores } = this;
     this.starts = order.map((n) => starts[n]);
@@ -104,8 +106,8 @@ export class Members {
 }
 
 /**
- * Distinct members, with a hash table. Hazard: clients choose the members, so the hash is keyed
- * with a secret. No result depends on it.
+ * A set of distinct members, backed by a hash table. Clients choose the members, so the hash is
+ * keyed with a secret. No result depends on that secret.
  */
 export class DistinctMembers {
   readonly members: Members;
@@ -123,7 +125,7 @@ export class DistinctMembers {
     this.secret = secret;
   }
 
-  /** The index of a member, or -1. @throws OverBudget */
+  /** Returns the index of a member, or -1 if it is absent. @throws OverBudget */
   indexOf(buffer: Buffer, start: number, end: number): number {
     this.budget.pay(mapUnits(end - start));
     const { table } = this;
@@ -140,8 +142,8 @@ export class DistinctMembers {
   }
 
   /**
-   * Adds a member unless it exists.
-   * @returns the index of the existing member; -1 for a new one. @throws OverBudget
+   * Adds a member unless it already exists.
+   * @returns the index of the existing member, or -1 if the member is new. @throws OverBudget
    */
   readonly add = (buffer: Buffer, start: number, end: number, score = 0): number => {
     const found = this.indexOf(buffer, start, end);

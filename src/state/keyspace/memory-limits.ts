@@ -18,19 +18,22 @@ const within = (bytes: number, mebibytesMin: number, mebibytesMax: number): numb
 /** All sizes are in bytes. */
 export class MemoryLimits {
   readonly valueBytesMax: number;
-  /** Changes of a command or transaction beyond its arguments, and the length of a string. */
+  /**
+   * Limit on the changes of a command or transaction beyond its arguments, and on the length of a
+   * string.
+   */
   readonly requestChangeMax: number;
-  /** Changes of a script, including the messages that it publishes. */
+  /** Limit on a script's changes, including the messages that it publishes. */
   readonly scriptChangeMax: number;
   /**
    * A request starts only while its log entry has changed at most this much beyond its own size.
    */
   readonly entryChangeMax: number;
-  /** Temporary copies of one command, and the reply of one read. */
+  /** Limit on the temporary copies of one command, and on the reply to one read. */
   readonly temporaryMax: number;
-  /** The heap of the Lua interpreter. */
+  /** Limit on the Lua interpreter's heap. */
   readonly scriptHeapMax: number;
-  /** The reply of a script, or of a command that it calls. */
+  /** Limit on the reply of a script, or of a command that it calls. */
   readonly scriptReplyMax: number;
 
   constructor(valueBytesMax: number) {
@@ -47,10 +50,10 @@ export class MemoryLimits {
 
 /** The limits of one command, transaction or script. */
 export interface RequestLimits {
-  /** Units of work. */
+  /** The work budget, in units. */
   readonly workBudget: number;
   readonly memory: MemoryLimits;
 }
 
-/** The limits of a node with plenty of memory, and of the node's own work. */
+/** The limits for a node with plenty of memory. They also apply to the node's internal work. */
 export const widestLimits = new MemoryLimits(unlimitedValueBytes);

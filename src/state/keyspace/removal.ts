@@ -11,7 +11,8 @@ import { type ResidentSet, typeString } from "./resident/resident.ts";
 export const unreadable = ["STORE_RECORD_DAMAGED", "STORE_READ_FAILED"] as const;
 
 /**
- * Deletes a key. If its record cannot be opened, the store's index decides whether the key exists.
+ * Deletes a key. If its record cannot be decrypted, the store's index determines whether the key
+ * exists.
  * @returns whether the key existed at `nowMs`.
  * @throws the error of the lookup if the index cannot decide.
  */

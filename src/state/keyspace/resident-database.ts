@@ -44,12 +44,12 @@ const typeNames = [null, "string", "list", "set", "zset", "hash", "stream"] as c
 
 const noKey = Buffer.alloc(0);
 
-/** A shorter string is counted every time it is replaced, which saves a lookup. */
+/** A string shorter than this is charged every time it is replaced, which saves a lookup. */
 const recountedBytes = 256;
-/** A change this small never fails. It may follow other changes by its command. */
+/** A change this small never fails, because it may come after other changes by the same command. */
 const uncheckedBytesMax = 64 * 1024;
 
-/** What the databases of a group share. */
+/** State shared by all databases of a group. */
 export interface SharedState {
   readonly resident: ResidentSet;
   readonly collections: Collections;
@@ -98,8 +98,8 @@ export class ResidentDatabase implements Database {
   }
 
   /**
-   * The entry of a key at the current time, or 0.
-   * @param reports - Whether a miss is a keyspace event.
+   * Returns a key's entry at the current time, or 0 if it does not exist.
+   * @param reports - Whether a miss generates a keyspace event.
    */
   find(buffer: Buffer, start: number, end: number, reports = true): number {
     const now = this.owner.nowMs;
@@ -165,7 +165,7 @@ export class ResidentDatabase implements Database {
   }
 
   prefetch(keys: readonly Uint8Array[], from: number): void {
-    // Prefetching a single key gains nothing.
+    // There is no benefit in prefetching a single key.
     if (keys.length - from < 2) return;
     this.owner.prefetch.keys(this.number, keys, from);
   }
@@ -174,7 +174,10 @@ export class ResidentDatabase implements Database {
     return this.find(asBuffer(key), 0, key.length);
   }
 
-  /** For WATCH and MEMORY USAGE, which read no value: finds the key, but records no access. */
+  /**
+   * Finds a key without recording an access. Used by WATCH and MEMORY USAGE, which do not read the
+   * value.
+   */
   private findUncounted(key: Uint8Array): number {
     this.owner.counting = this.owner.accesses.noting = false;
     return this.findKey(key);
@@ -239,7 +242,7 @@ export class ResidentDatabase implements Database {
     return true;
   }
 
-  /** @throws OverBudget unless the request can afford to write a long value again. */
+  /** @throws OverBudget unless the request can afford to rewrite a long value. */
   private requireRewrite(id: number, addedBytes: number): void {
     const bytes = (id === 0 ? 0 : this.resident.unchangedBytes(id)) + addedBytes;
     if (bytes > uncheckedBytesMax) this.budget.need(0, bytes);
@@ -253,7 +256,7 @@ export class ResidentDatabase implements Database {
     return expired;
   }
 
-  /** Pages of a collection are found by its id, so only the record of the key changes. */
+  /** A collection's pages are addressed by its id, so only the key's record changes. */
   rename(from: Uint8Array, to: Uint8Array): boolean {
     if (Buffer.compare(from, to) === 0) return this.exists(from);
     const id = this.findKey(from);
@@ -293,7 +296,10 @@ export class ResidentDatabase implements Database {
     if (firstExpireAt > 0) this.owner.timedHashes.lower(this.keyspaceId, key, firstExpireAt);
   }
 
-  /** Loads what `rename` and `copy` need for that index. @param from - A key of `source`. */
+  /**
+   * Loads the records that `rename` and `copy` need to update that index. @param from - A key in
+   * `source`.
+   */
   loadTimed(source: Database, from: Uint8Array, to: Uint8Array): void {
     const expireAt = source.typeOf(from) === "hash" ? source.hash(from).firstExpireAt : 0;
     if (expireAt > 0) this.owner.timedHashes.load(this.keyspaceId, to, expireAt);
@@ -505,7 +511,9 @@ export class ResidentDatabase implements Database {
     if (this.owner.counting && this.number >= 0) this.owner.count(isHit);
   }
 
-  /** Bytes of the key's value in memory, 0 if the key is not resident. Changes nothing. */
+  /**
+   * The size of the key's value in memory, or 0 if the key is not resident. Has no side effects.
+   */
   residentLength(buffer: Buffer, start: number, end: number): number {
     const { entries } = this.resident;
     const { keyspaceId } = this;

@@ -10,18 +10,21 @@ import { keyOverheadBytes } from "./budget.ts";
 
 /** Maximum number of keys that are read before they are charged. */
 const stepKeys = 1000;
-/** Units for each step. */
+/** Cost of each step, in work units. */
 const stepUnits = 5000;
 const cursorEnd = 2 ** 32;
-/** Number of keys among which RANDOMKEY chooses. */
+/** Number of candidate keys from which RANDOMKEY chooses. */
 const randomKeys = 8;
-/** Units for one key, whose record may have to be read and decrypted. */
+/** Cost of one key, whose record may have to be read and decrypted. */
 const keyUnits = 1000;
-/** Units to scan one record in the index. */
+/** Cost of scanning one record in the index. */
 const recordUnits = 32;
 
 export class ScriptCatalog implements KeyCatalog {
-  /** Records in the index of the node that proposed the script. The size differs between nodes. */
+  /**
+   * Number of records in the index of the node that proposed the script. The size differs between
+   * nodes.
+   */
   indexRecords = 0;
   private readonly catalog: KeyCatalog;
   private readonly keyspace: Pick<Keyspace, "random" | "budget">;
@@ -38,7 +41,7 @@ export class ScriptCatalog implements KeyCatalog {
     budget.pay(Math.ceil(records * recordUnits * share));
   }
 
-  /** The price is the same whether or not this node still has expired keys. */
+  /** The cost is the same whether or not this node still has expired keys. */
   count(database: number): number {
     this.payForPass();
     return this.catalog.unexpired(database);
@@ -74,8 +77,8 @@ export class ScriptCatalog implements KeyCatalog {
   }
 
   /**
-   * One of the keys after a random position. Using several compensates for the uneven gaps between
-   * them.
+   * Picks one of several keys that follow a random position, to compensate for the uneven gaps
+   * between keys.
    */
   random(database: number): Buffer | null {
     const { keys } = this.step(database, BigInt(this.keyspace.random(cursorEnd)), randomKeys);

@@ -9,7 +9,7 @@ import type { HashView } from "./collections.ts";
 /** Names and values are latin1, one character per byte. */
 export interface TextRows {
   readonly all: ReadonlyMap<string, string>;
-  /** Must be called only from a write. @param text - "" deletes the row. */
+  /** Must be called only from a write. @param text - If empty, the row is deleted. */
   set(name: string, text: string): void;
 }
 

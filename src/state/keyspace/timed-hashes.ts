@@ -35,7 +35,7 @@ function memberOf(keyspace: number, key: Uint8Array): Buffer {
 }
 
 export class TimedHashes {
-  /** Fields that have expired since the statistics were reset. */
+  /** Number of fields that have expired since the statistics were reset. */
   expiredFields = 0;
   private readonly owner: Owner;
 
@@ -62,13 +62,13 @@ export class TimedHashes {
     index.countBefore(expireAt, member);
   }
 
-  /** Reports that an entry has removed due fields. */
+  /** Reports that a log entry has removed expired fields. */
   expired(keyspace: number, key: Buffer, fields: readonly Buffer[]): void {
     this.expiredFields += fields.length;
     this.owner.listener?.keyEvent("h", "hexpired", this.owner.ids.indexOf(keyspace), key, fields);
   }
 
-  /** Copies of up to `max` members that are due, from position `from` on. */
+  /** Returns copies of up to `max` expired members, starting at position `from`. */
   due(from: number, max: number): Buffer[] {
     const members: Buffer[] = [];
     this.index.visit(from, max, (buffer, start, end, score) => {
@@ -78,7 +78,7 @@ export class TimedHashes {
     return members;
   }
 
-  /** One step of a scan through all members, like ZSCAN. */
+  /** Performs one step of a scan over all members, like ZSCAN. */
   scan(cursor: bigint, count: number): { cursor: bigint; members: Buffer[] } {
     const members: Buffer[] = [];
     const next = this.index.scan(cursor, count, (buffer, start, end) =>
@@ -120,7 +120,7 @@ export class TimedHashes {
   }
 
   /**
-   * Removes up to `max` due fields of a member's key, and corrects or removes the member.
+   * Removes up to `max` expired fields from a member's key, and updates or removes the member.
    * @returns the number of removed fields.
    */
   expire(member: Buffer, max: number): number {

@@ -6,11 +6,11 @@
  */
 import type { WasmGlobal, WasmMemory, WasmTable } from "./webassembly.ts";
 
-/** Pseudo-indices of the stack. */
+/** Pseudo-indices into the Lua stack. */
 export const registryIndex = -10000;
 export const globalsIndex = -10002;
 
-/** Results of `lua_type`. */
+/** Return values of `lua_type`. */
 export const luaType = {
   none: -1,
   nil: 0,
@@ -22,7 +22,7 @@ export const luaType = {
   function: 6,
 } as const;
 
-/** `resultCount` of `lua_pcall`: all results. */
+/** The `resultCount` that tells `lua_pcall` to return all results. */
 export const multipleResults = -1;
 export const collect = 2;
 
@@ -68,7 +68,7 @@ export interface LuaApi {
   lua_touserdata: Call;
   lua_tocfunction: Call;
   lua_topointer: Call;
-  /** Converts a number in the stack to a string. */
+  /** Converts a number on the stack to a string. */
   lua_tolstring(L: number, index: number, length: number): number;
 
   lua_pushnil(L: number): void;

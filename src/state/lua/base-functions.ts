@@ -10,7 +10,7 @@ import type { LuaInstance } from "./instance.ts";
 
 const decimal = 10;
 
-/** The functions of the C library that these call. */
+/** The C library functions that these wrappers call. */
 interface Originals {
   readonly tonumber: HostFunction;
   readonly loadstring: HostFunction;
@@ -65,7 +65,7 @@ function protectedCall(lua: LuaInstance): HostFunction {
   };
 }
 
-/** Pushes what `load` returns when its reader function fails. */
+/** Pushes the values that `load` returns when its reader function fails. */
 function refuse(lua: LuaInstance, L: number, text: string): number {
   lua.api.lua_pushnil(L);
   lua.pushField(L, "err", `ERR ${text}`);
@@ -73,7 +73,7 @@ function refuse(lua: LuaInstance, L: number, text: string): number {
 }
 
 /**
- * `load` gets the text in pieces from a function. That function must not run inside the parser,
+ * `load` reads the source in pieces from a function. That function must not run inside the parser,
  * because a garbage collection could free the name of the chunk there (CVE-2025-49844).
  */
 function loadPieces(lua: LuaInstance, load: HostFunction): HostFunction {

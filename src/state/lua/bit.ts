@@ -6,7 +6,7 @@
 import type { HostFunction } from "./host-functions.ts";
 import type { LuaInstance } from "./instance.ts";
 
-/** Adding this number moves the lowest 32 bits of an integer to the end of the mantissa. */
+/** Adding this number shifts the low 32 bits of an integer into the low bits of the mantissa. */
 const shifted = 6755399441055744;
 const double = new Float64Array(1);
 const halves = new Int32Array(double.buffer);

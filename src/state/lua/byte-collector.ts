@@ -8,7 +8,7 @@ import type { LuaInstance } from "./instance.ts";
 
 const smallestBytes = 4096;
 const bytesKeptMax = 1 << 20;
-/** A longer string does not fit into the memory of a script, which needs it twice. */
+/** A longer string would not fit into a script's memory, which has to hold two copies of it. */
 const bytesMax = 64 << 20;
 
 export class ByteCollector {
@@ -20,7 +20,7 @@ export class ByteCollector {
     if (this.buffer.length > bytesKeptMax) this.buffer = Buffer.allocUnsafeSlow(smallestBytes);
   }
 
-  /** Makes room for `bytes` more. */
+  /** Reserves space for `bytes` more bytes. */
   need(bytes: number): void {
     if (this.at + bytes <= this.buffer.length) return;
     if (this.at + bytes > bytesMax) throw new ScriptStopped("memory");
@@ -30,7 +30,7 @@ export class ByteCollector {
     detachBuffer(old);
   }
 
-  /** Adds text in latin1. */
+  /** Appends latin1 text. */
   text(text: string): void {
     this.need(text.length);
     for (let n = 0; n < text.length; n++) this.buffer[this.at++] = text.charCodeAt(n);

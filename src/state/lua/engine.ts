@@ -26,25 +26,25 @@ import { ReplyTape, tapeBytesMax } from "./reply-tape.ts";
 import { takeResult } from "./values.ts";
 import { isTrap, type WasmModule } from "./webassembly.ts";
 
-/** Names that libraries of functions need. */
+/** Names that function libraries need. */
 const fieldNames = ["callback", "redis", "@user_function"];
-/** Fuel for compiling a script, which does not count for its runs. */
+/** Fuel for compiling a script. It is not charged to the script's runs. */
 const compileFuel = 1_000_000_000;
-/** Fuel for the code of a library, about half a second as in Redis. */
+/** Fuel for running a library's code, which amounts to about half a second, as in Redis. */
 const libraryFuel = 100_000_000;
 const fuelMax = 2 ** 31 - 1;
-/** Fuel to create a new instance, after a script that crashed or used a lot of memory. */
+/** Fuel for creating a new instance after a script has crashed or used a lot of memory. */
 const renewalFuel = 1_000_000;
-/** Fuel to begin a run or a compilation, besides the copy of the memory. */
+/** Fuel for starting a run or a compilation, excluding the cost of copying the memory. */
 const beginningFuel = 500;
 /** An instance whose heap has grown larger than this is replaced, to free its memory. */
 const heapKeptBytesMax = 8 << 20;
 const sourceName = "@user_script";
 const librarySourceName = "@user_function";
-/** Functions of `redis` that libraries do not have. */
+/** Functions of the `redis` table that are not available to libraries. */
 const scriptOnly = ["replicate_commands", "breakpoint", "debug"];
 
-/** Values for `KEYS` and `ARGV`: value n is `buffer[start(n), end(n))`. */
+/** Values for `KEYS` and `ARGV`. Value n is `buffer[start(n), end(n))`. */
 export interface ScriptArguments {
   readonly buffer: Buffer;
   readonly count: number;
@@ -54,13 +54,13 @@ export interface ScriptArguments {
 
 export interface ScriptCall {
   readonly args: ScriptArguments;
-  /** The first values are keys. */
+  /** Number of leading values that are keys. */
   readonly keyCount: number;
   readonly fuel: number;
-  /** First seed of `math.random`, 32 bits. */
+  /** The initial 32-bit seed for `math.random`. */
   readonly seed: number;
   readonly host: ScriptHost;
-  /** Default: no limit but the size of the interpreter's memory. */
+  /** By default, the only limit is the size of the interpreter's memory. */
   readonly budget?: ScriptBudget;
 }
 
@@ -68,7 +68,7 @@ export interface ScriptCall {
 interface ScriptBudget {
   /** In bytes. */
   readonly memory: { readonly scriptHeapMax: number; readonly scriptReplyMax: number };
-  /** Null for a script in the log. */
+  /** Null for a script that runs as part of a log entry. */
   readonly deadline: { hasPassed(): boolean } | null;
 }
 
@@ -78,7 +78,10 @@ export interface LoadedScript {
   readonly name: string;
   readonly image: MemoryImage;
   readonly reference: number;
-  /** A function gets keys and values as arguments, and a script as `KEYS` and `ARGV`. */
+  /**
+   * A function receives keys and values as arguments, whereas a script receives them in `KEYS` and
+   * `ARGV`.
+   */
   readonly isFunction: boolean;
 }
 
@@ -87,7 +90,7 @@ export interface LoadedLibrary {
   readonly functions: ReadonlyMap<string, LibraryFunction>;
 }
 
-/** The source cannot be compiled. The message is the reason without an error code. */
+/** Thrown if the source cannot be compiled. The message gives the reason, without an error code. */
 export class ScriptError extends Error {
   override readonly name = "ScriptError";
   /** The fuel that the attempt has used. */
@@ -106,7 +109,7 @@ const stopText = (reason: StopReason): string => {
 };
 
 /**
- * The reason why a script was stopped; null for an error that is not the script's. An invalid
+ * The reason why a script was stopped, or null if the script did not cause the error. An invalid
  * memory access depends only on the script, so it happens on every replica.
  */
 function stopReason(error: unknown, thrown: unknown): StopReason | null {
@@ -121,12 +124,12 @@ export class LuaEngine {
   /** Index of the error handler in the module's table. */
   private handler = 0;
   private register = 0;
-  /** Functions of the library that is being loaded; null at other times. */
+  /** The functions of the library that is being loaded, or null if none is being loaded. */
   private registered: LibraryFunctions | null = null;
-  /** The memory before any script was loaded. */
+  /** The memory image from before any script was loaded. */
   private base!: MemoryImage;
   private isRunning = false;
-  /** All fuel that the current compilation was given. */
+  /** The total fuel granted to the current compilation. */
   private loadingFuel = 0;
   /** The interpreter may have changed any byte of its memory, so the instance is replaced. */
   private hasCrashed = false;
@@ -146,7 +149,7 @@ export class LuaEngine {
     this.begin();
   }
 
-  /** Creates an instance. Each one has the same memory. */
+  /** Creates an instance. All instances start with identical memory. */
   private begin(): void {
     this.lua = new LuaInstance(this.module);
     this.hasCrashed = false;
@@ -159,7 +162,10 @@ export class LuaEngine {
     this.base = takeImage(this.lua);
   }
 
-  /** Size of the heap that scripts have used. It runs no Lua code, which would need fuel. */
+  /**
+   * Returns the heap size that scripts have used. It does not run any Lua code, which would need
+   * fuel.
+   */
   get heapBytes(): number {
     return heapEnd(this.lua) - this.lua.stackBase;
   }
@@ -191,7 +197,8 @@ export class LuaEngine {
 
   /**
    * Compiles a script.
-   * @param fuel - The attempt fails when this is used up. It does not affect a successful attempt.
+   * @param fuel - Compilation fails if this runs out. The amount does not affect a successful
+   *   result.
    * @throws ScriptError
    */
   load(name: string, source: Buffer, fuel = fuelMax): LoadedScript {
@@ -281,7 +288,7 @@ export class LuaEngine {
 
   /**
    * Runs a script and writes exactly one reply.
-   * @returns the fuel that it used, plus the fuel to prepare the memory.
+   * @returns the fuel used, including the cost of preparing the memory.
    * @throws whatever a command called by the script throws, except errors meant for clients.
    */
   run(script: LoadedScript, call: ScriptCall, reply: Reply): number {
@@ -296,7 +303,7 @@ export class LuaEngine {
     try {
       this.execute(script, call);
     } catch (error) {
-      // Without a host the script has ended, and a failure can only change its reply.
+      // If there is no host, the script has finished, and a failure can only affect its reply.
       const reason = stopReason(error, state.thrown) ?? (state.host === null ? "crash" : null);
       if (reason === null) throw error;
       this.hasCrashed = reason === "crash";
@@ -320,7 +327,7 @@ export class LuaEngine {
   }
 
   /**
-   * The heap is checked at fixed counts of fuel, so a script stops at the same point on every
+   * The heap is checked at fixed fuel intervals, so a script stops at the same point on every
    * replica.
    */
   private limit({ budget }: ScriptCall): void {
@@ -335,7 +342,7 @@ export class LuaEngine {
     });
   }
 
-  /** Fuel for the work around the code that has just run. */
+  /** Charge fuel for the overhead of the code that has just run. */
   private fixedFuel(image: MemoryImage): number {
     return beginningFuel + imageBytes(image) / bytesPerFuel + (this.isSpent ? renewalFuel : 0);
   }
@@ -378,7 +385,7 @@ export class LuaEngine {
     }
   }
 
-  /** The error handler: wraps any error in a table, and adds its location in the script. */
+  /** The error handler, which wraps any error in a table and adds its location in the script. */
   private describeError(L: number): number {
     const { lua } = this;
     const { api } = lua;

@@ -7,7 +7,9 @@ import type { LuaApi } from "./api.ts";
 import { unsigned } from "./meter.ts";
 import { compile, instantiate, type WasmFunction } from "./webassembly.ts";
 
-/** A Lua C API function: takes its arguments from the stack, and returns the number of results. */
+/**
+ * A Lua C API function, which takes its arguments from the stack and returns the number of results.
+ */
 export type HostFunction = (L: number) => number;
 
 const i32 = 0x7f;
@@ -18,7 +20,7 @@ const section = (id: number, content: readonly number[]): number[] => [
   ...content,
 ];
 
-/** Returns the functions in a form that a table accepts. */
+/** Wraps the functions so that they can be stored in a WebAssembly table. */
 function forTable(functions: readonly HostFunction[]): WasmFunction[] {
   const named = functions.map((_, n) => [String(n).length, ...Buffer.from(String(n))]);
   const count = unsigned(functions.length);

@@ -7,19 +7,19 @@
  */
 import type { LuaInstance } from "./instance.ts";
 
-/** Address of the C library's variable for the end of the heap, in the pinned file. */
+/** Address of the C library's heap-end variable in the pinned binary. */
 const breakAt = 26556;
-/** Static data begins here. */
+/** Start address of the static data. */
 const dataStart = 1024;
 
 export interface MemoryImage {
   readonly data: Buffer;
   readonly heap: Buffer;
-  /** Fuel that it took to compile the source and to run the code of a library. */
+  /** The fuel used to compile the source and to run a library's code. */
   readonly fuel: number;
 }
 
-/** End of the heap. The memory after it is zero. */
+/** End of the heap. All memory beyond it is zero. */
 export function heapEnd({ words }: LuaInstance): number {
   return words[breakAt >> 2];
 }

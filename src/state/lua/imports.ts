@@ -10,7 +10,7 @@ import type { WasmFunction } from "./webassembly.ts";
 /** The limit that a script has exceeded. */
 export type StopReason = "fuel" | "depth" | "memory" | "time" | "crash";
 
-/** A script has reached a limit. Lua cannot catch it. */
+/** Thrown when a script reaches a limit. Lua code cannot catch it. */
 export class ScriptStopped extends Error {
   override readonly name = "ScriptStopped";
   readonly reason: StopReason;
@@ -23,9 +23,9 @@ export class ScriptStopped extends Error {
 
 /** Maximum nesting depth of recursive functions, far below the limit of V8's stack. */
 export const depthMax = 2000;
-/** A protected call passes through TypeScript, which needs as much of V8's stack as these calls. */
+/** A protected call passes through TypeScript, which uses as much V8 stack as this many calls. */
 const protectedDepth = 4;
-/** Bytes that a copy moves for one unit of fuel. */
+/** Number of bytes that can be copied per unit of fuel. */
 export const bytesPerFuel = 64;
 
 /** A JavaScript exception takes as long as this many calls. */
@@ -34,18 +34,18 @@ const longJumpFuel = 800;
 /** Thrown instead of `longjmp`. Not an Error, because creating one is slow. */
 const longJump = Symbol("longjmp");
 
-/** The imports use it. It exists only once the module has an instance. */
+/** Used by the imports. It is set only once the module has been instantiated. */
 export interface Instance {
   readonly api: LuaApi;
   readonly bytes: Uint8Array;
   /**
-   * Called when the module's counter has fallen to `left`, below 0. Refills it.
+   * Called when the module's fuel counter has dropped below 0, to `left`. Refills the counter.
    * @throws ScriptStopped
    */
   refuel(left: number): void;
 }
 
-/** Takes fuel. @throws ScriptStopped if there is not enough. */
+/** Consumes fuel. @throws ScriptStopped if not enough is left. */
 export function charge(instance: Instance, units: number): void {
   const { fuel } = instance.api;
   const left = fuel.value - Math.ceil(units);
@@ -71,7 +71,7 @@ const withoutSystem = {
   strftime: nothing,
   emscripten_date_now: nothing,
   _emscripten_get_now_is_monotonic: nothing,
-  // The memory has its final size from the start.
+  // The memory is allocated at its final size, so it never grows.
   emscripten_resize_heap: nothing,
 };
 
@@ -96,7 +96,7 @@ export function importsFor(instance: Instance): object {
         charge(instance, longJumpFuel);
         throw longJump;
       },
-      /** Calls a function that may end with `longjmp`. */
+      /** Calls a function that may exit through `longjmp`. */
       invoke_vii(index: number, one: number, other: number): void {
         const { api } = instance;
         const stack = api.stackSave();

@@ -18,25 +18,25 @@ import {
 } from "./imports.ts";
 import { instantiate, type WasmModule } from "./webassembly.ts";
 
-/** The unused end of the C stack contains the buffers of this class. */
+/** This class keeps its buffers in the unused end of the C stack. */
 const scratchBytes = 1 << 20;
 /** Amount of C stack that a leaf function may use without moving the stack pointer. */
 const redZoneBytes = 128;
 /** Shorter data is copied byte by byte, because a call into C++ costs more. */
 const shortBytes = 128;
-/** The same for strings, where V8 creates a new one for each character. */
+/** The equivalent threshold for strings, for which V8 creates a new string per character. */
 const shortText = 24;
 /** Offsets in the struct `lua_Debug`. */
 const debugRecord = { what: 12, source: 16, line: 20 };
 const capitalC = 67;
-/** Accessing the module's counter takes longer than a short piece of work. */
+/** Accessing the module's counter costs more than a small amount of work does. */
 const owedMax = 1000;
-/** Fuel between two calls of `watch`: about a millisecond, or copies of 13 MB. */
+/** Fuel consumed between two calls to `watch`: about a millisecond of work, or 13 MB of copying. */
 const watchedFuel = 200_000;
 
 export class LuaInstance implements Instance {
   readonly api: LuaApi;
-  /** The whole memory, which never moves. */
+  /** The instance's entire memory, which is never relocated. */
   readonly bytes: Buffer;
   readonly words: Int32Array;
   /** The main thread. */
@@ -47,15 +47,17 @@ export class LuaInstance implements Instance {
   private readonly lengthAt: number;
   private readonly recordAt: number;
   private readonly scratch: number;
-  /** Bytes of `scratch` that were used since `eraseStack`. */
+  /** Number of bytes of `scratch` used since the last `eraseStack`. */
   private scratchUsed = 0;
   private readonly names = new Map<string, number>();
-  /** Fuel that `charge` has not taken from the module yet. */
+  /** Fuel that `charge` has not yet deducted from the module's counter. */
   private owed = 0;
   /** Fuel that has not been passed to the module's counter yet. */
   private reserve = 0;
   private watcher: (() => void) | null = null;
-  /** No more names can be added, because a restored memory would not have them. */
+  /**
+   * Once set, no more names can be added, because a restored memory image would not contain them.
+   */
   isComplete = false;
 
   constructor(module: WasmModule) {
@@ -128,7 +130,7 @@ export class LuaInstance implements Instance {
     this.reserve = units - given;
   }
 
-  /** Takes fuel for work in TypeScript. @throws ScriptStopped */
+  /** Charges fuel for work done in TypeScript. @throws ScriptStopped */
   charge(units: number): void {
     this.owed += units;
     if (this.owed < owedMax) return;
@@ -137,7 +139,7 @@ export class LuaInstance implements Instance {
     charge(this, owed);
   }
 
-  /** The same for work on this many bytes. */
+  /** Charges fuel for processing this many bytes. */
   chargeBytes(bytes: number): void {
     if (bytes >= bytesPerFuel) this.charge(bytes / bytesPerFuel);
   }
@@ -166,7 +168,10 @@ export class LuaInstance implements Instance {
     return this.words[this.lengthAt >> 2];
   }
 
-  /** Address of a string or number in the stack, which becomes a string; 0 for other types. */
+  /**
+   * Returns the address of a string on the stack, or 0 for other types. A number is first converted
+   * to a string.
+   */
   stringAt(L: number, index: number): number {
     return this.api.lua_tolstring(L, index, this.lengthAt);
   }
@@ -221,7 +226,7 @@ export class LuaInstance implements Instance {
     this.pushFrom(L, at, length);
   }
 
-  /** Compiles a source and pushes the code, or an error. @returns 0 for the code. */
+  /** Compiles a source and pushes the code or an error. @returns 0 on success. */
   compile(L: number, source: Buffer, name: number): number {
     const at = this.room(L, source.length);
     source.copy(this.bytes, at);
@@ -230,7 +235,7 @@ export class LuaInstance implements Instance {
     return failed;
   }
 
-  /** Space for the bytes of a string. A long string gets a block of Lua's own memory. */
+  /** Returns space for a string's bytes. A long string is allocated from Lua's own memory. */
   private room(L: number, length: number): number {
     this.chargeBytes(length);
     if (length > scratchBytes) return this.api.lua_newuserdata(L, length);
@@ -243,7 +248,7 @@ export class LuaInstance implements Instance {
     if (length > scratchBytes) this.api.lua_remove(L, -2);
   }
 
-  /** An argument of the C type `int` on x86-64. Raises a Lua error if it is not a number. */
+  /** Reads an argument as a C `int` on x86-64. Raises a Lua error if it is not a number. */
   checkInt(L: number, index: number): number {
     const value = Math.trunc(this.api.luaL_checknumber(L, index));
     if (value >= -(2 ** 31) && value < 2 ** 31) return value + 0;
@@ -275,7 +280,7 @@ export class LuaInstance implements Instance {
     this.api.lua_setfield(L, -2, this.name(field));
   }
 
-  /** Pushes a field of the table at a negative index. No metamethod runs. */
+  /** Pushes a field of the table at a negative index. Does not invoke metamethods. */
   pushRaw(L: number, index: number, field: string): void {
     this.pushText(L, field);
     this.api.lua_rawget(L, index - 1);
@@ -287,7 +292,7 @@ export class LuaInstance implements Instance {
     return this.api.lua_error(L);
   }
 
-  /** `%.14g`, with which Lua writes numbers. */
+  /** Formats a number with `%.14g`, as Lua does. */
   numberText(L: number, value: number): string {
     this.api.lua_pushnumber(L, value);
     const text = this.text(L, -1) as string;
@@ -303,7 +308,7 @@ export class LuaInstance implements Instance {
     this.api.lua_settop(L, -count - 1);
   }
 
-  /** The source and line of the innermost Lua function; null if it is unknown. */
+  /** The source and line of the innermost Lua function, or null if unknown. */
   position(L: number): { source: string; line: number } | null {
     const { api, recordAt, words } = this;
     const word = (offset: number): number => words[(recordAt + offset) >> 2];

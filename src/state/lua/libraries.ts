@@ -21,7 +21,7 @@ import { structFunctions } from "./struct.ts";
 /** The state of the libraries in the current run. */
 export interface LibraryState extends RedisState {
   json: JsonOptions;
-  /** The fuel with which the run began. */
+  /** The amount of fuel at the start of the run. */
   firstFuel: number;
   readonly random: ScriptRandom;
 }
@@ -66,7 +66,7 @@ function openOriginals({ api, main: L }: LuaInstance): void {
   }
 }
 
-/** A function of the C library. It can be called from another function with the same stack. */
+/** A C library function, which can be called from another function on the same stack. */
 function original(lua: LuaInstance, library: string, name: string): HostFunction {
   const { api, main: L } = lua;
   api.lua_getfield(L, globalsIndex, lua.name(library));
@@ -110,7 +110,7 @@ function ownLibraries(lua: LuaInstance, state: LibraryState): Record<string, Fun
     cmsgpack: { pack: packFunction(lua), ...unpackFunctions(lua) },
     struct: structFunctions(lua),
     os: {
-      /** Replicas must agree, so the time follows from the work that the script has done. */
+      /** Replicas must agree, so the time is derived from the work that the script has done. */
       clock(L) {
         lua.api.lua_pushnumber(L, (state.firstFuel - lua.fuel) / fuelPerSecond);
         return 1;

@@ -11,11 +11,11 @@
 import { refuseModule, type Section, sectionId, sectionsOf, WasmReader } from "./wasm-reader.ts";
 
 interface MeterOptions {
-  /** Name of the import that a counter calls at its limit. */
+  /** Name of the import that is called when a counter reaches its limit. */
   readonly stop: string;
   /** Code positions of the functions that can call themselves, directly or indirectly. */
   readonly recursive: ReadonlySet<number>;
-  /** Pages of 64 KiB of the memory, which never grows. */
+  /** Size of the memory in 64 KiB pages. The memory never grows. */
   readonly memoryPages: number;
   /** Code to insert, keyed by the module offset just after an instruction. */
   readonly patches: ReadonlyMap<number, Uint8Array>;
@@ -56,7 +56,7 @@ export const op = {
   bitsOfDouble: 0xbd,
 } as const;
 const { noResult } = op;
-/** The global with the pointer of the C stack, which grows downwards. */
+/** The global that holds the C stack pointer. The stack grows downwards. */
 const stackPointer = 0;
 
 /** Encodes an unsigned number. */
@@ -109,7 +109,7 @@ function insertedCode(fuel: number, stop: number, { depthMax, patches }: MeterOp
 
 interface FunctionType {
   readonly parameters: number;
-  /** One byte; `noResult` for none. */
+  /** The result type as one byte, or `noResult` if there is none. */
   readonly result: number;
 }
 
@@ -127,7 +127,7 @@ function functionTypes(bytes: Uint8Array, types: Section, functions: Section): F
   return Array.from({ length: indices.u32() }, () => known[indices.u32()] as FunctionType);
 }
 
-/** Copies the declaration of the local variables, and adds one of the type f64. */
+/** Copies the local variable declarations and adds a local of type f64. */
 function withLocal(reader: WasmReader, parameters: number): { code: Uint8Array; added: number } {
   const groups = reader.u32();
   const start = reader.at;
@@ -140,7 +140,7 @@ function withLocal(reader: WasmReader, parameters: number): { code: Uint8Array; 
   return { code: Uint8Array.from([...unsigned(groups + 1), ...declared, 1, f64]), added };
 }
 
-/** Replaces a NaN on the stack with the one that x86-64 CPUs calculate. */
+/** Replaces a NaN on the stack with the NaN that x86-64 CPUs produce. */
 function fixedNan(local: number): Uint8Array {
   const variable = unsigned(local);
   const get = [op.localGet, ...variable];
@@ -167,7 +167,8 @@ function meterFunction(
   const { bytes } = reader;
   const locals = withLocal(reader, parameters);
   const parts = [locals.code, code.fuel];
-  // A block around the code catches its branches to the end, so that every exit passes `leave`.
+  // Wrapping the code in a block catches branches to its end, so that every exit goes through
+  // `leave`.
   if (isRecursive) parts.push(code.enter, Uint8Array.of(op.block, result));
   let from = reader.at;
   let nesting = 0;
@@ -244,7 +245,7 @@ function extended(bytes: Uint8Array, { start, end }: Section, added: number[][])
 
 /**
  * Returns the module with its counters, which it exports as the globals `fuel` and `depth`. The
- * global `stackLow` follows the pointer of the C stack down, but not up.
+ * global `stackLow` tracks the lowest value of the C stack pointer.
  * @throws StrongroomError SCRIPT_ENGINE_DAMAGED for a module that uses unexpected features.
  */
 export function meter(bytes: Uint8Array, options: MeterOptions): Buffer {

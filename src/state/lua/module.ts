@@ -15,7 +15,7 @@ export const engineVersion = 1;
 
 /** SHA-256 of `liblua5.1.wasm` in version 1.18.10. */
 const digest = "cba969b97e8a319eba8996b5df488aed5cdd22a56f2de53b42598e474014e610";
-/** 128 MiB. The system provides only the pages that a script uses. */
+/** The size is 128 MiB, but the system commits only the pages that a script touches. */
 const memoryPages = 2048;
 
 /**
@@ -39,7 +39,7 @@ export const recursivePositions: ReadonlySet<number> = new Set(
 
 /**
  * @param sha256 - Returns the digest in hexadecimal.
- * @throws StrongroomError SCRIPT_ENGINE_DAMAGED for any other file.
+ * @throws StrongroomError SCRIPT_ENGINE_DAMAGED if the file is not the expected one.
  */
 export function luaModule(file: Uint8Array, sha256: (data: Uint8Array) => string): WasmModule {
   if (sha256(file) !== digest) refuseModule("the file liblua5.1.wasm is not the expected one");

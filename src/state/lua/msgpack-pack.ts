@@ -7,17 +7,17 @@ import { ByteCollector } from "./byte-collector.ts";
 import type { HostFunction } from "./host-functions.ts";
 import type { LuaInstance } from "./instance.ts";
 
-/** Tables that are nested more deeply become nil. */
+/** Tables nested deeper than this are encoded as nil. */
 const nestingMax = 16;
 /** The format has no type for functions, and its numbers take at most 9 bytes. */
 const numberBytesMax = 9;
 
-/** Codes of a type whose values have a length. */
+/** The format codes for a type whose values have a length. */
 interface Codes {
-  /** Contains the length itself if it is below `shortMax`. */
+  /** This code embeds the length if it is below `shortMax`. */
   readonly short: number;
   readonly shortMax: number;
-  /** For lengths of 8, 16 and 32 bits. */
+  /** The codes for 8-, 16- and 32-bit lengths. */
   readonly long: readonly [number | null, number, number];
 }
 
@@ -33,7 +33,7 @@ class Packer {
     this.lua = lua;
   }
 
-  /** Packs the value at an index of the stack. */
+  /** Packs the value at a stack index. */
   value(L: number, index: number, depth: number): void {
     const { lua, out } = this;
     const { api } = lua;
@@ -72,7 +72,7 @@ class Packer {
       if (value >= 0) this.positive(value);
       else this.negative(value);
     } else if (Number.isNaN(value)) {
-      // Its bits depend on the CPU, so they are fixed.
+      // Its bit pattern depends on the CPU, so a fixed pattern is used.
       out.byte(0xcb);
       out.at = out.buffer.writeBigUInt64BE(0xfff8n << 48n, out.at);
     } else if (Math.fround(value) === value) {

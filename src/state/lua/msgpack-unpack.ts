@@ -5,12 +5,12 @@
 import type { HostFunction } from "./host-functions.ts";
 import type { LuaInstance } from "./instance.ts";
 
-/** Redis has no limit, but V8's stack has one. */
+/** Redis does not limit the depth, but V8's stack does. */
 const nestingMax = 1000;
 const missing = "Missing bytes in input.";
 const malformed = "Bad data format in input.";
 
-/** Codes of numbers, with the bytes of the value. */
+/** The codes for numbers, with the size of each value in bytes. */
 const numbers: Readonly<Record<number, readonly [number, (bytes: Buffer, at: number) => number]>> =
   {
     202: [4, (bytes, at) => bytes.readFloatBE(at)],
@@ -26,7 +26,7 @@ const numbers: Readonly<Record<number, readonly [number, (bytes: Buffer, at: num
   };
 
 type Kind = "string" | "array" | "map";
-/** Codes of types whose length follows, with the bytes of the length. */
+/** The codes for length-prefixed types, with the size of the length in bytes. */
 const lengths: Readonly<Record<number, readonly [Kind, 1 | 2 | 4]>> = {
   217: ["string", 1],
   218: ["string", 2],
@@ -38,7 +38,7 @@ const lengths: Readonly<Record<number, readonly [Kind, 1 | 2 | 4]>> = {
 };
 
 class Unpacker {
-  /** Offset of the next byte and of the end of the data, in Lua's memory. */
+  /** The offsets of the next byte and of the end of the data in Lua's memory. */
   at = 0;
   end = 0;
   private readonly lua: LuaInstance;

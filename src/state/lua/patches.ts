@@ -6,7 +6,10 @@
  */
 import { op, signed } from "./meter.ts";
 
-/** The bit of a table's `marked` byte that makes it read-only. The collector leaves it alone. */
+/**
+ * The bit of a table's `marked` byte that makes it read-only. The garbage collector does not modify
+ * it.
+ */
 export const readOnly = { offset: 5, bit: 0x80 } as const;
 /**
  * The first free index in the module's table. Its function raises the error for a rejected write.
@@ -22,7 +25,7 @@ const double = (value: number): number[] => [
   ...new Uint8Array(Float64Array.of(value).buffer),
 ];
 
-/** Raises an error if `table` gives a read-only table. The thread is in variable 0. */
+/** Raises an error if `table` evaluates to a read-only table. The thread is in variable 0. */
 const checkWrite = (table: readonly number[]): number[] => [
   ...[...table, op.loadByte, 0, readOnly.offset, ...constant(readOnly.bit), op.and],
   ...[op.if, op.noResult, ...local(0), ...constant(refuseWritePlace), op.callIndirect, 0, 0],
@@ -33,12 +36,12 @@ const checkWrite = (table: readonly number[]): number[] => [
 const addParameters = [...local(11), op.loadByte, 0, 73, op.add];
 
 const code: readonly (readonly [offset: number, code: readonly number[]])[] = [
-  // `luaD_precall` has read `maxstacksize`. That is too little stack for a function with `...` that
-  // has more parameters than its caller gives (CVE-2014-5461).
+  // `luaD_precall` has read `maxstacksize`. That is not enough stack for a vararg function that has
+  // more parameters than its caller passes (CVE-2014-5461).
   [0xadcc, addParameters],
   [0xaf1c, addParameters],
-  // `luaB_unpack` has checked that the distance of its bounds, in variable 2, is not negative. One
-  // more than the distance could still overflow (CVE-2025-46817).
+  // `luaB_unpack` has checked that the difference between its bounds, in variable 2, is not
+  // negative. Adding 1 to the difference could still overflow (CVE-2025-46817).
   [0x6bdc, [...local(2), ...constant(resultsMax), op.below, op.and]],
   // `f_parser` compares the first byte of a source with that of compiled code, which Lua does not
   // verify (CVE-2015-4335). No byte equals 256, so every source goes to the parser.
@@ -48,9 +51,9 @@ const code: readonly (readonly [offset: number, code: readonly number[]])[] = [
   [0x1db26, checkWrite(local(1))],
   [0x1db89, checkWrite(local(1))],
   [0x3d12, checkWrite([...local(2), op.load, 2, 0])],
-  // `lua_tointeger` gives the smallest integer for variable 3 if that exceeds 32 bits. Redis has 64
-  // bits, so `s:sub(1, 2^32)` is the whole string. One less than the smallest integer wraps around
-  // to the largest.
+  // `lua_tointeger` returns the minimum integer if variable 3 exceeds 32 bits. Redis uses 64 bits,
+  // so `s:sub(1, 2^32)` is the whole string. One less than the smallest integer wraps around to the
+  // largest.
   [
     0x249f,
     [

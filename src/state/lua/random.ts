@@ -14,17 +14,17 @@ const lowerBits = 0x330en;
 const drawMax = 2147483647;
 
 export class ScriptRandom {
-  /** The upper 32 bits of the next state, before the first draw. */
+  /** The upper 32 bits of the next state, before the first number is generated. */
   private first = 0;
   private state: bigint | null = null;
 
-  /** @param value - 32 bits. */
+  /** @param value - A 32-bit seed. */
   seed(value: number): void {
     this.first = value;
     this.state = null;
   }
 
-  /** A number in [0, 1). */
+  /** Returns a number in [0, 1). */
   next(): number {
     const state = this.state ?? (BigInt(this.first >>> 0) << 16n) | lowerBits;
     this.state = (state * factor + summand) & stateMask;

@@ -18,7 +18,7 @@ export function addRefusal(lua: LuaInstance): void {
 const markOf = (lua: LuaInstance, index: number): number =>
   lua.api.lua_topointer(lua.main, index) + readOnly.offset;
 
-/** Protects the table on top of the stack, and all tables reachable from it. Pops it. */
+/** Makes the table on top of the stack and all tables reachable from it read-only, then pops it. */
 export function protectTop(lua: LuaInstance): void {
   const { api, bytes, main: L } = lua;
   if (lua.isType(L, -1, "table") && (bytes[markOf(lua, -1)] & readOnly.bit) === 0) {

@@ -13,7 +13,7 @@ import { kind, type ReplyTape } from "./reply-tape.ts";
 import { stackSize, stringLength, stringOn } from "./stack.ts";
 import { pushError, pushReply } from "./values.ts";
 
-/** The arguments of a command, with its name. Argument n is `buffer[starts[n], ends[n])`. */
+/** The arguments of a command, including its name. Argument n is `buffer[starts[n], ends[n])`. */
 export interface CallArguments {
   readonly buffer: Buffer;
   readonly starts: number[];
@@ -26,10 +26,10 @@ export interface ScriptHost {
   /**
    * Runs a command and writes its reply.
    * @param fuel - The fuel that the script has left.
-   * @returns the fuel for its work.
+   * @returns the fuel that the command consumed.
    */
   call(args: CallArguments, reply: ReplyTape, fuel: number): number;
-  /** Whether the script may run this command; the error for a call that is invalid. */
+  /** Returns whether the script may run this command, or an error if the call is invalid. */
   mayCall(args: CallArguments): boolean | string;
   /** Called when the script's reply is an error that begins with this text. */
   failed?(error: string): void;
@@ -50,16 +50,18 @@ const outside = "ERR redis.call/pcall can only be called inside a script invocat
 const outsideCheck = "ERR redis.acl_check_cmd can only be called inside a script invocation";
 const replicationModes = 3;
 const logLevels = 3;
-/** A command may need as much of V8's stack as these calls, for example to match a pattern. */
+/** A command may use as much V8 stack as this many calls, for example to match a pattern. */
 const commandDepth = 800;
 
-/** The text with which Redis passes a number to a command. */
+/** Formats a number as Redis does when it passes one to a command. */
 function argumentText(value: number): string {
   if (Number.isNaN(value)) return "-nan";
   return value === 0 ? "0" : formatDouble(value);
 }
 
-/** Replaces a number on the stack. @returns the address of the string; 0 for another type. */
+/**
+ * Converts a number on the stack to a string. @returns the string's address, or 0 for other types.
+ */
 function numberToString(lua: LuaInstance, L: number, n: number): number {
   const { api } = lua;
   if (api.lua_type(L, n) !== luaType.number) return 0;
@@ -68,7 +70,7 @@ function numberToString(lua: LuaInstance, L: number, n: number): number {
   return stringOn(lua, L, n);
 }
 
-/** Finds the arguments in Lua's memory. They stay on the stack. @returns an error, or null. */
+/** Locates the arguments in Lua's memory, leaving them on the stack. @returns an error, or null. */
 function findArguments(lua: LuaInstance, L: number, args: CallArguments): string | null {
   args.count = stackSize(lua, L);
   if (args.count === 0) return noArguments;
@@ -81,7 +83,7 @@ function findArguments(lua: LuaInstance, L: number, args: CallArguments): string
   return null;
 }
 
-/** Runs a command. @returns its fuel. */
+/** Runs a command. @returns the fuel that it consumed. */
 function callHost(state: RedisState, args: CallArguments, fuel: number): number {
   try {
     return state.host?.call(args, state.tape, fuel) ?? 0;
@@ -91,7 +93,7 @@ function callHost(state: RedisState, args: CallArguments, fuel: number): number 
   }
 }
 
-/** @param raises - An error reply becomes an error of the script. */
+/** @param raises - If true, an error reply is raised as a Lua error. */
 function callFunction(lua: LuaInstance, state: RedisState, raises: boolean): HostFunction {
   const args: CallArguments = { buffer: lua.bytes, starts: [], ends: [], count: 0 };
   const { tape } = state;
@@ -116,7 +118,7 @@ function callFunction(lua: LuaInstance, state: RedisState, raises: boolean): Hos
   };
 }
 
-/** `redis.status_reply` and `redis.error_reply`. */
+/** Implements `redis.status_reply` and `redis.error_reply`. */
 function replyFunction(lua: LuaInstance, field: "ok" | "err"): HostFunction {
   return (L) => {
     if (lua.api.lua_gettop(L) !== 1 || !lua.isType(L, 1, "string")) {
@@ -129,7 +131,7 @@ function replyFunction(lua: LuaInstance, field: "ok" | "err"): HostFunction {
   };
 }
 
-/** An error needs a code before its text. Line breaks around the text are removed. */
+/** An error must start with a code. Leading and trailing line breaks are removed. */
 function errorText(given: string): string {
   const whole = given.startsWith("-") ? given.slice(1) : given;
   const space = whole.indexOf(" ");
@@ -168,7 +170,7 @@ function settings(lua: LuaInstance, { tape, sha1 }: RedisState): Record<string, 
       tape.resp3 = version === 3;
       return 0;
     },
-    /** Scripts always run on every replica, so the mode changes nothing. */
+    /** Scripts always run on every replica, so the mode has no effect. */
     set_repl(L) {
       if (api.lua_gettop(L) !== 1) lua.raiseReply(L, "ERR redis.set_repl() requires one argument.");
       const mode = api.lua_tonumber(L, 1);

@@ -6,7 +6,7 @@ import { luaType, registryIndex } from "./api.ts";
 import type { HostFunction } from "./host-functions.ts";
 import type { LuaInstance } from "./instance.ts";
 
-/** Flags of functions and scripts. */
+/** Flags for functions and scripts. */
 export const flagNames: readonly string[] = [
   ...["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"],
 ];
@@ -16,7 +16,7 @@ export const wrongName =
   "ERR Library names can only contain letters, numbers, or underscores(_) and must be at least " +
   "one character long";
 
-/** A function of a library. */
+/** A function that a library has registered. */
 export interface LibraryFunction {
   readonly name: string;
   readonly description: string | null;
@@ -32,12 +32,12 @@ interface Named {
   hasCallback: boolean;
 }
 
-/** The functions of a library by name. */
+/** A library's functions, keyed by name. */
 export type LibraryFunctions = Map<string, LibraryFunction>;
 
 /**
- * @param loading - The functions of the library that is being loaded; null while a function runs,
- *   which may still have a reference to this one.
+ * @param loading - The functions of the library that is being loaded. It is null while a function
+ *   is running, since that function may have kept a reference to this callback.
  */
 export function registerFunction(
   lua: LuaInstance,

@@ -27,18 +27,18 @@ export const kind = {
   bigNumber: 15,
 } as const;
 
-/** The tape keeps a larger buffer only for one reply. */
+/** A buffer larger than this is kept only for the duration of one reply. */
 const bytesKeptMax = 1 << 20;
 const valuesKeptMax = 10_000;
-/** The whole memory of the interpreter. */
+/** The interpreter's entire memory. */
 export const tapeBytesMax = 128 << 20;
-/** The memory of a value in the arrays. */
+/** The memory that one value occupies in the arrays. */
 const valueBytes = 32;
 /** Shorter data is copied byte by byte, because a call into C++ costs more. */
 const shortBytes = 128;
 
 export class ReplyTape implements Reply {
-  /** Protocol of the script, which `redis.setresp` selects. */
+  /** The script's protocol version, as selected by `redis.setresp`. */
   resp3 = false;
   /** Number of values. The arrays may hold stale values from earlier replies after them. */
   count = 0;
@@ -53,7 +53,7 @@ export class ReplyTape implements Reply {
   private textLength = 0;
   data: Buffer = Buffer.allocUnsafeSlow(4096);
   dataEnd = 0;
-  /** A longer reply does not fit into the memory of a script. The tape then only counts it. */
+  /** A longer reply would not fit into a script's memory, so the tape only tracks its size. */
   bytesMax = tapeBytesMax;
 
   /** The reply is incomplete. */
@@ -187,7 +187,7 @@ export class ReplyTape implements Reply {
   set(count: number): void {
     this.add(kind.set, count);
   }
-  /** No data command sends attributes or pushes. */
+  /** No data command sends attributes or push messages. */
   attribute(pairs: number): void {
     this.map(pairs);
   }
@@ -213,7 +213,7 @@ export class ReplyTape implements Reply {
     this.addText(kind.bigNumber, text);
   }
 
-  /** The text of the reply if it is an error; otherwise null. */
+  /** The error text if the reply is an error, otherwise null. */
   get firstError(): string | null {
     return this.count > 0 && this.kinds[0] === kind.error ? this.texts[this.numbers[0]] : null;
   }

@@ -10,11 +10,11 @@ import { imageBytes, type MemoryImage } from "./image.ts";
 /** Memory for loaded scripts. Each needs about 80 KB more than its source. */
 export const keptBytesMax = 32 << 20;
 
-/** Number of sources whose digest is remembered, and their greatest size. */
+/** Number of sources whose digests are cached, and the maximum size of such a source. */
 const recentMax = 64;
 const recentBytesMax = 64 << 10;
 
-/** Loaded code by the SHA-1 of its source, from the least to the most recently used. */
+/** Loaded code, keyed by the SHA-1 of its source, in least recently used order. */
 class Kept<Code extends { readonly image: MemoryImage }> {
   private readonly entries = new Map<string, Code>();
   private bytes = 0;
@@ -32,7 +32,7 @@ class Kept<Code extends { readonly image: MemoryImage }> {
     const known = this.entries.get(name);
     const code = known ?? load();
     if (known === undefined) this.makeRoom(imageBytes(code.image));
-    // The code moves to the end.
+    // Move the code to the end of the LRU order.
     else this.entries.delete(name);
     this.entries.set(name, code);
     return code;
@@ -60,7 +60,7 @@ export class ScriptRuntime {
   private opened: LuaEngine | null = null;
   private readonly scripts = new Kept<LoadedScript>();
   private readonly libraries = new Kept<LoadedLibrary>();
-  /** Sources of recent calls of EVAL, by their length. */
+  /** The sources of recent EVAL calls, keyed by length. */
   private readonly recent = new Map<number, { source: Buffer; name: string }>();
 
   constructor(open: () => LuaEngine, sha1: (data: Uint8Array) => string) {
@@ -81,13 +81,13 @@ export class ScriptRuntime {
     void this.engine;
   }
 
-  /** Memory in bytes: of the interpreter, of loaded scripts and of loaded libraries. */
+  /** The memory used by the interpreter, by loaded scripts and by loaded libraries, in bytes. */
   get memory(): { interpreter: number; scripts: number; libraries: number } {
     const interpreter = this.opened?.heapBytes ?? 0;
     return { interpreter, scripts: this.scripts.size, libraries: this.libraries.size };
   }
 
-  /** `sha1` for a source that clients send again and again. Comparing is faster than hashing. */
+  /** Like `sha1`, for a source that clients send repeatedly. Comparing is faster than hashing. */
   nameOf(source: Buffer): string {
     const place = source.length % recentMax;
     const known = this.recent.get(place);
@@ -98,7 +98,7 @@ export class ScriptRuntime {
     return name;
   }
 
-  /** Whether a script is in memory. */
+  /** True if the script is loaded in memory. */
   has(name: string): boolean {
     return this.scripts.has(name);
   }
@@ -118,7 +118,7 @@ export class ScriptRuntime {
     return this.scripts.get(name, () => this.engine.load(name, source(), fuel));
   }
 
-  /** The same for a library of functions. @throws ScriptError */
+  /** Returns a function library that is ready to run. @throws ScriptError */
   loadLibrary(name: string, source: () => Buffer, fuel?: number): LoadedLibrary {
     return this.libraries.get(name, () => this.engine.loadLibrary(source(), fuel));
   }

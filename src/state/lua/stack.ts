@@ -21,14 +21,14 @@ function baseOf(words: Int32Array, L: number): number {
   return words[(L + state.base) >> 2];
 }
 
-/** Address of string n, counted from 1; 0 for another type. */
+/** Returns the address of the string at 1-based index n, or 0 if the value has another type. */
 export function stringOn({ words }: LuaInstance, L: number, n: number): number {
   const at = baseOf(words, L) + (n - 1) * value.bytes;
   if (words[(at + value.type) >> 2] !== luaType.string) return 0;
   return words[at >> 2] + string.text;
 }
 
-/** Length in bytes of the string at an address from `stringOn`. */
+/** Returns the length in bytes of the string at an address returned by `stringOn`. */
 export function stringLength({ words }: LuaInstance, at: number): number {
   return words[(at - string.text + string.length) >> 2];
 }

@@ -11,13 +11,13 @@ const integerTypes = "diouxX";
 const formatsKeptMax = 1000;
 /** Longer formats are rare, and would take too much memory. */
 const formatKeptBytesMax = 200;
-/** Lua's stack has no room for more. */
+/** Lua's stack cannot hold more values than this. */
 const argumentsMax = 8000;
-/** The C function refuses an item with more flags, or with more digits. */
+/** The C function rejects a format item with more flags or digits than this. */
 const flagsMax = 5;
 const digitsMax = 2;
 
-/** An item that formats an integer. */
+/** Matches a format item for an integer. */
 interface Item {
   /** Position in the format string. */
   readonly at: number;
@@ -51,7 +51,7 @@ function integerItems(format: string): Item[] {
   return items;
 }
 
-/** Formats like `printf`. `value` does not fit into 32 bits. */
+/** Formats like `printf`, for a `value` that does not fit into 32 bits. */
 function formatInteger(value: number, { flags, width, precision, type }: Item): string {
   const isSigned = type === "d" || type === "i";
   const bits = Math.abs(value) < 2 ** 63 ? BigInt(Math.trunc(value)) : -(2n ** 63n);

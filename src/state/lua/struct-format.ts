@@ -22,7 +22,7 @@ const sizes: Readonly<Record<string, number>> = {
   x: 1,
 };
 
-/** The format contains an error. `argument` is the number of the wrong argument, or 0. */
+/** Thrown for an invalid format. `argument` is the number of the offending argument, or 0. */
 export class FormatError extends Error {
   override readonly name = "FormatError";
   readonly argument: number;
@@ -36,9 +36,9 @@ export class FormatError extends Error {
 export class StructFormat {
   /** Letter of the current option. */
   option = "";
-  /** Bytes of its value; 0 if they depend on the value. */
+  /** Size of its value in bytes, or 0 if the size depends on the value. */
   size = 0;
-  /** Zero bytes before the value. */
+  /** Number of padding bytes before the value. */
   padding = 0;
   isLittle = true;
   private alignment = 1;
@@ -52,7 +52,7 @@ export class StructFormat {
 
   /**
    * Reads the next option that has a value.
-   * @param position - Bytes before it.
+   * @param position - Number of bytes that precede it.
    * @returns false at the end.
    * @throws FormatError
    */
@@ -91,7 +91,7 @@ export class StructFormat {
     return (size - (position & (size - 1))) & (size - 1);
   }
 
-  /** An option that changes how the next ones are read. */
+  /** Handles an option that changes how subsequent options are read. */
   private control(): void {
     const { option } = this;
     if (option === ">" || option === "<") this.isLittle = option === "<";

@@ -12,7 +12,7 @@ const itemFuel = 10;
 
 const int64Mask = 2n ** 64n - 1n;
 
-/** Bits of a number after its conversion to a 64-bit integer, as on x86-64. */
+/** Returns the bits of a number after conversion to a 64-bit integer, as on x86-64. */
 function bitsOf(value: number): bigint {
   if (value >= 2 ** 64) return 0n;
   if (Number.isNaN(value) || value < -(2 ** 63)) return 2n ** 63n;
@@ -63,7 +63,7 @@ class Structs {
     out.at += size;
   }
 
-  /** The bits of a NaN depend on the CPU, so they are fixed. */
+  /** The bit pattern of a NaN depends on the CPU, so a fixed pattern is used. */
   private packNan(view: DataView, size: number, isLittle: boolean): void {
     if (size === 4) view.setUint32(this.out.at, 0xffc00000, isLittle);
     else view.setBigUint64(this.out.at, 0xfff8n << 48n, isLittle);
@@ -114,7 +114,7 @@ class Structs {
     return size >= 0 ? Math.trunc(size) : Number.POSITIVE_INFINITY;
   }
 
-  /** @returns the bytes that were read. */
+  /** @returns the number of bytes read. */
   private unpackValue(L: number, format: StructFormat, at: number, end: number): number {
     const { api, bytes } = this.lua;
     const { option, size, isLittle } = format;

@@ -10,11 +10,13 @@ import { ScriptStopped } from "./imports.ts";
 import type { LuaInstance } from "./instance.ts";
 import { kind, type ReplyTape } from "./reply-tape.ts";
 
-/** Deepest nesting of a script's result. A table may contain itself. */
+/**
+ * Maximum nesting depth of a script's result. A limit is needed because a table may contain itself.
+ */
 const nestingMax = 500;
 const int64Min = -(2n ** 63n);
 
-/** Pushes value `at` of the tape, with everything in it. @returns the index after it. */
+/** Pushes value `at` of the tape, including nested values. @returns the index of the next value. */
 export function pushReply(lua: LuaInstance, L: number, tape: ReplyTape, at: number): number {
   const { api } = lua;
   const number = tape.numbers[at];
@@ -52,7 +54,7 @@ export function pushReply(lua: LuaInstance, L: number, tape: ReplyTape, at: numb
   }
 }
 
-/** Texts, and the types of RESP3. */
+/** Handles strings and the RESP3 types. */
 function pushRare(lua: LuaInstance, L: number, tape: ReplyTape, at: number): void {
   const { api } = lua;
   const number = tape.numbers[at];
@@ -200,7 +202,7 @@ function takeItems(lua: LuaInstance, L: number, tape: ReplyTape, depth: number):
   }
 }
 
-/** Fields that give a table a special meaning, in the order in which Redis looks for them. */
+/** Fields that give a table a special meaning, in the order in which Redis checks them. */
 const markers = [
   ["err", "string"],
   ["ok", "string"],
@@ -211,7 +213,7 @@ const markers = [
   ["verbatim_string", "table"],
 ] as const;
 
-/** @returns false for a table that is an array. */
+/** @returns false if the table is an array. */
 function takeMarked(lua: LuaInstance, L: number, tape: ReplyTape, depth: number): boolean {
   for (const [name, type] of markers) {
     lua.pushRaw(L, -1, name);

@@ -15,7 +15,7 @@ export const sectionId = {
   code: 10,
 } as const;
 
-/** Content of a section: `bytes[start, end)`. */
+/** A section's contents, `bytes[start, end)`. */
 export interface Section {
   readonly id: number;
   readonly start: number;
@@ -40,7 +40,7 @@ export class WasmReader {
     return this.bytes[this.at++];
   }
 
-  /** An unsigned LEB128 number. */
+  /** Reads an unsigned LEB128 number. */
   u32(): number {
     let value = 0;
     for (let shift = 0; ; shift += 7) {
@@ -81,14 +81,14 @@ export class WasmReader {
     else if (!isPlain(opcode)) refuseModule(`opcode 0x${opcode.toString(16)}`);
   }
 
-  /** Only conversions are expected among instructions with two opcodes. They touch no memory. */
+  /** The only two-byte opcodes expected here are conversions, which do not access memory. */
   private skipExtended(): void {
     const second = this.u32();
     if (second > 7) refuseModule(`opcode 0xfc ${second}`);
   }
 }
 
-/** Blocks, branches, calls, variables, constants, and the size of the memory. */
+/** Blocks, branches, calls, variables, constants and memory size instructions. */
 function hasOneNumber(opcode: number): boolean {
   if (opcode >= 0x02 && opcode <= 0x04) return true;
   if (opcode === 0x0c || opcode === 0x0d || opcode === 0x10) return true;

@@ -7,7 +7,7 @@ import type { BatchSink } from "./ports.ts";
 
 const nothing = (): void => {};
 
-/** Accepts every reply, and ignores it. */
+/** Accepts and discards every reply. */
 export const discardReply: Reply = {
   resp3: false,
   ok: nothing,

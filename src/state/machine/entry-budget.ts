@@ -13,45 +13,49 @@ import { MemoryLimits } from "../keyspace/memory-limits.ts";
 import type { ResidentSet } from "../keyspace/resident/resident.ts";
 
 /**
- * After an entry has used one budget, its single commands still share this part of another one. So
- * an endless script does not make the INCR of another client fail.
+ * After an entry has exhausted one budget, its single commands still share this fraction of a
+ * second one, so that an endless script cannot make another client's INCR fail.
  */
 const spareShare = 1 / 8;
 /**
- * Number of budgets after which no request starts. Only blocked clients that are being served can
- * get that far.
+ * Number of budgets after which no further request is started. This limit can only be reached by
+ * serving blocked clients.
  */
 const budgetsMax = 3;
 /**
- * The minimum budget of a blocked client that is being served. 10,000 clients then use about one
+ * The minimum budget for serving a blocked client. At this rate, 10,000 clients use about one
  * default budget.
  */
 export const waiterUnitsMin = 200_000;
 
-/** A request overruns at two budgets, but not before it has exceeded its own by about 0.5 s. */
+/**
+ * A request overruns when it has used two budgets and has exceeded its own by at least about 0.5 s.
+ */
 const overrunUnitsMin = 100_000_000;
-/** The changes that arguments cause are not paid in advance. They cost less than this per byte. */
+/**
+ * Changes caused by the arguments are not charged in advance. They cost less than this per byte.
+ */
 const overrunUnitsPerByte = 64;
 
-/** The part of `scriptUnits` that remains after a shorter script. */
+/** The fraction of `scriptUnits` that is retained after a shorter script. */
 const scriptMemory = 0.9;
 
 export class EntryBudget {
-  /** For tests: replaces `entryChangeMax`. Must be the same on every replica. */
+  /** Overrides `entryChangeMax` in tests. Must be the same on every replica. */
   changeMax: number | null = null;
   /**
-   * For tests: called after each request that has started, with the units that it has used. They
-   * may exceed the budget by the changes of its last command.
+   * Test hook that is called after each request that was started, with the units used. These may
+   * exceed the budget by the cost of the last command's changes.
    */
   measured: ((units: number, budget: number) => void) | null = null;
   /**
-   * Scales the work at which a request fails its whole entry. It may differ between replicas,
-   * because it decides no reply. Infinity: never.
+   * Scales the amount of work at which a request fails its whole entry. It may differ between
+   * replicas, because it does not affect any reply. Infinity disables the limit.
    */
   overrunFactor = Number.POSITIVE_INFINITY;
   /**
-   * The highest number of units that recent scripts have used. The proposer expects the same from
-   * the next one.
+   * The highest number of units that recent scripts have used. The proposer assumes that the next
+   * script will use as many.
    */
   scriptUnits = 0;
   private readonly budget = new Budget("ENTRY_CHANGES_TOO_MUCH");
@@ -62,11 +66,11 @@ export class EntryBudget {
   private spareUnits = 0;
   /** A request starts only while the entry has changed at most this many bytes. */
   private startBytesMax = 0;
-  /** The work of one request at which it overruns. */
+  /** The amount of work at which a request is considered to have overrun. */
   private overrunUnits = 0;
   private usedBefore = 0;
   private changedBefore = 0;
-  /** Units for the clients that this entry has served. */
+  /** Units spent on the blocked clients that this entry has served. */
   private waiterUnits = 0;
   /** The share of those units for each client that has been checked and may be checked again. */
   private readonly lookUnits = new Map<object, number>();
@@ -81,7 +85,7 @@ export class EntryBudget {
     return this.budget.used;
   }
 
-  /** Bytes that it has changed. */
+  /** Bytes that the current or last entry has changed. */
   get changedBytes(): number {
     return this.budget.changed;
   }
@@ -101,20 +105,20 @@ export class EntryBudget {
     this.idle.reset();
     this.budget.reset();
     this.setCeiling();
-    // The last line of defence: the request that starts last has room for its largest possible
-    // change.
+    // As a last line of defence, leave enough headroom for the largest possible change by the last
+    // request.
     const lastBytes = this.changeMax === null ? requestChangeMax : 2 * this.changeMax;
     this.budget.allowChanges(this.startBytesMax + lastBytes);
   }
 
-  /** The error for a request if the entry has changed too much; otherwise null. */
+  /** Returns the error for a request if the entry has already changed too much, otherwise null. */
   get changeRefusal(): OverBudget | null {
     const isFull = this.budget.changed > this.startBytesMax;
     return isFull ? new OverBudget("ENTRY_CHANGES_TOO_MUCH") : null;
   }
 
   /**
-   * Begins a request. `end` must follow unless it is refused.
+   * Begins a request. Unless it is refused, the caller must call `end` afterwards.
    * @param isSingle - True for a single command that is not a script, so a limit cannot stop it
    *   halfway.
    * @returns the error if the request must not start; otherwise null.
@@ -137,7 +141,9 @@ export class EntryBudget {
     return budget.changed + shortWrite.bytes <= this.startBytesMax;
   }
 
-  /** Follows `begin` for a command of the fast path. `endShortWrite` must follow. */
+  /**
+   * Called after `begin` for a fast-path command. The caller must call `endShortWrite` afterwards.
+   */
   beginShortWrite(): void {
     this.changedBefore = this.budget.changed;
     this.budget.freePageChanges = shortWrite.pageChanges;
@@ -154,8 +160,8 @@ export class EntryBudget {
 
   /**
    * Starts serving a blocked client, or checking whether it can be served. These clients share a
-   * budget of their own, whatever the entry has used. After that, each still gets enough for a few
-   * elements, once per entry.
+   * separate budget, regardless of what the entry has used. Once it is exhausted, each client still
+   * gets enough for a few elements, once per entry.
    */
   beginWaiter(waiter: object): void {
     this.budget.held = 0;
@@ -190,8 +196,8 @@ export class EntryBudget {
   }
 
   /**
-   * Counts the work from now on. No sink may be called before `pause`: the reads that it runs
-   * happen on one node only.
+   * Starts counting work. No sink may be called until `pause`, because the reads that a sink runs
+   * happen on only one node.
    */
   resume(): void {
     this.budget.isStrict = false;

@@ -19,7 +19,10 @@ import type { ScriptPermissions } from "./script-permissions.ts";
 export class EntryCommands implements InnerCommands {
   readonly scripts: ScriptRuntime;
   readonly isRead = false;
-  /** False for a command of a later feature level, which a replica with an older build lacks. */
+  /**
+   * False for a command from a later feature level, which replicas running an older build do not
+   * support.
+   */
   exists: (spec: CommandSpec) => boolean = () => true;
   readonly find: InnerCommands["find"] = (name, args) => {
     const spec = findCallable(name, args);

@@ -9,10 +9,10 @@ import type { Database, Modified } from "../keyspace/api.ts";
 /** SHA-256 (FIPS 180-4). */
 export type Sha256 = (data: Uint8Array) => Buffer;
 
-/** Computing the digest of a collection takes about this much memory, whatever its size. */
+/** Computing the digest of a collection takes about this much memory, regardless of its size. */
 const pieceBytes = 1 << 20;
 
-/** A digest of `keyState`. */
+/** Returns a digest of `keyState`. */
 export function keyDigest(db: Database, key: Uint8Array, sha256: Sha256): Buffer {
   const shorten = (writer: ByteWriter): void => {
     if (writer.at < pieceBytes) return;

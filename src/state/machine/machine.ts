@@ -41,23 +41,23 @@ import { ScriptPermissions } from "./script-permissions.ts";
 import type { WaitingSpec } from "./waiting/waiter.ts";
 import { Waiting } from "./waiting/waiting.ts";
 
-/** Returns the implementation of an opcode; undefined if there is none. */
+/** Returns the implementation of an opcode, or undefined if there is none. */
 type CommandsByCode = (code: number) => CommandSpec<unknown> | undefined;
 
 export class StateMachine {
   readonly databases: Databases;
   /** Index of the last applied entry. */
   appliedIndex = 0;
-  /** Greatest applied timestamp, in milliseconds and a logical counter. */
+  /** The highest applied timestamp, consisting of milliseconds and a logical counter. */
   timeMs = 0;
   timeLogical = 0;
   expiredKeys = 0;
   evictedKeys = 0;
-  /** Payload bytes applied since the start. A restart may have to apply them again. */
+  /** Payload bytes applied since startup. A restart may have to apply them again. */
   appliedBytes = 0;
   /**
-   * True while an entry is being applied, and permanently after one has failed. The state then
-   * belongs to no index and must not become durable.
+   * True while an entry is being applied, and permanently after one has failed. The state then does
+   * not correspond to any log index and must not be persisted.
    */
   midEntry = false;
   readonly budget: EntryBudget;
@@ -65,15 +65,15 @@ export class StateMachine {
   private readonly control: ControlApplier;
   private readonly reader = new BatchDecoder();
   private readonly args = new Args();
-  /** Positions of the keys of the next commands. */
+  /** Positions of the keys of upcoming commands. */
   private readonly keyStarts = new Int32Array(cachePrefetchKeysMax);
   private readonly keyEnds = new Int32Array(cachePrefetchKeysMax);
   private readonly keyDatabases = new Int32Array(cachePrefetchKeysMax);
   readonly contexts: CommandContext[] = [];
   readonly inner: EntryCommands;
-  /** The clients that are blocked in blocking commands. */
+  /** The clients that are waiting in blocking commands. */
   readonly waiting: Waiting;
-  /** Null without the addon. */
+  /** Null if the addon is not loaded. */
   readonly fastPath: FastPath | null;
   private waitersLoaded = false;
   /** Header of the current batch. */
@@ -131,7 +131,8 @@ export class StateMachine {
   private loadWaiters(): void {
     if (this.waitersLoaded) return;
     this.waiting.queue.load(this.commands);
-    // A request must not be the first to read them: that begins a new command, and costs work.
+    // Read them now, because a first read during a request would begin a new command and be charged
+    // as work.
     void this.databases.users.all;
     void this.databases.slots.all;
     void this.databases.backup.all;
@@ -201,18 +202,18 @@ export class StateMachine {
     databases.resident.ordinal = ordinal;
   }
 
-  /** The fast path, if it is worth trying for the command at this offset of the entry. */
+  /** Returns the fast path if it is worth trying for the command at this offset in the entry. */
   private fastPathFor(code: number, at: number): FastPath | null {
     const { fastPath } = this;
     if (fastPath === null || !isFastCode(code)) return null;
-    // Blocked clients that are still to be checked get their turn after each command.
+    // Blocked clients that still need to be checked are processed after each command.
     if (!this.budget.admitsShortWrites || this.waiting.queue.hasReady) return null;
     return fastPath.accepts(at) ? fastPath : null;
   }
 
   /**
    * Applies the next commands on the fast path, and answers them afterwards.
-   * @returns their number.
+   * @returns the number of commands applied.
    */
   private applyInBulk(index: number, first: number, left: number, sink: BatchSink): number {
     const { reader } = this;
@@ -237,8 +238,8 @@ export class StateMachine {
   }
 
   /**
-   * The same for a command that is timed, or whose client has reads to run after it.
-   * @param at - Offset of the command, which the reader has just passed.
+   * Variant for a command that is timed, or whose client has reads to run after it.
+   * @param at - Offset of the command, which the reader has just consumed.
    */
   private applyFastAlone(at: number, reply: Reply, sink: BatchSink): boolean {
     const { reader } = this;
@@ -307,7 +308,7 @@ export class StateMachine {
     return spec;
   }
 
-  /** Runs a command that is a request of its own. */
+  /** Runs a command as a standalone request. */
   private runAlone(reply: Reply, sink: BatchSink): void {
     const { spec, budget } = this;
     // Plain SETs of any size are free, because their arguments bound their cost.
@@ -390,7 +391,7 @@ export class StateMachine {
     }
   }
 
-  /** A key stays if it has changed after the entry at which the leader chose it for eviction. */
+  /** A key is kept if it has changed since the entry at which the leader chose it for eviction. */
   private evict(): void {
     const { reader, databases } = this;
     reader.arguments();

@@ -13,23 +13,23 @@ import type { Waiter } from "./waiting/waiter.ts";
 
 /** The replies of commands that were applied together. */
 export interface BulkReplies {
-  /** @param n - Counts from the first of these commands. */
+  /** @param n - The index relative to the first of these commands. */
   write(n: number, reply: Reply): void;
 }
 
 /**
  * Receives the replies of a batch. The sink of the proposing node also runs its clients' reads in
- * their place between the writes. Other nodes discard all replies.
+ * order between the writes. Other nodes discard all replies.
  */
 export interface BatchSink {
   /**
-   * Identifies the request to blame if the entry fails from now on.
-   * @param of - The ordinal of the command, or the client that is served.
+   * Identifies the request that is responsible if the entry fails after this point.
+   * @param of - The ordinal of the command, or the client that is being served.
    */
   running(code: number, of: number | Waiter): void;
   /** Returns how many of the next `max` commands may be applied before the first is answered. */
   bulkMax(ordinal: number, max: number): number;
-  /** Reports that `count` commands from `ordinal` on were applied, without events or errors. */
+  /** Reports that `count` commands starting at `ordinal` were applied without events or errors. */
   replyInBulk(ordinal: number, count: number, replies: BulkReplies): void;
   /** Called before command `ordinal` runs. Returns the destination of its reply. */
   replyFor(ordinal: number): Reply;
@@ -57,7 +57,10 @@ export interface BatchSink {
   failed(spec: CommandSpec, text: string): void;
 }
 
-/** Applies opcodes 0x03 to 0x05, without I/O. The implementer makes the effects durable. */
+/**
+ * Applies opcodes 0x03 to 0x05, without I/O. The implementation is responsible for persisting the
+ * effects.
+ */
 export interface ControlApplier {
   /** Full id of the node that proposed an admitted entry. */
   proposerOf(header: EntryTurn): bigint;

@@ -59,7 +59,7 @@ export function limitsRecord({ databases }: StateMachine): Buffer {
   return writer.finish();
 }
 
-/** A row of the store. `value` is empty if it is deleted. */
+/** A row in the store. `value` is empty if the row is deleted. */
 export interface DroppedRow {
   readonly table: number;
   readonly deleted: boolean;
@@ -67,7 +67,7 @@ export interface DroppedRow {
   readonly value: Buffer;
 }
 
-/** The row for a change of the dropped collections. */
+/** Returns the row that records a change to the list of dropped collections. */
 export function droppedRow({ collection, finished }: DropChange): DroppedRow {
   const { keyspace, root } = collection;
   const key = root.subarray(collectionOffset, collectionOffset + collectionBytes);
@@ -114,7 +114,7 @@ export function restoreRecord(machine: StateMachine, table: number, value: Buffe
   return true;
 }
 
-/** Thresholds that an older record lacks keep their defaults. */
+/** Thresholds that are missing from an older record keep their defaults. */
 function restoreLimits({ limits }: Databases, value: Buffer): void {
   const isOld = value[0] === recordVersion;
   const reader = versioned(value, isOld ? recordVersion : limitsVersion);

@@ -14,13 +14,14 @@ const namesMax = 10_000;
 class Carried extends ValueSize {
   /** True if the current value is to be ignored. */
   isReplaced = false;
-  /** Number of the last write that changed it. */
+  /** Sequence number of the last write that changed it. */
   write = 0;
 }
 
 export class DryRunChanges {
   /**
-   * True if the command has announced the size of a new value. Its changes do not count.
+   * True if the command has declared the size of a new value, in which case its changes are not
+   * counted.
    */
   replaces = false;
   /** True during a script's dry run. */
@@ -34,7 +35,7 @@ export class DryRunChanges {
   readonly pendingRemovals: PendingRemovals;
   private readonly carried = new Map<string, Carried>();
   private readonly pending: Pending;
-  /** Number of the last write that changed a value. */
+  /** Sequence number of the last write that changed a value. */
   private last = -1;
 
   constructor(pending: Pending) {
@@ -86,7 +87,7 @@ export class DryRunChanges {
 
   replace(name: string, { units, bytes }: ValueSize): void {
     Object.assign(this.growing(name), { units, bytes, isReplaced: true });
-    // A value that was shortened counts again when it grows.
+    // A value that was truncated is charged again when it grows.
     this.rewritten.set(name, bytes);
     this.chunks.delete(name);
   }

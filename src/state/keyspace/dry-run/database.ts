@@ -53,7 +53,7 @@ const ignored = (): boolean => true;
 /** The internal database has no such key. */
 const noKey = Buffer.alloc(0);
 
-/** Ends a command whose estimate is complete. */
+/** Thrown to end a command once its estimate is complete. */
 const dryRunEnded = new CommandError("ERR the dry run has ended");
 
 const viewNames = {
@@ -165,7 +165,10 @@ class DryRunDatabase implements Database {
     return new DryRunStream(view, this.keyOf(key));
   }
 
-  /** A key that the command has replaced is empty. Its current value may even be corrupted. */
+  /**
+   * A key that the command has replaced is treated as empty. Its current value may even be
+   * corrupted.
+   */
   private open(type: (typeof viewNames)[keyof typeof viewNames], key: Uint8Array): unknown {
     return this.changes.replaces ? this.internal[type](noKey) : this.real[type](this.named(key));
   }
@@ -199,7 +202,7 @@ class DryRunDatabase implements Database {
     budget.check();
   }
 
-  /** Counts a whole new value, and carries its size to later commands. */
+  /** Counts a whole new value, and carries its size over to later commands. */
   private store(key: Uint8Array, size: ValueSize): void {
     const { budget, changes } = this;
     const name = nameOf(this.number, key);
@@ -232,7 +235,7 @@ class DryRunDatabase implements Database {
   rename(from: Uint8Array, to: Uint8Array): boolean {
     const { changes } = this;
     const carried = changes.find(nameOf(this.number, from));
-    // The bytes of a short string are moved. Pages stay where they are.
+    // A short string's bytes are moved, whereas pages stay in place.
     const isString = carried?.isReplaced === true && carried.units === 0;
     const bytes =
       isString && carried.bytes <= shortStringBytesMax ? carried.bytes : this.recordBytes(from);
@@ -266,7 +269,7 @@ class DryRunDatabase implements Database {
   wake(): void {}
   setAccesses(): void {}
 
-  /** A copy reads all elements, those of a sorted set in both orders. */
+  /** A copy reads all elements, and reads a sorted set in both orders. */
   copy(key: Uint8Array, target: Database, to: Uint8Array): boolean {
     const { real } = this;
     const from = this.named(key);
@@ -276,7 +279,7 @@ class DryRunDatabase implements Database {
     const pagesBytes = (elements as CollectionView | null)?.pagesBytes ?? 0;
     const present = carried?.isReplaced === true ? 0 : this.recordBytes(key) + pagesBytes;
     const size = ValueSize.ofString(present + (carried?.bytes ?? 0));
-    // Only short strings cost no units.
+    // Only short strings are free of charge.
     const isShort = type === null || (type === "string" && pagesBytes === 0);
     if (!isShort || (carried?.units ?? 0) > 0) size.units = size.bytes * price.examinedByte;
     (target as DryRunDatabase).store(to, size);
@@ -342,7 +345,7 @@ export class DryRunKeyspace implements Keyspace {
   beginCommand(): void {
     this.changes.beginCommand();
   }
-  /** The random numbers that the write will get are not known yet. */
+  /** The random numbers that the write will use are not known yet. */
   random(): number {
     return 0;
   }

@@ -5,7 +5,7 @@
  */
 import { asBuffer } from "../types/view.ts";
 
-/** Writes that are submitted and not applied yet. */
+/** Writes that have been submitted but not yet applied. */
 export interface Pending {
   readonly writes: number;
   /** Total number of writes submitted so far. */
@@ -15,7 +15,7 @@ export interface Pending {
 interface Renaming {
   /** The name under which the value is currently stored. */
   readonly present: Buffer;
-  /** Number of the write. */
+  /** Sequence number of the write. */
   readonly write: number;
 }
 
@@ -31,7 +31,7 @@ export class RenamedKeys {
   private readonly pending: Pending;
   /** Keyed by database and new name. */
   private readonly names = new Map<string, Renaming>();
-  /** Number of the last write that renames a key. */
+  /** Sequence number of the last write that renames a key. */
   private last = 0;
 
   constructor(pending: Pending) {

@@ -36,7 +36,7 @@ const aheadInBothOrdersMax = 100;
 
 interface Loadable {
   readonly length: number;
-  /** @returns whether a page was not in memory. */
+  /** @returns true if any page was not in memory. */
   load(from: number, count: number): boolean;
 }
 
@@ -53,7 +53,7 @@ function loadRemoved(view: Loadable, from: number, count: number, aheadWanted: n
   if (view.load(farthest, 1)) view.load(first, ahead);
 }
 
-/** The key of a view, and the state of the dry run. */
+/** A view's key, and the state of the dry run. */
 export interface DryRunKey {
   readonly name: string;
   readonly budget: Budget;
@@ -85,7 +85,7 @@ class DryRunView<View extends CollectionView> {
   fill(): void {}
 
   /**
-   * Counts the change of one element. The parameters are the same as for
+   * Accounts for a change to one element. The parameters are the same as for
    * `CollectionView.countChange`.
    * @returns false if the view shows a value that the command has replaced.
    * @throws OverBudget
@@ -126,7 +126,7 @@ export class DryRunString implements StringView {
   private readonly key: DryRunKey;
   private readonly writeShort: (length: number) => void;
 
-  /** @param writeShort - Counts a string without chunks. */
+  /** @param writeShort - Accounts for a write to a string that is not chunked. */
   constructor(view: StoredString, key: DryRunKey, writeShort: (length: number) => void) {
     this.view = view;
     this.key = key;
@@ -161,7 +161,7 @@ export class DryRunString implements StringView {
     budget.charge(price.change);
     budget.change((chunks.size - size) * chunkBytes);
     if (chunks.size > size) this.visit(chunkAt(offset), end, () => true);
-    // A gap counts for later commands, because BITOP fills it.
+    // A gap is counted for later commands, because BITOP fills it in.
     const carried = changes.growing(name);
     carried.bytes = Math.max(carried.bytes, end - this.length);
     budget.check();
@@ -242,7 +242,7 @@ export class DryRunList extends DryRunView<StoredList> implements ListView {
     this.change(value.length);
     this.view.load(index, 1);
   }
-  /** The element goes to the page of one of its neighbours. */
+  /** The element is inserted into the page of one of its neighbours. */
   insert(index: number, value: Uint8Array): void {
     const isAdjacent = index === 0 || index === this.length;
     if (this.change(value.length, isAdjacent)) this.view.load(Math.max(0, index - 1), 2);

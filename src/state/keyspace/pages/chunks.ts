@@ -6,8 +6,8 @@
  */
 
 /**
- * Longer strings are stored in chunks. The form depends only on the length, so all replicas agree
- * on it.
+ * Longer strings are stored in chunks. The representation depends only on the length, so all
+ * replicas agree on it.
  */
 export const shortStringBytesMax = 64 * 1024;
 

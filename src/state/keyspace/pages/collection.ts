@@ -53,9 +53,12 @@ export const pageLimits: PageLimits = {
 export class Collection implements TreeOwner {
   readonly store: PageStore;
   readonly editor: PageEditor;
-  /** The elements. Those of a sorted set are in the order of scores while it is a single page. */
+  /** The elements. A sorted set's elements are ordered by score while it fits in a single page. */
   readonly tree: Tree;
-  /** Second tree: members by score, or fields by expiry. Empty if the collection has one tree. */
+  /**
+   * The second tree, which orders members by score or fields by expiry. It is empty if the
+   * collection has only one tree.
+   */
   readonly scores: Tree;
   keyspace = 0;
   root = 0;
@@ -63,7 +66,7 @@ export class Collection implements TreeOwner {
   /** The change in content bytes that has not been written to the root yet. */
   private addedBytes = 0;
 
-  /** @param store - Not shared with another collection in use. */
+  /** @param store - Must not be shared with another collection that is in use. */
   constructor(store: PageStore, limits = pageLimits) {
     this.store = store;
     this.editor = new PageEditor(store, limits);
@@ -71,7 +74,10 @@ export class Collection implements TreeOwner {
     this.scores = new Tree(this);
   }
 
-  /** Bytes of all keys and values in the trees. 0 for a single page: see the size of the root. */
+  /**
+   * Total size of all keys and values in the trees. It is 0 for a single page, for which the root's
+   * size applies instead.
+   */
   get contentBytes(): number {
     if (this.isSinglePage) return 0;
     this.store.open(this.root);
@@ -106,7 +112,9 @@ export class Collection implements TreeOwner {
     tree.count = view.getUint32(at + elementsOffset);
   }
 
-  /** Makes a root an empty collection in a single page and opens it. Deletes no old pages. */
+  /**
+   * Initializes a root as an empty single-page collection and opens it. Old pages are not deleted.
+   */
   create(keyspace: number, root: number, kind: number): void {
     this.store.beforeUpdate(root);
     this.editor.clear(root, kind, 0);

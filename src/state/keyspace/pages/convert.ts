@@ -18,7 +18,7 @@ export function toHashOrder(collection: Collection, secret: HashSecret): void {
 }
 
 /**
- * Converts a set of integers so that it can take other members, which follow in insertion order.
+ * Converts a set of integers so that it can hold other members, which follow in insertion order.
  */
 export function toListedSet(collection: Collection, secret: HashSecret): void {
   toHashedKind(collection, secret, treeKind.listedSet);

@@ -10,17 +10,20 @@
 
 const mark = 255;
 export const fieldHeaderBytes = 7;
-/** A value of this length has a header, so that its length is known without its bytes. */
+/** A value this long has a header, so that its length can be determined without loading it. */
 const longBytesMin = 8192;
 
-/** Whether a stored value of this length is such a long value. */
+/** True if a stored value of this length is such a long value. */
 export const isLongValue = (storedBytes: number): boolean =>
   storedBytes >= longBytesMin + fieldHeaderBytes;
 
-/** The latest expiry of a field that Redis 8.8 accepts, in ms since 1970. */
+/** The latest field expiry that Redis 8.8 accepts, in ms since 1970. */
 export const fieldExpireAtMax = 2 ** 46 - 1;
 
-/** Bytes before the client's value in the stored value `buffer[start, end)`. */
+/**
+ * Returns the size of the header that precedes the client's value in the stored value
+ * `buffer[start, end)`.
+ */
 export function headerBytesOf(buffer: Uint8Array, start: number, end: number): number {
   return end > start && buffer[start] === mark ? fieldHeaderBytes : 0;
 }

@@ -6,14 +6,16 @@
  * @module
  */
 
-/** The secret of the hash. The multipliers are odd, so multiplication loses no bit of a word. */
+/**
+ * The hash's secret. The multipliers are odd, so multiplication does not lose any bits of a word.
+ */
 export interface HashSecret {
   readonly seed: number;
   readonly first: number;
   readonly second: number;
 }
 
-/** @param seed - 32 secret bits. */
+/** @param seed - A secret 32-bit value. */
 export function hashSecret(seed: number): HashSecret {
   return { seed: seed | 0, first: finish(seed + 1) | 1, second: finish(seed + 2) | 1 };
 }
@@ -54,7 +56,9 @@ export function hashKey(
   return finish(hash ^ (end - start));
 }
 
-/** A tweak per keyspace: equal keys of different keyspaces hash independently. */
+/**
+ * Each keyspace has its own tweak, so that equal keys in different keyspaces hash independently.
+ */
 export function tweakOf(keyspace: number): number {
   return Math.imul(keyspace, 0x9e3779b1);
 }

@@ -15,7 +15,7 @@ export const treeKind = {
   set: keyed | hashed,
   /** Members in insertion order. */
   listedSet: keyed | hashed | single,
-  /** Members ordered by a number: a set of integers, or a sorted set while it fits one page. */
+  /** Members ordered by a number: a set of integers, or a sorted set that fits in one page. */
   compactSet: keyed | single,
   /** Members ordered by score: the second tree of a sorted set. */
   scores: keyed,

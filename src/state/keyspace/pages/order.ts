@@ -24,7 +24,7 @@ const shortBytes = 64;
 const keptBytesMax = 4096;
 const float = new DataView(new ArrayBuffer(8));
 
-/** A sort key that consists of a 64-bit number and a member. Reusable. */
+/** A reusable sort key that consists of a 64-bit number and a member. */
 export class NumberKey {
   prefix = 0;
   /** The rest of the key is bytes[0, end). */
@@ -40,7 +40,7 @@ export class NumberKey {
     float.setFloat64(0, score === 0 ? 0 : score);
     const high = float.getInt32(0);
     const low = float.getInt32(4);
-    // The bits of negative numbers are in the opposite order.
+    // The bit patterns of negative numbers sort in reverse order.
     if (high < 0) this.set(high ^ 0x7fffffff, ~low, member, start, end);
     else this.set(high, low, member, start, end);
   }
@@ -53,8 +53,8 @@ export class NumberKey {
   }
 
   /**
-   * The key of a member that is a canonical signed 64-bit integer (Redis's string2ll).
-   * @returns false if it is not.
+   * Builds the key for a member that is a canonical signed 64-bit integer (Redis's string2ll).
+   * @returns false if the member is not such an integer.
    */
   setInteger(member: Buffer, start = 0, end = member.length): boolean {
     const isNegative = member[start] === 0x2d;

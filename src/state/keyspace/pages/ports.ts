@@ -12,9 +12,11 @@ export interface Span {
 
 export type ElementChange = "insert" | "replace" | "remove";
 
-/** Is notified of each change in a collection's first tree, before the change happens. */
+/** Notified before each change to a collection's first tree. */
 export interface ElementObserver {
-  /** It must not throw, and must not use the collection. The element is valid during the call. */
+  /**
+   * It must not throw, and must not use the collection. The element is valid only during the call.
+   */
   changing(
     change: ElementChange,
     position: number,
@@ -44,11 +46,12 @@ export interface PageStore {
 
   /** Selects a collection. Its id is the 12 bytes at buffer[at]. */
   select(keyspace: number, buffer: Buffer, at: number): void;
-  /** Writes the id of a new collection, 12 bytes that were never used before, to buffer[at]. */
+  /** Writes a new, unique 12-byte collection id to buffer[at]. */
   newCollection(buffer: Buffer, at: number): void;
 
   /**
-   * The id of a page, loaded if necessary. A loaded page must pass `checkPage`. Never 0.
+   * Returns the id of a page, loading it if necessary. A loaded page must pass `checkPage`. Never
+   * returns 0.
    * @throws StrongroomError if the store has no such page or the page is corrupted.
    */
   find(page: number): number;
@@ -60,11 +63,11 @@ export interface PageStore {
    * @param slot - From `newSlot`. All callers without one share a slot.
    */
   read(page: number, slot?: number): number;
-  /** A negative number for `read`. */
+  /** Allocates a slot for `read`. Slots are negative numbers. */
   newSlot(): number;
   /** The id of a page, or 0 if it is not in memory. */
   findResident(page: number): number;
-  /** Whether a page exists, in memory or not. Loads nothing. */
+  /** True if the page exists, whether or not it is in memory. Never reads from disk. */
   exists(page: number): boolean;
   /** Creates a page of `bytes` uninitialised bytes, which counts as changed. @returns its id. */
   create(page: number, bytes: number): number;
@@ -73,7 +76,7 @@ export interface PageStore {
 
   /** Opens a page or a root. */
   open(id: number): void;
-  /** Must precede each change of a page's bytes or size. Does not move the page. */
+  /** Must be called before each change to a page's contents or size. Does not move the page. */
   beforeUpdate(id: number): void;
   /**
    * Changes the size of a page and keeps the first min(old, new) bytes. Reopen the page afterwards.

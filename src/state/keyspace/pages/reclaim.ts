@@ -19,12 +19,12 @@ import {
 } from "./root.ts";
 import { childAt, separatorAt } from "./tree/children.ts";
 
-/** A page that is listed after the pages it refers to. */
+/** A page that is listed after the pages that it refers to. */
 interface Pending {
   readonly page: number;
-  /** Pages that may refer to others. */
+  /** Pages that may refer to other pages. */
   readonly pages: number[];
-  /** Pages that refer to none. */
+  /** Pages that do not refer to any other page. */
   readonly last: number[];
 }
 
@@ -45,7 +45,7 @@ export class DroppedPages {
   private readonly pending: Pending[];
 
   /**
-   * @param store - Not shared with a collection in use.
+   * @param store - Must not be shared with a collection that is in use.
    * @param root - Copy of the value of the deleted root. It refers to trees (`isSinglePage` is
    *   false).
    */

@@ -19,6 +19,6 @@ export const secondTreeOffset = treesOffset + treeBytes;
 export const topOffset = 1;
 export const elementsOffset = 7;
 
-/** Flag: some keys, values or separators have overflow pages. It stays set. */
+/** Set if any key, value or separator has an overflow page. The flag is never cleared. */
 export const hasOverflowFlag = 1;
 export const treesMax = 2;

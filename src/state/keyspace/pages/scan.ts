@@ -7,7 +7,7 @@
 import type { Collection } from "./collection.ts";
 import type { Element } from "./page/element.ts";
 
-/** Cursors are from 0 to this value. A greater cursor is past all elements. */
+/** Cursors range from 0 to this value. A larger cursor is past the last element. */
 export const cursorMax = 0xffff_ffff;
 
 /**

@@ -10,7 +10,7 @@ const digitMask = (1 << digitBits) - 1;
 const radixCountMin = 256;
 
 /**
- * The indexes of `prefixes`, in the order of their values. The sort is stable.
+ * Returns the indexes of `prefixes`, sorted by value. The sort is stable.
  * @param prefixes - Signed 32-bit numbers.
  * @param compare - Orders two indexes that have the same prefix.
  */

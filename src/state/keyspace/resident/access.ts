@@ -8,20 +8,20 @@
 import type { Accesses, AccessNotes } from "../api.ts";
 import type { EntryTable } from "./entries.ts";
 
-/** Marks a field with a counter: marker 8 bits | minutes 16 bits | counter 8 bits. */
+/** Marks a field that holds a counter. Layout: marker 8 bits | minutes 16 bits | counter 8 bits. */
 const marker = 0xff00_0000;
 const counterInit = 5;
 const counterMax = 255;
 const minutesMask = 0xffff;
 
 export interface AccessPolicy {
-  /** Count accesses instead of keeping the time of the last one. */
+  /** True to count accesses instead of recording the time of the last access. */
   readonly counts: boolean;
   /** `lfu-log-factor`: a larger factor makes the counter grow more slowly. */
   readonly logFactor: number;
-  /** `lfu-decay-time`; 0: the counter never shrinks. */
+  /** `lfu-decay-time`. If 0, the counter never decays. */
   readonly decayMinutes: number;
-  /** `maxmemory` in bytes; 0: no limit. */
+  /** `maxmemory` in bytes, or 0 for no limit. */
   readonly bytesMax: number;
   /** `maxmemory-policy` and `maxmemory-samples`. */
   readonly name: string;
@@ -74,14 +74,17 @@ export class AccessRecorder implements AccessNotes {
     entries.setAccess(id, this.next(entries.access(id), nowMs));
   }
 
-  /** The value of a field after one more access. */
+  /** Returns the field's value after one more access. */
   next(field: number, nowMs: number): number {
     if (!this.policy.counts) return Math.floor(nowMs / 1000);
     const counter = isCounter(field) ? this.grown(this.counter(field, nowMs)) : counterInit;
     return counterField(counter, nowMs);
   }
 
-  /** A field that is not older than the last write. The field of a key may be unknown, as 0. */
+  /**
+   * Returns an access field that is no older than the last write. A key's field is 0 if it is
+   * unknown.
+   */
   since(field: number, writtenMs: number): number {
     if (this.policy.counts) return isCounter(field) ? field : counterField(counterInit, writtenMs);
     return Math.max(isCounter(field) ? 0 : field, Math.floor(writtenMs / 1000));
@@ -101,7 +104,7 @@ export class AccessRecorder implements AccessNotes {
     return { idleSeconds, frequency: null };
   }
 
-  /** Replaces the number that the policy keeps. */
+  /** Overwrites the statistic that the current policy tracks. */
   replace(id: number, { idleSeconds, frequency }: Partial<Accesses>, nowMs: number): void {
     const { entries } = this;
     if (this.policy.counts) {
@@ -110,7 +113,7 @@ export class AccessRecorder implements AccessNotes {
       entries.setAccess(id, Math.max(1, nowMs / 1000 - idleSeconds));
   }
 
-  /** A key that has not been counted yet gets the counter of a new key. */
+  /** A key whose accesses have not been counted yet starts with the initial counter value. */
   private counter(field: number, nowMs: number): number {
     if (!isCounter(field)) return counterInit;
     const { decayMinutes } = this.policy;
@@ -125,7 +128,7 @@ export class AccessRecorder implements AccessNotes {
     return this.draw() * (over * this.policy.logFactor + 1) < 1 ? counter + 1 : counter;
   }
 
-  /** A number from 0 to 1 (xorshift32). */
+  /** Returns a pseudorandom number between 0 and 1 (xorshift32). */
   private draw(): number {
     let x = this.random;
     x ^= x << 13;

@@ -6,10 +6,10 @@
  * @module
  */
 
-/** Number of entries of 2 KiB that a cache of 256 MiB holds. */
+/** The number of 2 KiB entries that fit in a 256 MiB cache. */
 export const rememberedMisses = 1 << 17;
 
-/** A table of hashes in which new misses replace old ones. */
+/** A table of key hashes in which new misses overwrite old ones. */
 export class RecentMisses {
   /** Pairs of marks, the newer one first. Two keys that share a pair do not displace each other. */
   private readonly marks = new Uint16Array(rememberedMisses);
@@ -29,7 +29,7 @@ export class RecentMisses {
     return false;
   }
 
-  /** Undoes the miss that `again` has just recorded as a first miss. */
+  /** Reverts the first miss that `again` has just recorded. */
   forget(hash: number): void {
     const at = hash & (rememberedMisses - 2);
     this.marks[at] = this.marks[at + 1];

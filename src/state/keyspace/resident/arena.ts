@@ -17,10 +17,13 @@ const smallestBytes = 32;
 /** Larger allocations get a buffer of their own. */
 export const slotBytesMax = slabBytes / 4;
 
-/** Slabs filled below this share may be drained: the contents of four such slabs fit into three. */
+/**
+ * Slabs whose occupancy is below this fraction may be drained, since four such slabs fit into
+ * three.
+ */
 const sparseShare = 3 / 4;
 
-/** Number of empty slabs that keep their memory, and the maximum number returned at a time. */
+/** Number of empty slabs that keep their memory, and the maximum number released at a time. */
 const spareSlabs = 64;
 const idleSlabsMax = 256;
 
@@ -34,20 +37,23 @@ classSizes.push(slotBytesMax);
 
 const sizesOfClasses = Int32Array.from(classSizes);
 
-/** Size class by number of 8-byte words. A lookup replaces a search. */
+/** Lookup table that maps a number of 8-byte words to its size class, to avoid a search. */
 const classOfWords = new Int32Array(slotBytesMax / 8 + 1);
 for (let words = 0, at = 0; words < classOfWords.length; words++) {
   if (words * 8 > classSizes[at]) at++;
   classOfWords[words] = at;
 }
 
-/** Fields of a slab, and their number. Links to slots and slabs store number + 1; 0 is none. */
+/**
+ * The fields of a slab, and the field count. Links to slots and slabs are stored as the number plus
+ * 1, so that 0 means no link.
+ */
 const slab = {
   sizeClass: 0,
   used: 1,
   /** First free slot. Each free slot starts with the link to the next one. */
   free: 2,
-  /** Slots below this one were allocated at least once. */
+  /** Slots below this index have been allocated at least once. */
   fresh: 3,
   /** Number of slots in the slab. */
   slots: 4,
@@ -58,15 +64,15 @@ const slab = {
   words: 8,
 } as const;
 
-/** State of a slab: in the list of slabs of its class that have free slots. */
+/** Slab state: the slab is on its class's list of slabs with free slots. */
 const listed = 1;
-/** State of a slab: being drained, so nothing is allocated from it. */
+/** Slab state: the slab is being drained, so nothing is allocated from it. */
 const draining = 2;
 
 export class Arena {
-  /** Large buffers from which slabs are cut, in the order of their addresses. */
+  /** The large buffers from which slabs are carved, in address order. */
   readonly pieces: Buffer[] = [];
-  /** The same buffers as 32-bit words. */
+  /** The same buffers, viewed as 32-bit words. */
   private readonly pieceWords: Int32Array[] = [];
   /**
    * Fields of all slabs. Reallocated when it grows; `moves` counts reallocations of this and
@@ -78,25 +84,25 @@ export class Arena {
   /** First slab with free slots, per size class. */
   private readonly heads = new Int32Array(classSizes.length);
   private readonly emptySlabs: number[] = [];
-  /** Number of empty slabs, counted from the first, that have been returned to the system. */
+  /** Number of leading empty slabs whose memory has been returned to the system. */
   private returned = 0;
   /** The lowest number of empty slabs since the last `takeIdle`. */
   private emptyMin = 0;
   private readonly large: (Buffer | null)[] = [];
   private readonly largeFree: number[] = [];
-  /** Bytes of all large buffers. */
+  /** Total size of all large buffers, in bytes. */
   largeBytes = 0;
   /** Size of the largest slot so far. */
   private slotBytesSeen = 0;
-  /** Bytes of all allocated slots. */
+  /** Total size of all allocated slots, in bytes. */
   private readonly tally = new Float64Array(1);
 
-  /** Bytes allocated from the system, without the empty slabs. */
+  /** Bytes allocated from the system, excluding empty slabs. */
   get bytes(): number {
     return (this.buffers.length - this.emptySlabs.length) * slabBytes + this.largeBytes;
   }
 
-  /** Bytes of all live allocations, rounded up to their slots. */
+  /** Total size of all live allocations, each rounded up to its slot size. */
   get liveBytes(): number {
     return this.tally[0] + this.largeBytes;
   }
@@ -196,7 +202,7 @@ export class Arena {
     this.list(number);
   }
 
-  /** Cuts slabs from large buffers, which the kernel can back with huge pages. */
+  /** Carves slabs out of large buffers, which the kernel can back with huge pages. */
   private cutSlab(): number {
     const number = this.buffers.length;
     const at = (number * slabBytes) % pieceBytes;
@@ -253,8 +259,7 @@ export class Arena {
   }
 
   /**
-   * Makes an empty slab available to every class. The last slab of a class stays, to avoid
-   * thrashing.
+   * Makes an empty slab available to every class. A class keeps its last slab to avoid thrashing.
    */
   private retire(number: number): void {
     this.setField(number, slab.free, 0);
@@ -299,8 +304,8 @@ export class Arena {
   }
 
   /**
-   * The memory of slabs that have been empty since the last call. The caller may return it to the
-   * system. A long value can take more slabs than the limit of the cache allows for.
+   * Returns the memory of slabs that have been empty since the last call, so that the caller can
+   * release it to the system. A long value can occupy more slabs than the cache limit allows.
    */
   takeIdle(): Buffer[] {
     const from = Math.min(this.returned, this.emptyMin);
@@ -314,13 +319,13 @@ export class Arena {
     return (this.field(Math.floor(address / slabBytes), slab.state) & draining) !== 0;
   }
 
-  /** Bytes that an allocation of `bytes` bytes takes. */
+  /** Returns the space that an allocation of `bytes` bytes actually occupies. */
   static slotBytes(bytes: number): number {
     if (bytes > slotBytesMax) return bytes;
     return classSizes[classOfWords[(bytes + 7) >>> 3]];
   }
 
-  /** The buffer that contains an address. The bytes begin at `offset(address)`. */
+  /** Returns the buffer that contains an address. The data starts at `offset(address)`. */
   buffer(address: number): Buffer {
     if (address < 0) return this.large[-1 - address] as Buffer;
     return this.buffers[Math.floor(address / slabBytes)];

@@ -17,7 +17,7 @@ export const cachePrefetchKeysMax = prefetchKeysMax;
 /** Maximum overhead of a record beyond its key and value: frame, header, envelope, root. */
 export const recordOverheadBytes = 128;
 
-/** Word offsets in the request of `evict`. native/src/keyspace/evict.c documents the words. */
+/** Word offsets in the `evict` request. See native/src/keyspace/evict.c for their meaning. */
 const evict = {
   hand: 0,
   steps: 1,
@@ -36,7 +36,7 @@ export class BulkEntries {
   readonly native: EntriesNative | null;
   private readonly eviction = new Int32Array(evict.words);
 
-  /** @param native - If null, JavaScript does everything. */
+  /** @param native - If null, all operations are performed in JavaScript. */
   constructor(entries: EntryTable, native: EntriesNative | null) {
     this.entries = entries;
     this.native = native;
@@ -45,7 +45,7 @@ export class BulkEntries {
 
   /**
    * Loads the memory that lookups of the first `count` named keys will read into the CPU cache.
-   * The prefetches wait for memory in parallel; lookups would wait one after the other. Also
+   * Prefetches overlap their memory stalls, whereas lookups would stall one after another. Also
    * computes the hashes of the keys.
    */
   cachePrefetchKeys(buffer: Buffer, count: number): void {

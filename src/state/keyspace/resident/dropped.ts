@@ -8,7 +8,7 @@ import { contentBytesOffset, elementsOffset, treeBytes, treesOffset } from "../p
 
 export interface DroppedCollection {
   readonly keyspace: number;
-  /** The value of the root record, which names the trees, without its counts. */
+  /** The value of the root record, which identifies the trees, with its counts removed. */
   readonly root: Buffer;
   /** See `pagesBytesIn`. It is unknown after a restart. */
   readonly bytes?: number;
@@ -16,21 +16,27 @@ export interface DroppedCollection {
 
 export interface DropChange {
   readonly collection: DroppedCollection;
-  /** True if no page is left. */
+  /** True if no pages remain. */
   readonly finished: boolean;
 }
 
-/** Number of finished collections at the front of the list before it is compacted. */
+/**
+ * Number of finished collections that may accumulate at the front of the list before it is
+ * compacted.
+ */
 const finishedMax = 1024;
 
 export class DroppedCollections {
-  /** In the order in which their pages are deleted. The first `finished` ones have none left. */
+  /**
+   * The collections, in the order in which their pages are deleted. The first `finished` entries
+   * have no pages left.
+   */
   private collections: DroppedCollection[] = [];
   private finished = 0;
   private changes: DropChange[] = [];
-  /** Number of collections that were finished since the start of the process. */
+  /** Number of collections fully reclaimed since the process started. */
   finishedCount = 0;
-  /** Estimated size of the pages of the waiting collections. */
+  /** Estimated size of the pages that are waiting to be deleted. */
   bytes = 0;
 
   /** Number of collections that may still have pages. */
@@ -48,13 +54,13 @@ export class DroppedCollections {
     this.collections.push(collection);
   }
 
-  /** @param root - Value of the root record; copied. */
+  /** @param root - The value of the root record, which is copied. */
   add(keyspace: number, root: Uint8Array): void {
     const collection = this.addReplaced(keyspace, root);
     this.changes.push({ collection, finished: false });
   }
 
-  /** The same for a collection that the caller makes durable as dropped. */
+  /** Adds a newly dropped collection. The caller must persist the drop. */
   addReplaced(keyspace: number, root: Uint8Array): DroppedCollection {
     const collection = { keyspace, root: withoutCounts(root), bytes: pagesBytesIn(root) };
     this.bytes += collection.bytes;
@@ -85,8 +91,8 @@ export class DroppedCollections {
 }
 
 /**
- * Estimates the bytes of a collection's pages from its root. They are about two thirds full, but a
- * long element or a chunk fills its page.
+ * Estimates the size of a collection's pages from its root. Pages are about two thirds full, except
+ * that a long element or a chunk fills its page.
  */
 export function pagesBytesIn(value: Uint8Array): number {
   const root = Buffer.from(value.buffer, value.byteOffset, value.length);

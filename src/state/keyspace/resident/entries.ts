@@ -14,42 +14,50 @@ import { putSlot, shiftBack } from "./hash-table.ts";
 
 export const flag = {
   type: 15,
-  /** Deleted for every reader. The entry stays until its tombstone is durable. */
+  /**
+   * The key is deleted as far as readers are concerned. The entry is kept until its tombstone is
+   * durable.
+   */
   deleted: 16,
   /** OBJECT ENCODING reports raw. */
   raw: 32,
-  /** Used since the clock hand last passed. */
+  /** The entry has been used since the clock hand last passed it. */
   used: 64,
-  /** In the dirty list: changed since the last freeze. */
+  /** The entry has changed since the last freeze and is on the dirty list. */
   dirty: 128,
-  /** In the frozen set and not encoded yet. */
+  /** The entry is in the frozen set and has not been encoded yet. */
   frozen: 256,
-  /** Encoded into a run that is not in the store's index yet. */
+  /** The entry has been encoded into a run that is not in the store's index yet. */
   flushing: 512,
-  /** The physical key in front of the key is filled in. */
+  /** The physical key, which precedes the key, has been filled in. */
   physical: 1024,
   /** The key catalog counts this unflushed key as present. */
   countedPresent: 2048,
   /** The key catalog counts this unflushed key as deleted. */
   countedDeleted: 4096,
-  /** Created without reading the key's record on disk, which may be a collection with pages. */
+  /**
+   * The entry was created without reading the key's record from disk, which may be a collection
+   * with pages.
+   */
   unseen: 8192,
-  /** A field of this hash has had an expiry. */
+  /** A field of this hash has had an expiry at some point. */
   timed: 16384,
 } as const;
 
-/** Bit of a keyspace number: its entries are pages of collections, not keys. */
+/** If this bit is set in a keyspace number, its entries are collection pages rather than keys. */
 export const pageBit = 0x8000_0000;
-/** The keyspace of a key, or the one to which a page belongs. */
+/** Returns the keyspace to which a key or a page belongs. */
 export const keyspaceOf = (keyspace: number): number => keyspace & (pageBit - 1);
 
 /** An entry with one of these flags must stay resident. */
 export const pinned = flag.dirty | flag.frozen | flag.flushing;
 export const physicalBytes = 16;
-/** Bytes per entry beside its arena slot: its cache line and its share of the hash table. */
+/**
+ * Per-entry overhead in addition to the arena slot: one cache line and a share of the hash table.
+ */
 export const entryBytes = 80;
 
-/** Free memory that the arena may hold: a share of the live bytes, and a fixed part. */
+/** How much free memory the arena may hold: a fraction of the live bytes plus a fixed amount. */
 const spareShare = 1 / 32;
 const spareBytes = 4 << 20;
 
@@ -59,7 +67,7 @@ const shardSlotsMin = 256;
 /** Above this capacity the table grows by a quarter instead of doubling. */
 const largeTable = 1 << 16;
 
-/** 32-bit words per entry. */
+/** Number of 32-bit words per entry. */
 export const lineWords = 16;
 const words = lineWords;
 const wordHash = 0;
@@ -78,21 +86,24 @@ const doubleIndex = 6;
 /** See `PageIndex.isWhole`. */
 export const wordWhole = 14;
 
-/** Indices of the counts. */
+/** Indices of the counters. */
 const countEntries = 0;
 const countTop = 1;
 const countFreeIds = 2;
 
 let generations = 0;
 
-/** All memory of the entries, in the form that the addon takes. */
+/** All entry memory, in the layout that the addon expects. */
 interface EntryTables {
   /** Shards, entry fields, used slots per shard, free ids and counts; then the arena's tables. */
   readonly words: readonly Int32Array[];
   readonly pieces: readonly Buffer[];
   /** Unique per set of tables in this thread. The addon re-reads the tables when it changes. */
   readonly generation: number;
-  /** Reallocations of the entry tables and of the arena, at the time of this snapshot. */
+  /**
+   * Number of times that the entry tables and the arena had been reallocated when this snapshot was
+   * taken.
+   */
   readonly moves: number;
   readonly arenaMoves: number;
 }
@@ -102,7 +113,7 @@ export class EntryTable {
   private capacity = 1024;
   private i32 = new Int32Array(1024 * words);
   private f64 = new Float64Array(this.i32.buffer);
-  /** Number of entries, highest id ever used, number of free ids. */
+  /** The number of entries, the highest id ever used, and the number of free ids. */
   private readonly counts = new Float64Array(3);
   /** Size of the arena in bytes at which the next compaction is worthwhile. */
   private compactAt = 0;
@@ -115,7 +126,7 @@ export class EntryTable {
   private moves = 0;
   private moved: EntryTables | null = null;
 
-  /** @param seed - 32 secret bits. */
+  /** @param seed - A secret 32-bit value. */
   constructor(seed: number) {
     this.secret = hashSecret(seed);
     for (let n = 0; n < shardCount; n++) this.shards.push(new Int32Array(shardSlotsMin * 2));
@@ -125,12 +136,12 @@ export class EntryTable {
     return this.counts[countEntries];
   }
 
-  /** Highest id that was ever used. */
+  /** The highest id used so far. */
   get top(): number {
     return this.counts[countTop];
   }
 
-  /** All tables, for bulk operations of the addon. */
+  /** All tables, for the addon's bulk operations. */
   get tables(): EntryTables {
     const { arena, moved } = this;
     if (moved?.moves === this.moves && moved.arenaMoves === arena.moves) return moved;
@@ -177,7 +188,7 @@ export class EntryTable {
     return hashIn(this.secret, keyspace, buffer, start, end);
   }
 
-  /** @returns the entry's id, or 0. Deleted and expired entries are found, too. */
+  /** @returns the entry's id, or 0 if there is none. Deleted and expired entries are included. */
   find(hash: number, keyspace: number, buffer: Uint8Array, start: number, end: number): number {
     const shard = this.shards[hash & (shardCount - 1)];
     const mask = shard.length - 1;
@@ -197,7 +208,7 @@ export class EntryTable {
     return false;
   }
 
-  /** Whether an entry has this key. False for an unused id. */
+  /** True if the entry has this key. Always false for an unused id. */
   hasKey(id: number, keyspace: number, buffer: Uint8Array, start: number, end: number): boolean {
     const length = end - start;
     const line = id * words;
@@ -256,7 +267,9 @@ export class EntryTable {
     return id;
   }
 
-  /** The old tables are freed at once, because the garbage collector might keep them for hours. */
+  /**
+   * The old tables are freed immediately, because the garbage collector might keep them for hours.
+   */
   private grow(): void {
     this.capacity = Math.ceil(this.capacity * (this.capacity < largeTable ? 2 : 1.25));
     const lines = new Int32Array(this.capacity * words);
@@ -353,11 +366,11 @@ export class EntryTable {
   valueLength(id: number): number {
     return this.i32[id * words + wordValueLength];
   }
-  /** u32; 0 for an unused id. */
+  /** An unsigned 32-bit value, or 0 for an unused id. */
   keyspace(id: number): number {
     return this.i32[id * words + wordKeyspace] >>> 0;
   }
-  /** Milliseconds since 1970; 0: no expiry. */
+  /** The expiry in milliseconds since 1970, or 0 for none. */
   expireAt(id: number): number {
     return this.f64[id * doubles + doubleExpireAt];
   }
@@ -375,7 +388,7 @@ export class EntryTable {
     this.f64[id * doubles + doubleIndex] = index;
     this.i32[id * words + wordOrdinal] = ordinal;
   }
-  /** Seconds since 1970 of the last access. */
+  /** Time of the last access, in seconds since 1970. */
   access(id: number): number {
     return this.i32[id * words + wordAccess] >>> 0;
   }

@@ -3,7 +3,7 @@
  * @module
  */
 
-/** Types of entries. The numbers are part of the record format (codec/root.ts). */
+/** Entry types. The numbers are part of the record format (see codec/root.ts). */
 export const typeString = 1;
 export const typeList = 2;
 export const typeSet = 3;
@@ -11,7 +11,9 @@ export const typeSortedSet = 4;
 export const typeHash = 5;
 export const typeStream = 6;
 export const typePage = 7;
-/** A string with chunks (pages/chunks.ts). Commands see it as a string. */
+/**
+ * A string that is stored in chunks (see pages/chunks.ts). Commands see it as an ordinary string.
+ */
 export const typeLongString = 8;
 
 /** The type as commands see it. */

@@ -9,9 +9,15 @@ import type { PageIndex } from "./page-index.ts";
 
 /** Maximum number of entries that one eviction visits. */
 const evictStepsMax = 16384;
-/** Steps of an eviction while every entry is pinned. That lasts until a flush has finished. */
+/**
+ * Number of steps that an eviction takes while all entries are pinned, which is the case until a
+ * flush finishes.
+ */
 const pinnedStepsMax = 64;
-/** An `evict` that finds only pinned entries moves the hand by this fraction of the table: 1/8. */
+/**
+ * An `evict` call that finds only pinned entries advances the hand by this fraction (1/8) of the
+ * table.
+ */
 const pinnedScansMax = 8;
 
 export class Eviction {
@@ -19,7 +25,7 @@ export class Eviction {
   private readonly many: BulkEntries;
   private readonly pages: PageIndex;
   private clockHand = 0;
-  /** The entry that `sweep` visits next, counting down; 0: none. */
+  /** The next entry that `sweep` visits, counting down, or 0 if there is none. */
   private sweepHand = 0;
   private sweepsAgain = false;
   /** Number of successive evictions that found only pinned entries, at most `pinnedScansMax`. */
@@ -32,9 +38,10 @@ export class Eviction {
   }
 
   /**
-   * Evicts clean entries until they fit into `limit` or a bounded number of entries was visited.
-   * Entries that were used since the last visit of the clock hand get a second chance.
-   * @param limit - Bytes that the entries may take.
+   * Evicts clean entries until the remaining ones fit into `limit`, or until a bounded number of
+   * entries has been visited. Entries that have been used since the clock hand last passed get a
+   * second chance.
+   * @param limit - The maximum total size of the entries, in bytes.
    * @param live - Keyspaces that still belong to a database.
    */
   evict(limit: number, live: Uint32Array): void {
@@ -59,7 +66,7 @@ export class Eviction {
     this.sweepsAgain = true;
   }
 
-  /** Removes some entries of such keyspaces, so that FLUSHDB frees memory. */
+  /** Removes a batch of entries from dropped keyspaces, so that FLUSHDB frees memory. */
   sweep(isLive: (keyspace: number) => boolean): void {
     const { entries } = this;
     if (this.sweepHand === 0 && this.sweepsAgain) {
@@ -87,7 +94,7 @@ export class Eviction {
       top <= evictStepsMax ? pinnedScansMax : Math.min(this.pinnedScans + 1, pinnedScansMax);
   }
 
-  /** Visits the next entry. @returns whether it is not pinned. */
+  /** Visits the next entry. @returns true if it is not pinned. */
   private evictNext(live: Uint32Array): boolean {
     const { entries } = this;
     this.clockHand = this.clockHand >= entries.top ? 1 : this.clockHand + 1;

@@ -3,7 +3,10 @@
  * @module
  */
 
-/** Inserts a slot. Bits of the hash above those that choose the shard choose the first position. */
+/**
+ * Inserts a slot. The low bits of the hash select the shard, and the bits above them select the
+ * first probe position.
+ */
 export function putSlot(shard: Int32Array, hash: number, id: number): void {
   const mask = shard.length - 1;
   let at = (hash >>> 5) & mask & ~1;
@@ -12,7 +15,7 @@ export function putSlot(shard: Int32Array, hash: number, id: number): void {
   shard[at + 1] = id;
 }
 
-/** Closes the gap of a removed slot, because probing stops at the first free slot. */
+/** Closes the gap left by a removed slot, because probing stops at the first free slot. */
 export function shiftBack(shard: Int32Array, from: number): void {
   const mask = shard.length - 1;
   let hole = from;

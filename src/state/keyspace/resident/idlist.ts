@@ -34,7 +34,9 @@ export class IdList {
     this.length = 0;
   }
 
-  /** The ids. Valid until `clear`; ids added later are not in this view. */
+  /**
+   * A view of the ids that is valid until `clear`. It does not include ids that are added later.
+   */
   get view(): Int32Array {
     return this.ids.subarray(0, this.length);
   }

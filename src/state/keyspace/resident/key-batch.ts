@@ -20,7 +20,7 @@ export class KeyBatch {
     this.rows.set([secret.seed, secret.first, secret.second]);
   }
 
-  /** Sets key `n` to [start, end) of the buffer that is passed later. */
+  /** Sets key `n` to the range [start, end) of a buffer that is supplied later. */
   add(n: number, keyspace: number, start: number, end: number): void {
     const at = head + n * row;
     this.rows[at] = start;
@@ -40,12 +40,12 @@ export class KeyBatch {
     return hash;
   }
 
-  /** Hash of key `n`, after the prefetch. */
+  /** Returns the hash of key `n`. Valid after the prefetch. */
   hash(n: number): number {
     return this.rows[head + n * row + 3];
   }
 
-  /** Layout with the first `count` keys. */
+  /** Returns the layout of the first `count` keys. */
   of(count: number): Int32Array {
     this.rows[head - 1] = count;
     return this.rows;

@@ -13,7 +13,7 @@ export class KeyPrefetch {
   private readonly resident: ResidentSet;
   /** Keyspace id of each database. The contents change with SWAPDB and FLUSHDB. */
   private readonly ids: Uint32Array;
-  /** Copies of the keys that `keys` received. */
+  /** Copies of the keys that were passed to `keys`. */
   private readonly prefetched = {
     bytes: Buffer.alloc(prefetchKeysMax * touchedKeyBytesMax),
     starts: new Int32Array(prefetchKeysMax),
@@ -44,7 +44,10 @@ export class KeyPrefetch {
     bulk.cachePrefetchKeys(buffer, count);
   }
 
-  /** `cachePrefetch`, then lets the store prepare keys that are not resident. Never throws. */
+  /**
+   * Calls `cachePrefetch`, then asks the store to prepare the keys that are not resident. Never
+   * throws.
+   */
   prefetch(
     buffer: Buffer,
     starts: Int32Array,
@@ -64,11 +67,14 @@ export class KeyPrefetch {
       }
       if (absent > 0) resident.source.endPrefetch();
     } catch {
-      // Ignore errors: the read of the key reports them.
+      // Errors are ignored here, because they are reported when the key is read.
     }
   }
 
-  /** `prefetch` for keys of one database in any memory. Stops at the first key that is too long. */
+  /**
+   * Like `prefetch`, for keys of one database that may be in different buffers. Stops at the first
+   * key that is too long.
+   */
   keys(database: number, keys: readonly Uint8Array[], from: number): void {
     const { prefetched } = this;
     const end = Math.min(keys.length, from + prefetchKeysMax);

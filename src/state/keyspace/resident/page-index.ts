@@ -8,12 +8,12 @@ import { type EntryTable, flag, lineWords, wordWhole } from "./entries.ts";
 const placesMask = 0xffff;
 
 export class PageIndex {
-  /** While the resident set is larger than this, pages that are only read do not enter it. */
+  /** While the resident set exceeds this size, pages that are only read are not added to it. */
   keptBytesMax = Number.POSITIVE_INFINITY;
   private readonly entries: EntryTable;
-  /** Ids of pages that were found before. They save the search in the hash table. */
+  /** Caches the ids of recently found pages, to avoid a hash table lookup. */
   private readonly ids = new Int32Array(placesMask + 1);
-  /** Number of evictions that removed pages, counted from 1. */
+  /** Number of evictions that have removed pages. The count starts at 1. */
   private evictions = 1;
 
   constructor(entries: EntryTable) {
@@ -21,8 +21,8 @@ export class PageIndex {
   }
 
   /**
-   * The id of a page if it is resident, otherwise 0.
-   * @param place - Any number that is the same for each search of this page.
+   * Returns the id of a page if it is resident, otherwise 0.
+   * @param place - Any number, as long as it is the same for every lookup of this page.
    */
   find(keyspace: number, key: Buffer, keyBytes: number, place: number): number {
     const { entries, ids } = this;
@@ -38,7 +38,7 @@ export class PageIndex {
     return id;
   }
 
-  /** The value of `wordWhole` in the entry of a collection that `isWhole`. */
+  /** The value of `wordWhole` in the entry of a collection for which `isWhole` is true. */
   get wholeMark(): number {
     return this.evictions;
   }

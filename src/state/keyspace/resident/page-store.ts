@@ -26,13 +26,14 @@ export class ResidentPages implements PageStore {
   private readonly resident: ResidentSet;
   private keyspace = 0;
   /**
-   * Differs between collections, so that their pages have different positions in the page index.
+   * A per-collection value that maps the pages of different collections to different positions in
+   * the page index.
    */
   private firstPlace = 0;
   /** Id of the selected collection, and the number of the page that was requested last. */
   private readonly key = Buffer.alloc(keyBytes);
   private readonly keyView = new DataView(this.key.buffer, this.key.byteOffset, keyBytes);
-  /** The last page of each slot that was read but not kept. Slot -1 comes first. */
+  /** For each slot, the last page that was read but not cached. Slot -1 comes first. */
   private readonly passing: Buffer[] = [this.buffer];
 
   constructor(resident: ResidentSet) {
@@ -85,11 +86,11 @@ export class ResidentPages implements PageStore {
     return slot;
   }
 
-  /** Reads a page from the store, if it has one with this number. @throws if that fails. */
+  /** Reads the page with this number from the store, if it exists. @throws if the read fails. */
   verify(page: number): void {
     if (this.findResident(page) !== 0) return;
     const { resident, keyspace, key } = this;
-    // A deleted page that is not flushed yet has an entry, and is never read again.
+    // A deleted page keeps its entry until it is flushed, so it is never read from the store again.
     if (resident.peek(keyspace, key, 0, keyBytes, 0) === 0)
       resident.readThrough(keyspace, key, 0, keyBytes, 0);
   }
@@ -149,7 +150,10 @@ function missing(): StrongroomError {
 
 const views = new WeakMap<Buffer, DataView>();
 
-/** A DataView of the same memory. Creating one costs more than most uses of a page. */
+/**
+ * A DataView of the same memory. It is cached because creating one costs more than most page
+ * accesses.
+ */
 function viewOf(buffer: Buffer): DataView {
   let view = views.get(buffer);
   if (view === undefined) {

@@ -12,7 +12,7 @@ export interface LoadedRoot {
   readonly type: number;
   readonly raw: boolean;
   readonly timed?: boolean;
-  /** The access.ts field as stored, or 0 if unknown. */
+  /** The stored access field (see access.ts), or 0 if it is unknown. */
   readonly access?: number;
   readonly expireAt: number;
   readonly index: number;
@@ -20,25 +20,25 @@ export interface LoadedRoot {
   readonly buffer: Buffer;
   readonly valueStart: number;
   readonly valueEnd: number;
-  /** Physical key: 16 bytes at the beginning. */
+  /** The physical key, in the first 16 bytes. */
   readonly physical: Buffer;
 }
 
 export interface RecordSource {
   /**
-   * The root of the key buffer[start, end) in a keyspace id; null if the store has none.
-   * @throws StrongroomError if the record exists and cannot be opened.
+   * Loads the root of the key buffer[start, end) in a keyspace. Returns null if the store has none.
+   * @throws StrongroomError if the record exists but cannot be decrypted.
    */
   load(keyspace: number, buffer: Buffer, start: number, end: number): LoadedRoot | null;
   /**
-   * Expiry of the root that `load` would return, from the index and without opening the record:
-   * seconds since 1970, rounded up. `expirySecondsMax` means then or later, 0 never, -1 no such
-   * root. Never throws.
+   * Returns the expiry of the root that `load` would return, using only the index. The result is in
+   * seconds since 1970, rounded up. `expirySecondsMax` means that time or later, 0 means no expiry,
+   * and -1 means that there is no such root. Never throws.
    */
   expiryOf(keyspace: number, buffer: Buffer, start: number, end: number): number;
   /**
    * Starts a batch of roots that will be loaded soon, so that the source can prepare them together.
-   * These three calls are hints: they change no result and never throw.
+   * These three calls are hints: they do not affect results and never throw.
    */
   beginPrefetch(): void;
   /** Adds one root to the batch. */
@@ -47,19 +47,25 @@ export interface RecordSource {
   endPrefetch(): void;
 }
 
-/** Is notified of keys on which clients may be blocked. A key is `buffer[start, end)`. */
+/**
+ * Receives notifications about keys on which clients may be blocked. A key is passed as
+ * `buffer[start, end)`.
+ */
 export interface KeyObserver {
-  /** Whether `changed` also receives deleted keys, and those that become strings. */
+  /** True if `changed` is also called for keys that are deleted or become strings. */
   readonly wantsRemovals: boolean;
   /** Called for each new collection, which has no elements yet, and for new stream entries. */
   changed(keyspace: number, buffer: Buffer, start: number, end: number): void;
 }
 
-/** Is notified of every change to a key, including its expiry, for client-side caching. */
+/**
+ * Receives a notification for every change to a key, including its expiry. Used for client-side
+ * caching.
+ */
 export interface ChangeObserver {
-  /** Pages of collections are reported, too: their keyspace has `pageBit`. */
+  /** Collection pages are also reported. Their keyspace has `pageBit` set. */
   changed(keyspace: number, buffer: Buffer, start: number, end: number): void;
-  /** FLUSHDB or SWAPDB may have changed all keys. */
+  /** Called after FLUSHDB or SWAPDB, which may have changed every key. */
   allChanged(): void;
 }
 

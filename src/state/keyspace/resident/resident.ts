@@ -31,7 +31,7 @@ import type {
 
 export * from "./entry-types.ts";
 
-/** The change of a longer key is reported once for each command. */
+/** Changes to a key longer than this are reported only once per command. */
 const repeatedKeyBytesMax = 128;
 
 export class ResidentSet {
@@ -47,28 +47,34 @@ export class ResidentSet {
   index = 0;
   ordinal = 0;
   /**
-   * The budget that the current command is charged to. The code that runs a request sets it for
-   * that time.
+   * The budget to which the current command is charged. The code that runs a request sets it for
+   * the duration of the request.
    */
   budget = new Budget();
   /**
-   * Whether `all` records of the store are in memory, or are being loaded. An eviction ends both
-   * states.
+   * Whether `all` of the store's records are in memory or are being loaded. An eviction resets
+   * either state.
    */
   holds: "some" | "loading" | "all" = "some";
   dirty = new IdList();
   /** Estimated size of a flush of the dirty set, in bytes. */
   dirtyBytes = 0;
-  /** `dirtiedBytes` at the last freeze. */
+  /** The value of `dirtiedBytes` at the last freeze. */
   private frozenDirtyBytes = 0;
-  /** Part of `dirtyBytes`: entries that the current flush keeps in memory anyway. */
+  /**
+   * The part of `dirtyBytes` that belongs to entries which the current flush keeps in memory
+   * anyway.
+   */
   sharedBytes = 0;
   /** Upper bound of the encoded size of the last frozen set, in bytes. */
   frozenBytes = 0;
-  /** Number of changes since the last freeze. Repeated changes of a key count each time. */
+  /**
+   * Number of changes since the last freeze. Repeated changes to the same key are counted
+   * separately.
+   */
   changes = 0;
   readonly source: RecordSource;
-  /** Collections without a key. Their pages are deleted in the background. */
+  /** Collections that no longer belong to a key. Their pages are deleted in the background. */
   readonly dropped = new DroppedCollections();
   /** Number of collections with pages that the current log entry has created. */
   private created = 0;
@@ -77,13 +83,14 @@ export class ResidentSet {
   /** Null if no client is blocked. */
   observer: KeyObserver | null = null;
   readonly changeObservers = new ChangeObservers();
-  /** The last entry with a long key whose change the current command has reported; else 0. */
+  /** The last entry with a long key for which the current command has reported a change, or 0. */
   reportedId = 0;
   /** Ids of the last frozen set. The memory is reused for the dirty set after the next freeze. */
   private frozen = new IdList();
 
   /**
-   * @param seed - 32 secret bits. @param native - If null, JavaScript handles entries one by one.
+   * @param seed - A secret 32-bit value.
+   * @param native - If null, entries are handled one at a time in JavaScript.
    */
   constructor(source: RecordSource, seed: number, native: EntriesNative | null = null) {
     this.source = source;
@@ -102,13 +109,14 @@ export class ResidentSet {
     return this.entries.bytes;
   }
 
-  /** Grows at least as much as the data does. */
+  /** A counter that grows at least as fast as the data. */
   get dirtiedBytes(): number {
     return this.frozenDirtyBytes + this.dirtyBytes + this.dirty.length * indexedRecordBytes;
   }
 
   /**
-   * The entry of a key, loaded from the store if necessary. 0 if the key does not exist at `nowMs`.
+   * Returns a key's entry, loading it from the store if necessary, or 0 if the key does not exist
+   * at `nowMs`.
    */
   lookup(keyspace: number, buffer: Buffer, start: number, end: number, nowMs: number): number {
     const entries = this.entries;
@@ -127,8 +135,8 @@ export class ResidentSet {
   }
 
   /**
-   * The entry of a key if it is resident. Loads nothing.
-   * @returns 0 if the key is not resident; -1 if the key is known not to exist at `nowMs`.
+   * Returns a key's entry if it is resident. Never reads from the store.
+   * @returns 0 if the key is not resident, or -1 if it is known not to exist at `nowMs`.
    */
   peek(keyspace: number, buffer: Buffer, start: number, end: number, nowMs: number): number {
     const { entries } = this;
@@ -145,12 +153,15 @@ export class ResidentSet {
     return id;
   }
 
-  /** Whether a full cache admits the key that the last `peek` did not find. */
+  /** True if the cache, when full, should admit the key that the last `peek` did not find. */
   admits(): boolean {
     return this.misses.again(this.peeked);
   }
 
-  /** `readThrough` of the key that `admits` has refused. A read that fails is not a miss yet. */
+  /**
+   * Calls `readThrough` for a key that `admits` has rejected. A failed read does not count as a
+   * miss.
+   */
   readRefused(keyspace: number, buffer: Buffer, start: number, end: number, nowMs: number) {
     try {
       return this.readThrough(keyspace, buffer, start, end, nowMs);
@@ -160,7 +171,10 @@ export class ResidentSet {
     }
   }
 
-  /** Reads a root from the store without making it resident. Null if it is absent or expired. */
+  /**
+   * Reads a root from the store without making it resident. Returns null if it is absent or
+   * expired.
+   */
   readThrough(
     keyspace: number,
     buffer: Buffer,
@@ -218,14 +232,18 @@ export class ResidentSet {
 
   /**
    * Removes a just-loaded record from an overfull set, so that a command with many keys stays
-   * within the limit. Call directly after the lookup, before anything refers to the entry.
-   * @param countBefore - Number of entries before that lookup. An older entry stays.
+   * within the limit. Must be called right after the lookup, before anything refers to the entry.
+   * @param countBefore - Number of entries before that lookup. An entry that was already resident
+   *   is kept.
    */
   release(id: number, countBefore: number): void {
     if (id !== 0 && this.entries.count > countBefore && this.isOverfull) this.entries.remove(id);
   }
 
-  /** The entry of a key whose value will be replaced. Created if not resident; loads nothing. */
+  /**
+   * Returns the entry of a key whose value will be replaced. If the key is not resident, a new
+   * entry is created without reading from the store.
+   */
   replace(
     keyspace: number,
     buffer: Buffer,
@@ -255,19 +273,22 @@ export class ResidentSet {
     return id;
   }
 
-  /** Call this before a change that keeps or edits the value. */
+  /** Must be called before a change that keeps or edits the existing value. */
   beforeUpdate(id: number): void {
     this.budget.change(this.unchangedBytes(id));
     this.markChanged(id);
   }
 
-  /** Length of a value, or 0 if the current log entry has changed it already. */
+  /** Returns the length of a value, or 0 if the current log entry has already changed it. */
   unchangedBytes(id: number): number {
     const { entries } = this;
     return entries.index(id) === this.index ? 0 : entries.valueLength(id);
   }
 
-  /** The entry of a key if the current log entry has written it; else 0. Loads nothing. */
+  /**
+   * Returns a key's entry if the current log entry has written it, otherwise 0. Never reads from
+   * the store.
+   */
   findChanged(keyspace: number, buffer: Buffer, start: number, end: number): number {
     const { entries } = this;
     const hash = entries.hashOf(keyspace, buffer, start, end);
@@ -287,7 +308,9 @@ export class ResidentSet {
     this.entries.resize(id, length);
   }
 
-  /** Number of a new collection with pages within the current log entry, from 0. */
+  /**
+   * Returns the zero-based sequence number of a new paged collection within the current log entry.
+   */
   countCollection(): number {
     if (this.createdAt !== this.index) this.created = 0;
     this.createdAt = this.index;
@@ -304,8 +327,8 @@ export class ResidentSet {
   }
 
   /**
-   * Call this before any change of an entry. A frozen entry is encoded first. Does not count for
-   * the budget.
+   * Must be called before any change to an entry. A frozen entry is encoded first. The work is not
+   * charged to the budget.
    */
   markChanged(id: number): void {
     const entries = this.entries;
@@ -337,7 +360,7 @@ export class ResidentSet {
     this.markMoved(id);
   }
 
-  /** Marks an entry as deleted whose value, with its pages, now belongs to another key. */
+  /** Marks an entry as deleted after its value and pages have been transferred to another key. */
   markMoved(id: number): void {
     this.markChanged(id);
     const entries = this.entries;
@@ -349,7 +372,7 @@ export class ResidentSet {
     if (this.observer?.wantsRemovals === true) this.report(this.observer, id);
   }
 
-  /** Observers read the whole key, and a command changes it once for each of its elements. */
+  /** Observers read the whole key, and a command changes the key once per element. */
   private reportChange(id: number): void {
     const { entries } = this;
     if (entries.keyLength(id) > repeatedKeyBytesMax) {
@@ -381,9 +404,9 @@ export class ResidentSet {
   }
 
   /**
-   * Freezes the dirty set for the next flush. Its entries do not change before they are
-   * encoded. The previous flush must have finished, because the flags of an entry cannot tell two
-   * flushes apart.
+   * Freezes the dirty set for the next flush. Its entries do not change before they are encoded.
+   * The previous flush must have finished, because the flags of an entry cannot distinguish between
+   * two flushes.
    * @returns the ids, valid until the next freeze.
    */
   freeze(): Int32Array {
@@ -414,7 +437,7 @@ export class ResidentSet {
     entries.setFlags(id, (entries.flags(id) & ~flag.frozen) | flag.flushing);
   }
 
-  /** Marks an entry as flushed: its run is durable and in the index. */
+  /** Marks an entry as flushed once its run is durable and in the index. */
   markFlushed(id: number): void {
     const { entries } = this;
     const ended = flag.flushing | flag.countedPresent | flag.countedDeleted | flag.unseen;
@@ -433,13 +456,13 @@ export class ResidentSet {
     this.dirtyBytes += this.recordBytes(id);
   }
 
-  /** Evicts clean entries, see eviction.ts. @param live - Keyspaces that belong to a database. */
+  /** Evicts clean entries (see eviction.ts). @param live - Keyspaces that belong to a database. */
   evict(limit: number, live: Uint32Array): void {
     if (this.entries.bytes > limit) this.holds = "some";
     this.eviction.evict(limit, live);
   }
 
-  /** Evicts every clean entry. For tests of determinism. */
+  /** Evicts every clean entry. Used by determinism tests. */
   evictAll(): void {
     this.holds = "some";
     this.pages.evicted();
@@ -450,7 +473,7 @@ export class ResidentSet {
     }
   }
 
-  /** Memory for one entry, including its overhead here and in the store's index. */
+  /** Returns the memory used by one entry, including its overhead here and in the store's index. */
   bytesOf(id: number): number {
     const entries = this.entries;
     const overheadBytes = entryBytes + physicalBytes + indexedRecordBytes;

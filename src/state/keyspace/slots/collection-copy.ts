@@ -43,7 +43,7 @@ export function openPaged(
 
 export class CollectionCopy implements ElementObserver {
   readonly type: ValueType;
-  /** Number of elements that are not copied yet. */
+  /** Number of elements that have not been copied yet. */
   remaining: number;
   private copied = 0;
   private readonly id: string;
@@ -72,7 +72,10 @@ export class CollectionCopy implements ElementObserver {
     return this.observers.get(id) === this;
   }
 
-  /** Copies at least one element, and more while `hasRoom`. @throws STORE_RECORD_DAMAGED. */
+  /**
+   * Copies at least one element, and continues while `hasRoom` is true. @throws
+   * STORE_RECORD_DAMAGED.
+   */
   copyMore({ collection }: PagedCollection, hasRoom: () => boolean): void {
     collection.tree.walk(this.copied, this.remaining, (element) => {
       this.emit(this.editOf("insert", this.copied++, element));
@@ -91,7 +94,7 @@ export class CollectionCopy implements ElementObserver {
     try {
       this.emit(this.editOf(change, position, element));
     } catch (error) {
-      // The page of a long name is corrupted. The write itself does not need it.
+      // The overflow page of a long name is corrupted, but the write itself does not need it.
       if (!isStrongroomError(error)) throw error;
       this.stop();
     }

@@ -19,9 +19,12 @@ import type { ElementChange } from "../pages/ports.ts";
 
 export interface Edit {
   readonly change: ElementChange;
-  /** Position in a list, offset in a string, or section of a stream. Otherwise 0. */
+  /**
+   * The position in a list, the offset in a string, or the section of a stream. It is 0 for other
+   * types.
+   */
   readonly place: number;
-  /** Field, member, or key of a stream's record. */
+  /** The field, the member, or the key of a stream record. */
   readonly name: Buffer;
   /** For a sorted set, the score as a double. For a hash, the stored value with its expiry. */
   readonly value: Buffer;
@@ -66,7 +69,7 @@ export function decodeEdits(payload: Buffer): ValueEdits {
   return { type, edits };
 }
 
-/** @throws CommandError if the key has another type, or a list is too short. */
+/** @throws CommandError if the key has a different type, or if a list is too short. */
 export function applyEdits(db: Database, key: Buffer, { type, edits }: ValueEdits): void {
   const apply = editorOf(db, key, type);
   for (const edit of edits) apply(edit);

@@ -10,9 +10,9 @@
 import type { RowChange } from "../stored-rows.ts";
 
 export interface ListedGroup {
-  /** 32 hex digits. It never changes. */
+  /** The id as 32 hex digits. It never changes. */
   readonly cluster: string;
-  /** 0 while the group has no keys. It never decreases. */
+  /** The value is 0 while the group has no keys, and never decreases. */
   readonly floor: number;
   /** True after `cluster remove-group`. A group with this number is never accepted again. */
   readonly removed?: boolean;
@@ -37,7 +37,10 @@ export function readGroupList(rows: ReadonlyMap<string, string>): GroupList {
   return list;
 }
 
-/** The changes that add the accepted groups to the list, raise their floors, and mark removals. */
+/**
+ * Returns the changes that add the accepted groups to the list, raise their minimum peer keys, and
+ * mark removed groups.
+ */
 export function listChanges(rows: ReadonlyMap<string, string>, accepted: GroupList): RowChange[] {
   const list = readGroupList(rows);
   return [...accepted].flatMap(([group, { cluster, floor, removed = false }]) => {

@@ -26,21 +26,21 @@ export interface OutgoingMigration {
   /** The sequence number of the migration at the source. */
   readonly number: number;
   /**
-   * `copying`: the source owns the slots. `given`: the target owns them, or will. `undone`: it
-   * never will. `ended`: the target knows the result.
+   * In `copying`, the source owns the slots. In `given`, the target owns them or is about to. In
+   * `undone`, the target will never own them. In `ended`, the target has learned the result.
    */
   readonly state: (typeof outgoingStates)[number];
   readonly target: number;
   readonly slots: SlotTable;
-  /** Why the migration was undone. Otherwise "". */
+  /** The reason why the migration was rolled back, or "" if it was not. */
   readonly problem: string;
 }
 
 export interface IncomingMigration {
   readonly number: number;
   /**
-   * `receiving`: the target is receiving copies of the keys. `complete`: it has received all of
-   * them. `taken`: it owns the slots. `dropped`: it never will.
+   * In `receiving`, the target is receiving copies of the keys, and in `complete` it has received
+   * all of them. In `taken`, it owns the slots. In `dropped`, it will never own them.
    */
   readonly state: (typeof incomingStates)[number];
   readonly slots: SlotTable;

@@ -22,18 +22,18 @@ import {
   type SlotTable,
 } from "./state.ts";
 
-/** Source: the first step. The previous migration must have finished. */
+/** The first step on the source. The previous migration must have finished. */
 export function beginMigration(state: SlotState, target: number, slots: SlotTable): RowChange[] {
   const number = (state.outgoing?.number ?? 0) + 1;
   return [state.setOutgoing({ number, state: "copying", target, slots, problem: "" })];
 }
 
-/** Source: changes nothing, but fails unless this is still the current migration. */
+/** Runs on the source. Changes nothing, but fails unless this is still the current migration. */
 export function confirmMigration(state: SlotState, migration: OutgoingMigration): RowChange[] {
   return [state.setOutgoing(migration)];
 }
 
-/** Source: relinquishes the slots. The target must be `complete`. */
+/** The source relinquishes the slots. The target must be `complete`. */
 export function giveSlots(state: SlotState, migration: OutgoingMigration): RowChange[] {
   return [
     state.setOutgoing({ ...migration, state: "given" }),
@@ -54,7 +54,7 @@ export function endMigration(state: SlotState, migration: OutgoingMigration): Ro
   return [state.setOutgoing({ ...migration, state: "ended" })];
 }
 
-/** Target: prepares to receive keys. It must not own any of these slots yet. */
+/** The target prepares to receive keys. It must not own any of these slots yet. */
 export function receiveSlots(
   state: SlotState,
   source: number,
@@ -76,7 +76,7 @@ export function completeMigration(
   return [state.setIncoming(source, { ...migration, state: "complete" })];
 }
 
-/** Target: owns the slots from now on. */
+/** The target takes ownership of the slots. */
 export function takeSlots(
   state: SlotState,
   source: number,
@@ -88,7 +88,7 @@ export function takeSlots(
   ];
 }
 
-/** Target: will not take the slots, and deletes any keys that it holds in them. */
+/** The target declines the slots and deletes any keys that it holds in them. */
 export function dropMigration(
   state: SlotState,
   source: number,
@@ -101,7 +101,7 @@ export function dropMigration(
   ];
 }
 
-/** Target: FLUSHALL has deleted copies that the source believes to be here. */
+/** Runs on the target when FLUSHALL has deleted copies that the source believes it still has. */
 export function dropCopies(state: SlotState): RowChange[] {
   return state.sources.flatMap((source) => {
     const migration = state.incoming(source);

@@ -25,16 +25,16 @@ export interface NewEntry {
   /** Number of fields. */
   readonly count: number;
   readonly bytes: Buffer;
-  /** The offset just after the names. */
+  /** The offset just past the names. */
   readonly namesEnd: number;
   /** Sum of the lengths of names and values. */
   readonly contentBytes: number;
-  /** Bytes of the names and of the values in a Redis listpack. */
+  /** The size of the names and of the values in a Redis listpack, in bytes. */
   readonly packedNames: number;
   readonly packedValues: number;
 }
 
-/** @param parts - Name, value, name, value … */
+/** @param parts - Alternating names and values. */
 export function newEntry(parts: readonly Buffer[]): NewEntry {
   const count = parts.length / 2;
   let size = lengthBytes(count);
@@ -61,7 +61,7 @@ export function newEntry(parts: readonly Buffer[]): NewEntry {
   return { count, bytes, namesEnd, contentBytes, packedNames: packed[0], packedValues: packed[1] };
 }
 
-/** The low 16 bits of FNV-1a (32 bits) of an entry's count and names. */
+/** The low 16 bits of the 32-bit FNV-1a hash of an entry's field count and names. */
 export function namesHashOf({ bytes, namesEnd }: NewEntry): number {
   let hash = 0x811c9dc5;
   for (let at = 0; at < namesEnd; at++) hash = Math.imul(hash ^ bytes[at], 0x01000193);

@@ -27,13 +27,13 @@ export const oneMore = (deliveries: bigint): bigint =>
 export interface Consumer {
   readonly name: Buffer;
   readonly number: number;
-  /** Time of its last command, in ms since 1970. */
+  /** Time of the consumer's last command, in ms since 1970. */
   seenMs: number;
-  /** Time at which it last received a pending entry, or `neverActive`. */
+  /** Time at which the consumer last received a pending entry, or `neverActive`. */
   activeMs: number;
 }
 
-/** An entry that a consumer has received and not acknowledged. */
+/** An entry that a consumer has received but not yet acknowledged. */
 interface Delivered {
   /** Number of the consumer, or `noConsumer`. */
   readonly consumer: number;
@@ -43,7 +43,7 @@ interface Delivered {
 }
 
 export interface Pending extends Delivered {
-  /** Orders the entries of a group that have the same time. */
+  /** Breaks ties between a group's entries that have the same time. */
   readonly turn: number;
 }
 
@@ -53,7 +53,7 @@ export interface Part {
   readonly count: number;
 }
 
-/** Joins the numbers of a group and a consumer, and the rest of a key. */
+/** Builds a key from a group number, a consumer number and a suffix. */
 function keyOf(group: number, consumer: number | null, rest: Buffer = Buffer.alloc(0)): Buffer {
   const numbers = Buffer.alloc(consumer === null ? numberBytes : 2 * numberBytes);
   numbers.writeUInt32BE(group, 0);
@@ -100,7 +100,10 @@ export class Group {
   readonly number: number;
   private lastConsumer: number;
   private lastTurn = 0;
-  /** True if the `ages` section contains the pending entries. Other groups avoid its cost. */
+  /**
+   * True if the `ages` section contains the pending entries. Groups that do not need it avoid its
+   * cost.
+   */
   hasAges = false;
   /** Id of the last entry that was delivered. */
   lastId: Buffer;
@@ -131,7 +134,7 @@ export class Group {
     bytes.writeUInt32BE(this.number, 0);
     bytes.writeUInt32BE(this.lastConsumer, 4);
     this.lastId.copy(bytes, 8);
-    // A client may have started at the largest number.
+    // A client may have set the starting value to the maximum.
     bytes.writeBigInt64BE(BigInt.asIntN(64, this.entriesRead), 8 + idBytes);
     putSafe64(bytes, this.lastTurn, 16 + idBytes);
     bytes[24 + idBytes] = this.hasAges ? 1 : 0;
@@ -142,7 +145,7 @@ export class Group {
     return this.entriesRead === unknownReads;
   }
 
-  /** The records of a section that begin with the number of the group, and of a consumer. */
+  /** The records of a section whose keys start with the group's number and a consumer's number. */
   private part(kind: number, consumer: number | null = null, group = this.number): Part {
     const { records } = this.stream;
     const from = records.countBelow(kind, keyOf(group, consumer));
@@ -170,7 +173,7 @@ export class Group {
     return Buffer.from(name ?? "");
   }
 
-  /** The consumers that have pending entries, by name. */
+  /** The consumers that have pending entries, ordered by name. */
   owners(): { name: Buffer; owned: number }[] {
     const { from, count } = this.part(section.owned);
     const found: { name: Buffer; owned: number }[] = [];
@@ -260,7 +263,7 @@ export class Group {
     return bytes === null ? null : readPending(bytes);
   }
 
-  /** Visits the pending entries from `start` on, until a visit returns false. */
+  /** Visits the pending entries starting at `start`, until the visitor returns false. */
   visitPending(start: Buffer, visit: (id: Buffer, pending: Pending) => unknown): void {
     const { records } = this.stream;
     const from = records.countBelow(section.pending, keyOf(this.number, null, start));
@@ -271,14 +274,14 @@ export class Group {
     });
   }
 
-  /** Ids of the pending entries of the group from `start` on, `count` or fewer. */
+  /** Returns the ids of up to `count` of the group's pending entries, starting at `start`. */
   pendingFrom(start: Buffer, countMax: number): Buffer[] {
     const ids: Buffer[] = [];
     this.visitPending(start, (id) => ids.push(id) < countMax);
     return ids;
   }
 
-  /** Ids of the pending entries of a consumer from `start` on, `count` or fewer. */
+  /** Returns the ids of up to `count` of a consumer's pending entries, starting at `start`. */
   pendingIds(consumer: number, start?: Buffer, countMax = Number.POSITIVE_INFINITY): Buffer[] {
     const { records } = this.stream;
     const from = records.countBelow(section.owned, keyOf(this.number, consumer, start));
@@ -290,7 +293,7 @@ export class Group {
     return ids;
   }
 
-  /** Fills the `ages` section, once. Call `save` on the group afterwards. */
+  /** Populates the `ages` section on first use. Call `save` on the group afterwards. */
   addAges(): void {
     if (this.hasAges) return;
     this.hasAges = true;
@@ -300,8 +303,8 @@ export class Group {
   }
 
   /**
-   * The pending entries in the order of their last delivery, with its time. Needs `hasAges`. The
-   * caller may read the stream between two of them.
+   * Iterates over the pending entries and their last delivery times, in order of delivery. Requires
+   * `hasAges`. The caller may read the stream between iterations.
    */
   *byAge(): Generator<{ id: Buffer; deliveredMs: number }> {
     const { from, count } = this.part(section.ages);
@@ -321,7 +324,7 @@ export class Group {
 
   /**
    * Makes an entry pending. Call `save` on the group afterwards.
-   * @param old - Its state so far; null if it was not pending.
+   * @param old - Its previous state, or null if it was not pending.
    */
   setPending(id: Buffer, delivered: Delivered, old: Pending | null): void {
     const { records } = this.stream;
@@ -360,7 +363,7 @@ export function groupsPart({ records }: Stream): Part {
   return { from, count: records.countBelow(section.consumers, Buffer.alloc(0)) - from };
 }
 
-/** All groups, by name. */
+/** All groups, ordered by name. */
 export function groupsOf(stream: Stream): Group[] {
   const { records } = stream;
   const { from, count } = groupsPart(stream);
@@ -372,7 +375,7 @@ export function groupsOf(stream: Stream): Group[] {
   return groups;
 }
 
-/** Adds a group. The caller saves the stream. */
+/** Adds a group. The caller must save the stream. */
 export function addGroup(stream: Stream, name: Buffer, lastId: Buffer, entriesRead: bigint): Group {
   const group = new Group(stream, name, ++stream.header.lastGroup, lastId, entriesRead);
   group.save();

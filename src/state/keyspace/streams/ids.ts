@@ -16,12 +16,12 @@ export function idOf(ms: bigint, sequence: bigint): Buffer {
   return id;
 }
 
-/** The next higher id; null after the highest one. */
+/** Returns the next higher id, or null if this is the highest possible id. */
 export function idAfter(id: Buffer): Buffer | null {
   return step(id, 0xff, 1);
 }
 
-/** The next lower id; null before the lowest one. */
+/** Returns the next lower id, or null if this is the lowest possible id. */
 export function idBefore(id: Buffer): Buffer | null {
   return step(id, 0, -1);
 }
@@ -36,7 +36,7 @@ function step(id: Buffer, carried: number, change: number): Buffer | null {
   return null;
 }
 
-/** The id of an entry that is added at `nowMs`; null if there is no higher one. */
+/** Returns the id for an entry that is added at `nowMs`, or null if the ids are exhausted. */
 export function newId(last: Buffer, nowMs: number): Buffer | null {
   const lastMs = last.readUInt32BE(0) * 0x1_0000_0000 + last.readUInt32BE(4);
   if (nowMs <= lastMs) return idAfter(last);

@@ -11,9 +11,9 @@ import type { StreamNode } from "./records.ts";
 export type NodeLimits = Pick<EncodingLimits, "streamNodeBytes" | "streamNodeEntries">;
 
 /**
- * Counts a new entry in the last node, or in a new one.
- * @param tail - The last node, which changes if it has room; null if there is none.
- * @returns the node of the entry.
+ * Accounts for a new entry in the last node, or in a new node.
+ * @param tail - The last node, which is updated if it has space, or null if there is none.
+ * @returns the node that holds the entry.
  */
 export function appendToNode(
   tail: StreamNode | null,
@@ -44,7 +44,7 @@ function newNode(id: Buffer, entry: NewEntry): StreamNode {
   return { id, lastId: id, bytes, live: 1, deleted: 0, namesHash: namesHashOf(entry) };
 }
 
-/** Bytes of an entry in the listpack of the node that begins with `first`. */
+/** The size of an entry in the listpack of the node that starts with `first`. */
 function entryBytes(first: Buffer, id: Buffer, entry: NewEntry, hasSameNames: boolean): number {
   const { count, packedNames, packedValues } = entry;
   const flags = packedInteger(0);
@@ -54,7 +54,7 @@ function entryBytes(first: Buffer, id: Buffer, entry: NewEntry, hasSameNames: bo
   return flags + distance + names + packedValues + packedInteger(parts);
 }
 
-/** Bytes of the difference between two u64. */
+/** The encoded size of the difference between two u64 values. */
 function distanceBytes(first: Buffer, id: Buffer, at: number): number {
   if (id.readUInt32BE(at) === first.readUInt32BE(at))
     return packedInteger(id.readUInt32BE(at + 4) - first.readUInt32BE(at + 4));

@@ -5,17 +5,17 @@
  * @module
  */
 
-/** Bytes of a listpack without elements. */
+/** The size of an empty listpack, in bytes. */
 export const emptyPackBytes = 7;
 
-/** An element is followed by its size, in 7 bits per byte. */
+/** Each element is followed by its size, encoded with 7 bits per byte. */
 function withSize(bytes: number): number {
   let more = 1;
   for (const limit of [128, 16_384, 2_097_152, 268_435_456]) if (bytes >= limit) more++;
   return bytes + more;
 }
 
-/** Bytes of a signed integer of at most 64 bits. */
+/** The encoded size of a signed integer of at most 64 bits. */
 export function packedInteger(value: number): number {
   if (value >= 0 && value < 128) return 2;
   if (value >= -4096 && value < 4096) return 3;
@@ -24,7 +24,7 @@ export function packedInteger(value: number): number {
   return value >= -(2 ** 31) && value < 2 ** 31 ? 6 : 10;
 }
 
-/** Bytes of a string. Canonical integers are stored as such. */
+/** The encoded size of a string. A string that is a canonical integer is stored as an integer. */
 export function packedBytes(value: Buffer): number {
   const { length } = value;
   const first = value[0];
@@ -51,7 +51,7 @@ function shortInteger(value: Buffer): number | null {
   return isNegative ? -integer : integer;
 }
 
-/** A longer one, rounded beyond 2^53. */
+/** A longer integer, which is rounded if it exceeds 2^53. */
 function longInteger(text: string): number | null {
   if (!/^-?[1-9]\d{0,18}$/.test(text)) return null;
   const exact = BigInt(text);

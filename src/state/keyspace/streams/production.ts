@@ -21,7 +21,7 @@ const sweptMax = 16;
 
 export interface Message {
   readonly producer: Buffer;
-  /** The idempotent id. */
+  /** The idempotency id. */
   readonly name: Buffer;
 }
 
@@ -56,7 +56,7 @@ export function storedProduction({ records }: Stream): ProductionState | null {
   return { seconds, countMax, added: getSafe64(bytes, 8), repeated: getSafe64(bytes, 16) };
 }
 
-/** The state of a stream, or the defaults of the server. */
+/** Returns the stream's state, or the server's defaults if it has none. */
 export function productionOf(
   stream: Stream,
   { values }: EncodingLimits,
@@ -96,7 +96,10 @@ export class Production {
     return id && Buffer.from(id);
   }
 
-  /** The id of the message's entry, which may be deleted; null if the message is not known. */
+  /**
+   * Returns the id of the message's entry, which may have been deleted, or null if the message is
+   * unknown.
+   */
   idOf(message: Message): Buffer | null {
     const id = this.storedId(message);
     return id !== null && id.compare(this.liveFrom) >= 0 ? id : null;
@@ -110,7 +113,7 @@ export class Production {
     return { from, count: end - from };
   }
 
-  /** The messages of a producer with ids from `start` on. */
+  /** A producer's messages with ids of at least `start`. */
   private partOf(producer: Buffer, start: Buffer): Part {
     const { records } = this.stream;
     const from = records.countBelow(section.producedInOrder, keyOf(producer, start));
@@ -131,7 +134,7 @@ export class Production {
     return found;
   }
 
-  /** The messages that have not expired, for each producer that has some. */
+  /** The unexpired messages of each producer that has any. */
   liveParts(): Part[] {
     const parts: Part[] = [];
     const { from, count } = this.all;
@@ -147,7 +150,9 @@ export class Production {
     return this.liveParts().flatMap((part) => this.read(part));
   }
 
-  /** Counts and remembers a new message, and saves the state. @throws OverBudget before that. */
+  /**
+   * Counts and records a new message, and saves the state. @throws OverBudget before any change.
+   */
   record(budget: Budget, message: Produced): void {
     const outdated = budget.reading(() => this.outdatedBy(message));
     const size = new ValueSize();
@@ -170,7 +175,7 @@ export class Production {
     const id = this.storedId(message);
     if (id !== null) outdated.push({ ...message, id });
     if (count === 0) return outdated;
-    // A producer may never come back. Checking two other producers removes more records than one
+    // A producer may never return. Checking two other producers removes more records than one
     // message adds.
     for (const turn of [0, 1]) {
       const scattered = Math.imul(2 * this.state.added + turn, 0x9e3779b1) >>> 0;
@@ -187,14 +192,14 @@ export class Production {
     return this.read({ from, count: Math.max(count - countMax, Math.min(expired, sweptMax)) });
   }
 
-  /** Writes the records of a message that has none. */
+  /** Writes the records for a message that does not have any yet. */
   store(message: Produced): void {
     const { records } = this.stream;
     records.set(section.produced, keyOf(message.producer, message.name), message.id);
     records.set(section.producedInOrder, orderKeyOf(message), noKey);
   }
 
-  /** Forgets all messages. @throws OverBudget before any change. */
+  /** Discards all messages. @throws OverBudget before any change. */
   clear(): void {
     const { records } = this.stream;
     const count = 2 * this.all.count;

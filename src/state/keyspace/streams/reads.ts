@@ -7,7 +7,7 @@ import { type Group, unknownReads } from "./groups.ts";
 import { isZero } from "./ids.ts";
 import type { Stream } from "./stream.ts";
 
-/** State of a stream that does not change while a group reads. */
+/** The stream state that stays constant while a group is reading. */
 export class ReadCounter {
   private readonly stream: Stream;
   private first: Buffer | null = null;
@@ -21,7 +21,7 @@ export class ReadCounter {
     return this.first;
   }
 
-  /** Whether an entry from `start` on may have been deleted. */
+  /** True if an entry at or after `start` may have been deleted. */
   private hasDeleted(start: Buffer): boolean {
     const { length, header } = this.stream;
     const { maxDeletedId } = header;
@@ -44,7 +44,9 @@ export class ReadCounter {
     return entriesAdded - BigInt(length) + (afterFirst === 0 ? 1n : 0n);
   }
 
-  /** Counts an entry that the group reads. Its id is higher than that of the last one. */
+  /**
+   * Counts an entry that the group reads. Its id must be higher than that of the last entry read.
+   */
   count(group: Group, id: Buffer): void {
     const { hasUnknownReads, lastId } = group;
     if (!hasUnknownReads && lastId.compare(this.firstId) >= 0 && !this.hasDeleted(lastId))

@@ -9,25 +9,28 @@ import { idBytes, zeroId } from "./ids.ts";
 
 export const section = {
   header: 0,
-  /** Full nodes, by their id. The header contains the last node. */
+  /** Full nodes, keyed by id. The last node is stored in the header. */
   nodes: 1,
-  /** Consumer groups, by name. */
+  /** Consumer groups, keyed by name. */
   groups: 2,
-  /** Consumers, by group and name, followed by their names, by group and number. */
+  /** Consumers, keyed by group and name, followed by their names, keyed by group and number. */
   consumers: 3,
-  /** Entries that were delivered and not acknowledged, by group and id. */
+  /** Entries that have been delivered but not acknowledged, keyed by group and id. */
   pending: 4,
-  /** The same, by group, consumer and id. */
+  /** Pending entries, keyed by group, consumer and id. */
   owned: 5,
-  /** The same, by group and age. Only for groups that were read with CLAIM. */
+  /**
+   * Pending entries, keyed by group and age. Maintained only for groups that have been read with
+   * CLAIM.
+   */
   ages: 6,
-  /** Settings and counters of idempotent production. */
+  /** Settings and counters for idempotent producers. */
   production: 7,
-  /** Recent entries, by producer and idempotent id. */
+  /** Recent entries, keyed by producer and idempotency id. */
   produced: 8,
-  /** The same, by producer and id of the entry. */
+  /** Recent entries, keyed by producer and entry id. */
   producedInOrder: 9,
-  /** The last section, because new entries are added at the end of the tree. */
+  /** This section comes last, so that new entries are appended at the end of the tree. */
   entries: 10,
 } as const;
 
@@ -46,17 +49,17 @@ let written: StreamHeader | null = null;
 export class StreamHeader {
   /** The record that `write` returned. */
   private record: Buffer = noKey;
-  /** Highest id that was ever used. */
+  /** The highest id ever used. */
   lastId: Buffer = zeroId;
   /** Highest id that XDEL has deleted. */
   maxDeletedId: Buffer = zeroId;
-  /** Number of entries that were ever added, u64. */
+  /** Total number of entries ever added, as a u64. */
   entriesAdded = 0n;
   /** Number of entries. */
   length = 0;
   /** Number of the newest consumer group. Numbers are never reused. */
   lastGroup = 0;
-  /** The last node; null if there is none. */
+  /** The last node, or null if there is none. */
   tail: StreamNode | null = null;
 
   static read(bytes: Buffer): StreamHeader {
@@ -102,7 +105,7 @@ export class StreamHeader {
 export interface StreamNode {
   /** Id of its first entry. */
   readonly id: Buffer;
-  /** Id of its last entry, which may be deleted. */
+  /** Id of its last entry, which may have been deleted. */
   lastId: Buffer;
   /** Size of the listpack. */
   bytes: number;
@@ -111,8 +114,9 @@ export interface StreamNode {
   /** Number of deleted entries. */
   deleted: number;
   /**
-   * 16 bits of a hash of the field names of the first entry. Later entries with the same names take
-   * less space in a listpack. The names themselves would outlive the deletion of their entry.
+   * A 16-bit hash of the first entry's field names. Later entries with the same names take less
+   * space in a listpack. The names themselves are not stored, because they would outlive the
+   * deletion of their entry.
    */
   readonly namesHash: number;
 }

@@ -12,7 +12,7 @@ import type { Stream } from "./stream.ts";
 export const referenceRules = ["keepref", "delref", "acked"] as const;
 export type ReferenceRule = (typeof referenceRules)[number];
 
-/** Units to look up a pending entry, and to acknowledge it. */
+/** The cost of looking up a pending entry, and of acknowledging it. */
 const groupUnits = 12 * price.search + 3 * price.change;
 
 export class References {

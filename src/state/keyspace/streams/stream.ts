@@ -13,7 +13,10 @@ import { idBytes, maxId, zeroId } from "./ids.ts";
 import { appendToNode, type NodeLimits } from "./nodes.ts";
 import { noKey, readNode, StreamHeader, type StreamNode, section, writeNode } from "./records.ts";
 
-/** Entries from position `from` on. Positions count all records of the stream. */
+/**
+ * Returns the entries starting at position `from`. Positions are counted over all of the stream's
+ * records.
+ */
 export interface EntryRange {
   readonly from: number;
   readonly count: number;
@@ -54,7 +57,7 @@ export class Stream {
     return id;
   }
 
-  /** The entries with ids from `start` to `end`, both included. */
+  /** The entries with ids from `start` to `end`, inclusive. */
   range(start: Buffer, end: Buffer = maxId): EntryRange {
     const { records } = this;
     const from = records.countBelow(section.entries, start);
@@ -71,7 +74,7 @@ export class Stream {
     return this.records.get(section.entries, id) !== null;
   }
 
-  /** Adds an entry, and saves the header. @param id - Higher than `header.lastId`. */
+  /** Adds an entry and saves the header. @param id - Must be greater than `header.lastId`. */
   append(id: Buffer, entry: NewEntry, limits: NodeLimits): void {
     const { header, records } = this;
     const { tail } = header;
@@ -102,7 +105,7 @@ export class Stream {
   }
 
   /**
-   * Deletes entries of one node for a trim.
+   * Deletes entries from one node as part of a trim.
    * @param mayGo - Whether the node is removed along with its last entry.
    */
   trimNode(node: StreamNode, ids: readonly Buffer[], mayGo: boolean): void {
@@ -114,7 +117,7 @@ export class Stream {
     else if (ids.length > 0) this.saveNode(node);
   }
 
-  /** Copies of the ids of some entries. */
+  /** Returns copies of the ids of a range of entries. */
   idsIn({ from, count }: EntryRange): Buffer[] {
     const ids: Buffer[] = [];
     this.records.visit(from, count, (key, start, end) => {
@@ -123,7 +126,7 @@ export class Stream {
     return ids;
   }
 
-  /** The nodes in order. The caller may read the stream between two of them. */
+  /** Iterates over the nodes in order. The caller may read the stream between iterations. */
   *nodes(): Generator<StreamNode> {
     const { fullNodes, header } = this;
     for (let position = 1; position <= fullNodes; position++)
@@ -139,7 +142,7 @@ export class Stream {
     return this.nodeAt(before - 1);
   }
 
-  /** The node at a position of the records; null for a position in another section. */
+  /** Returns the node at a record position, or null if the position is in another section. */
   private nodeAt(position: number): StreamNode | null {
     const { records } = this;
     // The header is the first record.
@@ -173,7 +176,7 @@ export class Stream {
     return this.records.countBelow(section.nodes, id);
   }
 
-  /** Visits all nodes in order, until a visit returns false. */
+  /** Visits all nodes in order, until the visitor returns false. */
   visitNodes(visit: (node: StreamNode) => boolean): void {
     const { header, records } = this;
     let goesOn = true;
@@ -216,7 +219,7 @@ export function openStream(records: StreamView): Stream | null {
   return bytes === null ? null : new Stream(records, StreamHeader.read(bytes));
 }
 
-/** The stream of a key, or a new one. The new one exists after `save`. */
+/** Returns the key's stream, or a new stream that is created when `save` is called. */
 export function openOrNew(records: StreamView): Stream {
   return openStream(records) ?? new Stream(records, new StreamHeader());
 }

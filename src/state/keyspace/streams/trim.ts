@@ -9,7 +9,7 @@ import { type ReferenceRule, References } from "./references.ts";
 import type { Stream } from "./stream.ts";
 
 export interface Trim {
-  /** Number of entries to keep. If null, `minId` decides. */
+  /** Number of entries to keep. If null, `minId` is used instead. */
   readonly maxLength: number | null;
   /** Entries with lower ids are removed. */
   readonly minId: Buffer;

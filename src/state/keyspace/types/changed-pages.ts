@@ -11,18 +11,19 @@ import { hasPages, typeLongString } from "../resident/resident.ts";
 
 /** A change at an arbitrary position dirties a leaf and an inner page. */
 const scatteredBytes = 3072;
-/** A change next to the previous one shares its pages. */
+/** A change adjacent to the previous one dirties the same pages. */
 const adjacentBytes = 32;
-/** Size of the record of a deleted page, compared with the page. */
+/** Size of a deleted page's record, relative to the size of the page. */
 const deletedShare = 1 / 16;
-/** The same for one element, whose long value has a page of its own. */
+/** The equivalent for a single element whose long value has its own page. */
 const deletedBytesMax = 128;
 /** Pages that have just been split are half full. */
 const slack = 2;
 
 /**
- * The maximum number of bytes that changes of existing elements can make dirty: those of all pages.
- * @param root - Entry of a key. The result is 0 unless it is a collection with pages.
+ * The maximum number of bytes that changes to existing elements can dirty, which is the size of all
+ * pages.
+ * @param root - A key's entry. The result is 0 unless it is a collection with pages.
  */
 export function allPagesBytes(entries: EntryTable, root: number): number {
   if (!hasPages(entries, root)) return 0;
@@ -36,14 +37,17 @@ export function allPagesBytes(entries: EntryTable, root: number): number {
   return (entries.flags(root) & flag.type) === typeLongString ? bytes : slack * bytes;
 }
 
-/** The counts of a collection with pages. The caller stores new ones when it changes the root. */
+/**
+ * The counts of a collection with pages. The caller must store updated counts when it changes the
+ * root.
+ */
 export function countedPages(budget: Budget, entries: EntryTable, root: number): CountedPages {
   return budget.pages.get(root) ?? { all: allPagesBytes(entries, root), counted: 0, members: 0 };
 }
 
 /**
- * The bytes that `count` more changes make dirty.
- * @param isAdjacent - The changes are at an end of a list, or in a stream.
+ * Returns the number of bytes that `count` more changes will dirty.
+ * @param isAdjacent - True if the changes are at one end of a list, or in a stream.
  */
 export function changeBytes(pages: CountedPages, count: number, isAdjacent: boolean): number {
   const first = pages.counted === 0 && count > 0 ? scatteredBytes : 0;
@@ -52,8 +56,8 @@ export function changeBytes(pages: CountedPages, count: number, isAdjacent: bool
 }
 
 /**
- * The bytes that the removal of adjacent elements makes dirty. Their pages leave only short records
- * behind.
+ * Returns the number of bytes dirtied by removing adjacent elements. Their pages leave only short
+ * records behind.
  * @param bytes - Size of the pages that hold these `count` elements.
  */
 export function removalBytes(count: number, bytes: number): number {
@@ -61,8 +65,8 @@ export function removalBytes(count: number, bytes: number): number {
 }
 
 /**
- * The bytes that `count` members make dirty when they leave the first tree of a sorted set. They
- * are adjacent only in the second tree. Each tree has half of the pages.
+ * Returns the number of bytes dirtied by removing `count` members from the first tree of a sorted
+ * set. The members are adjacent only in the second tree. Each tree has half of the pages.
  */
 export function membersBytes({ all, counted, members }: CountedPages, count: number): number {
   return Math.min(count * scatteredBytes, all / 2 - members, all - counted);

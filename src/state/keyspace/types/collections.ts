@@ -15,7 +15,7 @@ import { StoredStream } from "./stream.ts";
 import { StoredString } from "./string.ts";
 import type { CollectionView } from "./view.ts";
 
-/** Maximum number of views that are kept for later commands. */
+/** Maximum number of views that are pooled for later commands. */
 const keptViewsMax = 64;
 
 export class ViewPool<View extends CollectionView> {
@@ -51,7 +51,7 @@ export class Collections {
   private readonly resident: ResidentSet;
   private readonly shared: OpenCollections;
 
-  /** @param secret - The same for all replicas of a database, forever. */
+  /** @param secret - Identical on all replicas of a database. It never changes. */
   constructor(resident: ResidentSet, secret: HashSecret, owner: ViewOwner) {
     this.resident = resident;
     const shared = new OpenCollections(resident, secret, owner);
@@ -77,7 +77,7 @@ export class Collections {
 
   /**
    * Opens the next view of a pool.
-   * @param id - Entry of the key; 0 if it does not exist.
+   * @param id - The key's entry, or 0 if the key does not exist.
    * @throws CommandError WRONGTYPE.
    */
   open<View extends CollectionView>(

@@ -14,12 +14,14 @@ function opened(resident: ResidentSet, id: number): Collection {
   return collection;
 }
 
-/** Bytes of the elements of a collection with pages. */
+/** Total size of the elements of a collection with pages, in bytes. */
 export function contentBytesOf(resident: ResidentSet, id: number): number {
   return opened(resident, id).contentBytes;
 }
 
-/** Gives entry `to` pages of its own. Its value is a copy of the root in entry `from`. */
+/**
+ * Gives entry `to` its own copy of the pages. Its value must be a copy of the root in entry `from`.
+ */
 export function copyPages(resident: ResidentSet, from: number, to: number): void {
   const { entries } = resident;
   const { store: source } = opened(resident, from);

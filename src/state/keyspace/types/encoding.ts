@@ -15,12 +15,12 @@ import {
 } from "../resident/resident.ts";
 import { emptyPackBytes, packedBytes } from "../streams/packed.ts";
 
-/** Redis embeds a string if it fits a cache line together with its key. */
+/** Redis embeds a string if the string and its key together fit in a cache line. */
 const embeddedBytesMax = 41;
-/** Bytes of a listpack for the negative values of `list-max-listpack-size`. */
+/** Listpack sizes in bytes for the negative values of `list-max-listpack-size`. */
 const listpackBytes = [4096, 8192, 16_384, 32_768, 65_536];
 
-/** The encoding of an entry's value, unless it is a list. */
+/** Returns the encoding of an entry's value. Not for lists. */
 export function encodingOf(entries: EntryTable, id: number): string {
   const flags = entries.flags(id);
   const type = flags & flag.type;

@@ -36,7 +36,7 @@ export class StoredHash extends CollectionView implements HashView {
   protected readonly newKind = treeKind.compactHash;
   /** See `shownPositions` and `duePositions`. Null after a change. */
   private positions: number[] | null = null;
-  /** The earliest time that this view has given to the index of timed hashes. */
+  /** The earliest expiry that this view has reported to the index of timed hashes. */
   private indexedAt = Number.POSITIVE_INFINITY;
 
   override open(keyspace: number, key: Buffer, id: number, nowMs: number): void {
@@ -62,7 +62,7 @@ export class StoredHash extends CollectionView implements HashView {
     return this.collection.isSinglePage ? this.shownPositions.length : super.length - this.dueCount;
   }
 
-  /** Seeks to a field, even if it is due. */
+  /** Seeks to a field, even if it has expired. */
   private findStored(field: Buffer): boolean {
     if (this.id === 0) return false;
     const { tree } = this.collection;
@@ -92,12 +92,15 @@ export class StoredHash extends CollectionView implements HashView {
     return this.isDue(expiryOf(element)) ? -1 : length - offsetOf(element);
   }
 
-  /** If so, only a field's value shows whether the field exists. */
+  /** If true, the field's value must be read to determine whether the field exists. */
   private get mayHaveDue(): boolean {
     return this.isTimed && (this.collection.isSinglePage || this.dueCount > 0);
   }
 
-  /** Converts the hash before the changes if they need it, because that takes less time. */
+  /**
+   * Converts the hash up front if the changes will require it, which is faster than converting it
+   * midway.
+   */
   beginSets(bytesMax: number): void {
     if (bytesMax <= this.limits.hashValue || this.isConverted) return;
     this.beginChange(-1);
@@ -161,7 +164,7 @@ export class StoredHash extends CollectionView implements HashView {
     else scores.remove(sortKey.prefix, sortKey.bytes, 0, sortKey.end);
   }
 
-  /** Builds the second tree of a timed hash that has just left its single page. */
+  /** Builds the second tree of a timed hash that has just outgrown its single page. */
   private fillTimes(): void {
     const { collection } = this;
     if (!this.isTimed || collection.isSinglePage || collection.hasSecondTree) return;
@@ -207,7 +210,7 @@ export class StoredHash extends CollectionView implements HashView {
     return Number.isFinite(first) ? first : 0;
   }
 
-  /** Number of due fields in a hash with pages. */
+  /** Number of expired fields in a hash with pages. */
   private get dueCount(): number {
     const { scores } = this.collection;
     if (scores.count === 0) return 0;
@@ -217,7 +220,7 @@ export class StoredHash extends CollectionView implements HashView {
     return scores.position;
   }
 
-  /** Copies of the names of due fields, at most `max`. */
+  /** Returns copies of the names of up to `max` expired fields. */
   dueFields(max: number): Buffer[] {
     const names: Buffer[] = [];
     if (!this.isTimed) return names;
@@ -231,7 +234,7 @@ export class StoredHash extends CollectionView implements HashView {
     return names;
   }
 
-  /** Removes up to `max` due fields. @returns their names. */
+  /** Removes up to `max` expired fields. @returns their names. */
   removeDue(max: number): Buffer[] {
     const names = this.dueFields(max);
     for (const name of names)
@@ -240,7 +243,7 @@ export class StoredHash extends CollectionView implements HashView {
   }
 
   /**
-   * Loads the pages that a change of this field needs. The parameters are the same as for `set`.
+   * Loads the pages that a change to this field needs. The parameters are the same as for `set`.
    */
   load(field: Uint8Array, expireAt: number): void {
     const name = asBuffer(field);
@@ -261,8 +264,8 @@ export class StoredHash extends CollectionView implements HashView {
   }
 
   /**
-   * The positions of the fields of a timed single page that are not due, in Redis's order: by
-   * expiry, among equal ones the newest first, and then the fields without one.
+   * The positions of the unexpired fields of a single-page timed hash, in Redis's order: by expiry,
+   * newest first among equal expiries, followed by the fields without an expiry.
    */
   private get shownPositions(): readonly number[] {
     if (this.positions !== null) return this.positions;
@@ -277,7 +280,7 @@ export class StoredHash extends CollectionView implements HashView {
     return this.positions;
   }
 
-  /** The ascending positions of the due fields of a hash with pages. */
+  /** The positions of the expired fields of a hash with pages, in ascending order. */
   private get duePositions(): readonly number[] {
     this.positions ??= this.dueFields(Number.POSITIVE_INFINITY)
       .map((name) => {
@@ -289,7 +292,7 @@ export class StoredHash extends CollectionView implements HashView {
     return this.positions;
   }
 
-  /** The position in the tree of the field that commands see at `position`. */
+  /** Maps a `position` as commands see it to the field's position in the tree. */
   private storedPosition(position: number): number {
     const due = position === 0 ? [] : this.duePositions;
     let low = 0;
@@ -302,7 +305,7 @@ export class StoredHash extends CollectionView implements HashView {
     return position + low;
   }
 
-  /** Passes up to `count` fields to `visitor`, and skips due ones. */
+  /** Passes up to `count` fields to `visitor`, skipping expired ones. */
   private shown(visitor: FieldVisitor, count: number, needsValue?: ValueFilter) {
     let left = count;
     const filter = needsValue === undefined || this.mayHaveDue ? null : needsValue;

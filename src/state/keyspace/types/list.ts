@@ -51,8 +51,8 @@ export class StoredList extends CollectionView implements ListView {
   }
 
   /**
-   * Loads the pages of `count` elements, except those of long values.
-   * @returns whether a page was not in memory.
+   * Loads the pages of `count` elements, except the overflow pages of long values.
+   * @returns true if any page was not in memory.
    */
   load(from: number, count: number): boolean {
     if (from >= this.length) return false;

@@ -48,7 +48,7 @@ export class OpenCollections {
   /** Orders members by their hashes, in the same way on every replica. */
   readonly secret: HashSecret;
   readonly owner: ViewOwner;
-  /** For sort keys that are used immediately. */
+  /** A scratch buffer for sort keys that are used immediately. */
   readonly number = new NumberKey();
   private readonly open: OpenCollection[] = [];
   private next = 0;
@@ -68,7 +68,7 @@ export class OpenCollections {
     for (let tries = 0; tries < open.length; tries++) {
       this.next = (this.next + 1) % open.length;
       const taken = open[this.next];
-      // The collections of earlier commands are free for a command's first views.
+      // Collections used by earlier commands can be reused for a command's first views.
       if (taken.visits > 0 || (taken.owner !== null && open.length < sharedMax)) continue;
       taken.owner = owner;
       return taken;
@@ -88,7 +88,9 @@ export class OpenCollections {
     this.kept = used;
   }
 
-  /** Returns the collection that was kept if it has this root and nothing has changed since. */
+  /**
+   * Returns the cached collection if it has this root and nothing has changed since it was cached.
+   */
   takeKept(owner: object, root: number): OpenCollection | null {
     const { kept, resident } = this;
     if (kept === null || kept.owner !== null || kept.collection.root !== root) return null;

@@ -81,7 +81,7 @@ export class StoredSet extends CollectionView implements SetView {
     const { tree } = this.collection;
     if (tree.count >= setEntries || member.length > setValue || this.isOversized) return false;
     if (!this.isIntset || tree.count === 0) return true;
-    // The longest integer is at one of the ends.
+    // The longest integer is either the first or the last element.
     return [0, tree.count - 1].every((at) => tree.at(at).key.length - memberOffset <= setValue);
   }
 

@@ -15,10 +15,10 @@ import type { Tree } from "../pages/tree/tree.ts";
 import { typeSortedSet } from "../resident/resident.ts";
 import { asBuffer, bytesOf, CollectionView } from "./view.ts";
 
-/** A score as it is stored next to a member. */
+/** A score in the form in which it is stored next to a member. */
 const scoreBytes = Buffer.alloc(8);
 
-/** Units for each member that a search in a single page visits. */
+/** Cost of each member that a search in a single page visits. */
 const comparedUnits = 4;
 
 /** A range is removed in batches, whose members are copied. A batch ends at one of these sizes. */
@@ -30,7 +30,7 @@ export class StoredSortedSet extends CollectionView implements SortedSetView {
   override readonly trees = 2;
   protected readonly newKind = treeKind.compactSet;
 
-  /** The tree in score order. */
+  /** The tree that is ordered by score. */
   private get ordered(): Tree {
     return this.isConverted ? this.collection.scores : this.collection.tree;
   }
@@ -90,7 +90,7 @@ export class StoredSortedSet extends CollectionView implements SortedSetView {
 
   fill(members: Members): void {
     const { length, bytes, starts, ends, scores } = members;
-    // The sum turns -0 into 0.
+    // The addition normalizes -0 to 0.
     if (length <= this.limits.sortedSetEntries) {
       for (let n = 0; n < length; n++) this.set(members.at(n), scores[n] + 0);
       return;
@@ -127,7 +127,7 @@ export class StoredSortedSet extends CollectionView implements SortedSetView {
     collection.tree.set(hash, member, 0, member.length, scoreBytes, 0, 8);
   }
 
-  /** Removes a member from the tree in score order. */
+  /** Removes a member from the score-ordered tree. */
   private removeOrdered(member: Buffer, score: number): void {
     const { number: sortKey } = this.shared;
     sortKey.setScore(score, member);
@@ -162,8 +162,8 @@ export class StoredSortedSet extends CollectionView implements SortedSetView {
 
   /**
    * Removes the first members of a range from the first tree. They are removed in that tree's
-   * order, so that each leaf changes once.
-   * @returns their number.
+   * order, so that each leaf changes only once.
+   * @returns the number of members removed.
    */
   private removeMembers(from: number, count: number): number {
     const { tree, scores } = this.collection;
@@ -201,7 +201,7 @@ export class StoredSortedSet extends CollectionView implements SortedSetView {
 
   /**
    * Loads the pages of `count` elements in both orders.
-   * @returns whether a page was not in memory.
+   * @returns true if any page was not in memory.
    */
   load(from: number, count: number): boolean {
     const { entries } = this.resident;
@@ -215,7 +215,7 @@ export class StoredSortedSet extends CollectionView implements SortedSetView {
     return entries.count > before;
   }
 
-  /** Number of elements before the position of a member with this score. */
+  /** Number of elements that precede a member with this score. */
   countBefore(score: number, member: Uint8Array): number {
     if (this.id === 0) return 0;
     const { number: sortKey } = this.shared;

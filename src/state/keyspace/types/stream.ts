@@ -9,7 +9,7 @@ import { treeKind } from "../pages/kinds.ts";
 import { typeStream } from "../resident/resident.ts";
 import { asBuffer, bytesOf, CollectionView } from "./view.ts";
 
-/** A record may hold a field in every two bytes, and a reply looks at each field. */
+/** A record may hold one field for every two bytes, and a reply has to examine each field. */
 const bytePrice = 1 / 2;
 /** Commands encode the key of each record that they use, and decode its value. */
 const recordUnits = 150;
@@ -18,7 +18,7 @@ export class StoredStream extends CollectionView implements StreamView {
   readonly type = typeStream;
   protected readonly newKind = treeKind.stream;
 
-  /** True if no page of any collection is only in the store. */
+  /** True if all pages of all collections are in memory. */
   get isResident(): boolean {
     return this.resident.holds === "all";
   }
@@ -41,7 +41,7 @@ export class StoredStream extends CollectionView implements StreamView {
     return this.id !== 0 && this.collection.tree.find(section, asBuffer(key), 0, key.length);
   }
 
-  /** Loads the pages of `count` records, except those of long values. */
+  /** Loads the pages of `count` records, except the overflow pages of long values. */
   load(from: number, count: number): void {
     if (from >= 0 && from < this.length)
       this.visiting(({ tree }) => tree.walk(from, count, () => true));

@@ -15,7 +15,7 @@ import { asBuffer, CollectionView } from "./view.ts";
 
 const none = Buffer.alloc(0);
 const zeros = Buffer.alloc(chunkBytes);
-/** A new chunk counts at least as much as the leaf that it changes. */
+/** A new chunk is charged at least the size of the leaf that it changes. */
 const leafBytes = 2048;
 
 export class StoredString extends CollectionView implements StringView {
@@ -148,7 +148,7 @@ export class StoredString extends CollectionView implements StringView {
     owner.accesses.note(this.id, this.nowMs);
   }
 
-  /** Writes bytes that belong to one chunk. A chunk counts once in each log entry. */
+  /** Writes bytes that belong to one chunk. A chunk is charged only once per log entry. */
   private writeChunk(offset: number, bytes: Buffer): void {
     const { resident } = this;
     const { tree, store } = this.collection;
@@ -171,8 +171,9 @@ export class StoredString extends CollectionView implements StringView {
   }
 
   /**
-   * Turns an entry without pages into a long string that begins with `bytes`. Counts nothing.
-   * @param bytes - Not a view of that entry.
+   * Turns an entry without pages into a long string that begins with `bytes`. Does not charge the
+   * budget.
+   * @param bytes - Must not be a view of that entry.
    */
   fill(id: number, bytes: Buffer): void {
     const { entries, pages } = this.resident;
@@ -201,7 +202,7 @@ export class StoredString extends CollectionView implements StringView {
     const { store, contentBytes } = this.collection;
     for (let page = root.readUIntBE(at + nextPageOffset, 6) - 1; page > 0; page--) {
       const id = store.findResident(page);
-      // The pages of the tree stay, because the reclaimer follows them.
+      // The tree's pages are kept, because the reclaimer traverses them.
       if (id !== 0 && entries.buffer(id)[entries.valueAt(id)] === overflow) store.delete(page);
     }
     return contentBytes;

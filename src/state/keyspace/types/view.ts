@@ -22,9 +22,12 @@ import {
 } from "./changed-pages.ts";
 import type { OpenCollection, OpenCollections } from "./open-collections.ts";
 
-/** Units for an element that is removed as part of a range. */
+/** Cost of an element that is removed as part of a range. */
 const neighbourUnits = 4;
-/** A longer collection that loses all its elements is deleted like a key, in the background. */
+/**
+ * If a collection longer than this loses all its elements, it is deleted in the background, like a
+ * key.
+ */
 const removedSinglyMax = 10_000;
 
 export abstract class CollectionView {
@@ -33,11 +36,11 @@ export abstract class CollectionView {
   private used: OpenCollection | null = null;
   /** Type of the entry. */
   abstract readonly type: number;
-  /** Kind of the tree of a new key. */
+  /** The kind of tree that a new key gets. */
   protected abstract readonly newKind: number;
   /** Number of trees that hold each element. */
   readonly trees: 1 | 2 = 1;
-  /** Entry of the key; 0 if it does not exist. */
+  /** The key's entry, or 0 if the key does not exist. */
   protected id = 0;
   protected keyspace = 0;
   protected key: Buffer = Buffer.alloc(0);
@@ -48,7 +51,7 @@ export abstract class CollectionView {
     this.resident = shared.resident;
   }
 
-  /** The trees of the key. */
+  /** The key's trees. */
   protected get collection(): Collection {
     if (this.used?.owner !== this) {
       const kept = this.id === 0 ? null : this.shared.takeKept(this, this.id);
@@ -63,7 +66,7 @@ export abstract class CollectionView {
     if (this.id !== 0) this.shared.keep(this.used as OpenCollection);
   }
 
-  /** Charges for the search for an element whose name has this length. */
+  /** Charges for looking up an element whose name has this length. */
   protected chargeSearch(bytes: number): void {
     this.resident.budget.charge(price.search + bytes * price.examinedByte);
   }
@@ -82,7 +85,7 @@ export abstract class CollectionView {
     };
   }
 
-  /** Runs a visit. The visitor may use other views, which must not take this collection. */
+  /** Runs a visit. The visitor may use other views, which must not take over this collection. */
   protected visiting<Result>(visit: (collection: Collection) => Result): Result {
     const { collection } = this;
     const used = this.used as OpenCollection;
@@ -95,7 +98,9 @@ export abstract class CollectionView {
     }
   }
 
-  /** @param id - Entry of the key, which has the right type; 0 if the key does not exist. */
+  /**
+   * @param id - The key's entry, which must have the right type, or 0 if the key does not exist.
+   */
   open(keyspace: number, key: Buffer, id: number, nowMs: number): void {
     this.keyspace = keyspace;
     this.key = key;
@@ -113,7 +118,7 @@ export abstract class CollectionView {
     return this.resident.entries.valueLength(this.id) > compactBytesMax;
   }
 
-  /** Position of a member in the order of hashes. */
+  /** Position of a member in hash order. */
   protected hashOf(member: Buffer): number {
     return hashOf(this.shared.secret, member, 0, member.length);
   }
@@ -132,7 +137,7 @@ export abstract class CollectionView {
     return this.id !== 0 && (this.resident.entries.flags(this.id) & flag.raw) !== 0;
   }
 
-  /** Call when the elements have left the compact encoding. They never return to it. */
+  /** Call when the collection has outgrown the compact encoding. It is never converted back. */
   protected setConverted(): void {
     const { entries } = this.resident;
     entries.setFlags(this.id, entries.flags(this.id) | flag.raw);
@@ -162,9 +167,9 @@ export abstract class CollectionView {
   }
 
   /**
-   * Counts the change of one element.
+   * Accounts for a change to one element.
    * @param bytes - Size of a new element or value, or -1 for a removal.
-   * @param isAdjacent - Changes of this kind are next to each other, and so share their pages.
+   * @param isAdjacent - True if such changes are adjacent and therefore share pages.
    */
   countChange(bytes: number, isAdjacent = false): void {
     const { counted } = this;
@@ -175,19 +180,19 @@ export abstract class CollectionView {
       this.countPages(counted, changeBytes(counted, 1, isAdjacent));
   }
 
-  /** The same without the existing pages. */
+  /** Like the previous method, but excludes the existing pages. */
   countElement(bytes: number): void {
     const { budget } = this.resident;
     budget.charge(this.trees * price.change);
     if (bytes >= 0) budget.change(this.trees * storedBytes(bytes));
   }
 
-  /** True if the removal of `count` elements only deletes the key. */
+  /** True if removing `count` elements amounts to deleting the key. */
   dropsAll(count: number): boolean {
     return count > removedSinglyMax && count >= this.length;
   }
 
-  /** The bytes of the pages that hold `count` elements of average size. */
+  /** The size of the pages that hold `count` elements of average size. */
   private shareOf(count: number): number {
     return Math.floor(this.pagesBytes * (count / this.length));
   }
@@ -198,7 +203,7 @@ export abstract class CollectionView {
   }
 
   requireRemovalBudget(count: number): void {
-    // The check before each command covers a single element.
+    // The budget check before each command already covers a single element.
     if (count <= 1 || this.length === 0 || this.dropsAll(count)) return;
     const { counted, trees } = this;
     const members = counted === null || trees === 1 ? 0 : membersBytes(counted, count);
@@ -221,7 +226,7 @@ export abstract class CollectionView {
   }
 
   /**
-   * Must precede the removal of `count` adjacent elements.
+   * Must be called before removing `count` adjacent elements.
    * @returns false if those were all the elements and the key has already been deleted.
    */
   protected beginRemoval(count: number, isAdjacent: boolean): boolean {
@@ -236,13 +241,16 @@ export abstract class CollectionView {
     return true;
   }
 
-  /** Must precede each change of one element. The parameters are the same as for `countChange`. */
+  /**
+   * Must be called before each change to a single element. The parameters are the same as for
+   * `countChange`.
+   */
   protected beginChange(bytes: number, isAdjacent = false): void {
     this.countChange(bytes, isAdjacent);
     this.beginUpdate();
   }
 
-  /** Must precede the addition of all elements of a new key. */
+  /** Must be called before a new key is populated with its elements. */
   protected beginFill({ starts, ends }: Members): void {
     for (let n = 0; n < starts.length; n++) this.countElement(ends[n] - starts[n]);
     this.beginUpdate();
@@ -263,7 +271,7 @@ export abstract class CollectionView {
     else resident.markChanged(this.id);
   }
 
-  /** Must follow each removal. The key disappears with its last element, and so do its pages. */
+  /** Must be called after each removal. Removing the last element deletes the key and its pages. */
   protected endRemoval(): void {
     if (this.collection.tree.count > 0) return;
     this.resident.markMoved(this.id);
@@ -277,14 +285,14 @@ export abstract class CollectionView {
   }
 }
 
-/** A view of a key's or value's bytes. @param offset - Bytes of the sort key to skip. */
+/** A view of a key's or value's bytes. @param offset - Number of sort key bytes to skip. */
 export function bytesOf({ buffer, start, end }: Field, offset = 0): Buffer {
   return buffer.subarray(start + offset, end);
 }
 
 export type { Element };
 
-/** Buffers have methods that a Uint8Array lacks. */
+/** Buffer has methods that Uint8Array does not. */
 export function asBuffer(bytes: Uint8Array): Buffer {
   if (Buffer.isBuffer(bytes)) return bytes;
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);

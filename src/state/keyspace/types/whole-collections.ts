@@ -70,7 +70,7 @@ export class WholeCollections {
     return true;
   }
 
-  /** Whether a page and everything below it are in memory. */
+  /** True if a page and all of its descendants are in memory. */
   private has(page: number): boolean {
     const { hasOverflow, store } = this;
     const id = store.findResident(page);

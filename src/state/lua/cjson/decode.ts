@@ -23,7 +23,7 @@ const char = {
   closeObject: 125,
 };
 const numberBytesMax = 400;
-/** Integers with fewer digits are exact. */
+/** Integers with fewer digits than this are represented exactly. */
 const shortDigits = 15;
 const escapes: Readonly<Record<string, string>> = { b: "\b", f: "\f", n: "\n", r: "\r", t: "\t" };
 const escapePattern = /\\(?:ud[89ab][\da-f]{2}\\u[\da-f]{4}|u[\da-f]{4}|.)/iy;
@@ -32,7 +32,7 @@ const escapeFuel = 10;
 class JsonDecoder {
   private readonly lua: LuaInstance;
   private readonly options: () => JsonOptions;
-  /** The content of a string with escapes. */
+  /** The decoded contents of a string that contains escapes. */
   private readonly out = new ByteCollector();
   private start = 0;
   private at = 0;
@@ -43,7 +43,7 @@ class JsonDecoder {
     this.options = options;
   }
 
-  /** Pushes the value of the text `bytes[start, end)`. */
+  /** Parses the JSON text `bytes[start, end)` and pushes its value. */
   decode(L: number, start: number, end: number): void {
     this.start = this.at = start;
     this.end = end;
@@ -178,7 +178,7 @@ class JsonDecoder {
     }
   }
 
-  /** A number, `true`, `false` or `null`. */
+  /** Parses a number, `true`, `false` or `null`. */
   private scalar(L: number, first: number): void {
     const { lua } = this;
     if (first >= char.zero && first <= char.nine && this.shortInteger(L)) return;
@@ -200,7 +200,7 @@ class JsonDecoder {
   private parse(L: number, text: string): number {
     const value = Number(text);
     if (!Number.isNaN(value)) return value;
-    // Lua also reads signed hexadecimal numbers, and infinity in any case.
+    // Lua also accepts signed hexadecimal numbers, and infinity in upper or lower case.
     const { lua } = this;
     lua.pushText(L, text);
     const parsed = lua.api.lua_tonumber(L, -1);
@@ -208,7 +208,7 @@ class JsonDecoder {
     return parsed;
   }
 
-  /** Reads an integer with few digits. @returns false if something else is there. */
+  /** Reads a short integer. @returns false if the input is anything else. */
   private shortInteger(L: number): boolean {
     const { bytes } = this.lua;
     let value = 0;
@@ -225,7 +225,7 @@ class JsonDecoder {
   }
 }
 
-/** The bytes of a character, as latin1. The escape is valid. */
+/** Returns the bytes of an escaped character as latin1. The escape must be valid. */
 function unescaped(sequence: string): string {
   const [, letter = ""] = sequence;
   if (letter !== "u") return escapes[letter] ?? letter;

@@ -9,12 +9,12 @@ import type { LuaInstance } from "../instance.ts";
 import { arrayMark, depthMax, digitsMax, type JsonOptions } from "./options.ts";
 
 const quote = 34;
-/** Longest form of one byte: "\u001f". */
+/** The longest escape sequence for one byte is "\u001f". */
 const escapedBytesMax = 6;
-/** Long strings are encoded in parts. */
+/** Long strings are encoded in chunks. */
 const partBytes = 4096;
 
-/** Escaped forms of bytes; null for those that are written as they are. */
+/** The escape sequence for each byte, or null for bytes that are written unchanged. */
 const escapes: readonly (string | null)[] = Array.from({ length: 256 }, (_, byte) => {
   const short: Record<number, string> = {
     8: "\\b",
@@ -141,7 +141,10 @@ class JsonEncoder {
     return isMarked;
   }
 
-  /** Greatest index if all keys are whole positive numbers; -1 for other keys, 0 for none. */
+  /**
+   * Returns the highest index if all keys are positive integers, -1 if there are other keys, or 0
+   * if the table is empty.
+   */
   private arrayLength(L: number): number {
     const { lua } = this;
     const { api } = lua;

@@ -35,11 +35,11 @@ export class JsonOptions {
    */
   encodesInvalid: boolean | null = false;
   decodesInvalid = true;
-  /** Decoded arrays get `arrayMetatable`. */
+  /** If true, decoded arrays are given `arrayMetatable`. */
   marksArrays = false;
 }
 
-/** Functions that change a setting if they have an argument, and return its value. */
+/** Accessor functions, which change a setting if called with an argument and return its value. */
 export function optionFunctions(
   lua: LuaInstance,
   options: () => JsonOptions,

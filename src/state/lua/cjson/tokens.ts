@@ -3,7 +3,7 @@
  * @module
  */
 
-/** The token's name, or what is wrong with it, and the position to report. */
+/** The token's name or a description of the problem, and the position to report. */
 interface Token {
   readonly name: string;
   readonly at: number;
@@ -25,7 +25,7 @@ export const numberPattern = new RegExp(
   `^[+-]?(?:${hexadecimal}|${decimal}|inf(?:inity)?|nan)`,
   "i",
 );
-/** A simple escape, a character outside of the surrogates, or a pair of them. */
+/** Matches a simple escape, a non-surrogate character, or a surrogate pair. */
 const escapePattern =
   /^\\(?:["\\/bfnrt]|u(?!d[89a-f])[\da-f]{4}|ud[89ab][\da-f]{2}\\ud[c-f][\da-f]{2})/i;
 const escapeBytesMax = 12;
@@ -44,7 +44,7 @@ function describeString(text: string, start: number): Token {
   return { name: "unexpected end of string", at: text.length };
 }
 
-/** @param text - latin1. */
+/** @param text - Encoded as latin1. */
 export function describeToken(text: string, from: number): Token {
   let at = from;
   while (" \t\n\r".includes(text[at] ?? "x")) at++;

@@ -11,12 +11,12 @@ export class Attempts {
   private failures = 0;
   private skipsLeft = 0;
 
-  /** True while the last attempts have all failed. */
+  /** True if all recent attempts have failed. */
   get isFailing(): boolean {
     return this.failures >= failuresMax;
   }
 
-  /** Counts one opportunity. @returns true if it should be used. */
+  /** Counts one opportunity to use the fast path. @returns true if it should be attempted. */
   take(): boolean {
     if (this.skipsLeft === 0) return true;
     this.skipsLeft--;

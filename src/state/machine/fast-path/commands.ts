@@ -10,7 +10,7 @@ import type { EventClass } from "../../keyspace/collections.ts";
 
 export interface FastCommand {
   readonly spec: CommandSpec;
-  /** The keyspace event of a call that changes its key. Null if "del" is the only one. */
+  /** The keyspace event for a call that changes its key, or null if the only event is "del". */
   readonly event: { readonly type: EventClass; readonly name: string } | null;
 }
 
@@ -51,5 +51,5 @@ export const fastCommands: readonly FastCommand[] = [
 const isListed = new Uint8Array(0x1_0000);
 for (const { spec } of fastCommands) if (spec.code !== 0) isListed[spec.code] = 1;
 
-/** True for the code of a write on the list. */
+/** True if the code belongs to one of the listed write commands. */
 export const isFastCode = (code: number): boolean => isListed[code] === 1;

@@ -28,8 +28,9 @@ import {
 import { ScannedCommands } from "./scanned.ts";
 
 /**
- * Which writes need no record from the disk, besides those that read nothing: `all`; those whose
- * key is resident and has no pages (`keys`) or only resident ones (`keys-and-pages`); or `none`.
+ * Specifies which writes need no disk read, apart from those that read nothing: `all`, those whose
+ * key is resident and has no pages (`keys`), those whose key and pages are all resident
+ * (`keys-and-pages`), or `none`.
  */
 export type Residency = "all" | "keys-and-pages" | "keys" | "none";
 
@@ -56,7 +57,7 @@ export class FastPath implements BulkReplies, AwaitedCounter {
   private readonly memory = new SharedMemory();
   private readonly request = this.memory.request;
   private readonly attempts = new Attempts();
-  /** Offset of the command of the current entry before which the addon has stopped. */
+  /** Offset in the current entry of the command at which the addon stopped. */
   private refusedAt = -1;
 
   constructor(databases: Databases, native: EntriesNative) {
@@ -80,7 +81,7 @@ export class FastPath implements BulkReplies, AwaitedCounter {
     return this.request[field.outputEnd];
   }
 
-  /** Number of writes of the last `encode` that read their key. */
+  /** Number of writes in the last `encode` call that read their key. */
   get readingWrites(): number {
     return this.request[field.changes];
   }
@@ -110,7 +111,7 @@ export class FastPath implements BulkReplies, AwaitedCounter {
     return this.native.fastScan(input, this.memory.bytes);
   }
 
-  /** Answers the scanned commands [from, to) at the time of the databases. */
+  /** Answers the scanned commands [from, to), using the databases' current time. */
   read(database: number, from: number, to: number, resp3: boolean, noTouch: boolean): number {
     const { databases, request } = this;
     const missEvents = databases.listener?.wants("m") === true ? option.missEvents : 0;
@@ -193,16 +194,16 @@ export class FastPath implements BulkReplies, AwaitedCounter {
   accepts(at: number): boolean {
     if (this.isSuspended || at === this.refusedAt) return false;
     const { listener } = this.databases;
-    // These events describe the old value, or name the fields of a hash.
+    // These events describe the old value or list the fields of a hash.
     if (listener !== null && (listener.wants("o") || listener.wants("c") || listener.wants("f")))
       return false;
     return this.attempts.take();
   }
 
   /**
-   * Applies up to `count` writes of the current entry, from the resident set's `ordinal` on. Call
-   * `finish` for each applied write, or `write` unless `isObserved`.
-   * @returns their number.
+   * Applies up to `count` writes of the current entry, starting at the resident set's `ordinal`.
+   * Call `finish` for each applied write, or `write` if `isObserved` is false.
+   * @returns the number of writes applied.
    */
   apply(batch: Buffer, at: number, end: number, count: number): number {
     const { databases, request, memory } = this;
@@ -260,7 +261,7 @@ export class FastPath implements BulkReplies, AwaitedCounter {
     else reply.bulkFrom(this.output, results[at + result.bulkStart], results[at + result.bulkEnd]);
   }
 
-  /** The same, and reports the changed key to the observers. */
+  /** Writes the reply and reports the changed key to the observers. */
   finish(n: number, batch: Buffer, reply: Reply): void {
     this.write(n, reply);
     const { results } = this.memory;

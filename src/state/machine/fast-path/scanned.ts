@@ -28,12 +28,18 @@ export class ScannedCommands {
     return this.rows[n * row.words + row.route] === route.read;
   }
 
-  /** True for a read, and for a write that is tried as one because it often changes nothing. */
+  /**
+   * True for a read, and for a write that is first attempted as a read because it often changes
+   * nothing.
+   */
   mayBeRead(n: number): boolean {
     return this.rows[n * row.words + row.route] !== route.write;
   }
 
-  /** Offset of a command in `input`. The number of commands gives the end of the last one. */
+  /**
+   * Returns the offset of a command in `input`. Passing the command count returns the end of the
+   * last command.
+   */
   offsetOf(n: number): number {
     return n === 0 ? this.start : this.rows[(n - 1) * row.words + row.end];
   }

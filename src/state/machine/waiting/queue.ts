@@ -22,14 +22,14 @@ export interface Place {
   readonly key: Buffer;
 }
 
-/** Waiters that compete for the same elements, in order of arrival. The first is served first. */
+/** Waiters that compete for the same elements. They are served in order of arrival. */
 export type Line = ReadonlySet<Waiter>;
 
-/** The clients that wait for one key. */
+/** The clients that are waiting on one key. */
 interface Awaited extends Place {
   /** Keyed by the type that they wait for, or by their `rivals`. */
   readonly lines: Map<string, Set<Waiter>>;
-  /** The clients that consume nothing, with the positions after which they read. */
+  /** The clients that read without consuming, each with the position after which it reads. */
   readonly readers: Map<Waiter, string>;
   /** A lower bound on the readers' positions. */
   lowest: string;
@@ -44,13 +44,13 @@ export class WaitingQueue implements KeyObserver {
   private readonly waiters = new Map<string, Waiter>();
   /** Keyed by database and name. */
   private readonly places: Map<string, Awaited>[] = [];
-  /** Keys that changed while clients wait for them, in order. */
+  /** Keys that have changed while clients were waiting on them, in order of change. */
   private readonly ready = new Map<string, Place>();
   /** Number of clients that get a reply when their key is deleted. */
   private endedByRemoval = 0;
   /** Sum of `longNamesIn` over the waiters. */
   private longNames = 0;
-  /** Is told when the first client begins to wait for a key, and when the last one stops. */
+  /** Notified when the first client starts waiting on a key, and when the last one stops. */
   counter: AwaitedCounter | null = null;
 
   constructor(databases: Databases) {
@@ -79,7 +79,7 @@ export class WaitingQueue implements KeyObserver {
     for (const waiter of found) this.enter(waiter);
   }
 
-  /** False if a client must not wait with these arguments, because of their long names. */
+  /** False if the arguments contain too many long names for the client to be allowed to wait. */
   hasRoomFor(args: Args): boolean {
     return this.longNames + longNamesIn(args) <= longNamesMax;
   }
@@ -134,7 +134,7 @@ export class WaitingQueue implements KeyObserver {
       found.readers.delete(waiter);
       line?.delete(waiter);
       if (line?.size === 0) found.lines.delete(lineName);
-      // Only the first client in a line is told when it will be served by the passage of time. The
+      // Only the first client in a line is told when it can be served without a key change, so the
       // next one must be told now.
       else if (wasFirst && waiter.spec.waits.isTimed?.(waiter.parsed)) this.wake(name, found);
       if (found.lines.size + found.readers.size > 0) continue;
@@ -162,17 +162,17 @@ export class WaitingQueue implements KeyObserver {
     return this.place(database, key, 0, key.length) as Awaited | undefined;
   }
 
-  /** The lines at a key, in no particular order. */
+  /** The lines of clients waiting on a key, in no particular order. */
   linesAt(place: Place): Iterable<Line> {
     return this.awaitedAt(place)?.lines.values() ?? [];
   }
 
-  /** The clients that wait for the elements of a list. */
+  /** The clients that are waiting for list elements. */
   listLine(place: Place): Line | undefined {
     return this.awaitedAt(place)?.lines.get("list");
   }
 
-  /** The readers that a key serves now. The caller must remove them. */
+  /** Returns the readers that can be served from a key now. The caller must remove them. */
   takeReaders(place: Place, context: CommandContext): Waiter[] {
     const found = this.awaitedAt(place);
     if (found === undefined || found.readers.size === 0) return [];
@@ -188,12 +188,12 @@ export class WaitingQueue implements KeyObserver {
     return served;
   }
 
-  /** The key buffer[start, end), if clients wait for it. */
+  /** Returns the key buffer[start, end) if clients are waiting on it. */
   place(database: number, buffer: Buffer, start: number, end: number): Place | undefined {
     return this.placesIn(database).get(placeName(database, buffer, start, end));
   }
 
-  /** All keys of a database for which clients wait. */
+  /** Returns all keys in a database on which clients are waiting. */
   awaited(database: number): Iterable<Place> {
     return this.places[database]?.values() ?? [];
   }
@@ -212,8 +212,8 @@ export class WaitingQueue implements KeyObserver {
 
   /**
    * Clients stay in their database. After SWAPDB their keys may exist, and after FLUSHDB they do
-   * not. They are served in the order of the names, because the order of `places` changes at a
-   * restart.
+   * not. They are served in key name order, because the order of `places` is not preserved across
+   * restarts.
    */
   private swapped(one: number, other: number): void {
     const moved = new Map([...this.placesIn(one), ...this.placesIn(other)]);
@@ -223,7 +223,7 @@ export class WaitingQueue implements KeyObserver {
     for (const name of names.sort()) this.wake(name, moved.get(name) as Place);
   }
 
-  /** Takes the first key of `ready`; null if there is none. */
+  /** Removes and returns the first key in `ready`, or null if there is none. */
   nextReady(): Place | null {
     for (const [name, place] of this.ready) {
       this.ready.delete(name);
@@ -247,7 +247,7 @@ function keysOf({ spec, parsed }: Waiter): readonly Buffer[] {
 
 const nameOf = (node: bigint, number: number): string => `${node} ${number}`;
 
-/** Number of long arguments; Infinity if one is too long. */
+/** Number of long arguments, or Infinity if one of them is too long. */
 function longNamesIn(args: Args): number {
   let count = 0;
   for (let n = 0; n < args.count; n++) {
@@ -257,7 +257,7 @@ function longNamesIn(args: Args): number {
   return count;
 }
 
-/** Empty for a key for which nobody can wait. */
+/** Empty for a key on which no client can wait. */
 function placeName(database: number, buffer: Buffer, start: number, end: number): string {
   if (end - start > longNameBytesMax) return "";
   return `${database} ${buffer.toString("latin1", start, end)}`;

@@ -22,14 +22,14 @@ export interface WaitingSpec extends CommandSpec {
 export interface Waiter {
   /** Full id of the node to which the client is connected. */
   readonly node: bigint;
-  /** Chosen by that node. */
+  /** The number that this node assigned to the wait. */
   readonly number: number;
   /** Log position of the command. Clients are served in this order. */
   readonly index: number;
   readonly ordinal: number;
   readonly database: number;
   readonly spec: WaitingSpec;
-  /** A copy without the number. */
+  /** A copy of the arguments, without the wait number. */
   readonly args: Args;
   /** The result of `spec.parse` for `args`. */
   readonly parsed: unknown;

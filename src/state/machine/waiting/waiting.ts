@@ -23,10 +23,10 @@ import type { BatchSink } from "../ports.ts";
 import { firstOf, type Line, type Place, WaitingQueue } from "./queue.ts";
 import { byArrival, type Waiter, type WaitingSpec, waiterFieldBytes } from "./waiter.ts";
 
-/** Bytes of the number that the client's node gives to each wait. */
+/** Size in bytes of the number that the client's node assigns to each wait. */
 export const waitNumberBytes = 8;
 
-/** A client that a change of its key may serve. A reader has no line. */
+/** A client that may be served after its key changes. A reader is not part of a line. */
 interface Turn {
   readonly waiter: Waiter;
   readonly line?: Line;
@@ -88,9 +88,10 @@ export class Waiting {
   }
 
   /**
-   * Ends waits after a timeout, or because their clients are gone. A wait that was served before is
-   * no longer in the queue.
-   * @param args - Numbers of waits of the proposing node, and whole fields of waits of other nodes.
+   * Ends waits that have timed out or whose clients have disconnected. A wait that has already been
+   * served is no longer in the queue.
+   * @param args - Wait numbers for the proposing node's waits, and complete fields for other nodes'
+   *   waits.
    */
   end(args: Args, node: bigint, sink: BatchSink): void {
     for (let n = 0; n < args.count; n++) {
@@ -138,7 +139,7 @@ export class Waiting {
       if (outcome === false) continue;
       this.answer(waiter, sink, outcome === true ? null : outcome);
       begin();
-      // Clients take all elements of a list, but none of a stream.
+      // Clients consume the elements of a list, but not those of a stream.
       if (waits.type !== "stream" && !context.db.exists(place.key)) return;
       const next = line && firstOf(line);
       if (line && next) insertTurn(turns, { waiter: next, line });
@@ -146,8 +147,8 @@ export class Waiting {
   }
 
   /**
-   * Asks the command whether its client can be served from a key now. That may search the data, so
-   * the client pays for it.
+   * Asks the command whether its client can be served from a key now. This may involve a search, so
+   * the work is charged to the client.
    * @returns the error that ends the wait, if the client's budget is insufficient.
    */
   private look(waiter: Waiter, { key }: Place, sink: BatchSink): boolean | OverBudget {
@@ -197,7 +198,7 @@ export class Waiting {
   }
 }
 
-/** @param turns - The earliest client comes last. */
+/** @param turns - Ordered so that the earliest client comes last. */
 function insertTurn(turns: Turn[], turn: Turn): void {
   let low = 0;
   let high = turns.length;
@@ -209,7 +210,10 @@ function insertTurn(turns: Turn[], turn: Turn): void {
   turns.splice(low, 0, turn);
 }
 
-/** Milliseconds until one of these keys serves a client without a change. @throws OverBudget */
+/**
+ * Milliseconds until a client can be served from one of these keys without a change to it. @throws
+ * OverBudget
+ */
 function dueOf(
   { waits }: WaitingSpec,
   parsed: unknown,
@@ -223,7 +227,7 @@ function dueOf(
   );
 }
 
-/** The arguments with which a client waits. */
+/** The arguments of a waiting client. */
 function waitingArgs({ waits, parse }: WaitingSpec, context: CommandContext, args: Args): Buffer[] {
   const parts = Array.from({ length: args.count }, (_, n) => args.bytes(n));
   return waits.settled?.(context, parse(args), parts) ?? parts;

@@ -50,7 +50,7 @@ export class PageCopy {
     return this.heap + heapOffsetAt(this.view, this.slotAt(index), this.kind);
   }
 
-  /** Heap bytes of the elements [from, to). */
+  /** The heap space used by the elements [from, to), in bytes. */
   heapBytes(from: number, to: number): number {
     let bytes = 0;
     for (let index = from; index < to; index++) {

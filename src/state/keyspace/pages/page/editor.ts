@@ -24,20 +24,22 @@ import {
   slotsMax,
 } from "./layout.ts";
 
-/** Result of `insertSlot` for a full page. */
+/** The value that `insertSlot` returns if the page is full. */
 export const noRoom = -1;
 const holesMax = 0xffff;
 const spareSlotsMin = 4;
-/** A page with fewer unused bytes is packed only to avoid a split. */
+/** A page with fewer unused bytes than this is compacted only to avoid a split. */
 const unusedBytesMin = 64;
 
-/** Sizes in bytes at which pages are split, and keys and values move to pages of their own. */
+/**
+ * The sizes in bytes at which pages are split, and at which keys and values move to overflow pages.
+ */
 export interface PageLimits {
   readonly leafBytesMax: number;
   readonly innerBytesMax: number;
-  /** Longest key or value inside a page. Two of them fit into a leaf. */
+  /** Maximum length of an inline key or value. Two of this length fit into a leaf. */
   readonly fieldBytesMax: number;
-  /** Longest separator inside a page. At least four of them fit into an inner page. */
+  /** Maximum length of an inline separator. At least four of this length fit into an inner page. */
   readonly separatorBytesMax: number;
 }
 
@@ -47,7 +49,7 @@ export class PageEditor {
   /** The old contents of a page that is being rewritten. */
   readonly copy = new PageCopy();
   private readonly joined = new PageCopy();
-  /** Bytes in the heap of the page that `begin` and `append` write. */
+  /** The heap size of the page that `begin` and `append` are writing, in bytes. */
   private heapUsed = 0;
 
   constructor(store: PageStore, limits: PageLimits) {
@@ -67,7 +69,7 @@ export class PageEditor {
     return id;
   }
 
-  /** Makes a page empty. The caller has announced the change. */
+  /** Clears a page. The caller must already have announced the change. */
   clear(id: number, kind: number, level: number): void {
     const { store } = this;
     store.resize(id, headerBytes);
@@ -77,7 +79,7 @@ export class PageEditor {
     store.buffer[store.start + levelOffset] = level;
   }
 
-  /** Whether an element of `bytes` heap bytes fits, with its slot. */
+  /** True if an element of `bytes` heap bytes fits, including its slot. */
   hasRoom(id: number, bytes: number): boolean {
     const { store } = this;
     store.open(id);
@@ -151,7 +153,7 @@ export class PageEditor {
     this.append(id, copy, end, copy.count);
   }
 
-  /** Removes slots anywhere in a page, and their elements. @param slots - Ascending. */
+  /** Removes arbitrary slots and their elements from a page. @param slots - In ascending order. */
   removeEach(id: number, slots: readonly number[]): void {
     const { copy, store } = this;
     store.beforeUpdate(id);
@@ -194,7 +196,7 @@ export class PageEditor {
     if (unused >= unusedBytesMin && (unused * 4 >= length || holes > holesMax)) this.pack(id);
   }
 
-  /** Packs a page if at least an eighth of it is unused. @returns whether it did. */
+  /** Compacts a page if at least an eighth of it is unused. @returns true if it was compacted. */
   packForInsert(id: number): boolean {
     const { store } = this;
     store.open(id);
@@ -233,8 +235,8 @@ export class PageEditor {
   }
 
   /**
-   * Makes room for `count` more elements of `bytes` heap bytes. The caller adds each of them with
-   * `appendSlot`, and opens no other page in between.
+   * Reserves space for `count` more elements of `bytes` heap bytes. The caller must add each of
+   * them with `appendSlot`, without opening another page in between.
    */
   extend(id: number, count: number, bytes: number): void {
     const { copy, store } = this;
@@ -244,7 +246,7 @@ export class PageEditor {
     this.append(id, copy, 0, copy.count);
   }
 
-  /** Adds a slot at the end of the page that was extended. Otherwise like `insertSlot`. */
+  /** Like `insertSlot`, but adds the slot at the end of the page that was just extended. */
   appendSlot(prefix: number, bytes: number): number {
     const { kind, slotBytes } = this.copy;
     const { view, start } = this.store;
@@ -259,8 +261,8 @@ export class PageEditor {
   }
 
   /**
-   * Empties a page, for `count` elements of `bytes` heap bytes that `append` writes. Kind and level
-   * are taken from `like`. The caller has announced the change.
+   * Clears a page in preparation for `count` elements of `bytes` heap bytes, which `append` writes.
+   * The kind and level are taken from `like`. The caller must already have announced the change.
    */
   private begin(id: number, like: PageCopy, count: number, bytes: number): void {
     const { store } = this;
@@ -275,7 +277,7 @@ export class PageEditor {
     this.heapUsed = 0;
   }
 
-  /** Appends slots [from, to) of a copy to the page that was begun. */
+  /** Appends slots [from, to) of a copy to the page started by `begin`. */
   private append(id: number, source: PageCopy, from: number, to: number): void {
     const { store } = this;
     const { kind, level, slotBytes } = source;

@@ -23,7 +23,7 @@ const none: Buffer = Buffer.alloc(0);
 /** A key or a value: `buffer[start, end)`. Valid until the collection changes. */
 export class Field {
   private readonly store: PageStore;
-  /** Overflow page whose bytes are not loaded yet, or 0. */
+  /** The overflow page whose contents have not been loaded yet, or 0. */
   page = 0;
   /** Offset of the reference to that page. */
   referenceAt = 0;
@@ -83,9 +83,9 @@ export class Field {
   }
 }
 
-/** One element. The trees reuse the object: copy what must outlive the next call. */
+/** One element. The trees reuse this object, so copy anything that must outlive the next call. */
 export class Element {
-  /** First 4 bytes of the sort key, see order.ts. 0 in lists. */
+  /** The first 4 bytes of the sort key (see order.ts). Always 0 in lists. */
   prefix = 0;
   /** Rest of the sort key. Empty in lists. */
   readonly key: Field;

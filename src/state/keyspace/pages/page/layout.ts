@@ -4,9 +4,9 @@
  * @module
  */
 
-/** Bits of a page's first byte. They are the same in all pages of one tree. */
+/** Flags in a page's first byte. They are the same in all pages of a tree. */
 export const keyed = 1;
-/** Elements have a value. In lists, which are not keyed, they have nothing else. */
+/** Elements have a value. List elements, which have no key, consist only of a value. */
 export const valued = 2;
 /** Keys begin with a keyed hash. */
 export const hashed = 4;
@@ -40,13 +40,16 @@ export const levelMax = 15;
 /** Maximum number of elements in a single page. */
 export const slotsMax = 0xffff;
 
-/** Longest key or value that a page can hold itself. */
+/** Maximum length of a key or value that is stored inline. */
 export const fieldBytesMax = 0x7ffe;
-/** Length that marks a reference: page u48 | length u32. */
+/** The length value that marks a reference, whose layout is page u48 | length u32. */
 const referenceMark = 0x7fff;
 export const referenceBytes = 12;
 
-/** Bytes of a slot. Keyed leaf: heap offset u16, in a single page u32 | prefix i32 */
+/**
+ * Size of a slot in bytes. In a keyed leaf, the layout is heap offset u16 (u32 in a single page) |
+ * prefix i32.
+ */
 export function slotBytesOf(kind: number, level: number): number {
   if (level > 0) return innerSlotBytes;
   if ((kind & keyed) === 0) return listSlotBytes;
@@ -68,7 +71,7 @@ export function putHeapOffset(view: DataView, slot: number, kind: number, offset
   else view.setUint16(slot, offset);
 }
 
-/** Bytes that a key or value of `length` bytes takes in the heap, with its length. */
+/** The heap space occupied by a key or value of `length` bytes, including its length field. */
 export function fieldBytes(length: number): number {
   return length < 128 ? length + 1 : length + 2;
 }

@@ -35,8 +35,8 @@ export function writeOverflow(
 }
 
 /**
- * Writes `bytes` at an offset of an overflow page that has `length` bytes. The page grows as far as
- * necessary, and a gap is filled with zeros.
+ * Writes `bytes` at an offset of an overflow page that has `length` bytes. The page grows as
+ * needed, and any gap is filled with zeros.
  */
 export function editOverflow(
   store: PageStore,

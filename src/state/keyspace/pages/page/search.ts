@@ -27,7 +27,7 @@ const unsorted = single | hashed;
 /**
  * Searches the open page for (prefix, key[start, end)). The page is left open.
  * @param id - Id of the open page.
- * @returns the slot of the key, or ~slot: the slot before which the key belongs.
+ * @returns the slot of the key, or `~slot` of the insertion point if the key is absent.
  */
 export function searchPage(
   store: PageStore,
@@ -63,7 +63,7 @@ export function searchPage(
   return order > 0 ? ~low : searchEqual(store, id, low + 1, prefix, key, start, end);
 }
 
-/** Searches the slots from `low` on, which have the wanted prefix or a greater one. */
+/** Searches the slots starting at `low`, whose prefixes are at least the requested prefix. */
 function searchEqual(
   store: PageStore,
   id: number,

@@ -38,14 +38,14 @@ export function childAt(store: PageStore, slot: number): Child {
   return { page, count: store.view.getUint32(at + childCountOffset) };
 }
 
-/** Changes a slot of the open page. The caller has announced the change. */
+/** Changes a slot of the open page. The caller must already have announced the change. */
 export function putChild(store: PageStore, slot: number, child: Child): void {
   const at = slotAt(store, slot);
   putU48(store.view, at + childPageOffset, child.page);
   store.view.setUint32(at + childCountOffset, child.count);
 }
 
-/** First bytes of a separator, and the rest as its field in the heap. */
+/** A separator's prefix, and its remainder as encoded in the heap. */
 export interface Separator {
   readonly prefix: number;
   readonly field: Buffer;
@@ -69,7 +69,7 @@ export function separatorOffset(store: PageStore, slot: number): number {
   return heap + heapOffsetAt(view, slotAt(store, slot), 0);
 }
 
-/** Adds a child to an inner page that has room for it. */
+/** Adds a child to an inner page that has space for it. */
 export function insertChild(
   editor: PageEditor,
   id: number,
@@ -93,7 +93,7 @@ export function putFirstSeparator(editor: PageEditor, id: number, separator: Sep
   insertChild(editor, id, 0, separator, child);
 }
 
-/** Removes an empty child. The keys that it could hold then belong to a neighbour. */
+/** Removes an empty child. Its key range is taken over by a neighbour. */
 export function removeChild(editor: PageEditor, id: number, slot: number): void {
   const { store } = editor;
   store.beforeUpdate(id);

@@ -7,11 +7,14 @@ import { countOffset, levelOffset } from "../page/layout.ts";
 import { childAt, putChild, putFirstSeparator, removeChild, separatorAt } from "./children.ts";
 import type { TreeState } from "./state.ts";
 
-/** Pages filled below this share of their maximum size are merged, up to `joinedShare`. */
+/**
+ * Pages filled below this fraction of their maximum size are merged, as long as the result stays
+ * within `joinedShare`.
+ */
 const smallShare = 1 / 4;
 const joinedShare = 3 / 4;
 
-/** Repairs the pages of the tree's path, from the leaf upwards. This invalidates the path. */
+/** Rebalances the pages on the tree's path, from the leaf upwards. This invalidates the path. */
 export function shrink(tree: TreeState): void {
   for (let depth = tree.path.depth; depth > 0; depth--) if (!shrinkPage(tree, depth)) return;
   removeLevels(tree);
@@ -69,7 +72,7 @@ function join(tree: TreeState, parent: number, slot: number, bytesMax: number): 
   return true;
 }
 
-/** Removes the top page while it has a single child or nothing in it. Loads nothing. */
+/** Removes the top page for as long as it is empty or has a single child. Never reads from disk. */
 function removeLevels(tree: TreeState): void {
   const { store } = tree.collection;
   while (tree.top !== 0) {

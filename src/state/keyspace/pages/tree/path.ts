@@ -21,15 +21,15 @@ export class Path {
   private readonly store: PageStore;
   /** Ids of the pages, from the top to the leaf. */
   readonly ids = new Int32Array(levelMax + 1);
-  /** Slot in each of them. */
+  /** The slot within each of those pages. */
   readonly slots = new Int32Array(levelMax + 1);
   /** Index of the leaf in both arrays. */
   depth = 0;
-  /** True while the ids and slots above the leaf lead to it. */
+  /** True while the ids and slots above the leaf form a valid path to it. */
   private leads = false;
   /** Position of the leaf's first slot in the tree, or NaN if unknown. */
   private leafPosition = Number.NaN;
-  /** Id of a leaf that the store has not kept. */
+  /** Id of a leaf that the store has not cached. */
   private readonly passing: number;
   /** Number of the page that was entered last. */
   private entered = 0;
@@ -50,7 +50,7 @@ export class Path {
     return this.slots[this.depth];
   }
 
-  /** Must precede each change of the leaf, which the store may not have kept. */
+  /** Must be called before each change to the leaf, because the store may not have cached it. */
   keepLeaf(): void {
     if (this.leaf === this.passing) this.ids[this.depth] = this.store.find(this.entered);
   }
@@ -147,7 +147,7 @@ export class Path {
       const last = view.getUint16(start + countOffset) - 1;
       const counts = start + headerBytes + childCountOffset;
       let slot = 0;
-      // Lists are mostly used at their ends.
+      // Lists are mostly accessed at their ends.
       if (left === below - fromEnd) {
         slot = last;
         left -= below - view.getUint32(counts + last * innerSlotBytes);
@@ -155,7 +155,8 @@ export class Path {
       for (let at = counts; slot < last; slot++, at += innerSlotBytes) {
         const inChild = view.getUint32(at);
         if (left < inChild) break;
-        // Between two children, the new element goes to the empty one, which was created for it.
+        // At the boundary between two children, the new element goes into the empty child, which
+        // was created for it.
         const isHere = inChild === 0 || view.getUint32(at + innerSlotBytes) !== 0;
         if (forInsert && left === inChild && isHere) break;
         left -= inChild;
@@ -172,7 +173,10 @@ export class Path {
     this.leafPosition = position - left;
   }
 
-  /** Seeks to a position in the leaf of the last search. LPOP reads there and then removes. */
+  /**
+   * Seeks to a position in the leaf found by the last search. LPOP reads an element and then
+   * removes it.
+   */
   private toPositionNearby(position: number, forInsert: boolean): boolean {
     const { depth, leaf, store } = this;
     const slot = position - this.leafPosition;

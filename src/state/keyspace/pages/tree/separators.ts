@@ -28,7 +28,7 @@ interface SortKey {
   readonly rest: Buffer;
 }
 
-/** Must precede the removal of the first `number` elements of the leaf to which the path leads. */
+/** Must be called before the first `number` elements are removed from the path's leaf. */
 export function renewSeparator(tree: TreeState, number: number): void {
   const { path } = tree;
   const { store } = tree.collection;
@@ -37,8 +37,8 @@ export function renewSeparator(tree: TreeState, number: number): void {
   while (depth >= 0 && path.slots[depth] === 0) depth--;
   // The first leaf of a tree has no separator.
   if (depth < 0) return;
-  // The old separator is a prefix of the removed key, whose length the command has paid for. The
-  // next key may be far longer.
+  // The old separator is a prefix of the removed key, whose length the command has been charged
+  // for. The next key may be far longer.
   const old = separatorIn(store, path.ids[depth], path.slots[depth], Number.POSITIVE_INFINITY);
   const next = nextKey(tree, number, depth, old.rest.length);
   if (next === null) return;
@@ -52,8 +52,8 @@ export function renewSeparator(tree: TreeState, number: number): void {
 }
 
 /**
- * The beginning of the first key that remains below the child at `top`. Null if none remains: the
- * child is then removed together with its separator.
+ * Returns the start of the first key that remains below the child at `top`, or null if none
+ * remains, in which case the child is removed together with its separator.
  */
 function nextKey(
   { collection, path }: TreeState,

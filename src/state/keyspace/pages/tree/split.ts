@@ -36,8 +36,8 @@ import type { TreeState } from "./state.ts";
 const unpaidBytesMax = 4096;
 
 /**
- * Takes one step to make room in the leaf of the tree's path. The caller searches for its element's
- * position again, and repeats this until the leaf has room.
+ * Performs one step towards freeing space in the path's leaf. The caller must then search for its
+ * element's position again, and repeat until the leaf has enough space.
  */
 export function split(tree: TreeState): void {
   tree.path.end();
@@ -78,7 +78,7 @@ function splitPage(tree: TreeState, depth: number): void {
   putChild(store, slot, { page: left.page, count: left.count - moved });
 }
 
-/** Puts an inner page above the top page. */
+/** Adds a new inner page above the top page. */
 function addLevel(tree: TreeState): void {
   const { collection, count, kind, top } = tree;
   const { editor, store } = collection;
@@ -95,7 +95,7 @@ function splitSlot(tree: TreeState, depth: number, copy: PageCopy): number {
   const margin = level > 0 ? 1 : 0;
   if (isAtEdge(tree, depth, true)) return count - margin;
   if (isAtEdge(tree, depth, false)) return margin;
-  // A new element next to a single large one.
+  // The new element is adjacent to a single large element.
   if (count === 1) return tree.path.slot;
   const half = (copy.heapBytes(0, count) + count * copy.slotBytes) / 2;
   let slot = 0;
@@ -155,7 +155,7 @@ function separatorBefore(
     const field = Buffer.from(buffer.subarray(at, fieldEnd(buffer, at)));
     return { prefix: view.getInt32(copy.slotAt(slot) + prefixOffsetOf(kind)), field };
   }
-  // At either end, the new element will be alone on its side.
+  // At either end of the page, the new element ends up alone on its side of the split.
   const isLower = slot === 0 || (isAtNew && slot < count);
   const lower = isLower ? tree.wanted : elementIn(tree, copy, slot - 1);
   const upper = slot === count ? tree.wanted : elementIn(tree, copy, slot);
@@ -169,7 +169,7 @@ function separatorBefore(
   return { prefix: upper.prefix, field: separatorField(tree, other, start, start + length + 1) };
 }
 
-/** A field for an inner page. A long separator gets an overflow page. */
+/** Builds a field for an inner page. A long separator is stored in an overflow page. */
 function separatorField(tree: TreeState, key: Buffer, start: number, end: number): Buffer {
   const { collection } = tree;
   const length = end - start;
@@ -184,7 +184,7 @@ function separatorField(tree: TreeState, key: Buffer, start: number, end: number
   return field;
 }
 
-/** Number of elements in or below the slots from `from` on. */
+/** Number of elements in or below the slots starting at `from`. */
 function elementsIn(copy: PageCopy, from: number): number {
   if (copy.level === 0) return copy.count - from;
   let elements = 0;

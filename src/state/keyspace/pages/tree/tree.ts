@@ -57,7 +57,7 @@ export type ElementSource = (index: number, element: Element) => void;
 export class Tree extends TreeState {
   private readonly found = new Element(this.collection.store);
 
-  /** Id of the top page or of the root, 0 for an empty tree without a page. */
+  /** Id of the top page or of the root, or 0 for an empty tree without pages. */
   private get topId(): number {
     const { collection } = this;
     if (collection.isSinglePage) return collection.root;
@@ -98,14 +98,14 @@ export class Tree extends TreeState {
   }
 
   /**
-   * Visits up to `count` elements from a position on, forwards. Values are loaded when the visitor
-   * reads them.
+   * Visits up to `count` elements in order, starting at a position. Values are loaded when the
+   * visitor reads them.
    */
   walk(position: number, count: number, visit: Visitor): void {
     this.walkLeaves(position, Math.min(count, this.count - position), 1, visit);
   }
 
-  /** Visits up to `count` elements from a position on, backwards. */
+  /** Visits up to `count` elements in reverse order, starting at a position. */
   walkBack(position: number, count: number, visit: Visitor): void {
     this.walkLeaves(position, Math.min(count, position + 1), -1, visit);
   }
@@ -204,7 +204,7 @@ export class Tree extends TreeState {
     collection.save(this);
   }
 
-  /** Adds a copy of an element: by its key, or at the end of a list. */
+  /** Adds a copy of an element at the position of its key, or at the end of a list. */
   add({ prefix, key, value }: Element): void {
     const { buffer, start, end } = value;
     if ((this.kind & keyed) === 0) this.insertAt(this.count, buffer, start, end);
@@ -224,8 +224,8 @@ export class Tree extends TreeState {
   }
 
   /**
-   * Appends elements to the leaf of the path until it is full, or one needs an overflow page.
-   * @returns the index of the first element that is left.
+   * Appends elements to the path's leaf until it is full or an element needs an overflow page.
+   * @returns the index of the first element that was not appended.
    */
   private fillLeaf(from: number, count: number, source: ElementSource): number {
     const { collection, path, wanted } = this;
@@ -294,7 +294,7 @@ export class Tree extends TreeState {
     this.removeSlots(1);
   }
 
-  /** Inserts a value into a list, so that it gets a position from 0 to `count`. */
+  /** Inserts a value into a list at a position between 0 and `count`. */
   insertAt(position: number, value: Buffer, start = 0, end = value.length): void {
     assert(position >= 0 && position <= this.count, "a position past the end of a list");
     this.wanted.setItem(value, start, end);
@@ -311,7 +311,7 @@ export class Tree extends TreeState {
     this.replace(position);
   }
 
-  /** Removes up to `count` elements from a position on. */
+  /** Removes up to `count` elements, starting at a position. */
   removeAt(position: number, count = 1): void {
     for (let left = Math.min(count, this.count - position); left > 0; ) {
       this.path.toPosition(this.topId, this.count, position, false);
@@ -404,7 +404,10 @@ export class Tree extends TreeState {
     }
   }
 
-  /** Prepares the removal of `number` slots of the leaf: deletes their overflow pages. */
+  /**
+   * Deletes the overflow pages of `number` slots of the leaf, in preparation for removing the
+   * slots.
+   */
   private release(from: number, number: number): void {
     const { collection, found, path } = this;
     if (collection.isSinglePage) return;
@@ -420,7 +423,7 @@ export class Tree extends TreeState {
     }
   }
 
-  /** Whether a key or value needs a page of its own. */
+  /** True if a key or value needs an overflow page. */
   private isLong(field: Field): boolean {
     const { collection } = this;
     return !collection.isSinglePage && field.length > collection.editor.limits.fieldBytesMax;
@@ -434,7 +437,7 @@ export class Tree extends TreeState {
     return at !== noRoom;
   }
 
-  /** Bytes of `wanted` in the heap of a leaf. */
+  /** The heap space that `wanted` occupies in a leaf. */
   private get wantedBytes(): number {
     const { key, value } = this.wanted;
     const keyBytes = (this.kind & keyed) === 0 ? 0 : this.heapBytes(key);
@@ -449,7 +452,7 @@ export class Tree extends TreeState {
   private putWanted(at: number): void {
     const { collection, kind } = this;
     const { key, value } = this.wanted;
-    // New overflow pages do not move the leaf.
+    // Allocating overflow pages does not move the leaf.
     const { buffer, view } = collection.store;
     const next = (kind & keyed) === 0 ? at : this.putField(buffer, view, at, key);
     if ((kind & valued) !== 0) this.putField(buffer, view, next, value);
@@ -469,7 +472,7 @@ export class Tree extends TreeState {
     return start + length;
   }
 
-  /** Changes the number of elements in the tree and below each inner page of the path. */
+  /** Adjusts the element count of the tree and of each inner page on the path. */
   private addToCounts(change: number): void {
     const { path } = this;
     const { store } = this.collection;
