@@ -2,7 +2,7 @@
  * The settings of the continuous backup.
  * @module
  */
-import { addressingStyles, sseAlgorithms } from "../../platform/objects/bucket-choices.ts";
+import { addressingStyles, sseAlgorithms } from "../../platform/objects/bucket-options.ts";
 import type { Setting } from "./spec.ts";
 
 const dayMs = 86_400_000;

@@ -2,7 +2,7 @@
  * Converts the settings for a bucket into the options of its client.
  * @module
  */
-import type { BucketOptions } from "../../platform/objects/open.ts";
+import type { BucketOptions } from "../../platform/objects/bucket-options.ts";
 import type { Settings } from "./resolve.ts";
 
 export function bucketOptionsOf(settings: Settings): BucketOptions {

@@ -8,25 +8,13 @@ import { resolve } from "node:path";
 import { StrongroomError } from "../../base/errors.ts";
 import { awsSettings } from "../net/aws-settings.ts";
 import { type Environment, takeVariable } from "../process/variables.ts";
-import { addressingStyles, type sseAlgorithms } from "./bucket-choices.ts";
+import { addressingStyles, type BucketOptions } from "./bucket-options.ts";
 import { DirectoryObjects } from "./directory.ts";
 import type { ObjectStore } from "./objects.ts";
 import { type S3Destination, S3Objects } from "./s3.ts";
 
 /** It may contain credentials: log only `url`. */
 type Destination = { readonly kind: "directory"; readonly url: string } | S3Destination;
-
-/** The values of the `--backup-…` settings for a bucket. They override the environment. */
-export interface BucketOptions {
-  /** URL of a service other than Amazon S3. */
-  readonly backupEndpoint?: string | undefined;
-  /** Whether requests name the bucket in the path or in the host name. Default: `auto`. */
-  readonly backupAddressing?: (typeof addressingStyles)[number] | undefined;
-  /** The server-side encryption that uploads request. Default: `none`. */
-  readonly backupSse?: (typeof sseAlgorithms)[number] | undefined;
-  /** Id or ARN of the KMS key for `aws:kms`. Default: the bucket's key. */
-  readonly backupSseKey?: string | undefined;
-}
 
 interface DestinationOptions extends BucketOptions {
   /** Defaults to the process's environment. The credentials are removed from it. */

@@ -11,8 +11,9 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { makeCertificate, type TestCertificate } from "../testing/certificate.ts";
 import { startProxy } from "../testing/forward-proxy.ts";
+import type { BucketOptions } from "./bucket-options.ts";
 import { checkCreateOnce } from "./objects.ts";
-import { type BucketOptions, openObjectStore, parseDestination } from "./open.ts";
+import { openObjectStore, parseDestination } from "./open.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "strongroom-s3-"));
 let tls: TestCertificate;

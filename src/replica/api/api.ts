@@ -5,7 +5,7 @@
 
 import type { FailingJob } from "../../base/job.ts";
 import type { Encryption } from "../../control/guards.ts";
-import type { BucketOptions } from "../../platform/objects/open.ts";
+import type { BucketOptions } from "../../platform/objects/bucket-options.ts";
 import type { BackupStatus } from "./backup-api.ts";
 import type { ErasureSummary } from "./erasure-api.ts";
 

@@ -10,7 +10,7 @@ import type { HandlerContext, ServiceImpl } from "@connectrpc/connect";
 import { queueSubject } from "../../audit/event.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Random } from "../../base/ports.ts";
-import type { BucketOptions } from "../../platform/objects/open.ts";
+import type { BucketOptions } from "../../platform/objects/bucket-options.ts";
 import {
   type AdminService,
   type AppliedSchema,
