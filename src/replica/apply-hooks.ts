@@ -29,7 +29,7 @@ export class ApplyHooks implements ApplyObserver {
     return () => void this.listeners.delete(listener);
   }
 
-  /** Starts a due flush first, because a new flush may end the backpressure. */
+  /** Start a flush first if one is due, because it may relieve the backpressure. */
   applied(): void {
     if (this.listeners.size > 0) for (const listener of this.listeners) listener();
     this.replica.maintenance.keepUp();
@@ -64,7 +64,7 @@ export class ApplyHooks implements ApplyObserver {
     this.replica.space.full();
   }
 
-  /** Entries of other nodes wait for the flusher, because their changes also take memory. */
+  /** Other nodes' entries also wait for the flusher, because their changes use memory too. */
   room(): Promise<void> | null {
     return this.mustWait ? this.untilRoom() : null;
   }
@@ -106,7 +106,10 @@ export class ApplyHooks implements ApplyObserver {
     engine.progressed();
   }
 
-  /** Ends the process, so that the next start drops the failed entry. A library stays halted. */
+  /**
+   * Terminates the process, so that the next start drops the failed entry. When running as a
+   * library, the node stays halted instead.
+   */
   private restartProcess(): void {
     const { node, log } = this.replica;
     const kill = (): void => node.watchdog?.kill();

@@ -13,11 +13,15 @@ import { fullShare } from "./flush/flusher.ts";
 import type { ReplicaParts } from "./parts.ts";
 import type { RecordLoader } from "./read/record-loader.ts";
 
-/** Records that are loaded before clients get their turn, which takes less than a millisecond. */
+/**
+ * Number of records loaded before yielding to clients. Loading them takes less than a millisecond.
+ */
 const stepRecords = 128;
 /** The store reads and decrypts at most this many records together. */
 const prefetchedRecords = 16;
-/** Minimum time between warm-ups, which matters if the data is about as large as the cache. */
+/**
+ * Minimum interval between warm-ups. This matters if the data is about the same size as the cache.
+ */
 const intervalMs = 600_000;
 
 type WarmupParts = Pick<
@@ -41,7 +45,7 @@ export class CacheWarmup {
     this.replica.jobs.whileServing("cache-warmup", options, (signal) => this.run(signal));
   }
 
-  /** Above this size, the cache would begin to evict the records that clients use. */
+  /** Above this size, the cache would begin to evict the records that clients are using. */
   private get bytesMax(): number {
     return this.replica.flusher.residentMax * fullShare;
   }

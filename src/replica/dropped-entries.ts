@@ -22,7 +22,7 @@ function describeRequest(command: number, user: string | null): string {
   return `command ${commandName(command)} of ${of}`;
 }
 
-/** Such as `entry 81, command eval of user app: it did not finish`. */
+/** For example, `entry 81, command eval of user app: it did not finish`. */
 export function describeFailure(failure: Failure, blocks: CommandBlocks): string {
   const request = describeRequest(failure.command, blocks.userOf(failure.user));
   return `entry ${failure.index}, ${request}: ${causeTexts[failure.cause]}`;
@@ -45,7 +45,7 @@ export async function reportDrop(
   const detail = { command: commandName(command), entry: index, cause };
   alarm("entry-dropped", describeFailure(failure, blocks));
   audit.note({ event: "node", what: "drop-entry", ...blamed, detail });
-  // If the log refuses the write, only this drop goes uncounted.
+  // If the log refuses the write, the only consequence is that this drop is not counted.
   const blockMs = user === null ? 0 : await blocks.countDrop(command, user).catch(() => 0);
   guard.dropped = null;
   if (blockMs === 0) return;

@@ -76,19 +76,19 @@ import { ReplicatedUsers } from "./shared/replicated-users.ts";
 import { ReplicatedSettings } from "./shared/shared-settings.ts";
 import { saveStatus } from "./status.ts";
 
-/** Connections stop reading above this many proposed bytes that are not durable yet. */
+/** Connections stop reading when more than this many proposed bytes are not yet durable. */
 const proposedBytesMax = 32 << 20;
 
 /** Units of read and dry-run work after which the engine yields to other clients (about 0.1 s). */
 const turnUnitsMax = 20_000_000;
 
 /**
- * Multiple of the limit up to which the resident set may grow during a command or for pending
+ * The multiple of its limit to which the resident set may grow during a command or for pending
  * writes.
  */
 const keptShare = 5 / 4;
 
-/** Share of the time limit for a run that only finds out which records a read needs. */
+/** Fraction of the time limit allowed for a run that only determines which records a read needs. */
 const lookShare = 1 / 16;
 
 interface EngineDeps extends AdmissionDeps {
@@ -104,7 +104,7 @@ interface EngineDeps extends AdmissionDeps {
   readonly memory: MemoryLimit;
   readonly clock: Clock;
   readonly watchdog: Watchdog | null;
-  /** Runs a function at the end of this tick of the event loop. */
+  /** Runs a function at the end of the current event loop tick. */
   readonly defer: (run: () => void) => void;
   readonly settings: EngineSettings & RequestLimits & { readonly readMsMax: number };
   /** See `ClusterGroups.firstSlots`. */
@@ -132,32 +132,32 @@ export class GroupEngine implements Engine {
   readonly probe: CommandProbe;
   readonly observers: Observers;
   readonly keyEvents: KeyEventQueue;
-  /** For transactions that only read. */
+  /** Used for read-only transactions. */
   private readonly stopwatch: CommandTimer;
   readonly blocked: BlockedClients;
   private readonly deps: EngineDeps;
   private readonly contexts: CommandContext[] = [];
-  /** For scripts that only read. */
+  /** Used for read-only scripts. */
   private readonly permissions: ScriptPermissions;
   private readonly readCommands: ReadCommands;
   private readonly loader: WritePreloader;
   readonly cold: ColdReads;
   readonly fastPath: FastRequests | null;
-  /** The part of `--cache-bytes` for the resident set. */
+  /** The portion of `--cache-bytes` that is assigned to the resident set. */
   private residentMax = 0;
   private clockMs = 0;
   private readonly turnOver = (): void => {
     this.clockMs = this.turnUnits = this.loader.turnUnits = 0;
   };
-  /** Work of the reads in this tick of the event loop. */
+  /** Work done by reads in the current event loop tick. */
   turnUnits = 0;
   private readonly readBudget: ReadBudget;
-  /** The negative id of the transaction whose reads are running; 0 if there is none. */
+  /** The negative id of the transaction whose reads are running, or 0 if there is none. */
   private transaction = 0;
   private transactions = 0;
   /** True if a connection is waiting for `ready`. */
   private awaited = false;
-  /** Counts at the last CONFIG RESETSTAT. */
+  /** Counter values at the last CONFIG RESETSTAT. */
   private before = { hits: 0, misses: 0, expired: 0, evicted: 0, limited: 0 };
 
   constructor(deps: EngineDeps) {
@@ -224,7 +224,7 @@ export class GroupEngine implements Engine {
     this.users.use(shared);
     for (const observer of observers.all) {
       observer.keysChanged?.(null, null);
-      // Some clients are still waiting for the former engine.
+      // Some clients are still waiting for the previous engine.
       observer.ready?.();
     }
   }
@@ -282,7 +282,7 @@ export class GroupEngine implements Engine {
     return true;
   }
 
-  /** Ends the last attempt of a command. @returns its error. */
+  /** Finishes a command's last attempt. @returns its error. */
   private ended(wait: DiskWait | undefined, error: unknown): unknown {
     if (wait !== undefined) this.cold.end(wait);
     return error;
@@ -350,7 +350,7 @@ export class GroupEngine implements Engine {
 
   /**
    * False after a halt, when nothing more is proposed and every write gets the reason as its reply.
-   * A full disk does not count, because it may have room again when the write is proposed.
+   * A full disk does not count, because it may have space again by the time the write is proposed.
    */
   private get proposes(): boolean {
     return this.deps.state.haltedBy === null;
@@ -364,7 +364,7 @@ export class GroupEngine implements Engine {
     if (wait === undefined) return changesNothing(spec, this.contexts[db], args);
     this.cold.begin(wait);
     try {
-      // After a miss the write is submitted, and waits there.
+      // After a cache miss, the write is submitted and waits at that stage.
       return changesNothing(spec, this.contexts[db], args) && !this.cold.hasMissed;
     } finally {
       this.cold.endLook(wait);
@@ -467,7 +467,9 @@ export class GroupEngine implements Engine {
     this.readCommands.called = (...call) => this.keyEvents.scriptCalled(...call, client);
   }
 
-  /** Runs a read within a budget. @param timeShare - Its share of the time limit. */
+  /**
+   * Runs a read within a budget. @param timeShare - The fraction of the time limit that it may use.
+   */
   private readWithin(
     group: number,
     spec: CommandSpec,
@@ -514,7 +516,7 @@ export class GroupEngine implements Engine {
     this.deps.machine.databases.nowMs = this.readTime;
   }
 
-  /** The clock, read once per tick of the event loop for the commands of all clients. */
+  /** The current time, read once per event loop tick and shared by all clients' commands. */
   private nowMs(): number {
     if (this.clockMs !== 0) return this.clockMs;
     this.clockMs = this.deps.clock.nowMs();
@@ -545,7 +547,7 @@ export class GroupEngine implements Engine {
     databases.resident.pages.keptBytesMax = this.residentMax * keptShare;
   }
 
-  /** Called after entries and flushes. Evicts, and ends the backpressure if possible. */
+  /** Called after each entry and flush. Runs eviction, and lifts the backpressure if possible. */
   progressed(): void {
     this.updateLimit();
     this.trim();
@@ -638,7 +640,7 @@ export class GroupEngine implements Engine {
     client.completed(1);
   }
 
-  /** `load` for a transaction. */
+  /** The equivalent of `load` for a transaction. */
   private loadMany(commands: readonly QueuedCommand[], watches: readonly Token[], wait?: DiskWait) {
     const { cold, loader } = this;
     const { turnUnits } = loader;

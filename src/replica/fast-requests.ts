@@ -75,7 +75,7 @@ export class FastRequests implements FastPathApi, EncodedWrites {
     return done;
   }
 
-  /** False if `admitWrite` or a block might refuse a write, whatever its size. */
+  /** False if `admitWrite` or a command block might refuse a write regardless of its size. */
   private get acceptsWrites(): boolean {
     const { state, memory, space, sharedSpace, blocks, proposer } = this.deps;
     if (state.clientRefusal !== null || proposer.refusing !== null || blocks.mayBlock) return false;

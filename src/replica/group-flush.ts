@@ -40,7 +40,7 @@ interface FlushExtras {
   readonly storesNodeId: boolean;
   /** True while the memory limit depends on a flush. */
   needsFlush(): boolean;
-  /** Called when a flush has ended. */
+  /** Called when a flush has finished. */
   ended(): void;
 }
 
@@ -54,10 +54,13 @@ export class GroupFlush implements FlusherDeps {
   private readonly group: ReplicaParts;
   private readonly extras: FlushExtras;
   private hasNodeRow: boolean;
-  /** Changed control records that are not durable yet; `carried` are in the current run. */
+  /**
+   * Changed control records that are not durable yet. Those in `carried` are part of the current
+   * run.
+   */
   private readonly unflushed: ControlRow[] = [];
   private carried = 0;
-  /** Ids of dropped keyspaces whose drop the current run makes durable. */
+  /** Ids of the dropped keyspaces whose removal the current run persists. */
   private dropped: number[] = [];
 
   constructor(group: ReplicaParts, extras: FlushExtras) {
@@ -148,7 +151,7 @@ export class GroupFlush implements FlusherDeps {
     this.addControls(run, this.group.reclaimer.takeReplaced());
   }
 
-  /** Adds rows, which a failed run passes on to the next one. */
+  /** Adds rows. If the run fails, they are carried over to the next one. */
   private addControls(run: RunBuilder, rows: readonly ControlRow[]): void {
     this.unflushed.push(...rows);
     for (; this.carried < this.unflushed.length; this.carried++) {

@@ -9,7 +9,7 @@ import { CommandError } from "../state/keyspace/errors.ts";
 import type { StateView } from "./api/replica-state.ts";
 import type { NodeSystem } from "./node-context.ts";
 
-/** A refused command is an expected failure, too. Its reply never contains user data. */
+/** A refused command is also an expected failure. Its reply never contains user data. */
 function explain(error: unknown): string | null {
   if (isStrongroomError(error)) return error.explain();
   return error instanceof CommandError ? error.message : null;

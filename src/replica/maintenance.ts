@@ -23,9 +23,9 @@ const noteIntervalMs = 60_000;
  */
 const pauseMsMin = 10;
 const pauseFactor = 3;
-/** Share of dead records at which a segment is compacted while disk space is scarce. */
+/** Fraction of dead records at which a segment is compacted while disk space is scarce. */
 const scarceDeadShareMin = 0.25;
-/** The same share while writers are waiting for space or getting errors. */
+/** The corresponding fraction while writers are waiting for space or receiving errors. */
 const urgentDeadShareMin = 0.05;
 
 export class Maintenance {
@@ -78,7 +78,7 @@ export class Maintenance {
       this.keepTime();
     }
     this.sharedSpace.tick(node.clock.monotonicMs());
-    // Clients that are held by backpressure continue now, or get an error after a halt.
+    // Clients delayed by backpressure now resume, or receive an error if the node has halted.
     engine.progressed();
   }
 
@@ -89,7 +89,7 @@ export class Maintenance {
     if (state.isServing) flusher.tick();
   }
 
-  /** Frees some pages of deleted collections. */
+  /** Frees a batch of pages from deleted collections. */
   reclaimPages(): void {
     this.replica.reclaimer.step(this.hasPages);
   }
@@ -147,7 +147,7 @@ export class Maintenance {
 
   /**
    * Deletes all keys and messages that have expired so far, unless this node cannot write.
-   * @returns false in that case.
+   * @returns false if it cannot write.
    */
   async deleteExpired(): Promise<boolean> {
     const { machine, proposer, guard, node } = this.replica;
@@ -160,7 +160,7 @@ export class Maintenance {
     return this.queues.deleteExpired();
   }
 
-  /** Runs steps of active expiry until few keys are found. */
+  /** Repeats active expiry until a step finds only a few keys. */
   private expire(nowMs: number): void {
     const { expiry } = this;
     const { guard, node, proposer, state } = this.replica;

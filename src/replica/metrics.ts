@@ -43,7 +43,7 @@ export interface NodeMetrics {
 
 export interface ClusterMetrics {
   readonly leads: boolean;
-  /** False if the node has neither been the leader nor reached it for 5 s. */
+  /** False if the node has gone 5 s without being the leader or reaching it. */
   readonly hasLeader: boolean;
   readonly isRenewed: boolean;
   /** True while etcd refuses all writes. */
@@ -78,7 +78,10 @@ export interface CommandMetrics {
   readonly rejectedTotal: number;
   readonly inputBytes: number;
   readonly outputBytes: number;
-  /** Time from the arrival of a read until its reply is ready. A busy node samples them. */
+  /**
+   * Time from the arrival of a read until its reply is ready. A busy node measures only a sample of
+   * reads.
+   */
   readonly reads: Histogram;
   readonly sqs?: QueueCounters & { readonly connections: number };
   readonly commands: readonly {
@@ -106,7 +109,7 @@ export function metricsOf(group: Replica): NodeMetrics {
     alarmCodes: node.alarmCounts.codes,
     writes: proposer.durations,
     batches: proposer.batches,
-    // The count may need the disk, and most callers do not read it.
+    // Counting may require disk reads, and most callers do not need the count.
     get databases() {
       return engine.databases();
     },

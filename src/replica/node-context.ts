@@ -32,18 +32,18 @@ import type { NodeSettings } from "./settings.ts";
 export interface NodeSystem {
   readonly options: NodeOptions;
   readonly build: Build;
-  /** The version of the program; empty if it is not known. */
+  /** The program version, or empty if it is unknown. */
   readonly version: string;
   /** The name of this machine. */
   readonly host: string;
-  /** On the monotonic clock. */
+  /** Measured on the monotonic clock. */
   readonly startedMs: number;
   readonly disk: Disk;
   readonly clock: Clock;
   readonly random: Random;
   readonly scheduler: Scheduler;
   readonly primitives: Primitives;
-  /** The addon's fast path and bulk operations on the cache; null without the addon. */
+  /** The addon's fast path and bulk cache operations, or null if the addon is not loaded. */
   readonly nativeEntries: EntriesNative | null;
   readonly settings: NodeSettings;
   /** The Lua interpreter. */
@@ -54,18 +54,18 @@ export interface NodeSystem {
   readonly probe: CommandProbe;
   /** Reports a problem to the operator. The message contains no keys and no user data. */
   readonly alarm: Alarm;
-  /** Counts the calls of `alarm`. */
+  /** Counts the calls to `alarm`. */
   readonly alarmCounts: AlarmCounts;
   readonly audit: Audit;
   /** Null for a node with an embedded log. */
   readonly cluster: ClusterParts | null;
-  /** Calls other nodes, or this one. It exists without a cluster too. */
+  /** Sends calls to other nodes or to this one. It is available even without a cluster. */
   readonly peers: Peers;
-  /** The destination of the backup; null if there is none. */
+  /** The backup destination, or null if none is configured. */
   readonly destination: ObjectStore | null;
   /** True once the node has been asked to stop, even during startup. */
   readonly stopping: () => boolean;
-  /** The index given by `--skip-entry` until that entry is skipped; otherwise 0. */
+  /** The index given by `--skip-entry`, until that entry has been skipped. Otherwise it is 0. */
   readonly skipping: { readonly index: number; clear(): void };
   /** Records the node's position in the log for the next start. */
   readonly progress: ProgressFile;
@@ -91,6 +91,6 @@ export interface NodeContext extends NodeSystem {
   readonly keeper: KeyringFileKeeper;
   /** Null for a node with an embedded log. */
   readonly trust: NodeTrust | null;
-  /** Runs key operations one at a time, so that each sees the result of the one before. */
+  /** Runs key operations one at a time, so that each sees the result of the previous one. */
   readonly keyTurns: TurnQueue;
 }

@@ -33,12 +33,12 @@ import type { Proposer } from "./propose/proposer.ts";
 import type { ErasureRows } from "./shared/erasure-rows.ts";
 
 export interface ReplicaParts {
-  /** The parts that belong to the node, not to the group. */
+  /** The components that belong to the node rather than to the group. */
   readonly node: NodeContext;
   readonly state: StateView;
   readonly jobs: ReplicaJobs;
   readonly clusterRole: ClusterRole;
-  /** Null without `--backup`, and until the node serves. */
+  /** Null without `--backup`, and until the node starts serving. */
   readonly backup: GroupBackup | null;
   readonly place: SealedPlace;
   /** The replicated keyring and writer registry. */
@@ -48,7 +48,7 @@ export interface ReplicaParts {
   readonly keys: PhysicalKeys;
   readonly store: SegmentStore;
   readonly log: GroupLog;
-  /** The log as several nodes share it; null for an embedded log. */
+  /** The log that several nodes share, or null for an embedded log. */
   readonly cluster: ClusterLog | null;
   readonly databases: Databases;
   readonly executor: ControlExecutor;
@@ -67,11 +67,12 @@ export interface ReplicaParts {
   readonly guard: ClockGuard;
   /** True if the group uses queues. */
   readonly hasQueues: boolean;
-  /** The reason why a write would be refused now; null if none is known. */
+  /** The reason why a write would currently be refused, or null if none is known. */
   readonly writeRefusal: Error | null;
   /**
-   * True while the node has keys from a later entry than it has applied. Only that entry proves the
-   * history before it, so the node must neither lead nor write its store.
+   * True while the node has keys from a later entry than it has applied. Only that entry
+   * authenticates the history before it, so the node must not become the leader or write to its
+   * store.
    */
   readonly isBehindKeyring: boolean;
 }

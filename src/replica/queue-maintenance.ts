@@ -66,7 +66,7 @@ export class QueueMaintenance {
     deps.jobs.whileLeading("queue-moves", moves, (signal) => this.moveAll(signal));
   }
 
-  /** The counts from the last round. Only the leader has them. */
+  /** The counts from the last round. They are available only on the leader. */
   get totals(): QueueTotals {
     return this.deps.isActive() ? this.last : noTotals;
   }
@@ -140,7 +140,8 @@ export class QueueMaintenance {
 
   /** Moves each task's quota of messages for the time since the last run. @throws as `visitAll`. */
   private async moveAll(signal: AbortSignal): Promise<void> {
-    // Tasks record their start in database time. The system clock may be up to an hour behind it.
+    // Tasks record their start in database time. The system clock may lag behind it by up to an
+    // hour.
     const toMs = await this.read((db) => db.nowMs);
     const fromMs = Math.max(this.movedMs, toMs - 1000);
     this.movedMs = toMs;
@@ -156,7 +157,8 @@ export class QueueMaintenance {
   }
 
   private async move(name: string, fromMs: number, toMs: number): Promise<void> {
-    // A task waits while the first message of each FIFO group is in flight: a step would end it.
+    // A task waits while the first message of each FIFO group is in flight, because a step would
+    // otherwise finish the task.
     const newest = () =>
       this.read((db) => {
         const queue = new Queue(db, name);

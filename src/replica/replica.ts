@@ -102,7 +102,7 @@ export class Replica implements ReplicaParts {
   readonly guard: ClockGuard;
   readonly jobs: ReplicaJobs;
   readonly maintenance: Maintenance;
-  /** Changes `state`. */
+  /** Performs the transitions of `state`. */
   readonly role: Role;
   private readonly stateHolder = new StateHolder();
   readonly state: StateView = this.stateHolder;
@@ -127,7 +127,7 @@ export class Replica implements ReplicaParts {
     this.store = deps.store;
     this.log = deps.log;
     this.cluster = deps.cluster;
-    // The backup may need any entry, until its writer knows the head.
+    // The backup may need any entry until its writer has determined the head.
     if (node.destination !== null) deps.log.keep(0);
     const { clock, random, scheduler, alarm } = node;
     const { control, keys, store, log } = deps;
@@ -173,7 +173,7 @@ export class Replica implements ReplicaParts {
     return this.attachedRole;
   }
 
-  /** Called once, before a member of a cluster begins to follow the log. */
+  /** Called once, before a cluster member starts following the log. */
   attachCluster(role: ClusterRole): void {
     assert(this.cluster !== null, "a single node cannot have a cluster role");
     assert(this.attachedRole === noClusterRole, "the replica already has a cluster role");
@@ -401,7 +401,7 @@ export class Replica implements ReplicaParts {
     return own ?? this.sharedSpace.refusal;
   }
 
-  /** For operations that remove old entries from the log. */
+  /** Used by operations that remove old entries from the log. */
   readonly logClearing: Pick<ClearingDeps, "follows" | "lengthen" | "release"> = {
     release: async () => this.backup?.releaseFiles(),
     follows: () => this.state.notLeader !== null,
@@ -445,7 +445,7 @@ export class Replica implements ReplicaParts {
     try {
       if (flushes) await this.flusher.flush();
     } catch (error) {
-      // The log has the unflushed writes, unless it is lost.
+      // The unflushed writes are still in the log, unless the log is lost.
       if (this.state.waitReason !== null) throw error;
     } finally {
       await this.flusher.stop();

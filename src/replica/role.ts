@@ -34,12 +34,12 @@ export class Role {
     this.refuse("follow", error);
   }
 
-  /** As `follow`, for a member that cannot join its group yet. */
+  /** Like `follow`, for a member that cannot join its group yet. */
   wait(reason: StrongroomError): void {
     this.refuse("wait", reason);
   }
 
-  /** As `follow`, for a running member whose data the log no longer continues. */
+  /** Like `follow`, for a running member whose data the log no longer continues. */
   leave(reason: StrongroomError): void {
     // Another node may have applied an entry that the log has lost, so no client gets an error.
     this.deps.proposer.abandon();
@@ -58,7 +58,7 @@ export class Role {
   }
 
   /**
-   * Accepts writes, but holds them until `lead`. Only control entries are proposed meanwhile.
+   * Accepts writes, but holds them until `lead`. Only control entries are proposed in the meantime.
    * @returns the promise of `endOldWaits`, whose entry precedes all writes.
    */
   takeOver(): Promise<void> {
@@ -67,7 +67,7 @@ export class Role {
     proposer.refuse(null);
     const ended = this.endOldWaits();
     const mayBeAlone = node.cluster?.groups?.own === 0 && machine.timeMs > 0;
-    // If this fails, the next leader tries again.
+    // If this fails, the next leader retries.
     engine.slots.claim(mayBeAlone).catch(() => {});
     this.state.change({ kind: "take-over" });
     return ended;
@@ -90,7 +90,7 @@ export class Role {
   /**
    * Unblocks clients that no longer exist: those of an earlier process or leader, or from before a
    * halt. Must be called before any client's write is proposed, because a push would otherwise give
-   * its element to a client that nobody can reply to.
+   * its element to a client that can no longer receive it.
    * @throws StrongroomError if the log refuses the entry.
    */
   async endOldWaits(): Promise<void> {

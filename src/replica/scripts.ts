@@ -18,7 +18,10 @@ let compiled: WasmModule | null = null;
 /** Delay after startup, in milliseconds, so that clients get their first replies sooner. */
 const preparationMs = 200;
 
-/** Creates the interpreter if the database contains scripts, so that none of them waits for it. */
+/**
+ * Creates the interpreter if the database contains scripts, so that the first script does not have
+ * to wait.
+ */
 export async function prepareScripts(replica: Replica): Promise<void> {
   const { machine, node } = replica;
   await node.scheduler.delay(preparationMs);
@@ -28,7 +31,7 @@ export async function prepareScripts(replica: Replica): Promise<void> {
     const { scripts, functions } = countScripts(machine.databases);
     if (scripts + functions > 0) node.scripts.prepare();
   } catch (error) {
-    // The first script reports it.
+    // The error is reported when the first script runs.
     if (!isStrongroomError(error)) throw error;
   }
 }

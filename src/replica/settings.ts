@@ -30,7 +30,7 @@ export class NodeSettings implements EngineSettings {
   readonly names = ["busy-reply-threshold", "cache-bytes", "clock", "work-budget"] as const;
   cacheBytes: number;
   workBudget: number;
-  /** Time limit of a read in milliseconds; 0 disables it. */
+  /** Time limit for a read in milliseconds, or 0 for no limit. */
   readMsMax: number;
   readonly memory: MemoryLimits;
   clock: "guarded" | "trusted";

@@ -47,7 +47,7 @@ interface StatusSource {
   readonly backup: Pick<GroupBackup, "status"> | null;
 }
 
-/** Clock errors already say what to do. */
+/** Clock error messages already include the remedy. */
 function refusalText(error: Error): string {
   return error instanceof StrongroomError && !error.code.startsWith("NODE_CLOCK_")
     ? error.explain()
@@ -118,7 +118,7 @@ export const statusCall = definePeerCall(
   async (group: StatusSource) => statusOf(group),
 );
 
-/** The reason why the node cannot encrypt its data; null if it can. */
+/** The reason why the node cannot encrypt its data, or null if it can. */
 export function incapacityOf({ node, executor }: Pick<StatusSource, "node" | "executor">) {
   if (node.kekSet.keks.length === 0) return "no KEK is configured";
   return executor.waiting ? "it is waiting for a KEK or for disk space" : null;

@@ -32,9 +32,9 @@ import type { DiskWait } from "./disk-wait.ts";
 /** Maximum number of keys in one call to `Engine.prefetch`. */
 export const pipelinePrefetchMax = cachePrefetchKeysMax;
 
-/** A connection (or the library) as the engine sees it. */
+/** A connection (or the library), as seen by the engine. */
 export interface Client {
-  /** Receives the replies of this client. It discards them once the client is closed. */
+  /** Receives this client's replies, and discards them once the client is closed. */
   readonly reply: Reply;
   /** True once the client no longer reads replies. Submitted writes are still applied. */
   readonly closed: boolean;
@@ -46,16 +46,18 @@ export interface Client {
   /** With `noTouch`, the client's reads do not count as key accesses, except for TOUCH. */
   readonly session?: { readonly noTouch: boolean };
   /**
-   * Name of the ACL user, who is held responsible if a write makes its entry fail. Absent for the
-   * node itself.
+   * Name of the ACL user to whom a failure is attributed if a write makes its entry fail. Absent
+   * for the node itself.
    */
   readonly userName?: string | undefined;
-  /** True if scripts that the client submits now must not write: `min-replicas-to-write`. */
+  /**
+   * True if scripts that the client submits now must not write, because of `min-replicas-to-write`.
+   */
   readonly lacksReplicas?: boolean;
   /**
    * Reports that the oldest `count` pending writes have been answered (one at a time with
    * `hasDeferredReads`). The client may run reads and submit writes inside this call. A read sees
-   * the state directly after that write.
+   * the state immediately after that write.
    */
   completed(count: number): void;
   /** Reports that the reads for which `mayRead` returned false may run now. */
@@ -66,7 +68,7 @@ export interface Client {
    */
   readRefused?(): void;
   /**
-   * Closes the connection without further replies. The node calls it if it cannot tell in time
+   * Closes the connection without further replies. The node calls it if it cannot determine in time
    * whether a write was executed.
    */
   abandon?(): void;
@@ -77,7 +79,7 @@ export interface Client {
   failed?(spec: CommandSpec | null, text: string): void;
   /** Reports that a command with `isNoted` is running, before any later change to its keys. */
   noted?(command: QueuedCommand): void;
-  /** Reports a command that a script of this client called, and that its user may not run. */
+  /** Reports that one of this client's scripts called a command that its user may not run. */
   denied?(denial: ScriptDenial): void;
   /** Reports that this client's blocking command has blocked. */
   parked?(): void;
@@ -113,8 +115,8 @@ export interface BlockedClientsApi {
   /** Null if the client is not blocked. */
   commandOf(client: Client): WaitingCommand | null;
   /**
-   * Unblocks a client whose blocking command has no reply yet. The reply follows unless the client
-   * is closed. If an earlier log entry serves the client, it still gets its element.
+   * Unblocks a client whose blocking command has no reply yet. The reply is sent later, unless the
+   * client is closed. If an earlier log entry serves the client, it still gets its element.
    * @param onResult - Called once the unblocking is applied, with false if the client was served
    *   first.
    * @returns false if the client is not blocked, or is already being unblocked.
@@ -123,24 +125,29 @@ export interface BlockedClientsApi {
 }
 
 /**
- * Runs short commands in the addon, directly from received bytes. The caller makes all checks that
- * concern its client, and keeps the statistics of commands. Positions count the commands of the
- * last `scan`, which stays valid until the caller yields.
+ * Runs short commands in the addon, directly from received bytes. The caller performs all
+ * client-specific checks and maintains the command statistics. Positions refer to the commands
+ * found by the last `scan`, which stays valid until the caller yields.
  */
 export interface FastPathApi {
   readonly scanned: ScannedCommands;
   /**
    * Finds the short commands at the start of `input[at, end)`.
-   * @param isIdle - True if the client has no pending writes, so that its reads can run at once.
-   * @returns their number.
+   * @param isIdle - True if the client has no pending writes, so that its reads can run
+   *   immediately.
+   * @returns the number of commands found.
    */
   scan(input: Buffer, at: number, end: number, isIdle: boolean): number;
   /**
-   * Answers commands of an idle client, up to one that would change data or needs `Engine.read`.
-   * @returns their number.
+   * Answers an idle client's commands, stopping at the first one that would change data or needs
+   * `Engine.read`.
+   * @returns the number of commands answered.
    */
   read(client: Client, db: number, from: number, to: number, output: FastOutput): number;
-  /** Submits writes, up to one that needs `Engine.write`. @returns their number. */
+  /**
+   * Submits writes, stopping at the first one that needs `Engine.write`.
+   * @returns the number of writes submitted.
+   */
   write(client: Client, db: number, from: number, to: number): number;
 }
 
@@ -152,7 +159,7 @@ export interface FastOutput {
 
 /** One command of a transaction. It owns its copy of `args`. */
 export interface QueuedCommand {
-  /** Null for a server command (PING, CONFIG), which `local` then runs. */
+  /** Null for a server command such as PING or CONFIG, which is run by `local` instead. */
   readonly spec: CommandSpec | null;
   readonly db: number;
   readonly args: Args;
@@ -172,7 +179,7 @@ export interface WatchToken {
   readonly key: Buffer;
 }
 
-/** One database in INFO keyspace. */
+/** One database in the keyspace section of INFO. */
 export interface DatabaseInfo {
   readonly db: number;
   readonly keys: number;
@@ -186,11 +193,16 @@ export interface EngineCounters {
   readonly expiredKeys: number;
   readonly expiredFields: number;
   readonly evictedKeys: number;
-  /** Estimated share of the keys with an expiry that have expired but are not deleted yet. */
+  /**
+   * Estimated fraction of the keys with an expiry that have expired but have not been deleted yet.
+   */
   readonly stalePercent: number;
-  /** Steps of active expiry that found more expired keys than they propose to delete. */
+  /**
+   * Number of active expiry steps that found more expired keys than they could propose for
+   * deletion.
+   */
   readonly expiryLimited: number;
-  /** Corrupted records and pages that the node has tried to read. */
+  /** Number of corrupted records and pages that the node has tried to read. */
   readonly corruptedRecords: number;
   /** Commands that the addon has answered or applied since the node started. */
   readonly fastPathCommands: number;
@@ -200,7 +212,7 @@ export interface EngineCounters {
 
 /** Sizes for INFO memory. */
 export interface DataFigures {
-  /** The size that `maxmemory` limits, now and at its peak. */
+  /** The current and peak values of the size that `maxmemory` limits. */
   readonly bytes: number;
   readonly peakBytes: number;
   /** Memory of the store's index. */
@@ -213,15 +225,15 @@ export interface DataFigures {
 export interface SaveStatus {
   /** Number of flushes since the process started. */
   readonly flushes: number;
-  /** Duration of the last flush in ms; -1 if there was none. */
+  /** Duration of the last flush in ms, or -1 if there has been none. */
   readonly lastTookMs: number;
-  /** The last flush failed. */
+  /** True if the last flush failed. */
   readonly storeFails: boolean;
-  /** Writes are refused because the log or the store cannot accept them. */
+  /** True if writes are refused because the log or the store cannot accept them. */
   readonly logFails: boolean;
 }
 
-/** CONFIG parameters that belong to the node, by Redis's name ("maxmemory"). */
+/** Node-local CONFIG parameters, keyed by their Redis names, such as "maxmemory". */
 export interface EngineSettings {
   readonly names: readonly string[];
   get(name: string): string | null;
@@ -263,7 +275,7 @@ export interface SlotOwnership {
   change(changes: readonly RowChange[]): Promise<boolean>;
 }
 
-/** Causes of latency, by Redis's event names. */
+/** Sources of latency, identified by Redis's event names. */
 export type LatencyEvent =
   /** Time from the append of a batch until it is durable. */
   | "aof-fsync-always"
@@ -295,37 +307,46 @@ export interface ScriptMessage {
  * their command, and before the replies of later commands.
  */
 export interface EngineObserver {
-  /** `busy` has become false. */
+  /** Called when `busy` becomes false. */
   ready?(): void;
   /**
-   * Holds these commands for all clients until the returned function is called: all commands during
-   * a slot migration, and writes while the cluster's log is short of space.
+   * Pauses these commands for all clients until the returned function is called. All commands are
+   * paused during a slot migration, and writes are paused while the cluster's log is short of
+   * space.
    */
   hold?(commands: "writes" | "all"): () => void;
-  /** An entry has failed halfway and may be dropped. Pending output must not be sent. */
+  /**
+   * Called when an entry has failed halfway and may be dropped. Pending output must not be sent.
+   */
   entryFailed?(): void;
-  /** The node has loaded a snapshot from another node. Later commands go to this engine. */
+  /**
+   * Called when the node has loaded a snapshot from another node. Later commands must go to this
+   * engine.
+   */
   replaced?(engine: Engine): void;
-  /** A row of `users` has changed, usually the rules of a user, who may have been deleted. */
+  /**
+   * Called when a row of `users` has changed, usually because a user's rules were changed or the
+   * user was deleted.
+   */
   userChanged?(name: string): void;
-  /** The table or a row of `slots` has changed. */
+  /** Called when the table or a row of `slots` has changed. */
   slotsChanged?(): void;
-  /** The leader has moved messages into this queue, or deleted old ones. */
+  /** Called when the leader has moved messages into this queue or deleted old ones. */
   queueChanged?(name: string): void;
   measured?(event: LatencyEvent, ms: number): void;
   /** The names by which scripts call commands. At most one observer may define it. */
   readonly renames?: CommandRenames;
-  /** The classes for `keyEvent`, such as "g$h". */
+  /** The event classes to report to `keyEvent`, such as "g$h". */
   readonly keyEventClasses?: string;
   /** @param fields - The hash fields, if the classes include "f". */
   keyEvent?(database: number, event: string, key: Buffer, fields: readonly Buffer[]): void;
   /**
    * @param keys - Names in any database, one character per byte. Null if any key may have changed.
-   * @param by - The client whose command changed them; null for the node itself.
+   * @param by - The client whose command changed them, or null for the node itself.
    */
   keysChanged?(keys: ReadonlySet<string> | null, by: Client | null): void;
   /**
-   * A script has called a command.
+   * Called when a script has called a command.
    * @param error - Its error reply, or null.
    * @param by - The client of the script, if it is connected to this node.
    */
@@ -336,7 +357,7 @@ export interface EngineObserver {
     args: Args,
     by: Client | null,
   ): void;
-  /** The subscribers that a script with these arguments sees. */
+  /** Returns the subscribers that are visible to a script with these arguments. */
   subscribersFor?(args: Args): SubscribersByChannel;
   scriptPublished?(message: ScriptMessage): void;
   /** If true, active expiry is paused while the observer is attached. */
@@ -348,19 +369,19 @@ export interface ScriptStats extends ScriptCounts {
   readonly memory: ScriptRuntime["memory"];
 }
 
-/** Runs the commands of front ends. `call.ts` offers the same with promises. */
+/** Runs commands on behalf of the front ends. `call.ts` provides a promise-based wrapper. */
 export interface CommandEngine {
-  /** Absent or null without the addon. */
+  /** Absent or null if the addon is not loaded. */
   readonly fastPath?: FastPathApi | null;
   /**
-   * Submits a write; never blocks. `args` (without the name) is valid only during the call. The
+   * Submits a write without blocking. `args` (without the name) is valid only during the call. The
    * connection has checked the arity. The engine writes exactly one reply and calls `completed()`
    * once, perhaps before this function returns. A write that fails later (disk full, stopping) gets
    * an error reply. A blocking command may get its reply much later; the client must not submit
    * anything until then.
    * @param user - Its permissions apply to the commands that a script calls. Null allows
    *   everything.
-   * @param wait - Without it, the main thread waits for records on the disk.
+   * @param wait - If omitted, the main thread blocks on disk reads.
    * @throws CommandError if `spec.parse` rejects the arguments or a needed record cannot be read.
    *   The write was then not submitted, and no reply follows.
    */
@@ -378,7 +399,7 @@ export interface CommandEngine {
 
   /**
    * Runs a read immediately and writes its reply to `reply`. May be called from `completed()`.
-   * @param client - Is notified of the commands that a script was denied.
+   * @param client - Notified when a script is denied a command.
    * @param user - See `write`, which also describes `wait`.
    * @throws CommandError instead of a reply.
    */
@@ -440,13 +461,13 @@ export interface CommandEngine {
   readonly busy: boolean;
   /**
    * Backpressure for `call`. If it returns true, the write must wait because the engine is busy or
-   * clients are held, and `resume` is called once when it is worth asking again. Writes resume in
-   * the order in which they were deferred.
+   * clients are paused, and `resume` is called once when the caller should try again. Writes resume
+   * in the order in which they were deferred.
    */
   defersWrite(resume: () => void, ignoresHolds: boolean): boolean;
   /**
    * True if commands have done a lot of work in this event loop iteration. A client with more
-   * commands then waits for `nextTurn`, so that others are served in between.
+   * commands then waits for `nextTurn`, so that others are served in the meantime.
    */
   readonly isTurnLong: boolean;
   nextTurn(): Promise<void>;
@@ -462,7 +483,7 @@ export interface CommandEngine {
   attach(observer: EngineObserver): () => void;
   /**
    * Runs `job` after the keys that the running transaction or script has changed so far are
-   * reported, and before later changes are. If there are very many such calls, jobs run earlier.
+   * reported, and before later changes are. If too many jobs accumulate, they run earlier.
    */
   afterChanges(job: () => void): void;
 
@@ -477,7 +498,7 @@ interface EngineControl {
   readonly settings: EngineSettings;
   readonly memoryLimits: MemoryLimits;
   readonly sharedSettings: SharedSettings;
-  /** Selects what is measured. */
+  /** Selects what to measure. */
   readonly probe: LatencyProbe;
   status(): NodeStatus;
   counters(): EngineCounters;
@@ -487,26 +508,34 @@ interface EngineControl {
   /** The number of stored scripts and functions, and their memory usage. */
   scripts(): ScriptStats;
 
-  /** Only `appendfsync everysec` has acknowledged writes that are not durable. */
+  /** Acknowledged writes can be non-durable only with `appendfsync everysec`. */
   readonly log: Pick<ReplicatedLog, "isDurable" | "untilDurable">;
 
-  /** SAVE and BGSAVE: resolves once everything applied before the call is in the store. */
+  /**
+   * Implements SAVE and BGSAVE. Resolves once everything applied before the call is in the store.
+   */
   checkpoint(): Promise<void>;
   /** Time of the last checkpoint or flush commit (LASTSAVE), in milliseconds since 1970. */
   readonly lastCheckpointMs: number;
   readonly checkpointing: boolean;
   saves(): SaveStatus;
 
-  /** True if commands that may add data get OOM, because of `maxmemory`. */
+  /** True if commands that may add data fail with OOM because of `maxmemory`. */
   readonly isOutOfMemory: boolean;
-  /** The bytes that count towards `maxmemory`. With very many unflushed keys it is an estimate. */
+  /**
+   * The number of bytes that count towards `maxmemory`. It is an estimate if there are many
+   * unflushed keys.
+   */
   dataSize(): DataFigures;
   /** Sets `maxmemory`, `maxmemory-policy`, `maxmemory-samples` and `lfu-*`. */
   setAccessPolicy(policy: AccessPolicy): void;
 
-  /** DEBUG RELOAD and DROPCACHE: takes a checkpoint, then evicts all clean entries. */
+  /**
+   * Implements DEBUG RELOAD and DROPCACHE by taking a checkpoint and then evicting all clean
+   * entries.
+   */
   evictAll(): Promise<void>;
-  /** SHUTDOWN: stops the process cleanly. Resolves or never returns. */
+  /** Implements SHUTDOWN by stopping the process cleanly. The promise may never resolve. */
   shutdown(): Promise<void>;
 }
 

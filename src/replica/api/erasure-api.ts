@@ -12,9 +12,9 @@ interface EraseRequest {
    * certificate.
    */
   readonly prefixes: readonly Uint8Array[];
-  /** Begin a cycle as soon as the keys are deleted. */
+  /** Start a cycle as soon as the keys are deleted. */
   readonly urgent: boolean;
-  /** Likewise, and then delete all older backups. */
+  /** Start a cycle in the same way, and then delete all older backups. */
   readonly now: boolean;
 }
 
@@ -39,11 +39,11 @@ export interface ErasureInfo {
   /** The number of prefixes, and the number of keys found in this group. */
   readonly prefixes: number;
   readonly keys: number;
-  /** Number of its cycle and its certificate; 0 until it is deleted. */
+  /** The number of its cycle and certificate, or 0 until the keys are deleted. */
   readonly cycle: number;
-  /** The expected time of its certificate, while it is `expiring`. */
+  /** The time at which its certificate is expected. Set while it is `expiring`. */
   readonly expectedMs: number;
-  /** The reason why it cannot advance; empty if nothing blocks it. */
+  /** The reason why it cannot make progress, or empty if nothing is blocking it. */
   readonly problem: string;
 }
 
@@ -63,20 +63,26 @@ export type CycleStep = (typeof cycleSteps)[number];
 export interface ErasureSummary {
   /** The value of `--erase-within` on this node; 0 if it is not set. */
   readonly deadlineMs: number;
-  /** All data that was deleted before this time is erased. Initially, the time of the first key. */
+  /**
+   * All data that was deleted before this time has been erased. It is initially the creation time
+   * of the first key.
+   */
   readonly erasedBeforeMs: number;
-  /** The time at which the schedule begins the next cycle. */
+  /** The scheduled start time of the next cycle. */
   readonly nextCycleMs: number;
-  /** Number and step of the last cycle that has begun; 0 and `done` before the first one. */
+  /**
+   * The number and step of the most recently started cycle. Before the first cycle, they are 0 and
+   * `done`.
+   */
   readonly cycle: number;
   readonly step: CycleStep;
   /** Number of the last certificate. */
   readonly certificate: number;
-  /** Erasures without a certificate. */
+  /** Erasures that have no certificate yet. */
   readonly open: number;
   /** The reason why the leader cannot continue; empty if it can. */
   readonly problem: string;
-  /** True if a cycle or a certificate takes longer than the deadline allows for. */
+  /** True if a cycle or a certificate is taking longer than the deadline allows. */
   readonly late: boolean;
 }
 
@@ -93,7 +99,7 @@ export interface ErasureStatus extends ErasureSummary {
   readonly searched: number;
   /** Bytes that the slowest node still has to copy in the step `rewrite`. */
   readonly bytesLeft: number;
-  /** Oldest first, and at most 1000. */
+  /** At most 1000 entries, oldest first. */
   readonly erasures: readonly ErasureInfo[];
 }
 

@@ -13,10 +13,12 @@ import type { KeyPurpose } from "../../crypto/keystore.ts";
 
 export type { KeyPurpose };
 
-/** `clear` is key 0: records written before the storage cutover, unencrypted. */
+/**
+ * `clear` is key 0, which stands for the unencrypted records written before the storage cutover.
+ */
 type KeyViewState = "active" | "decrypt-only" | "fenced" | "retired" | "clear";
 
-/** Identifies an operation permanently: 16 random bytes as 32 hex digits. */
+/** A permanent identifier for an operation, consisting of 16 random bytes as 32 hex digits. */
 export type RequestId = string;
 
 export interface Applied {
@@ -27,7 +29,7 @@ export interface Applied {
 }
 
 export interface KeyInfo {
-  /** 0 means unencrypted. */
+  /** The key id, or 0 if the data is unencrypted. */
   readonly id: number;
   readonly purpose: KeyPurpose;
   readonly state: KeyViewState;
@@ -35,7 +37,7 @@ export interface KeyInfo {
   readonly bytes: number;
   readonly records: number;
   readonly kekIds: readonly string[];
-  /** Milliseconds since 1970, 0 if unknown. For diagnosis only. */
+  /** Milliseconds since 1970, or 0 if unknown. For diagnostics only. */
   readonly createdMs: number;
   readonly createdIndex: number;
   readonly activatedIndex: number;
@@ -74,7 +76,7 @@ export interface KeyringInfo {
   readonly nodeId: string;
   readonly bootstrapped: boolean;
   readonly active: Readonly<Record<KeyPurpose, number>>;
-  /** Index from which the storage or log envelope is on; 0 while it is off. */
+  /** The index from which the store or the log is encrypted, or 0 if it is not encrypted. */
   readonly storageCutover: number;
   readonly logCutover: number;
   readonly appliedIndex: number;
@@ -94,11 +96,14 @@ export interface KeyEvent {
   /** The proposer's clock, in milliseconds since 1970; 0 if unknown. */
   readonly timeMs: number;
   readonly proposer: string;
-  /** bootstrap, add, activate, rewrap, fence, retire, enable-storage, enable-log, skip … */
+  /**
+   * The kind of change, such as bootstrap, add, activate, rewrap, fence, retire, enable-storage,
+   * enable-log or skip.
+   */
   readonly kind: string;
   readonly keyId: number;
   readonly purpose: KeyPurpose | "";
-  /** For example KEK ids or the reason of a skip. Contains no secrets. */
+  /** For example, KEK ids or the reason for a skip. Contains no secrets. */
   readonly detail: string;
 }
 
@@ -108,20 +113,23 @@ export interface RewriteInfo {
   readonly bytesTotal: number;
   readonly bytesDone: number;
   readonly recordsDone: number;
-  /** 0 means unthrottled. */
+  /** The rate limit, or 0 if there is none. */
   readonly bytesPerSecond: number;
-  /** Average over the last seconds. */
+  /** The average over the last few seconds. */
   readonly currentBytesPerSecond: number;
-  /** Milliseconds, -1 if unknown. */
+  /** In milliseconds, or -1 if unknown. */
   readonly etaMs: number;
 }
 
 export interface ProofCount {
-  /** "store segment", "log entry", "hint", "wrap in sidecar", "wrap in control records" … */
+  /**
+   * For example "store segment", "log entry", "hint", "wrap in sidecar" or "wrap in control
+   * records".
+   */
   readonly surface: string;
   readonly count: number;
   readonly bytes: number;
-  /** File names (numbers, no user data), at most 100. */
+  /** Up to 100 file names. They are numbers and contain no user data. */
   readonly files: readonly string[];
 }
 
@@ -140,7 +148,8 @@ export interface Proof {
   readonly timeMs: number;
   readonly counted: readonly ProofCount[];
   /**
-   * Places outside the node that can hold wrapped copies of the key, and that it cannot examine.
+   * Locations outside the node that may hold wrapped copies of the key and that the node cannot
+   * examine.
    */
   readonly unchecked: readonly string[];
   readonly filesExamined: number;
@@ -170,9 +179,9 @@ export interface ResyncReport {
 export interface KeyOperations {
   capability(): Capability;
   keyring(): KeyringInfo;
-  /** Newest last. */
+  /** Ordered from oldest to newest. */
   history(): readonly KeyEvent[];
-  /** Checks every KEK now. Reads and writes never need this. */
+  /** Checks every KEK immediately. Reads and writes never depend on this. */
   probeKeks(): Promise<readonly KekInfo[]>;
   /**
    * Accepts the KEK specs from a reloaded configuration. Only these KEKs can be added.
@@ -187,8 +196,8 @@ export interface KeyOperations {
   enableLog(request: RequestId): Promise<Applied>;
   /**
    * Creates and activates a new key. Every KEK of the active key wraps the new key.
-   * @param ifActive - The key to replace; if another key is active, the rotation counts as done. 0
-   *   matches any key.
+   * @param ifActive - The key to replace, or 0 for any key. If a different key is active, the
+   *   rotation is considered done.
    * @param without - Ids of KEKs that need not wrap the new key. The history records them.
    * @throws KEK_NEEDED.
    */
@@ -198,7 +207,10 @@ export interface KeyOperations {
     ifActive: number,
     without?: readonly string[],
   ): Promise<Applied & { readonly keyId: number }>;
-  /** Starts a new incarnation of this node under the active keys: new epochs, salts and session. */
+  /**
+   * Starts a new incarnation of this node under the active keys, with new epochs, salts and
+   * session.
+   */
   registerWriter(request: RequestId): Promise<Applied>;
   /**
    * Wraps every DEK under this additional KEK, and verifies each wrapped key.
@@ -224,7 +236,7 @@ export interface KeyOperations {
   retire(request: RequestId, keyId: number): Promise<Applied>;
   /** Raises the feature level. Refused unless every node of the group supports it. */
   raiseLevel(request: RequestId, level: number): Promise<Applied>;
-  /** @param scope - `files` leaves out the backup, which is the same for all nodes of a group. */
+  /** @param scope - `files` excludes the backup, which is the same for all nodes of a group. */
   proof(keyId: number, scope?: "files"): Promise<Proof>;
   /** See `GroupBackup.prune`. @throws BACKUP_NOT_CONFIGURED. */
   pruneBackup(beforeMs: number): Promise<Applied & Pruned>;

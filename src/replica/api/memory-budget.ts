@@ -6,27 +6,30 @@
 
 const mebibyte = 1 << 20;
 
-/** Memory of an idle node apart from its cache: the runtime, the program and its threads. */
+/**
+ * Memory used by an idle node, excluding its cache. This covers the runtime, the program and its
+ * threads.
+ */
 const runtimeBytes = 192 * mebibyte;
 /** Memory that the defaults leave for the program, the index, connections and other buffers. */
 const spareBytes = 256 * mebibyte;
 const cacheBytesMin = 4 * mebibyte;
 const cacheBytesMax = 16_384 * mebibyte;
-/** The rest is for the index, the system's page cache, and other programs. */
+/** The remainder is left for the index, the system's page cache and other programs. */
 const cacheShare = 1 / 4;
 /** Up to this size, the cache takes a larger share. */
 const smallCacheBytes = 256 * mebibyte;
 const smallCacheShare = 1 / 2;
 const valueBytesMin = mebibyte;
 const valueBytesMax = 512 * mebibyte;
-/** A value takes several times its size while it is received, logged and flushed. */
+/** A value occupies several times its size while it is being received, logged and flushed. */
 const valueShare = 1 / 16;
 
 function within(bytes: number, min: number, max: number): number {
   return Math.floor(Math.min(Math.max(bytes, min), max) / mebibyte) * mebibyte;
 }
 
-/** Default of `--cache-bytes`. */
+/** The default for `--cache-bytes`. */
 export function cacheBytesFor(memoryBytes: number): number {
   const smallBytes = Math.min((memoryBytes - spareBytes) * smallCacheShare, smallCacheBytes);
   return within(
@@ -36,7 +39,7 @@ export function cacheBytesFor(memoryBytes: number): number {
   );
 }
 
-/** Default of `--value-bytes-max`. */
+/** The default for `--value-bytes-max`. */
 export function valueBytesFor(memoryBytes: number): number {
   return within((memoryBytes - spareBytes) * valueShare, valueBytesMin, valueBytesMax);
 }
@@ -46,7 +49,7 @@ export function usualResidentBytes(cacheBytes: number, largestValueBytes: number
   return largestValueBytes < valueBytesMax ? cacheBytes + spareBytes : Number.POSITIVE_INFINITY;
 }
 
-/** Returns why a cache of this size cannot fit into memory; null if it can. */
+/** Returns the reason why a cache of this size does not fit into memory, or null if it fits. */
 export function cacheProblem(cacheBytes: number, memoryBytes: number): string | null {
   const needed = cacheBytes + runtimeBytes;
   if (needed <= memoryBytes || cacheBytes <= cacheBytesMin) return null;

@@ -27,7 +27,9 @@ type Report = (a: unknown, b: unknown, c: unknown, d: unknown, e: unknown) => vo
 
 export class Observers {
   private readonly alarm: Alarm;
-  /** Replaced at each change, so that an observer may detach while a report is in progress. */
+  /**
+   * Replaced on every change, so that an observer can detach while a notification is in progress.
+   */
   all: readonly EngineObserver[] = [];
   /**
    * Set by the current engine, which collects only the key events that an observer has subscribed
@@ -80,7 +82,7 @@ export class Observers {
     return this.all.some((observer) => observer.pausesExpiry === true);
   }
 
-  /** Holds the clients of all front ends. @returns a function that releases them. */
+  /** Pauses the clients of all front ends. @returns a function that resumes them. */
   hold(commands: "writes" | "all" = "all"): () => void {
     const releases = this.all.map((observer) => observer.hold?.(commands));
     this.holds.add(releases);
@@ -95,7 +97,7 @@ export class Observers {
     return this.holds.size > 0;
   }
 
-  /** A write that still has to wait is deferred again, and keeps its order. */
+  /** A write that still has to wait is deferred again, and keeps its position. */
   resumeDeferred(): void {
     for (const resume of this.deferred.splice(0)) resume();
   }

@@ -21,11 +21,11 @@ import type { PeerKeys } from "./peer-network.ts";
 import type { Peers } from "./peers.ts";
 import type { PositionReport, RecoveryProgress, RecoveryRequest } from "./recovery-api.ts";
 
-/** Knows which records of the shared storage this node can trust (`cluster/trust.ts`). */
+/** Determines which records in the shared storage this node can trust. See `cluster/trust.ts`. */
 export interface NodeTrust extends PeerKeys {
   /** The lowest peer key that this node accepts, by group: its own, and those in its list. */
   readonly floors: Readonly<Record<number, number>>;
-  /** For the log of this node's group. */
+  /** Used for the log of this node's group. */
   readonly livenessKeys: LivenessKeys;
   /** Raises an alarm about a record of the shared storage. May be called often. */
   report(problem: StrongroomError): void;
@@ -34,11 +34,11 @@ export interface NodeTrust extends PeerKeys {
 /** The cluster as seen by the client-facing servers, which relay commands and report roles. */
 export interface ClusterView
   extends Pick<ClusterLog, "self" | "members" | "leader" | "leads" | "onChange" | "resign"> {
-  /** All groups of the cluster; null if this is the only one. */
+  /** All groups of the cluster, or null if this is the only group. */
   readonly groups: ClusterGroups | null;
   /**
-   * Like `leads`, but also false without a valid leader lease, because another node may be the
-   * leader by then.
+   * Like `leads`, but also false if the leader lease has expired, because another node may have
+   * taken over.
    */
   readonly isMaster: boolean;
   /**
@@ -46,14 +46,14 @@ export interface ClusterView
    * proposed now would have an unknown outcome. `leads` stays true until a write is overdue.
    */
   readonly isStalled: boolean;
-  /** False if this node has neither been such a leader nor reached one for 5 s. */
+  /** False if this node has gone 5 s without being such a leader or reaching one. */
   readonly reachesLeader: boolean;
   /**
    * False while this node is waiting or loading a snapshot, and after a halt. The leader must then
    * run all commands, including those of READONLY clients.
    */
   readonly mayReadLocally: boolean;
-  /** `SharedUsers.change` on the leader. @throws CLUSTER_NO_LEADER, PEER_UNREACHABLE. */
+  /** Runs `SharedUsers.change` on the leader. @throws CLUSTER_NO_LEADER, PEER_UNREACHABLE. */
   changeUsers(changes: readonly RowChange[]): Promise<boolean>;
 }
 
@@ -62,7 +62,7 @@ export interface ClusterMembership extends ClusterView {
   readonly peers: Peers;
   /** @param group - The node's group, by default this one. @throws PEER_UNREACHABLE. */
   statusOf(member: Member, group?: number): Promise<NodeStatus>;
-  /** `positionCall` for any node, including this one. @throws PEER_UNREACHABLE. */
+  /** Runs `positionCall` on any node, including this one. @throws PEER_UNREACHABLE. */
   positionOf(member: Member, others: readonly Position[], group?: number): Promise<PositionReport>;
   /** Queries etcd and the nodes of this group. Takes a few seconds if some do not respond. */
   examine(storageOnly?: boolean): Promise<Examination>;
@@ -81,8 +81,8 @@ export interface ClusterMembership extends ClusterView {
   /** The nodes that are not running, but may still have data on their disks. */
   stopped(): Promise<readonly KnownNode[]>;
   /**
-   * Forgets a node of this group, whose data will be deleted or is gone. If it is another node that
-   * is still running, it is stopped first. @throws PEER_UNREACHABLE, CLUSTER_NODE_UNKNOWN.
+   * Deregisters a node of this group whose data is gone or will be deleted. If it is another node
+   * that is still running, it is stopped first. @throws PEER_UNREACHABLE, CLUSTER_NODE_UNKNOWN.
    */
   remove(nodeId: string): Promise<void>;
   /** The slots of a group. @throws CLUSTER_NONE if there is only one group. */
@@ -93,14 +93,14 @@ export interface ClusterMembership extends ClusterView {
   compareGroups(one: number, other: number): Promise<string[]>;
   /**
    * Removes a group without slots from the lists of all other groups.
-   * @param force - Do not ask the group itself.
+   * @param force - Do not contact the group itself.
    * @param heir - The group that takes over the slots of a lost group, without their keys.
    * @throws GROUP_REMOVAL_REFUSED, and as `SlotCalls`.
    */
   removeGroup(group: number, force: boolean, heir?: number): Promise<void>;
 }
 
-/** The calls to the leader of any group. They throw CLUSTER_NO_LEADER, SLOTS_GROUP_UNKNOWN. */
+/** Calls to the leader of any group. They can throw CLUSTER_NO_LEADER and SLOTS_GROUP_UNKNOWN. */
 interface SlotCalls {
   state(): Promise<SlotState>;
   /**
@@ -112,15 +112,15 @@ interface SlotCalls {
 }
 
 /**
- * The parts that a node needs in order to be a cluster member. The node closes them, even if its
- * startup fails.
+ * The components that a node needs in order to be a cluster member. The node closes them, even if
+ * its startup fails.
  */
 export interface ClusterParts {
   readonly root: ClusterRoot;
   readonly peers: Peers;
   /** Absent if the cluster has only this group. */
   readonly groups?: ClusterGroups;
-  /** `HOST:PORT` at which other nodes, and clients, reach this one. */
+  /** The `HOST:PORT` at which other nodes and clients reach this node. */
   readonly peerAddress: string;
   readonly clientAddress: string;
   /** See `Member.tlsPort`. */

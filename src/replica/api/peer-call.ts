@@ -33,7 +33,7 @@ export interface PeerCall<Context, Request, Result> extends Required<PeerCallPro
   readonly run: PeerHandler<Context, Request, Result>;
 }
 
-/** Long enough for one flush of the store. */
+/** Long enough to cover one flush of the store. */
 const callMsMax = 60_000;
 /** For calls that may read or copy large parts of the store. */
 export const longCallMsMax = 600_000;

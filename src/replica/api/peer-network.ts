@@ -8,7 +8,7 @@ import type { LogIndex } from "../../base/brand.ts";
 import type { Position } from "../../control/positions.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
 
-/** A node of any group. Without `group`, it belongs to the group of this node. */
+/** Identifies a node of any group. If `group` is omitted, this node's group is assumed. */
 export interface PeerAddress extends Pick<Member, "nodeId" | "peerAddress"> {
   readonly group?: number | undefined;
 }
@@ -27,7 +27,7 @@ export interface SnapshotNeed {
 export interface SnapshotSource {
   /**
    * Streams the node's whole state at one index, in encrypted chunks of at most 1 MiB + 64 bytes.
-   * The node reads ahead only as fast as the caller takes the chunks. To end early, the caller
+   * The node reads ahead only as fast as the caller consumes the chunks. To stop early, the caller
    * calls `return`.
    * @param held - The node omits the contents of these files if its own are identical.
    * @throws PEER_BEHIND unless the state contains the caller's position and the entry before
@@ -40,25 +40,29 @@ export interface SnapshotSource {
 export interface GroupKeys {
   /** The id of the key for new connections. */
   readonly active: number;
-  /** 32 bytes by key id: the active key, and later ones that a rotation has added. */
+  /**
+   * The 32-byte keys by id, including the active key and any later ones that a rotation has added.
+   */
   readonly secrets: ReadonlyMap<number, Buffer>;
 }
 
 export interface PeerKeys {
   /**
-   * @param group - Default: the group of this node.
+   * @param group - Defaults to this node's group.
    * @returns null if this node has not accepted a keyring document of the group.
    */
   keysOf(group?: number): GroupKeys | null;
   /** Schedules another read of a group's keyring document, because its keys may have changed. */
   reread(group?: number): void;
-  /** Calls `run` after keys may have changed. Connections that use dropped keys must then end. */
+  /**
+   * Calls `run` after keys may have changed. Connections that use dropped keys must then be closed.
+   */
   onChange(run: () => void): void;
 }
 
 /** What the transport needs to know about this node. */
 export interface LocalPeer {
-  /** Other nodes connect to this id, and are refused if another node has taken the address. */
+  /** Other nodes connect to this id, and are refused if another node has taken over the address. */
   readonly nodeId: string;
   /** Both sides of a connection must prove that they know a key of the called node's group. */
   readonly keys: PeerKeys;
@@ -84,7 +88,7 @@ export interface PeerNetwork {
    * @throws PEER_UNREACHABLE, in which case nothing has been sent.
    */
   connect(to: PeerAddress): Promise<(request: Buffer) => SentRequest>;
-  /** `SnapshotSource.snapshot` of another node. @throws PEER_UNREACHABLE. */
+  /** Calls `SnapshotSource.snapshot` on another node. @throws PEER_UNREACHABLE. */
   snapshot(from: PeerAddress, need: SnapshotNeed, held: HeldFiles): AsyncIterable<Buffer>;
   /** Closes all connections, in both directions. */
   close(): Promise<void>;

@@ -22,7 +22,7 @@ import type { LocalPeer, PeerAddress, PeerNetwork, SentRequest } from "./peer-ne
 const leaderWaitMs = 5000;
 const retryMs = 50;
 
-/** The errors that an idempotent call can get during a failover. */
+/** The errors that an idempotent call can fail with during a failover. */
 const failoverErrors = [
   "CLUSTER_NO_LEADER",
   "NODE_NOT_LEADER",
@@ -50,7 +50,7 @@ interface PeerCallOptions {
   readonly keepOpen?: boolean;
 }
 
-/** A call as its caller sees it. The handler's context does not matter there. */
+/** A call from the caller's point of view, for which the handler's context type is irrelevant. */
 type Call<Request, Result> = PeerCall<never, Request, Result>;
 
 /** The request may be omitted if the handler takes none. */
@@ -67,11 +67,13 @@ interface RequestMessage {
 
 interface ReplyMessage {
   readonly result?: unknown;
-  /** Why the handler was not started. */
+  /** The reason why the handler was not started. */
   readonly declined?: "not-leader" | "not-served";
 }
 
-/** An attempt whose handler has certainly not started. It never leaves this module. */
+/**
+ * Marks an attempt whose handler has definitely not started. This error never leaves the module.
+ */
 class NotStarted extends Error {
   readonly reason: unknown;
 
@@ -103,9 +105,9 @@ export class Peers {
   /** Null for a node without a cluster. */
   readonly network: PeerNetwork | null;
   private readonly ports: RetryPorts;
-  /** By the name of the call. */
+  /** Keyed by call name. */
   private readonly served = new Map<string, { call: Call<never, unknown>; context: unknown }>();
-  /** Null without a cluster, and before `open`. */
+  /** Null on a node without a cluster, and until `open` is called. */
   private topology: Topology | null = null;
 
   constructor(ports: Required<RetryPorts>, network: PeerNetwork | null) {
@@ -211,7 +213,8 @@ export class Peers {
       const policy = { backoff: retryMs, retryIf, ...(signal && { signal }) };
       return (await retry(this.ports, policy, attempt)) as Result;
     } catch (error) {
-      // The caller must be able to tell a call that never ran from an unknown outcome.
+      // The caller must be able to distinguish a call that never ran from one with an unknown
+      // outcome.
       if (error instanceof NotStarted && !call.idempotent) throw this.noLeader(group, error.reason);
       return unwrap(error);
     }
@@ -243,7 +246,9 @@ export class Peers {
     return found.call.run(found.context as never, request as never, signal);
   }
 
-  /** Makes one attempt at another node. @throws NotStarted, and as `atNode`. */
+  /**
+   * Makes one attempt to call another node. @throws NotStarted, and the same errors as `atNode`.
+   */
   private async send(
     to: PeerAddress,
     call: Call<never, unknown>,
@@ -259,7 +264,7 @@ export class Peers {
       const sendRequest = await network.connect(address).catch((error) => {
         throw new NotStarted(error);
       });
-      // The caller has given up while this node was connecting.
+      // The caller cancelled the call while this node was connecting.
       if (timeout.aborted || signal?.aborted) return;
       sent = sendRequest(encodeMessage(message));
       const { result, declined } = decodeMessage(await sent.reply) as ReplyMessage;

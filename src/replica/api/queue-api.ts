@@ -19,7 +19,7 @@ export interface QueueInfo extends QueueCounts {
   /** Identifies the queue in the audit log. */
   readonly id: string;
   readonly fifo: boolean;
-  /** Age of the oldest message; 0 if there is none. */
+  /** Age of the oldest message, or 0 if the queue is empty. */
   readonly oldestAgeMs: number;
   /** Empty and 0, respectively, if there is no redrive policy. */
   readonly deadLetterQueue: string;
@@ -55,7 +55,7 @@ interface AccessKeyInfo {
 }
 
 /**
- * The ACL user whose rules apply. Null for an operator, who may do everything but read messages.
+ * The ACL user whose rules apply. Null for an operator, who may do everything except read messages.
  */
 export type Asker = Login | null;
 
@@ -92,7 +92,7 @@ export interface QueueOperations {
       readonly cancel: boolean;
     },
   ): Promise<number>;
-  /** The only call that returns the secret. @throws ACCESS_KEY_REFUSED. */
+  /** This is the only call that returns the secret. @throws ACCESS_KEY_REFUSED. */
   createAccessKey(owner: string): Promise<AccessKeyInfo & { readonly secret: string }>;
   accessKeys(): Promise<readonly AccessKeyInfo[]>;
   hasAccessKey(id: string): Promise<boolean>;
@@ -102,7 +102,7 @@ export interface QueueOperations {
 
 /** Counters of the SQS front end since the process started. */
 export interface QueueCounters {
-  /** Requests that this node has run, by action. */
+  /** Number of requests that this node has handled, by action. */
   readonly actions: ReadonlyMap<string, { readonly calls: number; readonly failed: number }>;
   readonly sent: number;
   readonly received: number;

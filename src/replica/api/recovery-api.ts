@@ -12,13 +12,13 @@ export interface PositionReport {
   readonly contains: readonly boolean[];
   /** The generation in the node's keyring file. */
   readonly generation: number;
-  /** False for a node that began with an empty directory, and has not joined yet. */
+  /** False for a node that started with an empty directory and has not joined yet. */
   readonly hasData: boolean;
   /** True if the node is following the log or is the leader. Only such a node sends a snapshot. */
   readonly follows: boolean;
   /** Id of the log closure under which the node has applied everything it can; otherwise null. */
   readonly settledIn: string | null;
-  /** The reason why the node has halted; empty if it has not. */
+  /** The reason why the node has halted, or empty if it is not halted. */
   readonly haltReason: string;
 }
 
@@ -33,7 +33,7 @@ export interface AdoptionOrder {
 }
 
 export interface RecoveryRequest {
-  /** Identical in all steps of one recovery. */
+  /** The same in every step of a recovery. */
   readonly id: string;
   /** Number of nodes with data that must report their positions. */
   readonly nodes: number;
@@ -48,17 +48,18 @@ export interface RecoveryRequest {
 export interface RecoveryNode extends Position {
   readonly nodeId: string;
   /**
-   * `ready`: the position is final. `empty`: it is also final, but the node has no data and does
-   * not count.
+   * `ready` means that the position is final. `empty` means that it is final, but the node has no
+   * data and is not counted.
    */
   readonly state: "ready" | "empty" | "busy" | "halted" | "unreachable";
 }
 
 export interface RecoveryProgress {
   /**
-   * In order: `closed` while read windows may be open, `positions` while nodes are missing,
-   * `starting` until a node leads, `done`. `intact`: the log needs no recovery. `fork` and
-   * `later-entries`: no node has all writes, and the log stays closed.
+   * The normal sequence is `closed` (read windows may still be open), `positions` (some nodes have
+   * not reported), `starting` (no node is the leader yet) and `done`. `intact` means that the log
+   * needs no recovery. `fork` and `later-entries` mean that no node has all writes, so the log
+   * stays closed.
    */
   readonly phase:
     | "closed"
@@ -70,12 +71,12 @@ export interface RecoveryProgress {
     | "later-entries";
   /** True for the first step, and for each step that enters a new phase. */
   readonly isNew: boolean;
-  /** Milliseconds until the phase `closed` ends. */
+  /** Milliseconds until the `closed` phase ends. */
   readonly leftMs: number;
   /** The running nodes. */
   readonly nodes: readonly RecoveryNode[];
   /** The last entry in the closed log. */
   readonly logLast: number;
-  /** Id of the node that continues the log; empty before `starting`. */
+  /** Id of the node that continues the log. Empty before the `starting` phase. */
   readonly chosen: string;
 }

@@ -7,27 +7,37 @@
 import { assert } from "../../base/assert.ts";
 import { StrongroomError } from "../../base/errors.ts";
 
-/** The node's part in its group. `error` says why it is not the leader, or refuses writes. */
+/**
+ * The node's role in its group. `error` explains why it is not the leader or why it refuses writes.
+ */
 type RoleState =
-  /** Replays its own log, and registers. */
+  /** The node is replaying its own log and registering. */
   | { readonly kind: "starting" }
-  /** Compares its store with the log of the cluster. */
+  /** The node is comparing its store with the cluster's log. */
   | { readonly kind: "joining"; readonly error: StrongroomError }
-  /** Cannot join until a recovery continues the log, or another node can send a snapshot. */
+  /**
+   * The node cannot join until a recovery continues the log or another node can send a snapshot.
+   */
   | { readonly kind: "waiting"; readonly error: StrongroomError }
-  /** Applies the entries of another node. */
+  /** The node is applying another node's entries. */
   | { readonly kind: "following"; readonly error: StrongroomError }
-  /** Has won the election. It accepts writes, but holds them until its session is registered. */
+  /**
+   * The node has won the election. It accepts writes, but holds them until its session is
+   * registered.
+   */
   | { readonly kind: "taking-over"; readonly error: StrongroomError }
   | { readonly kind: "leading" }
-  /** Is still the leader and finishes its pending writes, but refuses new ones. */
+  /** The node is still the leader and is finishing its pending writes, but refuses new ones. */
   | { readonly kind: "handing-over"; readonly error: StrongroomError }
-  /** Has found that the log no longer continues its data, and flushes before it reopens. */
+  /**
+   * The node has found that the log no longer continues its data, and is flushing before it
+   * reopens.
+   */
   | { readonly kind: "leaving"; readonly error: StrongroomError };
 
 /**
- * `halted` and `stopping` keep the role, and it may still change: a halted leader uploads its
- * backup and resigns, and a halted follower forwards requests.
+ * The role is retained in `halted` and `stopping`, and may still change. For example, a halted
+ * leader uploads its backup and resigns, and a halted follower forwards requests.
  */
 type ReplicaState =
   | RoleState
@@ -35,7 +45,7 @@ type ReplicaState =
   | {
       readonly kind: "stopping";
       readonly role: RoleState;
-      /** The reason for a halt before or during the stop. */
+      /** The reason for a halt that occurred before or during the stop. */
       readonly error: StrongroomError | null;
     };
 
@@ -58,7 +68,7 @@ const transitions: Record<RoleKind, Partial<Record<RoleEvent["kind"], RoleKind>>
   following: {
     follow: "following",
     "take-over": "taking-over",
-    // The node resigned during its takeover, and the registration has completed since.
+    // The node resigned during its takeover, and the registration has since completed.
     lead: "handing-over",
     leave: "leaving",
   },
@@ -139,7 +149,10 @@ export class StateHolder {
     return () => void this.listeners.delete(listener);
   }
 
-  /** Aborted as soon as `isLeading` is false, with the reason. Each leadership has a new signal. */
+  /**
+   * Aborted, with the reason, as soon as `isLeading` becomes false. Each term as leader has a new
+   * signal.
+   */
   get leadership(): AbortSignal {
     return this.leading?.signal ?? AbortSignal.abort(this.notLeadingReason);
   }
@@ -169,39 +182,43 @@ export class StateHolder {
     return this.state.kind === "stopping";
   }
 
-  /** True while the replica serves and has not halted, in any role. */
+  /** True while the replica is serving in any role and has not halted. */
   get isRunning(): boolean {
     return this.isServing && this.state.kind !== "halted";
   }
 
-  /** True while the replica is the running leader, which includes a handover. */
+  /** True while the replica is the active leader, including during a handover. */
   get isLeading(): boolean {
     return this.state.kind === "leading" || this.state.kind === "handing-over";
   }
 
-  /** The reason why no more entries are applied; null unless the replica has halted. */
+  /** The reason why entries are no longer applied, or null unless the replica has halted. */
   get haltedBy(): StrongroomError | null {
     return haltOf(this.state);
   }
 
-  /** The reason why the log of the cluster does not continue this node's data; null if it does. */
+  /** The reason why the cluster's log does not continue this node's data, or null if it does. */
   get waitReason(): StrongroomError | null {
     const role = roleOf(this.state);
     return role.kind === "waiting" || role.kind === "leaving" ? role.error : null;
   }
 
-  /** The reason why the replica does not apply the log: `waitReason` or `haltedBy`. */
+  /**
+   * The reason why the replica is not applying the log, which is either `waitReason` or `haltedBy`.
+   */
   get fault(): StrongroomError | null {
     return this.waitReason ?? this.haltedBy;
   }
 
-  /** The error for work that only the leader does. Null on the leader, even if it has halted. */
+  /**
+   * The error for leader-only operations. It is null on the leader, even if the leader has halted.
+   */
   get notLeader(): StrongroomError | null {
     const role = roleOf(this.state);
     return role.kind === "handing-over" || !("error" in role) ? null : role.error;
   }
 
-  /** The error for new writes of clients; null if the role accepts them. */
+  /** The error for new client writes, or null if the current role accepts them. */
   get clientRefusal(): StrongroomError | null {
     if (this.state.kind === "leading") return null;
     const role = roleOf(this.state);

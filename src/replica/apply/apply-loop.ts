@@ -39,20 +39,20 @@ import type { ControlExecutor } from "./control-executor.ts";
 import { haltOf, isDefect } from "./defect.ts";
 import type { EntryGuard } from "./entry-guard.ts";
 
-/** Is notified of the apply loop's progress. */
+/** Receives notifications about the apply loop's progress. */
 export interface ApplyObserver {
   /** Called before each entry from the log. @throws NODE_STOPPING. */
   next(index: number): Promise<void>;
   /**
-   * Index of the entry that the operator wants to skip, at which the group halts; 0 if there is
-   * none.
+   * Index of the entry that the operator wants to skip, or 0 if there is none. The group halts at
+   * that entry.
    */
   readonly heldEntry: number;
-  /** Called after entries were applied, to evict and flush. */
+  /** Called after entries have been applied, to trigger eviction and flushing. */
   applied(): void;
   /** Called once, when the group halts. */
   halted(error: StrongroomError): void;
-  /** Called when the commands of an entry have failed. No reply to them may leave the node. */
+  /** Called when an entry's commands have failed. Their replies must not be sent. */
   entryFailed(): void;
   /** Called when the log had no disk space for an entry. */
   diskFull(): void;
@@ -79,9 +79,9 @@ export interface ApplyLoopDeps {
 }
 
 export class ApplyLoop implements Applier {
-  /** Index of the entry that could not be applied; 0 if the halt has another cause. */
+  /** Index of the entry that could not be applied, or 0 if the halt has another cause. */
   haltedAt = 0;
-  /** The reason for the halt, with the entry's index; empty if the group is not halted. */
+  /** The reason for the halt, with the entry's index. Empty if the group is not halted. */
   get haltReason(): string {
     if (this.haltedBy === null) return "";
     return `${this.haltedAt === 0 ? "" : `entry ${this.haltedAt}: `}${this.haltedBy.message}`;
@@ -91,7 +91,7 @@ export class ApplyLoop implements Applier {
   private readonly deps: ApplyLoopDeps;
   private proposer!: Proposer;
   private replies!: BatchReplies;
-  /** Durable batches of this process. They wait while a control entry takes effect. */
+  /** This process's durable batches. They are queued while a control entry takes effect. */
   private readonly queue: PendingBatch[] = [];
   private applying = false;
   /** Resolves when the effects of this process's last control entry are durable, or have failed. */
@@ -105,7 +105,9 @@ export class ApplyLoop implements Applier {
     return this.deps.replicaState.haltedBy;
   }
 
-  /** Called once, because the proposer and its apply loop need each other. */
+  /**
+   * Called once after construction, because the proposer and the apply loop depend on each other.
+   */
   attach(proposer: Proposer, replies: BatchReplies): void {
     this.proposer = proposer;
     this.replies = replies;
@@ -132,7 +134,7 @@ export class ApplyLoop implements Applier {
     failAll(batch, error);
   }
 
-  /** After any error except a full disk it is unknown what is durable, so the group halts. */
+  /** After any error other than a full disk, the durable state is unknown, so the group halts. */
   logFailed(error: Error): void {
     if (isStrongroomError(error, "LOG_WRITE_FAILED")) this.halt(error);
     if (isStrongroomError(error, "LOG_DISK_FULL")) this.deps.observer.diskFull();
@@ -274,7 +276,7 @@ export class ApplyLoop implements Applier {
     const { observer } = this.deps;
     const own = this.proposer.take(logged);
     if (own === null) {
-      // Another node has taken the place of this node's next entry.
+      // Another node's entry has taken the index intended for this node's next entry.
       if (this.deps.isShared) this.proposer.giveUp(new StrongroomError("NODE_NOT_LEADER"));
       if (observer.fetch && this.willRun(index, logged)) await observer.fetch(logged.payload());
       await this.apply(index, logged, null);
@@ -300,8 +302,8 @@ export class ApplyLoop implements Applier {
 
   /**
    * Applies the next entry.
-   * @param own - The batch of this process that became the entry; null for any other entry.
-   * @returns null if the entry is applied; a promise for a control entry, whose effects are
+   * @param own - The batch of this process that became the entry, or null for any other entry.
+   * @returns null once the entry is applied, or a promise for a control entry, whose effects are
    *   asynchronous.
    */
   private apply(
@@ -334,7 +336,7 @@ export class ApplyLoop implements Applier {
       machine.apply(index, entry, payload, 0, payload.length, sink);
       guard.finish();
     } catch (error) {
-      // For an entry of this process, `fail` opens the gate.
+      // For one of this process's own entries, `fail` opens the gate.
       if (own === null) this.dropOutput(error);
       guard.trip(error);
       throw error;
@@ -373,7 +375,7 @@ export class ApplyLoop implements Applier {
     this.recording = this.record(index, own, refusal);
   }
 
-  /** Reports to the proposer when the entry's effects are durable. Clients do not wait. */
+  /** Notifies the proposer once the entry's effects are durable. Clients do not wait for this. */
   private async record(
     index: number,
     own: PendingControl,
@@ -444,7 +446,7 @@ export class ApplyLoop implements Applier {
   }
 
   /**
-   * Continues after a halt, once the log contains the skip entry.
+   * Resumes after a halt, once the log contains the skip entry.
    * @throws the error of the next entry that cannot be applied. The group is then halted again.
    */
   async resume(): Promise<void> {

@@ -43,7 +43,7 @@ const fullCodes = {
   log: "LOG_DISK_FULL",
 } as const;
 
-/** Reports to the operator. The message never contains keys or user data. */
+/** Reports a problem to the operator. The message never contains keys or user data. */
 
 interface ControlExecutorDeps {
   readonly state: ControlState;
@@ -56,24 +56,24 @@ interface ControlExecutorDeps {
   readonly alarm: Alarm;
   /** True once the node has been asked to stop, even during startup. */
   readonly stopping: () => boolean;
-  /** `isOwn`: true for the session in which this process proposes. */
+  /** `isOwn` is true for the session in which this process proposes. */
   readonly session: { isOwn(session: bigint): boolean };
   /** Called before a retired key is dropped. @throws if this node's store still needs it. */
   readonly retiring: (keyId: number) => void;
-  /** The store and the log prepare for their cutover before the keyring file records it. */
+  /** Lets the store and the log prepare for their cutover before the keyring file records it. */
   readonly store: Pick<SegmentStore, "cutover">;
   readonly log: Pick<GroupLog, "forbidReuse">;
 }
 
 export class ControlExecutor implements ControlApplier {
-  /** True from the application of a control entry until its effects are durable. */
+  /** True from the time a control entry is applied until its effects are durable. */
   effectsPending = false;
   /** True while the effects wait for disk space or for a KEK. */
   waiting = false;
   private readonly deps: ControlExecutorDeps;
   private result: ControlResult | null = null;
   private stopped = false;
-  /** The incarnations that this process has planned, to recognize their registrations. */
+  /** The incarnations that this process has planned, used to recognize their registrations. */
   private readonly own: { readonly salt: Uint8Array; readonly passing: readonly string[] }[] = [];
   private readonly prepared = new Map<
     number,
@@ -120,7 +120,10 @@ export class ControlExecutor implements ControlApplier {
     this.deps.alarm("entry-skipped", `entry ${index}`);
   }
 
-  /** Why the last entry was not accepted; null if its change was made, now or before. */
+  /**
+   * The reason why the last entry was rejected, or null if its change took effect, either now or
+   * earlier.
+   */
   refusal(): StrongroomError | null {
     const outcome = this.result?.outcome;
     if (outcome?.kind === "refused") return new StrongroomError(outcome.code, outcome.detail);
@@ -129,12 +132,12 @@ export class ControlExecutor implements ControlApplier {
     return new StrongroomError("NODE_ENTRY_REFUSED", outcome.reason);
   }
 
-  /** True if the last entry made its change; false if the change had been made before. */
+  /** True if the last entry made its change, and false if the change had already been made. */
   get accepted(): boolean {
     return this.result?.outcome.kind === "accepted";
   }
 
-  /** Index of an earlier entry that made the same change; 0 if none is known. */
+  /** Index of an earlier entry that made the same change, or 0 if none is known. */
   get before(): number {
     const outcome = this.result?.outcome;
     return outcome?.kind === "noop" ? outcome.first : 0;
@@ -157,7 +160,7 @@ export class ControlExecutor implements ControlApplier {
     this.prepared.clear();
   }
 
-  /** Moves the prepared DEK into the keystore. False if a KEK must unwrap the key. */
+  /** Moves the prepared DEK into the keystore. Returns false if a KEK must unwrap the key. */
   private takePrepared(row: KeyRow): boolean {
     const prepared = this.prepared.get(row.id);
     if (prepared === undefined) return false;

@@ -8,7 +8,7 @@ import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { isSystemError } from "../../platform/disk/path-errors.ts";
 import { placeOf } from "../../platform/process/stack.ts";
 
-/** True unless the error can have an external cause. */
+/** True if the error cannot have an external cause. */
 export function isDefect(error: unknown): boolean {
   return !isStrongroomError(error) && !isSystemError(error);
 }

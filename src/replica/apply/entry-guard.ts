@@ -26,7 +26,7 @@ import type { Cause, Failure, ProgressFile } from "./progress-file.ts";
 import { verdictOn } from "./verdict.ts";
 
 /**
- * CPU time limit for an entry with the maximum budget. It is several times what such an entry
+ * CPU time limit for an entry with the maximum budget, set to several times what such an entry
  * needs.
  */
 const entryCpuMsMax = 60_000;
@@ -44,10 +44,12 @@ const takeoverTimeouts = 2;
 const verdictTimeouts = 10;
 const pollMs = 100;
 
-/** Errors caused by an entry from a newer version. Such an entry is harmless to the other nodes. */
+/** Errors caused by an entry from a newer version. Such an entry is harmless to other nodes. */
 const ofNewerVersion = ["ENTRY_COMMAND_UNKNOWN", "ENTRY_OPCODE_UNKNOWN", "FORMAT_VERSION"] as const;
 
-/** `read-on`: decide again when the log has delivered another entry. */
+/**
+ * `read-on` means that the decision must be made again after the log has delivered another entry.
+ */
 type Decision = "apply" | "omit" | "read-on";
 
 export interface EntryGuardDeps {
@@ -79,9 +81,7 @@ export interface EntryGuardDeps {
 const isPoison = ({ cause, count }: Failure): boolean => cause !== "crash" || count > 1;
 
 export class EntryGuard {
-  /**
-   * The first of the entries that this node has omitted, until the verdict is applied; otherwise 0.
-   */
+  /** The first entry that this node has omitted while a verdict is pending, otherwise 0. */
   omittedFrom = 0;
   /**
    * The failure for which this node has decided to drop entries. The code that reports it resets
@@ -93,16 +93,16 @@ export class EntryGuard {
    */
   copyFrom = 0;
   /**
-   * The remedy for a halt at an entry. `restart`: the next start drops it. `retry`: it may succeed
-   * with higher limits. `peer`: another node applies or drops it. Null if an operator must
-   * intervene.
+   * The remedy for a halt at an entry, or null if an operator must intervene. With `restart`, the
+   * next start drops the entry. With `retry`, it may succeed under higher limits. With `peer`,
+   * another node applies or drops it.
    */
   remedy: "restart" | "retry" | "peer" | null = null;
   private readonly deps: EntryGuardDeps;
   private omittedSession = 0n;
   /** The entry that `decide` has found to be valid. No limits apply to it. */
   private standingIndex = 0;
-  /** The most recently reached entry that has failed before, and when it was reached. */
+  /** The last previously failed entry that was reached, and the time at which it was reached. */
   private suspect = { index: 0, sinceMs: 0 };
   private isRetry = false;
 
@@ -213,7 +213,8 @@ export class EntryGuard {
   }
 
   /**
-   * Must be called before the commands of an entry run. `finish` or `trip` must follow.
+   * Must be called before the commands of an entry run. The caller must call `finish` or `trip`
+   * afterwards.
    * @param units - The work budget in the entry.
    */
   begin(index: number, { session }: CommittedEntry, units: number): void {
@@ -226,7 +227,7 @@ export class EntryGuard {
     this.isRetry = failure !== undefined && isPoison(failure);
     this.remedy = null;
     budget.overrunFactor = factor;
-    // If the addon was at fault, the entry succeeds without it.
+    // If the addon was at fault, the entry will succeed without it.
     if (fastPath !== null) fastPath.isSuspended = failure !== undefined;
     progress.begin(session, index);
     const cpuMsMax = Math.max(entryCpuMsMin, (entryCpuMsMax * units) / budgetMax);
@@ -239,7 +240,7 @@ export class EntryGuard {
     this.deps.progress.finish();
   }
 
-  /** Records that the entry has thrown, and chooses the `remedy`. */
+  /** Records that the entry has thrown an exception, and chooses the `remedy`. */
   trip(error: unknown): void {
     const { progress, watchdog, alarm, describe } = this.deps;
     watchdog?.endEntry();

@@ -13,11 +13,13 @@ import { crc32 } from "node:zlib";
 import type { Disk, DiskFile, WatchdogMark } from "../../base/ports.ts";
 import { isSystemError } from "../../platform/disk/path-errors.ts";
 
-/** How an attempt to apply an entry ended. `crash`: the process died without a trigger. */
+/**
+ * How an attempt to apply an entry ended. `crash` means that the process died without a trigger.
+ */
 const causes = ["crash", "exception", "budget", "watchdog"] as const;
 export type Cause = (typeof causes)[number];
 
-/** The failed attempts of this node to apply one entry. */
+/** This node's failed attempts to apply one entry. */
 export interface Failure {
   readonly session: bigint;
   readonly index: number;
@@ -27,9 +29,9 @@ export interface Failure {
   readonly count: number;
   /** Why the node last aborted an attempt to apply the entry, if it did. */
   readonly cause: Cause;
-  /** Code of the command that was running; 0 if there was none. */
+  /** Code of the command that was running, or 0 if there was none. */
   readonly command: number;
-  /** `userTag` of its user; 0 if unknown. */
+  /** The `userTag` of its user, or 0 if unknown. */
   readonly user: number;
 }
 
@@ -38,14 +40,14 @@ interface ProgressPlace {
   readonly path: string;
   /** Null if the system has no boot id, in which case only triggers are counted. */
   readonly bootId: string | null;
-  /** Called if the file cannot be written. The progress then stays in memory. */
+  /** Called if the file cannot be written. Progress is then tracked only in memory. */
   readonly failed: (error: NodeJS.ErrnoException) => void;
 }
 
 const version = 1;
-/** One sector, so that the disk never holds parts of two versions. */
+/** The file fits in one sector, so that a write cannot be torn. */
 const fileBytes = 512;
-/** Offsets. Integers are little-endian. */
+/** Field offsets. Integers are little-endian. */
 const at = {
   state: 0,
   command: 4,
@@ -83,7 +85,7 @@ export class ProgressFile {
   private bytes: Buffer = Buffer.alloc(fileBytes);
   private view = viewOf(this.bytes);
 
-  /** False while the progress is only in memory. */
+  /** False while progress is tracked only in memory. */
   get isRecorded(): boolean {
     return this.file !== null && !this.isDeleted;
   }
@@ -164,7 +166,7 @@ export class ProgressFile {
     this.publish(at.finished, at.checksum);
   }
 
-  /** True if this node proposed the entry, and has certainly not replied to any of its clients. */
+  /** True if this node proposed the entry, and has definitely not replied to any of its clients. */
   isUnacknowledged(session: bigint, index: number): boolean {
     const { view } = this;
     if (view.getBigUint64(at.ownSession, true) === session)
@@ -220,7 +222,10 @@ export class ProgressFile {
     this.saveFailures();
   }
 
-  /** One write replaces the whole contents, so that a kill cannot leave a wrong checksum. */
+  /**
+   * A single write replaces the entire contents, so that killing the process cannot leave a bad
+   * checksum.
+   */
   private saveFailures(): void {
     const copy = this.encoded(Buffer.from(this.bytes));
     this.guarded((file) => file.write(copy, 0));
@@ -282,7 +287,7 @@ export class ProgressFile {
   }
 
   /**
-   * A file that misses a change would mislead the next start, so it is deleted.
+   * A file that is missing an update would mislead the next start, so it is deleted.
    * @throws if even that fails, in which case the entry must not be acknowledged.
    */
   private guarded(change: (file: DiskFile) => void): void {

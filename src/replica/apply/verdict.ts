@@ -19,7 +19,7 @@ import {
 import type { LogEntry } from "../../storage/log/log.ts";
 import type { CommittedEntry } from "../propose/logged-entry.ts";
 
-/** `open`: the log ends too early to tell. */
+/** `open` means that the log ends too early for a verdict. */
 type Verdict = "stands" | "dropped" | "open";
 
 function isBatchOf(session: bigint, header: EntryHeader, entry: Buffer): boolean {

@@ -10,7 +10,7 @@ import { isSystemError } from "../../platform/disk/path-errors.ts";
 import { GrpcError } from "../../platform/net/grpc.ts";
 import { placeOf } from "../../platform/process/stack.ts";
 
-/** All events. A test compares them with the calls in the source code. */
+/** The list of all events. A test checks it against the calls in the source code. */
 export const alarmEvents = [
   "backup-damaged",
   "backup-failed",
@@ -75,7 +75,7 @@ const audited: Readonly<Record<string, Pick<AuditEvent, "event" | "what">>> = {
   "sidecar-rebuilt": { event: "keys", what: "rebuild-sidecar" },
 };
 
-/** The message of a bug may quote user data, but system and etcd error messages do not. */
+/** A bug's error message may contain user data, but system and etcd error messages do not. */
 function textOf(error: Error): string {
   const isExpected = isStrongroomError(error) || isSystemError(error) || error instanceof GrpcError;
   return isExpected ? error.message : `a bug: ${placeOf(error)}`;
@@ -86,7 +86,10 @@ function bump(counts: Map<string, number>, name: string): void {
 }
 
 export class AlarmCounts {
-  /** Each counter exists from the start, because Prometheus misses an increase from absent to 1. */
+  /**
+   * Each counter is created up front, because Prometheus cannot detect an increase from absent to
+   * 1.
+   */
   readonly events = new Map<string, number>(alarmEvents.map((event) => [event, 0]));
   readonly codes = new Map<string, number>(Object.keys(errorTable).map((code) => [code, 0]));
   /** Counts an alarm, writes some events to the audit log, and calls the listener. */

@@ -3,7 +3,7 @@
  * @module
  */
 
-/** Upper limits of the buckets in seconds. The last bucket has no limit. */
+/** Upper bounds of the buckets, in seconds. The last bucket is unbounded. */
 export const durationBounds: readonly number[] = [
   0.00005, 0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5,
   10,
@@ -16,7 +16,7 @@ export class Histogram {
   count = 0;
   sumMs = 0;
 
-  /** Adds `many` durations of `ms` milliseconds each. */
+  /** Records `many` observations of `ms` milliseconds each. */
   add(ms: number, many: number): void {
     let at = 0;
     while (at < boundsMs.length && ms > boundsMs[at]) at++;

@@ -13,12 +13,15 @@ import { commands } from "../../state/commands/table.ts";
 import type { LatencyEvent, LatencyProbe } from "../api/engine-api.ts";
 import { Observers } from "../api/observers.ts";
 
-/** Codes have a family in the high byte, so the low 12 bits tell them apart. */
+/** The high byte of a code is its family, so the low 12 bits are enough to distinguish codes. */
 const codesMax = 0x1000;
 /** Commands with arguments of at least this size are always timed. */
 const largeBytes = 64 * 1024;
 
-/** O(1) commands, timed only with `timesAll`: SET, and those that Redis flags "fast". */
+/**
+ * Constant-time commands, which are timed only with `timesAll`. These are SET and the commands that
+ * Redis flags as "fast".
+ */
 const quick = new Set<CommandSpec>([
   set as CommandSpec,
   ...commands.filter(({ flags }) => flags.includes("fast")),
@@ -31,9 +34,9 @@ export class CommandProbe implements LatencyProbe {
   readonly observers: Observers;
   timesAll = false;
   sampling = false;
-  /** Number of calls of each quick command. */
+  /** Number of calls to each fast command. */
   private readonly calls = new Map<CommandSpec, number>();
-  /** The same for writes outside transactions, by the low bits of the code. */
+  /** Call counts for writes outside transactions, indexed by the low bits of the code. */
   private readonly writes = new Uint32Array(codesMax);
   monitoring = false;
 
@@ -51,13 +54,13 @@ export class CommandProbe implements LatencyProbe {
     return this.timesShort(code);
   }
 
-  /** The same for a write that is known to be quick. */
+  /** Variant for a write that is known to be fast. */
   timesShort(code: number): number {
     if (this.timesAll) return 1;
     return this.sampling ? callsPerSample(++this.writes[code & (codesMax - 1)]) : 0;
   }
 
-  /** The same for a command of a transaction. */
+  /** Variant for a command in a transaction. */
   timesSpec(spec: CommandSpec): number {
     if (this.timesAll || !quick.has(spec)) return 1;
     if (!this.sampling) return 0;

@@ -12,7 +12,7 @@ import { flag, keyspaceOf } from "../../state/keyspace/resident/entries.ts";
 import { isAmong } from "../../state/keyspace/resident/eviction.ts";
 import type { Store } from "../../storage/store/store.ts";
 
-/** Bytes of a record besides its name and value. */
+/** Per-record overhead in bytes, excluding the name and the value. */
 const recordBytes = sealedPutOverhead + rootHeaderBytes + indexedRecordBytes;
 
 /** Approximate number of unflushed entries that an estimate looks up in the store. */
@@ -23,24 +23,24 @@ export interface DataSizeDeps {
   readonly databases: Databases;
   readonly store: Store;
   readonly keys: PhysicalKeys;
-  /** `flushing`: ids of the entries in the current flush. */
+  /** `flushing` returns the ids of the entries in the current flush. */
   readonly flusher: { readonly flushing: Int32Array };
 }
 
 export class DataSize {
-  /** The peak result of `measure`. */
+  /** The highest value that `measure` has returned. */
   peakBytes = 0;
   /**
    * The unflushed keys and pages at the last `measure`: their number, how many have an expiry, and
    * their size.
    */
   unflushed = { all: 0, volatile: 0, bytes: 0 };
-  /** The last result of `measure`, less the evictions since then. */
+  /** The last result of `measure`, minus the evictions since then. */
   measuredBytes = 0;
   /** True if the sizes may be too low, because of estimates for victims or deleted collections. */
   isEstimate = false;
   private readonly deps: DataSizeDeps;
-  /** `measuredBytes`, less the resident set's `dirtiedBytes` at the last `measure`. */
+  /** `measuredBytes` minus the resident set's `dirtiedBytes` at the last `measure`. */
   private baseBytes = Number.POSITIVE_INFINITY;
 
   constructor(deps: DataSizeDeps) {
@@ -55,7 +55,7 @@ export class DataSize {
     return this.baseBytes + this.deps.databases.resident.dirtiedBytes;
   }
 
-  /** Counts keys whose eviction is proposed as gone, until the next `measure`. */
+  /** Treats keys that have been proposed for eviction as deleted until the next `measure`. */
   evicting(bytes: number): void {
     this.isEstimate ||= bytes > 0;
     this.measuredBytes -= bytes;
@@ -63,8 +63,8 @@ export class DataSize {
   }
 
   /**
-   * For INFO. Looking up an entry's old record requires a keyed hash, which is slow, so with many
-   * unflushed entries a sample is used to estimate how many stored bytes they replace.
+   * Used by INFO. Looking up an entry's old record requires a keyed hash, which is slow, so with
+   * many unflushed entries a sample is used to estimate how many stored bytes they replace.
    */
   estimate(): number {
     const { databases, flusher } = this.deps;
@@ -117,7 +117,7 @@ export class DataSize {
     return { bytes: Math.max(0, kept + unflushed.bytes - dropped.bytes), unflushed };
   }
 
-  /** The size of an entry's record in the store; 0 if there is none. */
+  /** The size of an entry's record in the store, or 0 if there is none. */
   private storedBytesOf(id: number): number {
     const { databases, store, keys } = this.deps;
     const { entries } = databases.resident;

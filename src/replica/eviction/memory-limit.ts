@@ -12,25 +12,26 @@ import { DataSize, type DataSizeDeps } from "./data-size.ts";
 import { type Victim, Victims, type VictimsDeps } from "./victims.ts";
 
 /**
- * Shares of the limit at which eviction starts, eviction stops, writers wait, and a flush starts.
+ * Fractions of the limit at which eviction starts, eviction stops, writers wait, and a flush
+ * starts.
  */
 const share = { begin: 255 / 256, end: 253 / 256, wait: 33 / 32, flush: 1 / 16 } as const;
-/** Eviction waits for the flush while more than this share of the data is not in the store. */
+/** Eviction waits for the flush while more than this fraction of the data is not in the store. */
 const unflushedShareMax = 1 / 2;
 /** A round of eviction ends after this time, or after this many bytes of key names. */
 const roundMsMax = { usual: 5, whileWritersWait: 25 } as const;
 const namesBytesMax = 1 << 20;
-/** While the data exceeds a lowered limit, writers may add this share of the evicted bytes. */
+/** While the data exceeds a lowered limit, writers may add this fraction of the evicted bytes. */
 const refillShare = 1 / 2;
-/** Measurements take at most this share of the time, once they take `briefMs` each. */
+/** Once each measurement takes `briefMs`, measurements are limited to this fraction of the time. */
 const measuringShare = 1 / 10;
 const briefMs = 0.5;
 /**
- * While the disk is full: the share of the data that is kept in one round, and over the whole
+ * The fraction of the data that is kept while the disk is full, per round and over the whole
  * shortage.
  */
 const keptOnFullDisk = { round: 0.9, shortage: 0.5 } as const;
-/** The next such round waits until compaction has reduced the dead data below this share. */
+/** The next such round waits until compaction has reduced the dead data below this fraction. */
 const deadShareMax = 0.05;
 /**
  * It also starts once compaction has freed nothing for this long, because a segment's live data may
@@ -47,7 +48,7 @@ interface MemoryLimitDeps extends DataSizeDeps, VictimsDeps {
   /** True while this node is the leader and can propose evictions. */
   readonly mayEvict: () => boolean;
   readonly isDiskFull: () => boolean;
-  /** Deletes some pages of deleted collections. */
+  /** Deletes a batch of pages from deleted collections. */
   readonly reclaim: () => void;
 }
 
@@ -64,7 +65,7 @@ export class MemoryLimit {
   private measured = { state: "", nextMs: 0 };
   /** The limit at the last step, and how much of the excess from when it was set still remains. */
   private excess = { limit: 0, bytes: 0 };
-  /** The current limit and the lowest allowed one while the disk is full; otherwise null. */
+  /** The current limit and the lowest allowed limit while the disk is full, otherwise null. */
   private shortage: { bytes: number; readonly bytesMin: number } | null = null;
   /** The store's dead bytes during a shortage, and when they last changed. */
   private dead = { bytes: -1, sinceMs: 0 };
@@ -101,7 +102,7 @@ export class MemoryLimit {
     return databases.ids.some((id) => (isVolatile ? store.expiring(id) : store.count(id)) > 0);
   }
 
-  /** True if the next flush brings such a key into the store, as of the last measurement. */
+  /** True if the next flush will write such a key to the store, as of the last measurement. */
   private get awaitsVictims(): boolean {
     const { all, volatile } = this.size.unflushed;
     return (this.settings.name.startsWith("volatile") ? volatile : all) > 0;
@@ -109,7 +110,8 @@ export class MemoryLimit {
 
   /**
    * True if the store holds too few of the keys to choose from, as of the last measurement. During
-   * a slow flush, eviction would otherwise remove all older keys, including the most used ones.
+   * a slow flush, eviction would otherwise remove all older keys, including the most frequently
+   * used ones.
    */
   private get awaitsFlush(): boolean {
     const { unflushed, measuredBytes } = this.size;
@@ -138,7 +140,7 @@ export class MemoryLimit {
     this.measured = { state, nextMs: tookMs < briefMs ? 0 : beginMs + tookMs / measuringShare };
   }
 
-  /** True while writers must wait for eviction, or for the flush that brings it new keys. */
+  /** True while writers must wait for eviction, or for the flush that makes more keys evictable. */
   get holdsWriters(): boolean {
     const { evicts, size, settings, excess } = this;
     if (!evicts || size.bytesMax <= settings.bytesMax * share.wait + excess.bytes) return false;
@@ -229,7 +231,7 @@ export class MemoryLimit {
       proposer.expire(database, [index, ...some.map(({ key }) => key)], evictCode);
   }
 
-  /** Lowers the limit step by step while the disk is full. Another program may have filled it. */
+  /** Lowers the limit gradually while the disk is full. Another program may have filled it. */
   private diskLimit(): number {
     const { isDiskFull, databases, flusher } = this.deps;
     const isFlushed = databases.resident.dirty.length + flusher.flushing.length === 0;

@@ -18,9 +18,12 @@ import type { LoadedName, RecordLoader } from "../read/record-loader.ts";
 
 /** Number of victims chosen from one sample. */
 const victimsMax = 32;
-/** For each victim, the sample has this multiple of `maxmemory-samples` keys, like Redis's pool. */
+/**
+ * The sample size per victim, as a multiple of `maxmemory-samples`. This mirrors Redis's eviction
+ * pool.
+ */
 const samplesFactor = 2;
-/** Number of slots in one step of the walk, and of steps for one sample. */
+/** Number of slots per step of the walk, and number of steps per sample. */
 const stepSlots = 64;
 const stepsMax = 2000;
 
@@ -33,7 +36,7 @@ export interface Victim {
 interface Candidate {
   /** The physical key, in latin1. */
   readonly name: string;
-  /** The lowest is evicted first. Without `victim`, the true rank may be higher. */
+  /** The lowest rank is evicted first. If `victim` is not set, the true rank may be higher. */
   rank: number;
   victim?: Victim;
 }
@@ -43,8 +46,8 @@ export interface VictimsDeps {
   readonly store: Store;
   readonly source: RecordLoader;
   /**
-   * 1 for each hash slot of this group, or null for all slots. Keys of other slots are copies in
-   * progress.
+   * Contains 1 for each of this group's hash slots, or is null if the group owns all slots. Keys in
+   * other slots are still being copied.
    */
   readonly slots: () => Uint8Array | null;
 }
@@ -82,7 +85,7 @@ export class Victims {
     this.fetch = new BackgroundFetch(deps.store.fetcher);
   }
 
-  /** True while `choose` finds nothing, because the records of its sample are on disk. */
+  /** True while `choose` returns nothing because the sampled records are still on disk. */
   get isWaiting(): boolean {
     return this.fetch.isWaiting;
   }
@@ -142,7 +145,7 @@ export class Victims {
     return [...found.values()];
   }
 
-  /** Finds the name and the true rank. @returns false if the key must not be evicted. */
+  /** Looks up the key's name and true rank. @returns false if the key must not be evicted. */
   private examine(candidate: Candidate, isVolatile: boolean, order: string, nowMs: number) {
     const { databases, store, slots } = this.deps;
     const { entries } = databases.resident;
@@ -178,7 +181,7 @@ export class Victims {
     return true;
   }
 
-  /** Also null for a corrupted record, whose readers get the error. */
+  /** Also null for a corrupted record. The error is reported to the clients that read it. */
   private read(physical: Buffer): LoadedName | null {
     try {
       return this.deps.source.loadPhysical(physical, 0);

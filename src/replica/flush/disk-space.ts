@@ -14,31 +14,42 @@ import type { Disk } from "../../base/ports.ts";
 const mebibyte = 1 << 20;
 /** Maximum default size of a segment or a log file. */
 const fileBytesMax = 64 * mebibyte;
-/** By default, a segment or a log file takes at most this share of the volume. */
+/** By default, a segment or a log file occupies at most this fraction of the volume. */
 const fileShare = 1 / 32;
-/** With more free space than this, the reserve needs no file. */
+/** If more space than this is free, no reserve file is needed. */
 const ampleBytes = 4096 * mebibyte;
-/** Bytes that one check adds to the file. */
+/** Number of bytes by which each check grows the file. */
 const stepBytes = 4 * mebibyte;
 /** Space for the manifests, hints and log entries of one startup and a few thousand deletes. */
 const spareBytes = 2 * mebibyte;
-/** Below this multiple of the reserve, the store and the log free space more eagerly. */
+/** Below this multiple of the reserve, the store and the log free space more aggressively. */
 const scarceFactor = 4;
-/** A write of at most this share of the reserve is accepted before a flush that makes room. */
+/**
+ * A write no larger than this fraction of the reserve is accepted ahead of a flush that frees
+ * space.
+ */
 const smallShare = 1 / 16;
-/** Share of the free space that one compaction may use. */
+/** Fraction of the free space that one compaction may use. */
 const roomShare = 3 / 4;
 /** Maximum time that writers wait for compaction to free space. */
 const waitMsMax = 10_000;
-/** While only deletes are accepted, a flush starts when it frees this share of the reserve. */
+/**
+ * While only deletes are accepted, a flush starts once it would free this fraction of the reserve.
+ */
 const hurryShare = 1 / 8;
-/** Share of the reserve that deletes leave to the compactor. By default it exceeds a segment. */
+/**
+ * Fraction of the reserve that deletes must leave for the compactor. By default it is larger than a
+ * segment.
+ */
 const compactorShare = 1 / 2;
 /** Maximum number of blocks that a delete uses, in the log and in the next flush. */
 const deleteBytes = 16 * 1024;
-/** Free space in addition to the reserve file, as a share of the reserve. */
+/** Free space required in addition to the reserve file, as a fraction of the reserve. */
 const workShare = 1 / 16;
-/** Share of the reserve that must be free in addition to it before ordinary writes resume. */
+/**
+ * Additional free space, as a fraction of the reserve, that is required before ordinary writes
+ * resume.
+ */
 const resumeShare = 1 / 4;
 
 /**
@@ -56,7 +67,7 @@ export function reserveBytesFor(segmentBytes: number, logFileBytes: number): num
   return Math.min(segmentBytes, fileBytesMax) + logBytes + spareBytes;
 }
 
-/** `short`: only commands that free space are accepted. */
+/** In the `short` state, only commands that free space are accepted. */
 type Shortage = "none" | "scarce" | "short";
 
 export interface DiskSpaceDeps {
@@ -67,9 +78,9 @@ export interface DiskSpaceDeps {
   readonly reserveBytes: number;
   /** Bytes of accepted changes that are not in the store yet. */
   readonly unflushedBytes: () => number;
-  /** Bytes that the log frees after the next flush. */
+  /** Bytes that the log will free after the next flush. */
   readonly reclaimableBytes: () => number;
-  /** Bytes that the log has allocated and not used. */
+  /** Bytes that the log has allocated but not yet used. */
   readonly preparedBytes: () => number;
   /** Bytes that compactions can free. */
   readonly deadBytes: () => number;
@@ -79,7 +90,7 @@ export interface DiskSpaceDeps {
 
 export class DiskSpace {
   shortage: Shortage = "none";
-  /** True while writers must wait for a flush or a compaction that makes room. */
+  /** True while writers must wait for a flush or a compaction to free space. */
   backpressure = false;
   /** Free bytes of the volume at the last check, excluding the reserve file. */
   freeBytes = Number.POSITIVE_INFINITY;
@@ -93,9 +104,9 @@ export class DiskSpace {
   /** Size of the reserve file. */
   private heldBytes: number;
   private growing: Promise<void> | null = null;
-  /** Deadline of the current wait for the compactor; 0 if there is none. */
+  /** Deadline of the current wait for the compactor, or 0 if there is none. */
   private waitUntilMs = 0;
-  /** The same for deletes. */
+  /** The corresponding deadline for deletes. */
   private deletesWaitUntilMs = 0;
 
   constructor(deps: DiskSpaceDeps) {
@@ -138,7 +149,7 @@ export class DiskSpace {
     return this.backpressure || (this.isShort && reclaimableBytes() > reserveBytes * hurryShare);
   }
 
-  /** For metrics. */
+  /** Exposed for metrics. */
   get usage(): { freeBytes: number; reserveBytes: number } {
     const { reserveBytes } = this.deps;
     return { freeBytes: this.freeBytes + this.heldBytes, reserveBytes };
@@ -146,7 +157,7 @@ export class DiskSpace {
 
   /**
    * Accounts for a write.
-   * @param frees - The write only deletes data.
+   * @param frees - True if the write only deletes data.
    * @returns false if it must be refused.
    */
   admits(bytes: number, frees: boolean): boolean {
@@ -165,8 +176,8 @@ export class DiskSpace {
   }
 
   /**
-   * The write budget and the compactor's allowance include the reserve file. Hazard: the log or a
-   * flush would hit a full disk before the next check deletes that file.
+   * The write budget and the compactor's allowance include the reserve file, so the log or a flush
+   * could hit a full disk before the next check deletes that file.
    */
   private makeRoomFor(bytes: number): void {
     this.freeBytes -= 2 * bytes;
@@ -190,8 +201,8 @@ export class DiskSpace {
   }
 
   /**
-   * Decides whether deletes wait for the compactor. Hazard: deletes use space before they free any.
-   * If they used all of it, the compactor could never free the deleted data.
+   * Decides whether deletes must wait for the compactor. Deletes consume space before they free
+   * any, and if they used all of it, the compactor could never reclaim the deleted data.
    */
   private holdsDeletes(): boolean {
     const { deadBytes, monotonicMs, reserveBytes } = this.deps;
@@ -206,7 +217,7 @@ export class DiskSpace {
     return this.deps.reserveBytes * workShare;
   }
 
-  /** The reason why writes are refused; null if they are accepted. */
+  /** The reason why writes are refused, or null if they are accepted. */
   get refusal(): StrongroomError | null {
     if (!this.isShort) return null;
     return new StrongroomError(this.starting ? "LOG_DISK_FULL" : "NODE_DISK_FULL");
@@ -266,7 +277,10 @@ export class DiskSpace {
     return missing <= 0;
   }
 
-  /** Starts a shortage after a write ran out of space, which other programs may have used up. */
+  /**
+   * Enters the low-space state after a write has run out of space, which other programs may have
+   * used up.
+   */
   full(): void {
     this.measure();
     this.begin();
@@ -301,19 +315,19 @@ export class DiskSpace {
     try {
       if (disk.status(this.deps.reserve) !== null) disk.unlink(this.deps.reserve);
     } catch {
-      // The next check tries again. Writes to the same volume report the problem.
+      // The next check retries. Other writes to the same volume will report the problem.
       return;
     }
     this.heldBytes = 0;
     this.measure();
   }
 
-  /** Grows the reserve file by one step. The next check continues. */
+  /** Grows the reserve file by one increment. The next check grows it further. */
   private grow(missing: number): void {
     const { disk } = this.deps;
     this.growing ??= disk
       .appendAsync(this.deps.reserve, Buffer.alloc(Math.min(stepBytes, missing)))
-      // If the write was partial, the next check finds out how much was written.
+      // If the write was partial, the next check determines how much was written.
       .catch(() => {})
       .then(() => {
         this.heldBytes = disk.status(this.deps.reserve)?.bytes ?? 0;

@@ -10,7 +10,7 @@ import { fileBytesFor, reserveBytesFor } from "./disk-space.ts";
 interface FileSizes {
   readonly segmentBytes: number;
   readonly logFileBytes: number;
-  /** Size of the reserve (flush/disk-space.ts). */
+  /** Size of the reserve. See flush/disk-space.ts. */
   readonly reserveBytes: number;
   /** Store size up to which the compactor ignores half-dead segments. */
   readonly idleBytes: number;
@@ -19,7 +19,7 @@ interface FileSizes {
 }
 
 const idleSegments = 12;
-/** A segment that a compaction has filled leaves room for the records added meanwhile. */
+/** A segment filled by a compaction leaves space for the records that are added in the meantime. */
 const outputShare = 7 / 8;
 const outputBytesMax = 56 << 20;
 

@@ -16,41 +16,48 @@ import type { CommitMeta, RunBuilder, Store } from "../../storage/store/store.ts
 import { Encoder } from "./record-encoder.ts";
 
 const none = new Int32Array(0);
-/** Records marked as flushed before the flusher yields to the event loop. */
+/** Number of records marked as flushed before the flusher yields to the event loop. */
 const settledRecords = 4096;
 /** Delay before retrying after the disk was full. */
 const fullPauseMs = 200;
-/** Share of an ordinary run that the flusher hands to the writer thread at a time. */
+/** Fraction of an ordinary run that the flusher hands to the writer thread at a time. */
 const partShare = 1 / 8;
 /** Space for the control records and the commit of a run. */
 const runSpareBytes = 1 << 20;
 /** Size of the control record for a collection that a record of the run replaces. */
 const replacedRowBytes = 96;
-/** If at least this share of the changes overwrites unflushed entries, a flush may wait longer. */
+/**
+ * If at least this fraction of the changes overwrite unflushed entries, a flush may be delayed
+ * longer.
+ */
 const repeatShareMin = 1 / 20;
-/** Share of the cache that may be unflushed before connections stop reading. */
+/** Fraction of the cache that may be unflushed before connections stop reading. */
 const unflushedShareMax = 1 / 4;
-/** The same limit while changes overwrite each other. */
+/** The corresponding limit while changes are overwriting each other. */
 const repeatedShareMax = 5 / 8;
-/** A flush starts at this share of the cache at the latest. */
+/** A flush starts no later than when this fraction of the cache is unflushed. */
 const flushShareMax = 1 / 8;
 const grownShareMax = 1 / 2;
-/** Share of the cache for the resident set, which returns only the memory of empty slabs. */
+/**
+ * Fraction of the cache assigned to the resident set, which can release only the memory of empty
+ * slabs.
+ */
 const residentShare = 11 / 16;
-/** Above this share of its limit the resident set counts as full. */
+/** The resident set is considered full above this fraction of its limit. */
 export const fullShare = 0.9;
 /**
- * Share of the cache left for a run in addition to a full resident set. The store needs the rest.
+ * Fraction of the cache left for a run in addition to a full resident set. The store needs the
+ * rest.
  */
 const runShare = 1 / 8;
-/** Writers wait at this share of unflushed changes, or later if there is more room. */
+/** Writers wait once this fraction is unflushed, or later if more memory is available. */
 const waitShareMin = 3 / 16;
 /**
- * Limit of unflushed bytes for a cache of any size. A run stores its offsets in 31 bits, and all
- * unflushed data plus the largest pending entries must fit into one run.
+ * Upper limit on unflushed bytes, regardless of the cache size. A run stores its offsets in 31
+ * bits, and all unflushed data plus the largest pending entries must fit into one run.
  */
 const pinnedMax = 256 << 20;
-/** Factors by which a flush may wait longer: in changed bytes, and in time. */
+/** Factors by which a flush may be delayed, in terms of changed bytes and of time. */
 const deferredBytesFactor = 24;
 const deferredTimeFactor = 2;
 
@@ -62,9 +69,9 @@ export function runBytesFor(cacheBytes: number): number {
 export interface FlushLimits {
   /** A flush starts at this many dirty bytes, or at an eighth of the cache if that is less. */
   readonly flushBytes: number;
-  /** Milliseconds after which any change is flushed. */
+  /** Maximum time in milliseconds before a change is flushed. */
   readonly flushIntervalMs: number;
-  /** Replaces `pinnedMax`. */
+  /** Overrides `pinnedMax`. */
   readonly pinnedBytes?: number;
 }
 
@@ -75,16 +82,19 @@ export interface FlusherDeps {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly limits: FlushLimits;
-  /** Limit of the resident set together with the store's memory. May change. */
+  /** The combined limit for the resident set and the store's memory. It can change at runtime. */
   readonly cacheBytes: () => number;
-  /** False while an entry or its effects are incomplete, and after a halt: no flush may start. */
+  /**
+   * False while an entry or its effects are incomplete, and after a halt. No flush may start in
+   * that case.
+   */
   readonly mayFlush: () => boolean;
   readonly halted: () => boolean;
-  /** True if a flush must not wait, because the disk has little space. */
+  /** True if a flush must not be delayed, because disk space is low. */
   readonly hurried: () => boolean;
   /** True if entries were applied since the last commit, even if they changed nothing. */
   readonly hasUncommittedEntries: () => boolean;
-  /** Upper limit of the log bytes of all entries applied since the start. */
+  /** Upper bound on the log size of all entries applied since startup. */
   readonly appliedBytes: () => number;
   /** Returns the commit record for the current state, which must be between two entries. */
   readonly commit: () => CommitMeta;
@@ -94,21 +104,30 @@ export interface FlusherDeps {
   readonly replaced: (physical: Buffer, at: number) => void;
   /** Adds the control records that result from the encoding of the run. */
   readonly controlsAfter: (run: RunBuilder) => void;
-  /** Null if the applied entries are durable in the log. A commit must not be ahead of it. */
+  /**
+   * Null if the applied entries are already durable in the log. A commit must never be ahead of the
+   * log.
+   */
   readonly untilLogged: () => Promise<void> | null;
   readonly flushed: (appliedIndex: number) => void;
-  /** Called when a flush has ended: the next one may start, and waiting writers may continue. */
+  /**
+   * Called when a flush has finished, so that the next one can start and waiting writers can
+   * continue.
+   */
   readonly idle: () => void;
   readonly failed: (error: Error) => void;
 }
 
 export class Flusher implements FrozenEntryObserver {
-  /** Bytes of the run that is being written. */
+  /** Size of the run that is being written, in bytes. */
   flushingBytes = 0;
   /** Entries in the current run, by id. SCAN needs them, as they are not indexed yet. */
   flushing: Int32Array = none;
   lastFlushMs: number;
-  /** Number of completed flushes, and the duration of the last one in ms; -1 if there was none. */
+  /**
+   * Number of completed flushes, and the duration of the last one in ms (-1 if there has been
+   * none).
+   */
   flushes = 0;
   lastTookMs = -1;
   private readonly deps: FlusherDeps;
@@ -121,7 +140,7 @@ export class Flusher implements FrozenEntryObserver {
   private repeated = false;
   /** Value of `appliedBytes` when the last run was frozen. */
   private frozenAtBytes = 0;
-  /** Time of the next attempt after the disk was full; otherwise 0. */
+  /** Time of the next attempt after a disk-full error, otherwise 0. */
   private retryAtMs = 0;
 
   constructor(deps: FlusherDeps) {
@@ -155,22 +174,24 @@ export class Flusher implements FrozenEntryObserver {
   }
 
   /**
-   * True if changes overwrite unflushed entries, so that a later flush writes less. Directly after
-   * a freeze there are no overwrites yet. The value from before the freeze therefore applies until
-   * the run is flushed; otherwise writers would wait for the runs that were allowed to grow.
+   * True if changes overwrite unflushed entries, so that a later flush writes less. Immediately
+   * after a freeze there are no overwrites yet. The value from before the freeze therefore applies
+   * until the run is flushed; otherwise writers would wait for the runs that were allowed to grow.
    */
   get repeating(): boolean {
     const { changes, dirty } = this.deps.databases.resident;
     return this.repeated || changes - dirty.length > changes * repeatShareMin;
   }
 
-  /** A flush starts well before the amount at which clients must wait. */
+  /** A flush starts well before the threshold at which clients must wait. */
   private get flushBytes(): number {
     const cacheBytes = this.deps.cacheBytes() * flushShareMax;
     return Math.min(this.deps.limits.flushBytes, cacheBytes, this.pinnedMax / 2);
   }
 
-  /** Limit of the resident set. Runs may grow further only while the set is below it (`room`). */
+  /**
+   * Size limit of the resident set. Runs may grow further only while the set is below it (`room`).
+   */
   get residentMax(): number {
     return Math.floor(this.deps.cacheBytes() * residentShare);
   }
@@ -193,7 +214,7 @@ export class Flusher implements FrozenEntryObserver {
     return this.pinnedBytes > this.pinnedMax;
   }
 
-  /** True if writers must wait: too little can be evicted, or the next run would not fit. */
+  /** True if writers must wait, because too little can be evicted or the next run would not fit. */
   get full(): boolean {
     if (this.backpressure) return true;
     const bytes = this.deps.cacheBytes();
@@ -228,7 +249,7 @@ export class Flusher implements FrozenEntryObserver {
     return this.retryAtMs !== 0;
   }
 
-  /** Waits for the current run and starts no more. */
+  /** Waits for the current run to finish, and prevents new runs from starting. */
   async stop(): Promise<void> {
     this.stopped = true;
     if (this.under !== null) await this.under.catch(() => {});

@@ -16,7 +16,7 @@ import { type DroppedRow, droppedRow } from "../../state/machine/records.ts";
 
 /** Number of pages deleted in one step, which takes a few milliseconds. */
 const pagesPerStep = 2000;
-/** Less than the mean size of a new page. */
+/** This is less than the average size of a new page. */
 const pageBytesMin = 1024;
 
 /** Reads the record of a key from the store. */
@@ -35,7 +35,7 @@ export class PageReclaimer {
   private readonly source: RootReader;
   private readonly alarm: Alarm;
   private readonly store: ResidentPages;
-  /** Pages of the first waiting collection. */
+  /** The pages of the first collection in the queue. */
   private pages: DroppedPages | null = null;
   private current: DroppedCollection | null = null;
   private replacedRows: DroppedRow[] = [];
@@ -49,7 +49,7 @@ export class PageReclaimer {
     this.store = new ResidentPages(databases.resident);
   }
 
-  /** Notes that the run being encoded replaces the collection under this physical key. */
+  /** Records that the run being encoded replaces the collection under this physical key. */
   replaced(physical: Buffer, at: number): void {
     try {
       const record = this.source.loadPhysical(physical, at);
@@ -87,8 +87,8 @@ export class PageReclaimer {
   }
 
   /**
-   * Deletes the next pages. Must be called between two log entries. By default it waits for the
-   * disk.
+   * Deletes the next pages. Must be called between two log entries. By default, it blocks on disk
+   * reads.
    */
   step(isReady: IsReady = () => true, pages = pagesPerStep): void {
     const { dropped } = this.databases.resident;
@@ -102,7 +102,7 @@ export class PageReclaimer {
     }
   }
 
-  /** The next page of the collection; 0 if there is none, null if it is being fetched. */
+  /** Returns the collection's next page, 0 if there is none, or null if it is being fetched. */
   private nextPage(collection: DroppedCollection, isReady: IsReady) {
     const { keyspace, root } = collection;
     // FLUSHDB deletes the records of a whole keyspace.
@@ -118,7 +118,10 @@ export class PageReclaimer {
     }
   }
 
-  /** Pages below a corrupted page cannot be found. They stay until the database is flushed. */
+  /**
+   * Pages below a corrupted page cannot be found. They remain on disk until the database is
+   * flushed.
+   */
   private failed(error: unknown): void {
     if (!isStrongroomError(error)) throw error;
     this.alarm("pages-lost", error, `a deleted collection still uses disk space: ${error.message}`);

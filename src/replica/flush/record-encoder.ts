@@ -19,7 +19,10 @@ import {
 import { hasPages } from "../../state/keyspace/resident/resident.ts";
 import type { RunBuilder, Store } from "../../storage/store/store.ts";
 
-/** Records and bytes encoded between two yields to the event loop, in under a millisecond. */
+/**
+ * Number of records and bytes encoded between yields to the event loop. This takes less than a
+ * millisecond.
+ */
 const sliceRecords = 512;
 const sliceBytes = 1 << 20;
 /** String values of at least this size may be compressed before they are sealed. */
@@ -48,7 +51,7 @@ export class Encoder {
   private readonly ids = new Uint32Array(sliceRecords);
   private readonly order: Uint32Array;
 
-  /** @param many - The addon's encoder, or null to encode one by one. */
+  /** @param many - The addon's encoder, or null to encode records one at a time. */
   constructor(
     deps: EncoderDeps,
     run: RunBuilder,
@@ -139,7 +142,7 @@ export class Encoder {
     if (store.isCollection(buffer, at)) this.deps.replaced(buffer, at);
   }
 
-  /** Computes the physical keys of the next records together. */
+  /** Computes the physical keys of the next records in one batch. */
   private prefetchPhysicalKeys(frozen: Int32Array, from: number): void {
     const { databases, keys } = this.deps;
     const { entries } = databases.resident;

@@ -10,7 +10,10 @@ import { loadPrimitives } from "../../platform/crypto/primitives.ts";
 import { NodeDisk } from "../../platform/disk/disk.ts";
 import { type Job, type JobOutcome, StoreJobs } from "../../storage/store/segments/worker/jobs.ts";
 
-/** Lowers this thread's priority below that of the clients' thread. Linux sets it per thread. */
+/**
+ * Lowers this thread's priority below that of the thread that serves clients. On Linux, priority is
+ * per thread.
+ */
 function yieldToOthers(): void {
   try {
     const thread = readlinkSync("/proc/thread-self").split("/").at(-1);

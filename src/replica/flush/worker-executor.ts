@@ -16,7 +16,7 @@ export class WorkerExecutor implements JobExecutor {
   constructor() {
     // Source files end in .ts, whereas those in a bundle or a package end in .js.
     const file = new URL(`store-worker${extname(import.meta.url)}`, import.meta.url);
-    // The worker needs none of the process's flags and arguments.
+    // The worker does not need the process's flags or arguments.
     this.worker = new Worker(file, {
       execArgv: [],
       argv: [],

@@ -68,7 +68,7 @@ export function usageOf(source: UsageSource, keyId: number): KeyUsageOf {
   return usageOfAll(source).get(keyId) ?? { ...none, keyId };
 }
 
-/** One kind of place that may hold data under a key. Same shape as `ProofCount`. */
+/** One kind of location that may hold data under a key. It has the same shape as `ProofCount`. */
 interface Surface {
   readonly surface: string;
   readonly count: number;
@@ -93,8 +93,8 @@ function surfaceOf(
 }
 
 /**
- * Checks every file of store and log for data under the key. The result lists all surfaces,
- * including empty ones. Used for a retirement and its proof. Reads a block of every store file.
+ * Checks every store and log file for data under the key, reading one block of each store file. The
+ * result lists all locations, including empty ones. Used when retiring a key and for the proof.
  */
 export async function evidenceOf(
   source: UsageSource & { readonly node: NodeFiles },
@@ -108,8 +108,8 @@ export async function evidenceOf(
       `store ${kind}`,
       files.filter((file) => file.kind === kind && file.keyId === keyId),
     );
-  // A file without a readable key id may be under any key. New files and a temporary manifest do
-  // not count: they are under the active key.
+  // A file without a readable key id may be under any key. New files and a temporary manifest are
+  // excluded, because they are under the active key.
   const unknown = files.filter(
     ({ keyId: of, kind, number }) =>
       of === null && !store.isNew(number) && !(kind === "temporary" && number === 0),

@@ -30,7 +30,7 @@ export interface LocalRow {
   readonly table: number;
   readonly deleted: boolean;
   readonly key: Buffer;
-  /** As stored. */
+  /** In its stored form. */
   readonly value: Buffer;
 }
 
@@ -42,11 +42,11 @@ export interface RewriteRow {
   state: RewriteState;
   bytesTotal: number;
   recordsTotal: number;
-  /** 0 means unthrottled. */
+  /** The rate limit, or 0 if there is none. */
   bytesPerSecond: number;
 }
 
-/** In the order of their numbers on disk, from 1. */
+/** Listed in the order of their on-disk numbers, which start at 1. */
 const requestKinds = ["start", "pause", "resume", "throttle", "cancel", "resync"] as const;
 export type RequestKind = (typeof requestKinds)[number];
 
@@ -54,7 +54,7 @@ export type RequestKind = (typeof requestKinds)[number];
 export interface RequestRow {
   /** 16 bytes. */
   readonly request: Buffer;
-  /** Increases with each request. The lowest one is deleted first. */
+  /** Increases with each request. The request with the lowest number is deleted first. */
   readonly ordinal: number;
   readonly appliedIndex: number;
   readonly kind: RequestKind;
@@ -74,7 +74,7 @@ function rewriteKey(keyId: number): Buffer {
   return new ByteWriter(12).bytes(rewritePrefix).u32(keyId).finish();
 }
 
-/** @param rewrite - Null deletes the row. */
+/** @param rewrite - If null, the row is deleted. */
 export function rewriteRow(keyId: number, rewrite: RewriteRow | null): LocalRow {
   if (rewrite === null) return row(rewriteKey(keyId), null);
   const writer = new ByteWriter(26).u8(rowVersion).u8(rewriteStates.indexOf(rewrite.state) + 1);
@@ -82,7 +82,7 @@ export function rewriteRow(keyId: number, rewrite: RewriteRow | null): LocalRow 
   return row(rewriteKey(keyId), writer.finish());
 }
 
-/** @param done - Null deletes the row. */
+/** @param done - If null, the row is deleted. */
 export function requestIdRow(request: Buffer, done: RequestRow | null): LocalRow {
   const key = Buffer.concat([requestPrefix, request]);
   if (done === null) return row(key, null);

@@ -20,22 +20,22 @@ interface RequestKey {
   /** 16 bytes. */
   readonly request: Buffer;
   readonly kind: RequestKind;
-  /** The key that the operation applies to; 0 can also mean that there is none. */
+  /** The key that the operation applies to. A value of 0 can also mean that there is no key. */
   readonly keyId: number;
 }
 
 /** A request in progress. */
 export interface PendingRequest {
-  /** Remembers the request. Call together with the change, before both are flushed. */
+  /** Records the request. Must be called together with the change, before either is flushed. */
   add(): void;
-  /** Forgets the request, because the flush failed. */
+  /** Discards the request after a failed flush. */
   drop(): void;
 }
 
 const nameOf = (request: Buffer): string => request.toString("hex");
 
 export class RequestLog {
-  /** By id, oldest first. */
+  /** Keyed by id, oldest first. */
   private readonly rows = new Map<string, RequestRow>();
   private readonly changed = new Set<string>();
   private ordinal = 0;
@@ -62,7 +62,7 @@ export class RequestLog {
   }
 
   /**
-   * The first result of the request; null if it was not done or is no longer remembered.
+   * Returns the request's original result, or null if it was not executed or is no longer recorded.
    * @throws ADMIN_REQUEST_ID_REUSED if its id belongs to another operation.
    */
   find({ request, kind, keyId }: RequestKey): Applied | null {

@@ -53,7 +53,7 @@ export class RewriteJobs {
     this.deps = deps;
   }
 
-  /** Loads the rewrites that were stored before this start. */
+  /** Loads the rewrites that were stored before the node started. */
   restore(rows: readonly RewriteRow[]): void {
     for (const row of rows) this.rows.set(row.keyId, row);
   }
@@ -73,13 +73,13 @@ export class RewriteJobs {
     return rows;
   }
 
-  /** Newest request last. */
+  /** Ordered from the oldest request to the newest. */
   all(): RewriteInfo[] {
     const rows = [...this.rows.values()].filter(({ keyId }) => !this.retired(keyId));
     return rows.map((row) => this.infoOf(row));
   }
 
-  /** A retired key has no data left, so its rewrite counts as done. */
+  /** A retired key has no data left, so its rewrite is considered complete. */
   info(keyId: number): RewriteInfo | null {
     if (this.retired(keyId)) return nothingLeft(keyId);
     const row = this.rows.get(keyId);
@@ -187,7 +187,7 @@ export class RewriteJobs {
       if (files.every(({ keyId }) => keyId !== row.keyId)) this.end(row, "done");
       else await store.rotate();
     } finally {
-      // After a failure the next tick tries again.
+      // After a failure, the next tick retries.
       this.finishing = false;
     }
   }

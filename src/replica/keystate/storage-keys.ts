@@ -10,7 +10,7 @@ import type { Keystore } from "../../crypto/keystore.ts";
 import type { StorageKeys } from "../../storage/store/store.ts";
 
 export class StorageKeyProvider implements StorageKeys {
-  /** Null while the store is being opened, when nothing is written. */
+  /** Null while the store is being opened, during which nothing is written. */
   state: ControlState | null = null;
   private readonly keystore: Keystore;
   private readonly group: number;
@@ -50,7 +50,7 @@ export class StorageKeyProvider implements StorageKeys {
     return { keyId, node16, epoch };
   }
 
-  /** The key under which this node should be registered; 0 while the store is unencrypted. */
+  /** The key under which this node should be registered, or 0 while the store is unencrypted. */
   get needed(): number {
     const key = this.state?.active("storage") ?? null;
     return key === null || this.state?.storageCutover === 0 ? 0 : key.id;
@@ -66,7 +66,7 @@ export class StorageKeyProvider implements StorageKeys {
     return open.at(-1) ?? null;
   }
 
-  /** False until this node may write encrypted segments, if they have to be encrypted. */
+  /** False until this node may write encrypted segments, if encryption is required. */
   get mayWrite(): boolean {
     return this.needed === 0 ? !this.bornEncrypted : this.usable !== null;
   }
@@ -75,7 +75,7 @@ export class StorageKeyProvider implements StorageKeys {
     return this.epochs.has(keyId);
   }
 
-  /** Manifests are signed from the bootstrap on, even before segments are sealed. */
+  /** Manifests are signed from the bootstrap onwards, even before segments are sealed. */
   signing(): { keyId: number; sealed: boolean } {
     const keyId = this.state?.active("storage")?.id ?? 0;
     return { keyId, sealed: keyId !== 0 && this.state?.storageCutover !== 0 };

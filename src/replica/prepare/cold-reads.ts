@@ -18,12 +18,15 @@ import { keysOf, NamedRecords } from "../read/named-records.ts";
 import type { RecordLoader } from "../read/record-loader.ts";
 
 /**
- * Maximum attempts, and maximum work in them (about a second), before the command reads
- * synchronously.
+ * Maximum number of attempts, and their maximum total work (about a second), before the command
+ * falls back to synchronous reads.
  */
 const roundsMax = 1024;
 const unitsMax = 200_000_000;
-/** Maximum attempts that stop at the same record, which means that the page cache is too small. */
+/**
+ * Maximum number of attempts that may stop at the same record. Reaching it means that the page
+ * cache is too small.
+ */
 export const repeatsMax = 12;
 /** Number of pipelined commands whose records are fetched along with those of the first one. */
 const upcomingMax = 128;
@@ -58,7 +61,8 @@ export class ColdReads {
   }
 
   /**
-   * Begins an attempt, unless the command has to read synchronously. `end` or `park` must follow.
+   * Begins an attempt, unless the command has to read synchronously. The caller must call `end` or
+   * `park` afterwards.
    */
   begin(wait: DiskWait): void {
     const { databases } = this;
@@ -77,14 +81,14 @@ export class ColdReads {
     return this.fetcher.missedBytes > 0;
   }
 
-  /** Ends the last attempt of a command. */
+  /** Finishes a command's last attempt. */
   end(wait: DiskWait): void {
     this.fetcher.end();
     wait.rounds = wait.units = 0;
   }
 
   /**
-   * Ends an attempt that only looked at the data. The command follows, with the same random
+   * Finishes an attempt that only inspected the data. The command then runs with the same random
    * numbers.
    */
   endLook(wait: DiskWait): void {
@@ -146,7 +150,7 @@ export class ColdReads {
 
   /**
    * True if a read that cannot be repeated is worth a dry run. That doubles its work, so there must
-   * be a sign that it needs the disk: a recent miss, or a key that is not in memory.
+   * be evidence that it needs the disk, such as a recent miss or a key that is not in memory.
    */
   mayMiss(spec: CommandSpec, db: number, args: Args): boolean {
     const { resident, ids } = this.databases;

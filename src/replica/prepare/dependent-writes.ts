@@ -15,11 +15,13 @@ import type { PageCheck } from "./page-check.ts";
  */
 const independentGroups = new Set(["generic", "string", "bitmap", "hyperloglog", "hash"]);
 const independentNames = new Set(["sadd", "srem", "smove", "queuepurge", "queuedrop"]);
-/** These can give a whole collection to waiting clients, whose commands get no dry run. */
+/**
+ * These commands can deliver a whole collection to waiting clients, whose commands have no dry run.
+ */
 const movingNames = new Set(["rename", "renamenx", "swapdb"]);
 const collectionsMax = 100_000;
 
-/** The numbers of the last writes to a collection; -1 if there were none. */
+/** The sequence numbers of the last writes to a collection, or -1 if there were none. */
 interface Writes {
   any: number;
   notAppending: number;
@@ -33,9 +35,9 @@ interface PendingWait {
 export class DependentWrites {
   private readonly pages: PageCheck;
   private readonly pending: Pending;
-  /** By the id of the collection. */
+  /** Keyed by collection id. */
   private readonly submitted = new Map<string, Writes>();
-  /** The collections of the current request, each with whether it has only been appended to. */
+  /** The collections that the current request uses, and whether each has only been appended to. */
   private readonly requested = new Map<string, boolean>();
   private readonly waits = new Queue<PendingWait>();
   /** Copies of the keys of the request's blocking command. */
@@ -62,12 +64,12 @@ export class DependentWrites {
     if (this.roots.length > 0) this.roots.length = 0;
   }
 
-  /** Notes that the command uses a key. */
+  /** Records that the command uses a key. */
   usesKey(): void {
     this.keys++;
   }
 
-  /** Notes that this key is a collection that may have pages on disk. @param root - Its entry. */
+  /** Records that this key is a collection that may have pages on disk. @param root - Its entry. */
   usesPages(root: number): void {
     this.roots.push(root);
   }
@@ -109,7 +111,9 @@ export class DependentWrites {
     this.wait = all.map((key) => Buffer.from(key));
   }
 
-  /** True if a pending change to the collection can move the command to another page. */
+  /**
+   * True if a pending change to the collection can cause the command to access a different page.
+   */
   private follows(id: string, isAppending: boolean): boolean {
     const onlyAppended = this.requested.get(id);
     if (onlyAppended !== undefined && !(onlyAppended && isAppending)) return true;

@@ -15,7 +15,7 @@ import { collectionOffset, nextPageOffset } from "../../state/keyspace/pages/roo
 import { ResidentPages } from "../../state/keyspace/resident/page-store.ts";
 import type { ResidentSet } from "../../state/keyspace/resident/resident.ts";
 
-/** The share of time spent on checks, and the maximum time that can be saved up. */
+/** The fraction of time spent on checks, and the maximum time that can be accumulated. */
 const timeShare = 1 / 32;
 const savedMsMax = 250;
 /** A page can be corrupted at any time, so a collection is checked again, in short steps. */
@@ -32,7 +32,7 @@ interface Progress {
   /** The next page. The check runs from the newest page downwards, and stops at a corrupted one. */
   page: number;
   isCorrupted: boolean;
-  /** Monotonic time at which the last pass finished; null during the first one. */
+  /** Monotonic time at which the last pass finished, or null during the first pass. */
   endedMs: number | null;
 }
 
@@ -40,7 +40,7 @@ export class PageCheck {
   private readonly resident: ResidentSet;
   private readonly clock: Pick<Clock, "monotonicMs">;
   private readonly pages: ResidentPages;
-  /** By the id of the collection, which a RENAME does not change. */
+  /** Keyed by collection id, which RENAME does not change. */
   private readonly progress = new Map<string, Progress>();
   private savedMs = savedMsMax;
   private lastMs = 0;
@@ -116,7 +116,7 @@ export class PageCheck {
       try {
         this.pages.verify(page);
       } catch {
-        // The check reports a corrupted page when it gets there.
+        // The check reports a corrupted page when it reaches that page.
       }
   }
 }

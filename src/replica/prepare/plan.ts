@@ -10,34 +10,37 @@ import { swapdb } from "../../state/commands/server/swapdb.ts";
 const directBytesMax = 64 << 20;
 /** The same limit for a write that may scan or copy the whole collection. */
 export const directWideBytesMax = 1 << 20;
-/** A write with more arguments may change too many pages to go without an estimate. */
+/** A write with more arguments than this may change too many pages to skip the estimate. */
 const shortArgumentsMax = 64;
 /** Upper bounds for a write's work: per byte of the values under its keys, and per argument. */
 export const unitsPerByteMax = 16;
 export const unitsPerArgumentMax = 65_536;
-/** Upper bound for the bytes changed per byte of these values: a set can become a sorted set. */
+/**
+ * Upper bound for the bytes changed per byte of these values. For example, a set can become a
+ * sorted set.
+ */
 export const resultPerByteMax = 2;
 
-/** What happens once the records of a write's keys are loaded. */
+/** What to do once the records for a write's keys have been loaded. */
 export type WritePlan =
-  /** Nothing more. */
+  /** No further action. */
   | "load-keys"
   /** A dry run that may end early, in which case the sizes of the keys give the estimate. */
   | "bounded-dry-run"
   /** A complete dry run, which loads the pages of the write and measures its work. */
   | "dry-run"
-  /** The same in every database, because a pending SWAPDB may exchange them. */
+  /** A complete dry run in every database, because a pending SWAPDB may exchange them. */
   | "dry-run-everywhere"
   /** A dry run of the script, which loads the records of the commands that it calls. */
   | "script-dry-run";
 
-/** A write, and what the lookup of its keys has found. */
+/** A write, and the results of looking up its keys. */
 export interface WriteSizes {
   argumentCount: number;
   argumentBytes: number;
   /** True in a transaction that is not light, whose estimate is the sum of its dry runs. */
   inTransaction: boolean;
-  /** Bytes of the values and pages under all keys that the request has named so far. */
+  /** Total size of the values and pages of all keys that the request has referenced so far. */
   namedBytes: number;
   /** Resident entry of a collection that is large or may have pages on disk, or 0 for none. */
   pagedEntry: number;
@@ -45,7 +48,7 @@ export interface WriteSizes {
   needsDryRun: boolean;
 }
 
-/** The memory of the node, and the limits of the request. */
+/** The node's memory state, and the request's limits. */
 export interface WriteMemory {
   /** True if every record of the store is resident. */
   isComplete: boolean;
@@ -56,7 +59,7 @@ export interface WriteMemory {
   /** Units of work that are left for the request, and for the dry runs of its scripts. */
   unitsLeft: number;
   scriptUnitsLeft: number;
-  /** Bytes that one request may change. */
+  /** Maximum number of bytes that one request may change. */
   requestChangeMax: number;
 }
 
@@ -119,8 +122,8 @@ export function mayBeLight(spec: CommandSpec): boolean {
 }
 
 /**
- * True while a transaction is light: it stays within its limits even in the worst case, and so
- * needs no dry run.
+ * True while a transaction is light, meaning that it stays within its limits even in the worst
+ * case, and so needs no dry run.
  * @param unitsLeft - The budget that remains after the worst case for its arguments.
  * @param changeMax - Bytes that one log entry may change.
  */

@@ -100,17 +100,19 @@ const applyMsMax = 60_000;
 const briefUnitsMax = 500_000;
 /** A request keeps at least this many bytes of its records resident, even if memory is full. */
 const keptBytesMin = 4 << 20;
-/** Allowance for names and records in addition to a value of the maximum size. */
+/** Allowance for names and records, in addition to one value of the maximum size. */
 const overheadShare = 1 / 512;
-/** Shares of the budget for the dry run of a transaction, and for the dry runs of its scripts. */
+/**
+ * Fractions of the budget for the dry run of a transaction, and for the dry runs of its scripts.
+ */
 const transactionShare = 1 / 2;
 const scriptsShare = 1 / 8;
 
 /** Tracks submitted writes that have not been applied yet. */
 interface PendingWrites extends Pending {
-  /** Marks the open batch: it may contain a SWAPDB. */
+  /** Marks the open batch as possibly containing a SWAPDB. */
   swaps(): void;
-  /** Marks the open batch: the pages that it needs are in memory, and must stay there. */
+  /** Marks the open batch as relying on pages that are in memory and must stay there. */
   keeps(): void;
   /** Number of unapplied batches that may contain a SWAPDB. */
   readonly swapping: number;
@@ -181,7 +183,7 @@ export class WritePreloader implements KeyPreload {
     const loadKeys: LoadKeys = (spec, parsed, db, args) => {
       databases.collections.reset();
       this.loadKeys(spec, parsed, db, args);
-      // The script itself dry-runs the command in its database.
+      // The script's own dry run executes the command in its database.
       if (this.memory.maySwap && this.sizes.pagedEntry !== 0) this.loadElsewhere(spec, args, db);
       this.loadAfter(spec, args);
       databases.collections.reset();
@@ -211,7 +213,8 @@ export class WritePreloader implements KeyPreload {
    * @param parsed - The result of `spec.parse` for `args`.
    * @param nowMs - Time for reads.
    * @returns whether more keys are in memory than before.
-   * @throws CommandError if a needed record cannot be read. The write must not be proposed then.
+   * @throws CommandError if a needed record cannot be read. In that case the write must not be
+   *   proposed.
    */
   load(spec: CommandSpec, parsed: unknown, db: number, args: Args, nowMs: number): boolean {
     const { entries } = this.resident;
@@ -248,12 +251,12 @@ export class WritePreloader implements KeyPreload {
     return true;
   }
 
-  /** Which short writes the fast path may propose without `load`. */
+  /** Returns which short writes the fast path may propose without calling `load`. */
   get residency(): Residency {
     const { resident, memory } = this;
     const isBounded = resident.entries.arena.allocationBytesMax !== Number.POSITIVE_INFINITY;
     if (this.holdsAll && isBounded) return "all";
-    // A pending write may give the name another value, which is not resident.
+    // A pending write may assign this key another value, which is not resident.
     if (this.pending.swapping > 0 || !this.dryRun.renamed.isEmpty) return "none";
     return memory.hasRoom ? "keys-and-pages" : "keys";
   }
@@ -303,7 +306,7 @@ export class WritePreloader implements KeyPreload {
     });
   }
 
-  /** Discards the notes of a refused write. @returns the error for its client. */
+  /** Discards the state recorded for a refused write. @returns the error for its client. */
   private refusal(error: unknown, prefix: string): unknown {
     this.dryRun.renamed.forgetRequest();
     this.dryRun.changes.forgetRequest();
@@ -313,7 +316,8 @@ export class WritePreloader implements KeyPreload {
   /**
    * Begins a request.
    * @param share - The share of the budget that it may use.
-   * @returns the budget that `end` must restore: a request may arrive while an entry is applied.
+   * @returns the budget that `end` must restore, because a request may arrive while an entry is
+   *   being applied.
    */
   private begin(nowMs: number, share: number, bytes: number): Budget {
     const { budget, resident } = this;
@@ -363,7 +367,7 @@ export class WritePreloader implements KeyPreload {
     return planWrite(spec, sizes, memory);
   }
 
-  /** Loads the records of the keys that a write names. */
+  /** Loads the records of the keys that a write refers to. */
   private loadKeys(spec: CommandSpec, parsed: unknown, db: number, args: Args): void {
     this.sizes.pagedEntry = 0;
     this.sizes.needsDryRun = false;
@@ -400,7 +404,7 @@ export class WritePreloader implements KeyPreload {
     if (spec !== (swapdb as CommandSpec)) return;
     this.pending.swaps();
     this.memory.maySwap = true;
-    // Any key that a client waits for may exist in the other database.
+    // Any key on which a client is waiting may exist in the other database.
     this.dependent.beginCommand();
     for (const database of [args.long(0), args.long(1)])
       for (const { key } of this.waiting.awaited(database)) {
@@ -460,14 +464,14 @@ export class WritePreloader implements KeyPreload {
     }
   }
 
-  /** The same as `run` in the other databases, one of which may have the number `db` by then. */
+  /** Like `run`, for the other databases, one of which may have been swapped with `db` by then. */
   private loadElsewhere(spec: CommandSpec, args: Args, db: number): void {
     for (let number = 0; number < this.databases.databaseCount; number++)
       if (number !== db) this.run(spec, args, number);
   }
 
   /**
-   * Runs a script without changing anything. Running out of work does not refuse the script,
+   * Runs a script without changing anything. The script is not refused if it exhausts its budget,
    * because in a dry run it may loop while it waits for its own changes.
    */
   private runScript(spec: CommandSpec, parsed: unknown, db: number): void {
@@ -506,7 +510,7 @@ export class WritePreloader implements KeyPreload {
           spec.waits.preload?.(contexts[place.database], parsed, place.key);
         }
     } catch (error) {
-      // The budget of the waiting clients will stop them as well. The write itself is not at fault.
+      // The waiting clients' own budget will stop them too. The write itself is not at fault.
       if (!(error instanceof OverBudget)) throw error;
     } finally {
       this.budget.isStrict = false;
@@ -522,7 +526,7 @@ export class WritePreloader implements KeyPreload {
   }
 
   read({ number }: Database, key: Buffer): void {
-    // No client waits in the internal database, and nothing swaps or renames its keys.
+    // No client can block on the internal database, and its keys are never swapped or renamed.
     if (number < 0) this.lookup(internalKeyspace, key, 0, key.length);
     else this.ask(number, key, 0, key.length);
   }
@@ -570,13 +574,13 @@ export class WritePreloader implements KeyPreload {
     this.askTargets(place);
   }
 
-  /** An earlier write may give another key this name. */
+  /** An earlier write may rename another key to this name. */
   private askRenamed(db: number, key: Buffer): void {
     const from = this.dryRun.renamed.find(db, key);
     if (from !== key) this.lookup(this.databases.ids[db], from as Buffer, 0, from.length);
   }
 
-  /** A write to this key may serve clients that wait in BLMOVE, which change another key. */
+  /** A write to this key may serve clients blocked in BLMOVE, which then change another key. */
   private askTargets(place: Place): void {
     const line = this.waiting.listLine(place);
     if (line === undefined) return;
@@ -644,9 +648,9 @@ function argumentBytes(args: Args): number {
 }
 
 /**
- * Visits the writes of a transaction whose arguments are valid. The others reply with an error. A
- * command may reuse the result of `parse`, so it is valid only during the visit.
- * @returns false if a visit has ended the iteration by returning false.
+ * Visits the writes of a transaction whose arguments are valid. The others will reply with an
+ * error. A command may reuse the result of `parse`, so it is valid only during the visit.
+ * @returns false if the visitor ended the iteration by returning false.
  */
 function eachParsed(
   writes: readonly Write[],

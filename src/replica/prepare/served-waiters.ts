@@ -45,7 +45,7 @@ export class ServedWaiters {
     }
   }
 
-  /** @returns the elements of this write and of all pending ones. */
+  /** @returns the number of elements added by this write and all pending writes. */
   private promise(line: Line, elements: number): number {
     const { writes, written } = this.pending;
     const promised = this.promised.get(line) ?? { writes: new Queue(), elements: 0 };

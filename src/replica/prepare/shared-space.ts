@@ -10,19 +10,21 @@ import type { Observers } from "../api/observers.ts";
 
 const waitMsMax = 5000;
 
-/** True for errors caused by a shortage. Reads still work, and another leader would not help. */
+/**
+ * True for errors caused by a lack of space. Reads still work, and another leader would not help.
+ */
 export const shortageCodes = ["LOG_NOT_TRUNCATED", "LOG_ETCD_SPACE", "LOG_ETCD_FULL"] as const;
 
 export const isShortage = (error: unknown): boolean => isStrongroomError(error, ...shortageCodes);
 
 export class SharedSpace {
-  /** The error for writes, once they have waited long enough; otherwise null. */
+  /** The error for writes once they have waited too long, otherwise null. */
   refusal: StrongroomError | null = null;
   private readonly log: ClusterLog | null;
   private readonly proposer: { readonly bytes: number };
   private readonly observers: Observers;
   private shortSinceMs: number | null = null;
-  /** Releases the writes of the front ends; null while they are not held. */
+  /** Resumes the front ends' writes. Null while they are not paused. */
   private endHold: (() => void) | null = null;
 
   /** @param log - Null for an embedded log, which is never short of this space. */
@@ -39,8 +41,7 @@ export class SharedSpace {
   }
 
   /**
-   * True if writes must wait. Also holds the writes of all other clients until a `tick` releases
-   * them.
+   * True if writes must wait. Also pauses all other clients' writes until a `tick` resumes them.
    */
   holds(): boolean {
     if (this.refusal !== null || !this.isShort) return false;
@@ -48,14 +49,14 @@ export class SharedSpace {
     return true;
   }
 
-  /** Releases the held writes. */
+  /** Resumes the paused writes. */
   release(): void {
     const { endHold } = this;
     this.endHold = null;
     endHold?.();
   }
 
-  /** The error for a request of this size; null if it may enter a batch. */
+  /** The error for a request of this size, or null if it may be added to a batch. */
   refusalOf(bytes: number): StrongroomError | null {
     const { log, refusal } = this;
     if (log === null || refusal !== null) return refusal;

@@ -10,7 +10,9 @@ import type { Args } from "../../state/commands/args.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
 
-/** Values of at least this size are counted once, however often a batch changes them in place. */
+/**
+ * Values of at least this size are counted once, no matter how often a batch changes them in place.
+ */
 const singledBytes = 64 * 1024;
 
 export class ChangeEstimate {
@@ -59,7 +61,7 @@ export function estimateChange(
   const database = databases.database(db);
   const { entries } = databases.resident;
   const { buffer, count } = args;
-  // Arguments count from 0, without the names of the command and the subcommand.
+  // Arguments are numbered from 0, excluding the command and subcommand names.
   const names = spec.name.includes("|") ? 2 : 1;
   const end = last < 0 ? count + last : Math.min(last - names, count - 1);
   for (let n = first - names; n <= end; n += step)

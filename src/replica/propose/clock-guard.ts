@@ -18,8 +18,8 @@ import { SteadyClock } from "./steady-clock.ts";
 
 const hourMs = 3_600_000;
 /**
- * Maximum accepted skew: behind the last commit at any time, or ahead of the time since boot while
- * the process is running.
+ * Maximum accepted skew, either behind the last commit, or ahead of the time since boot while the
+ * process is running.
  */
 export const clockStepMsMax = hourMs;
 /** Maximum accepted time since the last commit, for the first entry of a process. */
@@ -29,21 +29,21 @@ const glanceMs = 10_000;
 
 interface ClockGuardDeps {
   readonly clock: Clock;
-  /** Highest applied timestamp in milliseconds; 0 if there is none. */
+  /** Highest applied timestamp in milliseconds, or 0 if there is none. */
   readonly machineMs: () => number;
   /** Upper limit for the time. By default there is none. */
   readonly ceilingMs?: () => number;
   /** True if the operator trusts the clock. */
   readonly trusted: () => boolean;
-  /** Called once when the guard begins to refuse. */
+  /** Called once when the guard starts refusing writes. */
   readonly alarm: Alarm;
 }
 
 export class ClockGuard implements Clock {
-  /** For reads, which need a time even while writes are refused. */
+  /** Used by reads, which need a time even while writes are refused. */
   readonly steady: SteadyClock;
   private readonly deps: ClockGuardDeps;
-  /** Last accepted time; 0 if none. */
+  /** The last accepted time, or 0 if there is none. */
   private seenMs = 0;
   /** The last time that was checked and accepted, on both clocks. */
   private wallMs = 0;
@@ -73,7 +73,7 @@ export class ClockGuard implements Clock {
     return this.steady.follow();
   }
 
-  /** The reason why an entry would get no timestamp now; null if it would get one. */
+  /** The reason why an entry cannot currently be timestamped, or null if it can. */
   get refusal(): StrongroomError | null {
     try {
       this.nowMs();
@@ -83,7 +83,7 @@ export class ClockGuard implements Clock {
     }
   }
 
-  /** True if an entry would get a timestamp now. */
+  /** True if an entry can currently be timestamped. */
   get sound(): boolean {
     return this.refusal === null;
   }
@@ -93,7 +93,7 @@ export class ClockGuard implements Clock {
     const boot = clock.sinceBootMs();
     const problem = trusted() ? null : this.problem(now, boot);
     if (problem !== null) {
-      // Check every call until the clock is right again.
+      // Check on every call until the clock is correct again.
       this.seenMs = Number.POSITIVE_INFINITY;
       if (!this.alarmed) alarm("clock", problem);
       this.alarmed = true;
@@ -112,7 +112,7 @@ export class ClockGuard implements Clock {
     const ahead =
       this.wallMs === 0
         ? now - last > clockGapMsMax
-        : // A step is harmless if it ends near the last commit.
+        : // A clock step is harmless if the new time is close to the last commit.
           now - this.wallMs - (boot - this.bootMs) > clockStepMsMax && now - last > clockStepMsMax;
     return ahead
       ? new StrongroomError("NODE_CLOCK_AHEAD", problemOf(now - last, "ahead of"))
@@ -120,7 +120,7 @@ export class ClockGuard implements Clock {
   }
 }
 
-/** The error reply of a refused write shows this text. */
+/** This text appears in the error reply to a refused write. */
 function problemOf(ms: number, relation: "behind" | "ahead of"): string {
   const hours = (ms / hourMs).toFixed(1);
   return (

@@ -31,17 +31,19 @@ import type { EntrySealer } from "./proposer-ports.ts";
 const openersMax = 64;
 
 export class LogSession implements EntrySealer, EntryOpener {
-  /** The session for new entries; 0 before the first one. */
+  /** The session for new entries, or 0 before the first session. */
   session = 0n;
-  /** Number of sealed and of opened entries. */
+  /** Number of entries sealed, and number of entries opened. */
   seals = 0;
   opens = 0;
-  /** The log key for new entries; 0 while the log is unencrypted. */
+  /** The log key for new entries, or 0 while the log is unencrypted. */
   keyId = 0;
   /** Entries sealed under the current subkey, and bytes under the current key since startup. */
   sealed = 0;
   sealedBytes = 0;
-  /** Digest of the log up to the last sealed entry; null if all sealed entries were applied. */
+  /**
+   * Digest of the log up to the last sealed entry, or null if all sealed entries have been applied.
+   */
   private sealedTo: Uint8Array | null = null;
   private sealer: LogSealer | null = null;
   private readonly openers = new Map<bigint, LogOpener>();
@@ -57,7 +59,7 @@ export class LogSession implements EntrySealer, EntryOpener {
     this.place = place;
   }
 
-  /** Continues in an accepted session of this node. */
+  /** Switches to one of this node's accepted sessions. */
   enter(session: bigint): void {
     const incarnation = this.load(session);
     this.sealer?.dispose();

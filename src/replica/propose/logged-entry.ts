@@ -17,7 +17,7 @@ export interface CommittedEntry extends EntryHeader {
   readonly digest: Uint8Array;
   /** True for a registration, a bootstrap and a keyring change. They are never sealed. */
   readonly isControl: boolean;
-  /** Returns the plaintext: opcode, then the body. */
+  /** Returns the plaintext, which consists of the opcode followed by the body. */
   payload(): Buffer;
 }
 

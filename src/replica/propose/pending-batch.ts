@@ -21,7 +21,7 @@ import { ChangeEstimate } from "./change-estimate.ts";
 /** Space for the opcode in front of the batch. */
 const headroom = 1;
 const smallestBytes = 64 * 1024;
-/** The pool does not keep larger buffers. */
+/** Buffers larger than this are not returned to the pool. */
 const bytesKept = 4 << 20;
 const batchesKept = 8;
 
@@ -34,7 +34,7 @@ export interface PendingTransaction {
   next: number;
 }
 
-/** A control entry before it is applied. Control entries are never sealed. */
+/** A control entry that has not been applied yet. Control entries are never sealed. */
 export interface PendingControl {
   /** Set if the entry opens this session, with sequence number 0. */
   readonly opens: bigint | null;
@@ -60,8 +60,8 @@ export class PendingBatch {
   readonly clients: (Client | null)[] = [];
   readonly transactions = new Map<number, PendingTransaction>();
   /**
-   * Commands to time, in order: their position, opcode and name, and how many calls each
-   * represents.
+   * The commands to time, in order, with their position, opcode, name and the number of calls that
+   * each represents.
    */
   readonly timed: number[] = [];
   readonly timedCodes: number[] = [];
@@ -73,7 +73,7 @@ export class PendingBatch {
   sentMs = 0;
   /** Set for a control entry, which is a batch of its own. */
   control: PendingControl | null = null;
-  /** Bytes that the proposer counts for this batch. */
+  /** The size in bytes that the proposer accounts for this batch. */
   counted = 0;
   /** Estimate of the changed bytes beyond `counted`. */
   readonly growth = new ChangeEstimate();
@@ -89,9 +89,9 @@ export class PendingBatch {
   keyId = 0;
   session = 0n;
   seq = 0;
-  /** Index in the log; set once the entry is durable. */
+  /** The log index, which is set once the entry is durable. */
   index = 0;
-  /** Digest of the log before this entry, and including it. */
+  /** The log digests before and after this entry. */
   previous: Uint8Array = noLogDigest;
   digest: Uint8Array = noLogDigest;
 
@@ -103,7 +103,7 @@ export class PendingBatch {
     return this.control !== null;
   }
 
-  /** Makes room for `bytes` more. */
+  /** Reserves space for `bytes` more bytes. */
   need(bytes: number): void {
     const { writer } = this;
     if (writer.fits(bytes)) return;
@@ -160,7 +160,7 @@ export class PendingBatch {
     return bytes;
   }
 
-  /** Measures the command that was written last. */
+  /** Times the most recently written command. */
   time(code: number, { buffer, starts, ends, first }: Args, calls: number): void {
     this.timed.push(this.writer.count);
     this.timedCodes.push(code);
@@ -169,7 +169,7 @@ export class PendingBatch {
     this.timedCalls.push(calls);
   }
 
-  /** The plaintext payload: opcode, then the body. */
+  /** The plaintext payload, which consists of the opcode followed by the body. */
   payload(): Buffer {
     if (this.control !== null) return this.control.payload;
     this.writer.buffer[0] = opcode.batch;

@@ -12,7 +12,8 @@ import type { PendingBatch } from "./pending-batch.ts";
 /** Turns a batch into an entry of the node's current session. */
 export interface EntrySealer {
   /**
-   * Continues after the last applied entry. No entry sealed since may be in the log.
+   * Continues after the last applied entry. The log must not contain any entry that was sealed
+   * after it.
    * @returns the last applied sequence number of the session.
    */
   restart(): number;
@@ -31,15 +32,18 @@ export interface Applier {
   committed(batch: PendingBatch, index: number): void;
   /** Answers a batch that is not in the log and never will be. */
   failed(batch: PendingBatch, error: Error): void;
-  /** True while the effects of a control entry are not durable. `wake` follows. */
+  /** True while a control entry's effects are not yet durable. `wake` is called once they are. */
   readonly settling: boolean;
 }
 
 /** Observes the entries that this node appends, for the backup. */
 export interface EntryTap {
-  /** @param entry - Valid only during the call. @param timeMs - The machine's time after it. */
+  /**
+   * @param entry - Valid only during the call. @param timeMs - The state machine's time after the
+   *   entry.
+   */
   sent(batch: object, entry: Buffer, timeMs: number): void;
-  /** @param index - 0 if the entry is not in the log, or if that is not known. */
+  /** @param index - The entry's index, or 0 if it is not known to be in the log. */
   ended(batch: object, index: number): void;
 }
 
@@ -49,14 +53,14 @@ export interface ProposerDeps {
   readonly clock: Clock;
   readonly sealer: EntrySealer;
   readonly applier: Applier;
-  /** `timeMs`: greatest applied timestamp in milliseconds. */
+  /** `timeMs` is the highest applied timestamp, in milliseconds. */
   readonly machine: { readonly timeMs: number };
   /**
-   * `backpressure`: true while no more entries may be applied before a flush finishes. `wake`
-   * follows.
+   * `backpressure` is true while no more entries may be applied until a flush finishes. `wake` is
+   * called when it ends.
    */
   readonly flusher: { readonly backpressure: boolean };
-  /** Runs a function at the end of this tick of the event loop. */
+  /** Runs a function at the end of the current event loop tick. */
   readonly defer: (run: () => void) => void;
   readonly probe: CommandProbe;
   /** The limits for each request in a new batch. */

@@ -26,27 +26,31 @@ import type { EntryTap, ProposerDeps } from "./proposer-ports.ts";
 /** Size at which a batch is proposed. The log keeps buffers for entries of 1 MiB. */
 const batchBytesMax = 960 << 10;
 /**
- * Entries that are proposed and not applied yet: one is written while the next is sealed. Other
- * nodes rely on this bound: an entry with that many successors in its session was finished.
+ * Maximum number of entries that are proposed but not yet applied, so that one can be written while
+ * the next is sealed. Other nodes rely on this bound to conclude that an entry with this many
+ * successors in its session has finished.
  */
 const inFlightMax = droppedEntriesMax;
-/** Maximum bytes in flight to the disk. A larger entry is sent alone, so large values wait. */
+/**
+ * Maximum number of bytes in flight to the disk. A larger entry is sent on its own, so large values
+ * have to wait.
+ */
 const sentBytesMax = 32 << 20;
-/** Limit for the estimated change of all unapplied batches together. */
+/** Limit on the total estimated change of all unapplied batches. */
 const growthMax = 128 << 20;
 /** Maximum number of retries for a batch. More would indicate a fault, so the batch then fails. */
 const returnsMax = 8;
-/** Maximum logical part of a timestamp. */
+/** Maximum value of a timestamp's logical counter. */
 const logicalMax = 0xffff;
 
-/** Describes the commands of `wroteEncoded`, counted from 0. */
+/** Describes the commands passed to `wroteEncoded`, numbered from 0. */
 export interface EncodedWrites {
   codeOf(n: number): number;
   argumentsOf(n: number): Args;
 }
 
 export class Proposer {
-  /** Bytes of batches that are not durable yet. */
+  /** Total size of the batches that are not durable yet. */
   bytes = 0;
   /** If set, everything not yet proposed is answered with this error, in order. */
   refusing: Error | null = null;
@@ -87,7 +91,10 @@ export class Proposer {
   private recovering = false;
   /** A batch that could not be sealed. It is answered after the earlier ones. */
   private unsealed: { batch: PendingBatch; error: Error } | null = null;
-  /** No-op batches, in order. They are proposed again first, once all batches are released. */
+  /**
+   * No-op batches, in order. Once all batches are released, these are proposed again before any
+   * others.
+   */
   private readonly toRetry: PendingBatch[] = [];
   private scheduled = false;
   /** Timestamp of the last batch: milliseconds and a logical counter. */
@@ -105,7 +112,7 @@ export class Proposer {
     this.open = this.pool.take();
   }
 
-  /** Shows every appended entry to `tap`, until it is called with null. */
+  /** Passes every appended entry to `tap`. Call with null to stop. */
   observe(tap: EntryTap | null): void {
     assert(tap === null || this.tap === null, "the proposer already has an observer");
     this.tap = tap;
@@ -135,7 +142,7 @@ export class Proposer {
   }
 
   /**
-   * Makes room in the open batch. The caller encodes commands after `at`, and then calls
+   * Reserves space in the open batch. The caller encodes commands after `at`, and then calls
    * `wroteEncoded` before any other method.
    */
   reserve(bytes: number): { readonly buffer: Buffer; readonly at: number } {
@@ -158,7 +165,10 @@ export class Proposer {
     this.added(batch, client, bytes);
   }
 
-  /** Number of writes that fit into the open batch, at least 1. @param bytes - Change of each. */
+  /**
+   * Number of writes that fit into the open batch, at least 1.
+   * @param bytes - The number of bytes that each write changes.
+   */
   roomFor(bytes: number): number {
     return Math.max(1, Math.floor((this.changeMax - this.open.growth.bytes) / bytes));
   }
@@ -199,18 +209,18 @@ export class Proposer {
     this.open.audited.set(this.open.writer.count, write);
   }
 
-  /** Marks the open batch: it may contain a SWAPDB. */
+  /** Marks the open batch as possibly containing a SWAPDB. */
   swaps(): void {
     if (!this.open.swaps) this.swapping++;
     this.open.swaps = true;
   }
 
-  /** Marks the open batch: it must be durable before it is applied, whatever `appendfsync` is. */
+  /** Requires the open batch to be durable before it is applied, regardless of `appendfsync`. */
   syncs(): void {
     this.open.syncs = true;
   }
 
-  /** Marks the open batch: no page may be evicted before it is applied. */
+  /** Prevents page eviction until the open batch has been applied. */
   keeps(): void {
     if (!this.open.keeps) this.keeping++;
     this.open.keeps = true;
@@ -281,7 +291,7 @@ export class Proposer {
 
   private pump(): void {
     if (this.refusing !== null) {
-      // Answer the batches in the log first, to keep the order of the replies.
+      // Answer the batches that are already in the log first, to preserve the order of replies.
       if (this.held === 0) this.failAll(this.refusing);
       return;
     }
@@ -348,7 +358,7 @@ export class Proposer {
     }
   }
 
-  /** Writes a timestamp that is greater than the one before, and not earlier than `nowMs`. */
+  /** Writes a timestamp that is greater than the previous one, and not earlier than `nowMs`. */
   private stamp({ writer }: PendingBatch, nowMs: number): void {
     const now = Math.max(nowMs, this.lastMs);
     this.lastLogical = now === this.lastMs ? this.lastLogical + 1 : 0;
@@ -411,7 +421,7 @@ export class Proposer {
   /**
    * Keeps a no-op batch in order to propose it again under a new sequence number. A plaintext batch
    * is a no-op if it lands after the log cutover, and the later batches then follow a gap in the
-   * sequence. None of them has been applied or answered. `release` must follow.
+   * sequence. None of them has been applied or answered. The caller must call `release` afterwards.
    * @returns false if the batch must be answered with an error instead.
    */
   retry(batch: PendingBatch, admission: Admission): boolean {
@@ -440,7 +450,7 @@ export class Proposer {
     this.pump();
   }
 
-  /** Answers all later batches with this error, until it is called with null. */
+  /** Fails all later batches with this error. Call with null to stop. */
   refuse(error: Error | null): void {
     this.refusing = error;
     this.pump();
@@ -494,7 +504,9 @@ export class Proposer {
     if (refusal !== undefined) this.fail(unsent, refusal);
   }
 
-  /** Keeps the node's own writes in the queue: the end of a wait must precede later pushes. */
+  /**
+   * Keep the node's own writes in the queue, because the end of a wait must precede later pushes.
+   */
   private takeUnsent(): PendingBatch[] {
     // An error must not overtake the reply to an earlier write of its client.
     if (this.held !== this.sent.length || this.toRetry.length > 0) return [];

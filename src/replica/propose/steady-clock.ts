@@ -7,9 +7,9 @@
 import type { Clock } from "../../base/ports.ts";
 
 /**
- * Speed after a backward step, relative to real time. It is below 1 so that the system clock can
- * catch up, which takes 160 minutes for a 10-minute step. During that time a TTL lasts at most a
- * fifteenth longer.
+ * Clock rate after a backward step, relative to real time. It is below 1 so that the system clock
+ * can catch up, which takes 160 minutes for a 10-minute step. During that time a TTL lasts at most
+ * a fifteenth longer.
  */
 const speedMin = 15 / 16;
 
@@ -25,7 +25,7 @@ export class SteadyClock implements Clock {
   private baseMonotonicMs = 0;
 
   /**
-   * @param machineMs - Highest applied timestamp in milliseconds; 0 if there is none.
+   * @param machineMs - Highest applied timestamp in milliseconds, or 0 if there is none.
    * @param ceilingMs - Upper limit, unless the state machine is ahead of it.
    */
   constructor(clock: Clock, machineMs: () => number, ceilingMs: () => number = () => Infinity) {
@@ -34,12 +34,14 @@ export class SteadyClock implements Clock {
     this.ceilingMs = ceilingMs;
   }
 
-  /** Never less than the time of the state machine. */
+  /** Never earlier than the state machine's time. */
   nowMs(): number {
     return this.limited(Math.max(this.clock.nowMs(), this.leastMs(this.clock.monotonicMs())));
   }
 
-  /** As `nowMs`. Later readings continue from this one, even if the system clock is set back. */
+  /**
+   * Like `nowMs`, but later readings continue from this one, even if the system clock is set back.
+   */
   follow(): number {
     const monotonic = this.clock.monotonicMs();
     this.baseMs = Math.max(this.clock.nowMs(), this.leastMs(monotonic));

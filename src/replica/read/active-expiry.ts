@@ -22,7 +22,7 @@ const storeStepsMax = 100;
 /** Number of keys proposed in one step. Keys in the store are read from disk first. */
 const residentKeysMax = 4000;
 const storeKeysMax = 1000;
-/** A step that finds at least this many keys is followed by another one soon. */
+/** If a step finds at least this many keys, the next step is scheduled sooner. */
 const manyKeys = 50;
 /** Weight of the newest step in `stalePercent`, as in Redis. */
 const newShare = 0.05;
@@ -38,7 +38,7 @@ export class ExpiryCycle {
   /** True if the last step found so many keys that the next one should follow soon. */
   busy = false;
   readonly lifetimes = new Lifetimes();
-  /** Steps that found `storeKeysMax` expired keys, and probably left some. */
+  /** Number of steps that found `storeKeysMax` expired keys and probably left some behind. */
   limited = 0;
   /** Moving average of the percentage of visited keys with an expiry that had expired. */
   stalePercent = 0;
@@ -132,7 +132,10 @@ export class ExpiryCycle {
     }
   }
 
-  /** Null if the key has not expired. A corrupted record is skipped: its readers get the error. */
+  /**
+   * Null if the key has not expired. A corrupted record is skipped, and the error is left to the
+   * clients that read it.
+   */
   private expiredRoot(physical: Buffer, nowMs: number): ReturnType<RecordLoader["loadPhysical"]> {
     try {
       const root = this.source.loadPhysical(physical, 0);
@@ -216,7 +219,7 @@ function add(
 
 /** Moving averages of the visited keys' remaining TTL, for INFO keyspace. */
 export class Lifetimes {
-  /** By keyspace id. */
+  /** Keyed by keyspace id. */
   private readonly averages = new Map<number, { ms: number; visits: number }>();
 
   add(keyspace: number, leftMs: number): void {
@@ -229,12 +232,12 @@ export class Lifetimes {
     average.ms += (leftMs - average.ms) / average.visits;
   }
 
-  /** Whole milliseconds; 0 if no key was visited. */
+  /** In whole milliseconds, or 0 if no key was visited. */
   of(keyspace: number): number {
     return Math.round(this.averages.get(keyspace)?.ms ?? 0);
   }
 
-  /** Forgets the keyspaces that are no longer used by any database. */
+  /** Removes the keyspaces that are no longer used by any database. */
   keep(live: Uint32Array): void {
     if (this.averages.size <= live.length) return;
     for (const keyspace of this.averages.keys())

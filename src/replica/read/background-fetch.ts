@@ -9,7 +9,7 @@ import type { Fetcher, Store } from "../../storage/store/store.ts";
 /** Maximum number of fetches before the work runs regardless. A tree needs one per level. */
 const roundsMax = 8;
 
-/** A `look` at the records with these physical keys. */
+/** Returns a `look` callback that reads the records with these physical keys. */
 export function wantAll(store: Store, physicals: readonly Buffer[]): void {
   for (const physical of physicals) store.want(physical, 0);
 }
@@ -27,7 +27,7 @@ export class BackgroundFetch {
    * @param look - Reads or requests the records without changing anything. Errors are left for the
    *   work to report.
    * @param resume - Called in a later tick if this call has begun a fetch.
-   * @returns true if the work may run now. Otherwise ask again later.
+   * @returns true if the work may run now. Otherwise the caller must try again later.
    */
   isReady(look: () => void, resume: () => void = () => {}): boolean {
     const { fetcher } = this;

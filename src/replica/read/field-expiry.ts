@@ -8,18 +8,18 @@ import { isStrongroomError } from "../../base/errors.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
 import { removedFieldsMax } from "../../state/keyspace/timed-hashes.ts";
 
-/** Number of hashes that one step proposes. */
+/** Number of hashes that one step proposes for expiry. */
 const dueMax = 500;
 /** Number of index members that one step checks, normally and in `pass`. */
 const walked = { slowly: 4, completely: 500 } as const;
-/** Bytes of the names in one proposal. A single name may be longer. */
+/** Maximum total size of the names in one proposal. A single name may exceed it. */
 const namesBytesMax = 1 << 20;
 
 export class FieldExpiry {
   private readonly databases: Databases;
   private readonly propose: (members: readonly Buffer[]) => void;
   private cursor = 0n;
-  /** Number of due members at the beginning of the index whose records cannot be read. */
+  /** Number of expired members at the start of the index whose records cannot be read. */
   private corrupted = 0;
 
   constructor(databases: Databases, propose: (members: readonly Buffer[]) => void) {
@@ -32,7 +32,7 @@ export class FieldExpiry {
     return this.proposeDue(nowMs) || this.walk(nowMs, walked.slowly);
   }
 
-  /** Reads the records that the next step will need, and proposes nothing. */
+  /** Reads the records that the next step will need, without proposing anything. */
   look(nowMs: number): void {
     const { timedHashes } = this.databases;
     let left = removedFieldsMax;
@@ -93,7 +93,7 @@ export class FieldExpiry {
     return Math.max(chosen.length, removedFieldsMax - left);
   }
 
-  /** Null if a record is corrupted. Its readers get the error. */
+  /** Null if a record is corrupted. The error is left to the clients that read it. */
   private reading<Result>(nowMs: number, read: () => Result): Result | null {
     const { databases } = this;
     databases.nowMs = nowMs;

@@ -18,10 +18,10 @@ import type { Store, VisitRoot } from "../../storage/store/store.ts";
 import type { RecordLoader } from "./record-loader.ts";
 import { countKeys, EntriesByPhysical, eachName, hasPhysical, isAlive } from "./resident-keys.ts";
 
-/** Maximum attempts of RANDOMKEY to find an unexpired key, as in Redis. */
+/** Maximum number of attempts that RANDOMKEY makes to find an unexpired key, as in Redis. */
 const randomAttempts = 100;
 
-/** Units of work: for a key whose record is read, for a step of a scan, and for an index slot. */
+/** The cost of reading a key's record, of one scan step, and of one index slot. */
 const nameUnits = 150;
 const stepUnits = 20_000;
 const slotUnits = 2;
@@ -30,7 +30,7 @@ const entriesPerMark = 64;
 /** Keys that one step of `unexpired` visits. */
 const stepKeys = 10_000;
 
-/** `flushing`: ids of the entries in the current flush. */
+/** `flushing` returns the ids of the entries in the current flush. */
 type Flushing = { readonly flushing: Int32Array };
 
 interface DirectoryDeps {
@@ -51,7 +51,10 @@ export class NodeKeyCatalog implements KeyCatalog {
     this.deps = deps;
   }
 
-  /** Called once, because the databases, the flusher and the catalog depend on each other. */
+  /**
+   * Called once after construction, because the databases, the flusher and the catalog depend on
+   * each other.
+   */
   attach(databases: Databases, flusher: Flushing): void {
     this.databases = databases;
     this.flusher = flusher;
@@ -66,13 +69,14 @@ export class NodeKeyCatalog implements KeyCatalog {
   }
 
   /**
-   * Charges a local read. A script in the log instead pays costs that are the same on all replicas.
+   * Charges for a local read. A script in the log is instead charged amounts that are the same on
+   * all replicas.
    */
   private charge(units: number): void {
     if (!this.data.isScripted) this.data.budget.charge(units);
   }
 
-  /** Number of keys and pages in the index, with those that the next flush will add. */
+  /** Number of keys and pages in the index, including those that the next flush will add. */
   get indexRecords(): number {
     return (
       this.deps.store.indexRecords + this.flushing.length + this.data.resident.dirty.view.length
@@ -110,7 +114,7 @@ export class NodeKeyCatalog implements KeyCatalog {
     if (exists) this.marks.set(buffer.toString("latin1", at, at + 16), id);
   }
 
-  /** Called after a flush: the index now contains the flushed keys, and the marks are obsolete. */
+  /** Called after a flush, when the index contains the flushed keys and the marks are obsolete. */
   flushed(): void {
     this.marks.clear();
     const { entries, dirty } = this.data.resident;
@@ -118,7 +122,7 @@ export class NodeKeyCatalog implements KeyCatalog {
       entries.setFlags(id, entries.flags(id) & ~(flag.countedPresent | flag.countedDeleted));
   }
 
-  /** The counts by keyspace. Null if records are only on disk, or if marking is faster. */
+  /** The counts by keyspace, or null if some records are only on disk or if marking is faster. */
   private countInMemory(): ReturnType<typeof countKeys> | null {
     const { holds, entries, dirty } = this.data.resident;
     const unflushed = this.flushing.length + dirty.view.length;
@@ -148,7 +152,7 @@ export class NodeKeyCatalog implements KeyCatalog {
     return count;
   }
 
-  /** Whether a key that a scan has visited is unexpired; null if the index cannot decide. */
+  /** Whether a key that a scan has visited is unexpired, or null if the index is inconclusive. */
   private isAliveByIndex(physical: Buffer): boolean | null {
     if (this.marks.size > 0 && this.marks.has(physical.toString("latin1", 0, 16))) return null;
     const { nowMs } = this.data;
@@ -158,7 +162,10 @@ export class NodeKeyCatalog implements KeyCatalog {
     return seconds * 1000 <= nowMs && seconds < expirySecondsMax ? false : null;
   }
 
-  /** `count` and `expiring` of the databases with keys. It marks the unflushed entries once. */
+  /**
+   * Returns `count` and `expiring` for each non-empty database, marking the unflushed entries only
+   * once.
+   */
   totals(): { db: number; keys: number; expires: number }[] {
     const counts = this.countInMemory();
     if (counts === null) this.resolve();
@@ -226,7 +233,7 @@ export class NodeKeyCatalog implements KeyCatalog {
     return true;
   }
 
-  /** As `Store.scan`, with the first 32 bits of its cursors. */
+  /** Like `Store.scan`, but uses only the first 32 bits of its cursors. */
   private scanStore(keyspace: number, cursor: bigint, count: number, visit: VisitRoot): bigint {
     if (cursor >> 32n !== 0n) return 0n;
     return this.deps.store.scan(keyspace, cursor << 32n, count, visit) >> 32n;
@@ -288,7 +295,7 @@ export class NodeKeyCatalog implements KeyCatalog {
     }
   }
 
-  /** A copy of the key's name; null if the key was deleted or has expired. */
+  /** Returns a copy of the key's name, or null if the key was deleted or has expired. */
   private nameOf(keyspace: number, physical: Buffer): Buffer | null {
     const { resident, nowMs } = this.data;
     const { entries } = resident;

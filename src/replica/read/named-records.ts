@@ -13,7 +13,10 @@ import { hasPages } from "../../state/keyspace/resident/resident.ts";
 import type { Fetcher } from "../../storage/store/store.ts";
 import type { RecordLoader } from "./record-loader.ts";
 
-/** Commands whose further arguments are members: the position of the first one, and the step. */
+/**
+ * For commands whose remaining arguments are members, the position of the first member and the
+ * step.
+ */
 const memberPlaces = new Map<string, readonly [first: number, step: number]>([
   ...["hget", "hmget", "hdel", "hexists", "hstrlen", "sadd", "srem", "sismember", "smismember"]
     .concat("zrem", "zscore", "zmscore", "geopos", "geohash")
@@ -22,7 +25,7 @@ const memberPlaces = new Map<string, readonly [first: number, step: number]>([
   ["zincrby", [2, 2]],
 ]);
 
-/** The keys of a command; none if its arguments are invalid. */
+/** Returns a command's keys, or none if its arguments are invalid. */
 export function keysOf(spec: CommandSpec, args: Args): Buffer[] {
   const found = accessOf(spec).findKeys(args);
   return found.filter(({ at }) => at < args.count).map(({ at }) => args.bytes(at));
@@ -82,7 +85,7 @@ export class NamedRecords {
     }
   }
 
-  /** No request pays for the work, and the command itself reports any error. */
+  /** The work is not charged to any request, and the command itself reports any error. */
   private guessing(guess: () => void): void {
     const { resident } = this.databases;
     const outer = resident.budget;
@@ -90,7 +93,7 @@ export class NamedRecords {
     try {
       guess();
     } catch {
-      // This is usually a record on disk, which the fetcher has recorded.
+      // This usually means that the record is on disk, and the fetcher has queued it.
     } finally {
       resident.budget = outer;
     }

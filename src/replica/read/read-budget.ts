@@ -9,7 +9,7 @@ import type { Clock } from "../../base/ports.ts";
 import { Budget, type Deadline } from "../../state/keyspace/budget.ts";
 import { type RequestLimits, widestLimits } from "../../state/keyspace/memory-limits.ts";
 
-/** The share of a budget that a read still gets after others have used up the shared one. */
+/** The fraction of a budget that a read still gets after others have used up the shared one. */
 const spareShare = 1 / 4096;
 /**
  * Total work that short reads may still do after the shared time limit has passed (about 0.1 s).
@@ -22,7 +22,7 @@ export class ReadBudget implements Deadline {
   private readonly budget = new Budget();
   private readonly limits: RequestLimits;
   private readonly clock: Clock;
-  /** Identifies the reads that currently share the budget; 0 if there are none. */
+  /** Identifies the reads that currently share the budget, or 0 if there are none. */
   private group = 0;
   private msMax = 0;
   /** Monotonic time of the deadline. It is set at the first check, so short reads need no clock. */
@@ -37,9 +37,9 @@ export class ReadBudget implements Deadline {
 
   /**
    * Begins a client's read.
-   * @param group - The same number for consecutive reads that share the limits; 0 for a standalone
-   *   read.
-   * @param msMax - The time limit; 0 disables it.
+   * @param group - The same number for consecutive reads that share the limits, or 0 for a
+   *   standalone read.
+   * @param msMax - The time limit, or 0 for none.
    */
   begin(group: number, msMax: number): Budget {
     const { budget } = this;

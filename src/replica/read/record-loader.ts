@@ -51,7 +51,9 @@ export class RecordLoader implements RecordSource {
   /** Number of keys in the current prefetch. */
   private count = 0;
 
-  /** Returns a key's access field after it was loaded by name; 0 if eviction does not need it. */
+  /**
+   * Returns a key's access field after it was loaded by name, or 0 if eviction does not need it.
+   */
   accessed: ((field: number) => number) | null = null;
   private readonly alarm: Alarm;
   /** Physical keys of corrupted records that were reported. */
@@ -85,7 +87,7 @@ export class RecordLoader implements RecordSource {
     return this.store.expiryOf(physical, 0);
   }
 
-  /** `Store.want` for a key. @returns whether its record is a collection with pages. */
+  /** Calls `Store.want` for a key. @returns true if its record is a collection with pages. */
   want(keyspace: number, key: Buffer): boolean {
     const { physical } = this.root;
     this.keys.root(keyspace, key, 0, key.length, physical, 0);

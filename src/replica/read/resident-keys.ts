@@ -14,7 +14,7 @@ import {
 /** Number of ids in one bucket of the table. */
 const ways = 4;
 /**
- * Number of entries that each failed search adds to the table. That is cheaper than a decryption.
+ * Number of entries added to the table on each failed search. This is cheaper than one decryption.
  */
 const stepEntries = 64;
 
@@ -52,7 +52,7 @@ export function eachName(
   }
 }
 
-/** False for an id that is unused, or is now used for another key. */
+/** False for an id that is unused or has been reused for another key. */
 export function hasPhysical(entries: EntryTable, id: number, physical: Buffer): boolean {
   if ((entries.flags(id) & flag.physical) === 0) return false;
   const buffer = entries.buffer(id);
@@ -62,8 +62,8 @@ export function hasPhysical(entries: EntryTable, id: number, physical: Buffer): 
 }
 
 /**
- * Finds entries by their physical keys. Writes do not maintain the table: searches fill it, and
- * check each id that they find. It takes 8 to 16 bytes for each entry after the first SCAN.
+ * Finds entries by their physical keys. Writes do not maintain the table. Instead, searches fill it
+ * and verify each id that they find. It uses 8 to 16 bytes per entry after the first SCAN.
  */
 export class EntriesByPhysical {
   private ids = new Int32Array(ways);
@@ -88,7 +88,7 @@ export class EntriesByPhysical {
     return (buffer.readInt32LE(at + 4) * ways) & (this.ids.length - 1);
   }
 
-  /** The bucket of an entry; -1 if it is not a key, or has no physical key yet. */
+  /** Returns an entry's bucket, or -1 if the entry is not a key or has no physical key yet. */
   private homeOf(entries: EntryTable, id: number): number {
     if ((entries.flags(id) & flag.physical) === 0 || entries.keyspace(id) >= pageBit) return -1;
     return this.bucketOf(entries.buffer(id), entries.physicalAt(id));

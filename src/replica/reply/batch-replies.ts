@@ -32,14 +32,14 @@ interface Reader extends Pick<Engine, "read" | "noteProgress"> {
 
 /** Records the running request, in case its entry fails. */
 interface Blame {
-  /** @param user - A `userTag`; 0 if unknown. */
+  /** @param user - A `userTag`, or 0 if unknown. */
   blame(command: number, user: number): void;
 }
 
 type Delivery = Pick<KeyEventQueue, "held" | "deliver" | "publish" | "scriptCalled">;
 
 export class BatchReplies implements BatchSink {
-  /** The sink for batches of other nodes, which may serve blocked clients of this one. */
+  /** The sink for other nodes' batches, which may serve this node's blocked clients. */
   readonly others: BatchSink = {
     ...discardSink,
     running: (code) => this.progress.blame(code, 0),
@@ -101,7 +101,8 @@ export class BatchReplies implements BatchSink {
    */
   abort(): number {
     const first = this.last === null ? this.place + 1 : this.place;
-    // An error must follow, which would otherwise become an element of an incomplete reply.
+    // An error reply must follow, and it would otherwise be read as an element of the incomplete
+    // reply.
     this.last?.reply.retract?.(0);
     this.waiterReply?.retract?.(0);
     this.events.held = false;
@@ -129,7 +130,7 @@ export class BatchReplies implements BatchSink {
       client.completed(count);
     } catch (error) {
       this.reader.observers.failed(error);
-      // Its later replies could be in the wrong order.
+      // Its later replies could otherwise arrive out of order.
       this.guarded(() => client.abandon?.());
     }
   }
@@ -301,7 +302,7 @@ export class BatchReplies implements BatchSink {
   }
 }
 
-/** Answers every client of a batch, from command `from` on, with the error. */
+/** Sends the error to the clients of all commands in a batch, starting at command `from`. */
 export function failAll(batch: PendingBatch, error: Error, from = 0): void {
   batch.control?.reject(error);
   const text = refusalText(error);
@@ -316,7 +317,7 @@ export function failAll(batch: PendingBatch, error: Error, from = 0): void {
   }
 }
 
-/** The commands of a batch; null for a transaction. */
+/** The commands of a batch, or null for a transaction. */
 function specsOf(batch: PendingBatch): (CommandSpec | null)[] {
   const reader = new BatchDecoder();
   const payload = batch.payload();

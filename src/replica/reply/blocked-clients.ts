@@ -28,7 +28,7 @@ const timerMsMax = 2 ** 31 - 1;
 const forbidden =
   "NOPERM ACL rules changed while the client was waiting. The command is no longer allowed";
 
-/** The reply if another node ended the wait, in Redis's wording. */
+/** The reply, in Redis's wording, if another node has ended the wait. */
 const ofOldLeader =
   "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)";
 
@@ -40,12 +40,12 @@ interface Wait {
   readonly timeoutMs: number;
   /** Null if the client is not blocked. */
   command: WaitingCommand | null;
-  /** Why the end of the wait was proposed; null if it was not. */
+  /** The reason why ending the wait was proposed, or null if it has not been proposed. */
   end: WaitEnd | null;
   timer: NodeJS.Timeout | null;
   /**
-   * Wakes the keys of a client that the passage of time alone can serve. `atMs` is on the monotonic
-   * clock.
+   * Schedules a check for a client that can be served after a delay, without a key change. `atMs`
+   * is on the monotonic clock.
    */
   due: { readonly timer: NodeJS.Timeout; readonly atMs: number } | null;
   /** True if the wait has ended without an element. */
@@ -61,7 +61,7 @@ export class BlockedClients implements BlockedClientsApi {
   private readonly proposer: Proposes;
   /** The last blocking command of each client. */
   private readonly last = new WeakMap<Client, Wait>();
-  /** Waits in the queue, by number. */
+  /** The queued waits, keyed by number. */
   private readonly parked = new Map<number, Wait>();
   private lastNumber = 0;
 
@@ -88,7 +88,7 @@ export class BlockedClients implements BlockedClientsApi {
     this.proposer.write(client, spec.code, db, Args.from([...parts, bytesOf(number)]));
   }
 
-  /** The blocking command of the client was applied, and found nothing. */
+  /** Called when the client's blocking command was applied and found nothing. */
   park(client: Client, waiter: Waiter): void {
     const wait = this.last.get(client);
     assert(wait !== undefined, "the client has not submitted a blocking command");
@@ -169,7 +169,7 @@ export class BlockedClients implements BlockedClientsApi {
     });
   }
 
-  /** The wait of a client of this node. Other nodes use the same numbers. */
+  /** Returns the wait of one of this node's clients. Wait numbers are not unique across nodes. */
   private find({ node, number }: Waiter): Wait | undefined {
     const wait = this.parked.get(number);
     return wait?.node === node ? wait : undefined;
@@ -185,7 +185,7 @@ export class BlockedClients implements BlockedClientsApi {
     return client === null || client.closed ? discardReply : client.reply;
   }
 
-  /** The client was served, and its reply is complete. */
+  /** Called when the client has been served and its reply is complete. */
   served(waiter: Waiter): void {
     const wait = this.find(waiter);
     if (wait === undefined) return;
@@ -193,7 +193,7 @@ export class BlockedClients implements BlockedClientsApi {
     wait.client.completed(1);
   }
 
-  /** The wait has ended without an element. */
+  /** Called when the wait has ended without an element. */
   ended(waiter: Waiter): void {
     const wait = this.find(waiter);
     if (wait === undefined) return;

@@ -28,7 +28,7 @@ function argumentsAt(batch: PendingBatch, ordinal: number, spec: CommandSpec, na
   args.buffer = reader.buffer;
   args.starts = reader.starts;
   args.ends = reader.ends;
-  // The number of a wait, and the limits of a script, are not from the client.
+  // The wait number and the script limits were not sent by the client.
   const isExtended = spec.waits !== undefined || spec.runsScripts === true;
   args.count = reader.argc - (isExtended ? 1 : 0);
   args.name = name;
@@ -46,7 +46,7 @@ export class CommandTimer {
   private readonly deps: StopwatchDeps;
   private batch: PendingBatch | null = null;
   private at = 0;
-  /** Place of the next command to measure; -1 if there is none. */
+  /** Position of the next command to time, or -1 if there is none. */
   private next = -1;
   private running = false;
   private client: Client | null = null;
@@ -65,7 +65,7 @@ export class CommandTimer {
     this.running = false;
   }
 
-  /** Number of commands from `ordinal` on that are not measured. */
+  /** Number of consecutive untimed commands starting at `ordinal`. */
   untilNext(ordinal: number): number {
     return this.next < ordinal ? Number.POSITIVE_INFINITY : this.next - ordinal;
   }
@@ -120,7 +120,7 @@ export class CommandTimer {
       client?.ran?.(spec, ms, () => argumentsAt(batch as PendingBatch, ordinal, spec, name), calls);
   }
 
-  /** Called at the end of a batch, also after a failure. */
+  /** Called at the end of a batch, even after a failure. */
   end(): void {
     this.stop();
     this.batch = null;

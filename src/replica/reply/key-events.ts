@@ -58,7 +58,7 @@ export class KeyEventQueue implements KeyEventListener, ChangeObserver {
     this.observers = observers;
   }
 
-  /** Selects the events that the observers want from now on. Other events cost nothing. */
+  /** Selects the events that the observers are subscribed to. Other events incur no cost. */
   select(): void {
     const { all } = this.observers;
     this.classes = all.map((observer) => observer.keyEventClasses ?? "").join("");
@@ -113,7 +113,7 @@ export class KeyEventQueue implements KeyEventListener, ChangeObserver {
 
   /**
    * Pages and the internal database have higher keyspace ids than databases. A key with a long name
-   * counts as a change of all keys, so that no observer has to keep such names.
+   * is reported as a change to all keys, so that no observer has to keep such names.
    */
   changed(keyspace: number, buffer: Buffer, start: number, end: number): void {
     if (keyspace >= internalKeyspace) return;
@@ -125,7 +125,9 @@ export class KeyEventQueue implements KeyEventListener, ChangeObserver {
     this.isAllChanged = true;
   }
 
-  /** Call after each command. @param by - Its client; null for one of the node's own commands. */
+  /**
+   * Call after each command. @param by - Its client, or null for one of the node's own commands.
+   */
   deliver(by: Client | null): void {
     if (this.held) return;
     if (this.hasChanges) this.deliverChanges(by);

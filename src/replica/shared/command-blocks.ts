@@ -20,7 +20,7 @@ import { ownUser, userTag } from "../api/user-tag.ts";
 import { writeRows } from "../propose/own-write.ts";
 import type { Proposer } from "../propose/proposer.ts";
 
-/** A drop is forgotten this long after it happened, or after its block ended. */
+/** A drop is forgotten this long after it happened or after the resulting block ended. */
 const memoryMs = 3_600_000;
 const firstBlockMs = 600_000;
 const blockMsMax = 86_400_000;
@@ -48,7 +48,7 @@ export class CommandBlocks {
   private readonly rows: StoredRows;
   private readonly proposer: Proposer;
   private readonly nowMs: () => number;
-  /** The end of the last block, as of this version of the rows; 0 once it has passed. */
+  /** The end of the last block, as of this version of the rows, or 0 once it has passed. */
   private lastEndMs = 0;
   private version = -1;
 
@@ -58,7 +58,7 @@ export class CommandBlocks {
     this.nowMs = nowMs;
   }
 
-  /** False if no command is blocked. It is cheap enough for each write. */
+  /** False if no command is blocked. The check is cheap enough to run for every write. */
   get mayBlock(): boolean {
     if (this.version !== this.rows.version) {
       this.version = this.rows.version;
@@ -72,7 +72,7 @@ export class CommandBlocks {
     return [...this.rows.all].filter(([name]) => name.startsWith(blockRows));
   }
 
-  /** The error for this command of this user; null unless it is blocked. */
+  /** Returns the error if this command is blocked for this user, otherwise null. */
   refusalOf(code: number, user = ownUser): StrongroomError | null {
     if (!this.mayBlock) return null;
     const { drops, untilMs } = parse(this.rows.all.get(blockRowName(user, code)));
@@ -81,15 +81,15 @@ export class CommandBlocks {
     return new StrongroomError("COMMAND_BLOCKED", `${commandName(code)}, for another ${seconds} s`);
   }
 
-  /** The user with this tag; null if it is not known. */
+  /** Returns the user with this tag, or null if the tag is unknown. */
   userOf(tag: number): string | null {
     const names = [ownUser, defaultName, ...this.rows.all.keys()];
     return names.find((name) => userTag(name) === tag) ?? null;
   }
 
   /**
-   * Counts a drop, and forgets old ones.
-   * @returns the duration of the block that begins now, in milliseconds; 0 if there is none.
+   * Records a drop, and discards old ones.
+   * @returns the duration of the resulting block in milliseconds, or 0 if there is none.
    * @throws CommandError if the node does not accept writes.
    */
   async countDrop(code: number, user: string): Promise<number> {

@@ -26,13 +26,15 @@ export interface ErasureRow extends ErasureOrder {
   readonly keys: number;
   /** The slots that this group has searched, in the format of `formatSlots`. */
   readonly slots: string;
-  /** The log index by which the keys were deleted; 0 while `deleting`. */
+  /** The log index by which the keys were deleted, or 0 while the state is `deleting`. */
   readonly index: number;
-  /** Number of the first cycle that begins after the deletion; 0 until `deleted`. */
+  /**
+   * Number of the first cycle that begins after the deletion, or 0 until the state is `deleted`.
+   */
   readonly cycle: number;
 }
 
-/** Recognizes the prefixes of an erasure without naming them. */
+/** Allows an erasure's prefixes to be matched without storing them. */
 export interface Marks {
   /** The key of the MACs, in base64. */
   readonly key: string;
@@ -54,7 +56,7 @@ export interface NodeCounts {
   readonly nodeId: string;
   readonly appliedIndex: number;
   readonly filesExamined: number;
-  /** Counts by kind of location. All of them are 0. */
+  /** Counts by kind of location. They are all 0. */
   readonly found: Readonly<Record<string, number>>;
 }
 
@@ -77,17 +79,17 @@ export interface CycleRow {
    */
   readonly holders: Readonly<Record<string, string>>;
   readonly nodes: readonly NodeCounts[];
-  /** The time of the first base backup without the deleted data; 0 if there is no backup. */
+  /** The time of the first base backup without the deleted data, or 0 if there is no backup. */
   readonly baseMs: number;
 }
 
-/** The content of each kind of row. A row's name is its kind, a colon, and an id or nothing. */
+/** The content of each kind of row. A row's name is its kind, a colon, and an optional id. */
 interface Rows {
   erasure: ErasureRow;
   marks: Marks;
   search: SearchRow;
   cycle: CycleRow;
-  /** Exists while the next cycle must begin immediately. */
+  /** This row exists while the next cycle must start immediately. */
   due: true;
   /** A cycle that has finished but has no certificate yet. */
   ended: CycleRow;
@@ -113,7 +115,7 @@ export class ErasureRows {
     };
   }
 
-  /** For this node's status. Null until the rows have been read. */
+  /** Used for this node's status. Null until the rows have been read. */
   get summary(): ErasureSummary | null {
     return this.lastSummary;
   }
@@ -144,7 +146,7 @@ export class ErasureRows {
     else this.rowsOf(kind).set(id, JSON.parse(text));
   }
 
-  /** By id, in no particular order. @throws STORE_RECORD_DAMAGED at the first call. */
+  /** Keyed by id, in no particular order. @throws STORE_RECORD_DAMAGED on the first call. */
   all<Of extends Kind>(kind: Of): ReadonlyMap<string, Rows[Of]> {
     if (!this.isRead) for (const name of this.stored.all.keys()) this.parse(name);
     this.isRead = true;

@@ -61,7 +61,7 @@ export class GroupSlots implements SlotOwnership {
   }
 
   /**
-   * Records the first slots in the log, if they are not there yet.
+   * Records the initial slots in the log, if they are not there yet.
    * @param mayBeAlone - True for group 0 once it has applied a write. The record precedes all
    *   writes, so if it is missing, the group began as the only one, whatever the shared storage
    *   says now.
