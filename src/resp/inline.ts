@@ -5,7 +5,7 @@
  * @module
  */
 
-/** The arguments of one line, one after the other in `buffer`. */
+/** The arguments of one line, stored consecutively in `buffer`. */
 interface InlineArguments {
   readonly buffer: Buffer;
   readonly starts: number[];
@@ -14,7 +14,7 @@ interface InlineArguments {
 
 const escapes: Record<number, number> = { 110: 10, 114: 13, 116: 9, 98: 8, 97: 7 };
 
-/** isspace() of C in the C locale. */
+/** Equivalent to C's isspace() in the C locale. */
 function isSpace(byte: number): boolean {
   return byte === 32 || (byte >= 9 && byte <= 13);
 }
@@ -26,7 +26,8 @@ function hexDigit(byte: number): number {
 }
 
 /**
- * Splits the line `source[start, end)`, which excludes the line break. Null for unbalanced quotes.
+ * Splits the line `source[start, end)`, which excludes the line break. Returns null if the quotes
+ * are unbalanced.
  */
 export function splitInline(source: Buffer, start: number, end: number): InlineArguments | null {
   const zero = source.subarray(start, end).indexOf(0);
@@ -52,13 +53,13 @@ class Splitter implements InlineArguments {
     this.buffer = Buffer.allocUnsafeSlow(stop - start);
   }
 
-  /** False at the end of the line. */
+  /** Returns false at the end of the line. */
   skipSpaces(): boolean {
     while (this.at < this.stop && isSpace(this.source[this.at])) this.at++;
     return this.at < this.stop;
   }
 
-  /** False for unbalanced quotes. */
+  /** Returns false if the quotes are unbalanced. */
   argument(): boolean {
     this.starts.push(this.out);
     while (this.at < this.stop && !isSpace(this.source[this.at])) {

@@ -16,11 +16,11 @@ export interface RespLimits {
   inlineBytesMax: number;
   /** Maximum size of one incomplete command in bytes. */
   queryBytesMax: number;
-  /** Maximum size of the long incomplete commands of several clients together. */
+  /** Maximum combined size of all clients' long incomplete commands. */
   totalBytesMax: number;
   /** Their current total size, which the parsers maintain. */
   totalBytes: number;
-  /** Maximum size of the commands that wait because a client does not read its replies. */
+  /** Maximum size of the commands that are queued because a client is not reading its replies. */
   readonly waitingBytesMax: number;
 }
 

@@ -13,7 +13,9 @@ const halfwayUnit = 2 ** 25;
 /** Redis prints whole numbers up to this size as integers. */
 const integerMax = 2 ** 62;
 
-/** Formats `n` as Redis does in replies: whole numbers in full, others with few digits. */
+/**
+ * Formats `n` as Redis does in replies: integers in full, and other numbers in their short form.
+ */
 export function formatDouble(n: number): string {
   if (!Number.isFinite(n) || n === 0) return formatLongDigits(n);
   const size = Math.abs(n);
@@ -21,7 +23,7 @@ export function formatDouble(n: number): string {
   return Number.isInteger(n) && size <= integerMax ? BigInt(n).toString() : formatShortDigits(n);
 }
 
-/** The same without the rule for whole numbers: 1e+15 has an exponent. */
+/** Formats `n` without the special case for integers, so 1e+15 is written with an exponent. */
 export function formatShortDigits(n: number): string {
   if (!Number.isFinite(n) || n === 0) return formatLongDigits(n);
   if (n < 0) return `-${formatShortDigits(-n)}`;
@@ -33,7 +35,7 @@ export function formatShortDigits(n: number): string {
   return `${withPoint(digits, 1)}e${point > 0 ? "+" : ""}${point - 1}`;
 }
 
-/** Formats `n` like `%.17g` of C, with `inf`, `-inf` and `nan` in lower case as in Redis. */
+/** Formats `n` like C's `%.17g`, with `inf`, `-inf` and `nan` in lower case as in Redis. */
 export function formatLongDigits(n: number): string {
   if (Number.isNaN(n)) return "nan";
   if (n === Infinity) return "inf";

@@ -21,9 +21,9 @@ import {
 const nothing = Buffer.alloc(0);
 /** Number of bytes copied at a time while the length of the missing part is unknown. */
 const stepBytes = 4096;
-/** A larger `held` buffer is freed after its command. */
+/** A `held` buffer larger than this is freed after its command. */
 const heldBytesKept = 16 * 1024;
-/** Longer arrays of offsets are freed after their command. */
+/** Offset arrays longer than this are freed after their command. */
 const offsetsKept = 4096;
 
 /** Only buffers longer than this count toward the limit for all clients. */
@@ -41,17 +41,18 @@ export class RespParser {
   /** Number of arguments of the current command, including its name. */
   argc = 0;
   /**
-   * The buffer with the current command's arguments. Valid until the next call of next() or feed().
+   * The buffer with the current command's arguments. Valid until the next call to next() or feed().
    */
   buffer: Buffer = nothing;
   /** Argument i is `buffer[starts[i], ends[i])`. */
   starts: number[] = [];
   ends: number[] = [];
   /**
-   * The complete error text after a protocol error. Send it and close the connection. Never reset.
+   * The complete error text after a protocol error. The caller must send it and close the
+   * connection. It is never reset.
    */
   error: string | null = null;
-  /** False before authentication: lower limits apply. */
+  /** False until the client has authenticated. Lower limits apply until then. */
   authenticated = true;
 
   private readonly limits: RespLimits;
@@ -59,15 +60,15 @@ export class RespParser {
   private chunkAt = 0;
   private chunkEnd = 0;
   private held: Buffer = nothing;
-  /** Bytes of the partial command in `held`; 0 while parsing in place. */
+  /** Size of the partial command in `held`, or 0 while parsing in place. */
   private heldEnd = 0;
   /** Position in the chunk or in `held`. */
   private at = 0;
-  /** Number of missing arguments; -1 between commands. */
+  /** Number of arguments still expected, or -1 between commands. */
   private left = -1;
-  /** Length of the current argument; -1 while unknown. */
+  /** Length of the current argument, or -1 if it is not known yet. */
   private bulk = -1;
-  /** There is no line break before this position. */
+  /** The input before this position is known to contain no line break. */
   private scanned = 0;
   private value = 0;
 
@@ -101,7 +102,7 @@ export class RespParser {
     return this.heldEnd + this.chunkEnd - this.chunkAt;
   }
 
-  /** Memory kept for this connection in bytes. */
+  /** Memory held for this connection, in bytes. */
   get heldBytes(): number {
     return this.held.length;
   }
@@ -111,13 +112,13 @@ export class RespParser {
     return this.starts.length;
   }
 
-  /** The part of `heldBytes` that holds no received bytes. */
+  /** The unused part of `heldBytes`. */
   get spareBytes(): number {
     return this.held.length - this.heldEnd;
   }
 
   /**
-   * Adds `chunk[start, end)`. The chunk is parsed in place and must not change until next() is
+   * Adds `chunk[start, end)`. The chunk is parsed in place and must not change until next() returns
    * false.
    */
   feed(chunk: Buffer, start = 0, end = chunk.length): void {
@@ -134,7 +135,7 @@ export class RespParser {
     this.chunkEnd = end;
   }
 
-  /** Copies the unparsed rest of the chunk, so that its memory can be reused immediately. */
+  /** Copies the unparsed remainder of the chunk, so that its memory can be reused immediately. */
   detach(): void {
     if (this.chunkAt === this.chunkEnd) return;
     this.chunk = Buffer.from(this.chunk.subarray(this.chunkAt, this.chunkEnd));
@@ -214,7 +215,7 @@ export class RespParser {
     this.chunkAt += bytes;
     const outcome = this.step(this.held, this.heldEnd);
     if (outcome === complete || outcome === empty) {
-      // The surplus bytes are still in the chunk.
+      // The excess bytes are still in the chunk.
       this.chunkAt -= this.heldEnd - this.at;
       this.heldEnd = 0;
     }
@@ -340,7 +341,10 @@ export class RespParser {
     return complete;
   }
 
-  /** Position of `byte`; -1 if there is none. Skips the part that was searched before. */
+  /**
+   * Returns the position of `byte`, or -1 if it is not found. Skips the part that has already been
+   * searched.
+   */
   private find(source: Buffer, byte: number, at: number, end: number): number {
     const from = Math.max(at, this.scanned);
     const found = from < end ? source.subarray(from, end).indexOf(byte) : -1;

@@ -8,16 +8,19 @@
  */
 import { detachBuffer } from "../base/bytes.ts";
 
-/** Holds the replies of 16 pipelined GETs of 1 KiB, so that a single write can send them. */
+/**
+ * Large enough for the replies to 16 pipelined GETs of 1 KiB each, so that a single write can send
+ * them.
+ */
 const chunkBytes = 64 * 1024;
 
 export class Chunk {
   readonly buffer: Buffer;
-  /** Offset of the chunk in the memory of its pool; -1 if it has its own memory. */
+  /** Offset of the chunk in its pool's memory, or -1 if it has its own memory. */
   readonly base: number;
   /** Bytes before this offset belong to regions. */
   at = 0;
-  /** Number of regions that are being written or not sent yet. */
+  /** Number of regions that are being written or have not been sent yet. */
   lent = 0;
 
   constructor(buffer: Buffer, base: number) {
@@ -40,7 +43,7 @@ export class BufferPool {
   private readonly free: Chunk[] = [];
   private readonly bytesKept: number;
   private slab = nothing;
-  /** Bytes of `slab` that were divided into chunks. */
+  /** Number of bytes of `slab` that have been divided into chunks. */
   private carved = 0;
   /** A chunk with free space that no writer holds. */
   private open: Chunk | null = null;
@@ -84,7 +87,7 @@ export class BufferPool {
     this.open ??= chunk;
   }
 
-  /** Returns a region that was sent or is not needed. */
+  /** Releases a region that has been sent or is no longer needed. */
   give(chunk: Chunk): void {
     if (--chunk.lent > 0) return;
     chunk.at = 0;

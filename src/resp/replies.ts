@@ -9,7 +9,9 @@ const lineBytesMax = 64 * 1024;
 const bulkBytesMax = 512 * 1024 * 1024;
 const itemsMax = 2 ** 24;
 
-/** The other server does not speak RESP2. The message contains none of its data. */
+/**
+ * Thrown if the other server does not speak RESP2. The message contains none of the server's data.
+ */
 export class ReplyFormatError extends Error {
   override readonly name = "ReplyFormatError";
 }
@@ -42,12 +44,15 @@ export class ReplyReader {
     this.rest = data.subarray(at);
   }
 
-  /** The oldest complete reply, which is removed; undefined if there is none. Errors are values. */
+  /**
+   * Removes and returns the oldest complete reply, or undefined if there is none. Error replies are
+   * returned as values.
+   */
   take(): Value | undefined {
     return this.values.complete === 0 ? undefined : this.values.take();
   }
 
-  /** Reads one line or bulk string. @returns the position after it; 0 if it is incomplete. */
+  /** Reads one line or bulk string. @returns the position after it, or 0 if it is incomplete. */
   private one(data: Buffer, at: number): number {
     this.needed = data.length - at + 1;
     const end = data.indexOf("\r\n", at);

@@ -10,7 +10,7 @@ const firstBytes = 1024;
 /** Space for `$`, a length and CRLF. */
 const headBytes = 24;
 
-/** Collects commands until `take`. */
+/** Buffers commands until `take` is called. */
 export class RequestWriter {
   private buffer: Buffer = nothing;
   /** Number of collected bytes. */
@@ -46,7 +46,7 @@ export class RequestWriter {
     }
   }
 
-  /** Returns the collected bytes and starts again. The caller owns them. */
+  /** Returns the buffered bytes and resets the buffer. The caller takes ownership of them. */
   take(): Buffer {
     const taken = this.buffer.subarray(0, this.length);
     this.buffer = nothing;
@@ -74,7 +74,7 @@ export class RequestWriter {
   }
 }
 
-/** One command. */
+/** Encodes a single command. */
 export function encodeRequest(...words: Word[]): Buffer {
   const writer = new RequestWriter();
   writer.add(words);

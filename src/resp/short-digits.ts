@@ -12,7 +12,7 @@ interface Decimal {
   readonly exponent: number;
 }
 
-/** 10^decimal is about significand * 2^binary. The significand has 64 bits. */
+/** 10^decimal is approximately significand * 2^binary. The significand has 64 bits. */
 interface Power {
   readonly decimal: number;
   readonly significand: bigint;
@@ -103,7 +103,7 @@ function digitsOfUpper(bits: number, width: number, distance: number): Decimal {
   }
 }
 
-/** How much the last digit must be lowered to come closest to the double. */
+/** The amount by which the last digit must be reduced to get closest to the double. */
 function stepsDown(rest: number, unit: number, width: number, distance: number): number {
   let steps = 0;
   for (let at = rest; at < distance && width - at >= unit; at += unit, steps++)

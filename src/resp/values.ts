@@ -48,7 +48,7 @@ function close(open: Open): Value {
   return map;
 }
 
-/** Map keys compare by identity, so bytes become latin1 text. */
+/** Map keys are compared by identity, so byte strings are converted to latin1 text. */
 function keyOf(value: Value): Value {
   return Buffer.isBuffer(value) ? value.toString("latin1") : value;
 }
@@ -94,7 +94,7 @@ export class ValueReply implements Reply {
     if (bytesMax !== null) this.bytesBefore = this.bytes;
   }
 
-  /** Counts a bulk string before it is copied. */
+  /** Accounts for a bulk string before it is copied. */
   private admit(length: number): void {
     if (this.bytesMax !== null && this.bytes + length > this.bytesMax)
       throw new StrongroomError("REPLY_TOO_LARGE");

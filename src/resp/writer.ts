@@ -9,14 +9,14 @@ import { BufferPool, Chunk, type ChunkHolder } from "./pool.ts";
 import type { Reply } from "./reply.ts";
 
 const none = new Chunk(Buffer.alloc(0), -1);
-/** `$<n>\r\n` for small n, created at first use. */
+/** Cached `$<n>\r\n` headers for small n, created on first use. */
 const bulkHeaders: Buffer[] = [];
 const headersCachedMax = 4096;
 /** Shorter data is copied byte by byte, because a call into C++ costs more. */
 const shortBytes = 24;
 const shortText = Buffer.alloc(shortBytes);
 const lineBytesMax = 32;
-/** Only a single long value or text needs more space than this at once. */
+/** Only a single long value or text needs more contiguous space than this. */
 const smallBytesMax = headersCachedMax + lineBytesMax;
 
 const CR = 13;
@@ -43,20 +43,21 @@ interface Region {
   readonly to: number;
 }
 
-/** Takes over a region. Must return the chunk to the pool after use. */
+/** Takes ownership of a region. It must return the chunk to the pool after use. */
 type Receive = (chunk: Chunk, from: number, to: number) => void;
 
 /** Checks the size of the pending output whenever a chunk is full. */
 export interface OutputGuard {
   /**
    * @param bytes - Pending output, including a long value that will be written next.
-   * @param mayRefuse - The guard may throw REPLY_TOO_LARGE instead of ending all output.
+   * @param mayRefuse - If true, the guard may throw REPLY_TOO_LARGE instead of discarding all
+   *   output.
    */
   overflows(bytes: number, mayRefuse: boolean): boolean;
 }
 
 export class RespWriter implements Reply, ChunkHolder {
-  /** RESP3 is selected by HELLO. */
+  /** True if HELLO has selected RESP3. */
   resp3 = false;
   /** If true, output is discarded (CLIENT REPLY OFF and SKIP, and after `close`). */
   get muted(): boolean {
@@ -89,7 +90,7 @@ export class RespWriter implements Reply, ChunkHolder {
     this.guard = guard;
   }
 
-  /** Bytes written and not taken yet. */
+  /** Number of bytes that have been written but not yet taken. */
   get pending(): number {
     return this.fullBytes + this.at - this.from;
   }
@@ -401,13 +402,13 @@ export class RespWriter implements Reply, ChunkHolder {
     this.buffer[this.at++] = LF;
   }
 
-  /** @param following - Bytes of the same value that the next calls write. */
+  /** @param following - Number of bytes of the same value that subsequent calls will write. */
   private copy(data: Uint8Array, start: number, end: number, following = 0): void {
     if (this.silent || start === end) return;
     let from = start;
     const room = this.buffer.length - this.at;
     if (room < end - from) {
-      // Fill the chunk first. A long rest gets its own buffer.
+      // Fill the chunk first. A long remainder gets its own buffer.
       this.buffer.set(data.subarray(from, from + room), this.at);
       this.at += room;
       from += room;
@@ -418,7 +419,7 @@ export class RespWriter implements Reply, ChunkHolder {
     this.at += end - from;
   }
 
-  /** Continues in a chunk with at least `bytes` bytes free. */
+  /** Switches to a chunk with at least `bytes` bytes free. */
   private turn(bytes: number): void {
     this.endRegion();
     let room = bytes;

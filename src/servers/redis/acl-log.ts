@@ -19,7 +19,7 @@ export interface AclLogEntry extends Refusal {
   readonly count: number;
   /** The client's line in CLIENT LIST. */
   readonly client: string;
-  /** Counts from 0. */
+  /** Numbered from 0. */
   readonly id: number;
   readonly firstMs: number;
   readonly atMs: number;

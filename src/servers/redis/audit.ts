@@ -48,12 +48,12 @@ export class PendingAudit {
     this.event = event;
   }
 
-  /** Sets what the command has affected. Each subject gets a line of its own. */
+  /** Sets what the command has affected. Each subject is logged on a separate line. */
   about(subjects: readonly AuditSubject[]): void {
     this.subjects = subjects;
   }
 
-  /** @param error - The text of the error reply; null if the command succeeded. */
+  /** @param error - The text of the error reply, or null if the command succeeded. */
   finish(error: string | null): void {
     for (const subject of this.subjects.length === 0 ? [{}] : this.subjects)
       this.audit.note({ ...this.event, ...subject, ...failureIn(error) });
@@ -75,7 +75,7 @@ function userOf({ session }: ClientConnection): User | null {
 
 export class ClientAudit {
   private readonly audit: Audit;
-  /** Records successful logins, too. */
+  /** If true, successful logins are also recorded. */
   private readonly logins: boolean;
 
   constructor(audit: Audit, logins: boolean) {
@@ -90,7 +90,7 @@ export class ClientAudit {
     this.audit.note({ event: "login", what: "auth", ...failureIn(error), ...source });
   }
 
-  /** Protected mode refused a connection. */
+  /** Records that protected mode has refused a connection. */
   denied(address: string): void {
     this.audit.note({ event: "login", what: "connect", code: "DENIED", ...placeOf(address) });
   }

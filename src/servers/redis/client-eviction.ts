@@ -10,9 +10,9 @@ import { OverBudget } from "../../state/keyspace/budget.ts";
 
 /** The part of a connection that `ClientEviction` needs. */
 export interface Evictable {
-  /** Its memory at the last `update`, which also sets this field. */
+  /** The connection's memory use at the last `update`, which maintains this field. */
   countedBytes: number;
-  /** False until the client has authenticated, if it needs to. */
+  /** False until the client has authenticated, if authentication is required. */
   readonly isAuthenticated: boolean;
   /** Closes the connection, which then reports a size of 0. */
   disconnect(reason: string): void;
@@ -32,19 +32,19 @@ const commandFactor = 5 / 4;
 const targetShare = 15 / 16;
 /** After this much growth, garbage is collected if memory is low. */
 const stepBytes = 4 << 20;
-/** Above this fraction of the limit, growth also counts as garbage. */
+/** Above this fraction of the limit, growth is also counted as garbage. */
 const crowdedShare = 1 / 2;
 
 const reason = "clients are using too much memory in total, and this one is using the most";
 
-/** Unauthenticated clients are evicted first, so that they cannot push out others. */
+/** Unauthenticated clients are evicted first, so that they cannot crowd out other clients. */
 function evictionOrder(one: Evictable, other: Evictable): number {
   if (one.isAuthenticated !== other.isAuthenticated) return one.isAuthenticated ? 1 : -1;
   return other.countedBytes - one.countedBytes;
 }
 
 export class ClientEviction {
-  /** Tests may change it. */
+  /** Tests may override this value. */
   bytesMax: number;
   /** The memory used by all clients. */
   bytes = 0;
@@ -82,7 +82,7 @@ export class ClientEviction {
 
   /**
    * Call before a command allocates memory that an eviction could not free in time.
-   * @throws OverBudget if the amount is large and the other clients leave no room for it.
+   * @throws OverBudget if the amount is large and the other clients leave no space for it.
    */
   requireRoom(bytes: number): void {
     const isLarge = bytes > this.bytesMax * (1 - targetShare);

@@ -31,7 +31,7 @@ export function flagsOf(server: ServerContext, client: ClientConnection): string
   return flags === "" ? "N" : flags;
 }
 
-/** The memory of a connection in bytes. */
+/** A connection's memory use, in bytes. */
 export function memoryOf({ stats, session }: ClientConnection): number {
   const input = stats.queryBytes + stats.queryRoomBytes + stats.argumentBytes;
   return input + stats.outputBytes + (session.transaction?.bytes ?? 0);
@@ -96,7 +96,7 @@ export function describe(call: Omit<Call, "reply">, client: ClientConnection): s
     ["io-thread", 0],
     ["tot-net-in", totals.inputBytes],
     ["tot-net-out", totals.outputBytes],
-    // The running command is not complete.
+    // The running command has not completed yet.
     ["tot-cmds", Math.max(0, totals.commands - (call.client === client ? 1 : 0))],
     ["read-events", totals.reads],
     ["avg-pipeline-len-sum", totals.commands],

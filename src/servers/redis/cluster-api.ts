@@ -7,13 +7,16 @@ import type { StrongroomError } from "../../base/errors.ts";
 import type { ClusterView } from "../../replica/api/peer-api.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
 
-/** The reads of a client that caches values. See CLIENT TRACKING. */
+/** Describes how the reads of a caching client are tracked. See CLIENT TRACKING. */
 export interface TrackedReads {
-  /** `broadcast`: announces keys with a prefix. `optin`, `optout`: CLIENT CACHING selects reads. */
+  /**
+   * `broadcast` announces keys that match a prefix. With `optin` and `optout`, CLIENT CACHING
+   * selects the reads to track.
+   */
   readonly mode: "all" | "optin" | "optout" | "broadcast";
   /** Sorted. */
   readonly prefixes: readonly string[];
-  /** The client is not notified of its own changes. */
+  /** If true, the client is not notified of its own changes. */
   readonly ignoresOwn: boolean;
   /** CLIENT CACHING YES or NO for the next command, or null if it was not given. */
   readonly caching: boolean | null;
@@ -34,7 +37,7 @@ export interface RelayedSession {
 
 /** Receives the events of one relayed client. */
 export interface RelayEvents {
-  /** The leader now accepts commands. */
+  /** Called once the leader is ready to accept commands. */
   opened(): void;
   /**
    * @param bytes - Replies in protocol format, or parts of them. Valid during the call.
@@ -42,15 +45,16 @@ export interface RelayEvents {
    */
   replies(bytes: Buffer, isWhole: boolean): void;
   /**
-   * Every command sent so far has its complete reply.
+   * Called when every command sent so far has been answered in full.
    * @param db - The session's current database, which a transaction may have changed.
    */
   answered(db: number): void;
   /**
-   * Reports changes to keys that the client has read; null means all keys. One character per byte.
+   * Reports changes to keys that the client has read. Null means all keys. Names have one character
+   * per byte.
    */
   changed(keys: readonly string[] | null): void;
-  /** The leader accepts commands again after `congested`. */
+  /** Called when the leader accepts commands again after `congested`. */
   writable(): void;
   /**
    * Not called after `close`.
@@ -61,7 +65,7 @@ export interface RelayEvents {
   closed(error: StrongroomError | null): void;
 }
 
-/** The connection of one client to the leader. */
+/** One client's connection to the leader. */
 export interface Relay {
   /** True while the leader is not accepting more commands. */
   readonly congested: boolean;
@@ -80,7 +84,7 @@ export type MessageKind = "channels" | "shardChannels";
 
 export interface ClusterAccess {
   readonly view: ClusterView;
-  /** Looks for the leader and connects to it. `opened` or `closed` follows. */
+  /** Finds the leader and connects to it, then calls `opened` or `closed`. */
   relay(session: RelayedSession, events: RelayEvents): Relay;
   /**
    * Sends a message to the subscribers on all other nodes, or for a shard channel on those of this
@@ -93,7 +97,7 @@ export interface ClusterAccess {
   appliedBy(member: Member): number;
   /**
    * Waits until `count` other nodes have applied the entry `index`, for at most `ms`.
-   * @param ms - 0 means no limit.
+   * @param ms - The timeout, or 0 for none.
    * @param gone - Returns true once the result is no longer needed.
    * @returns the number of nodes that have applied it.
    */

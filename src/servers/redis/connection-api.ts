@@ -25,13 +25,13 @@ export interface Transport {
   readonly localAddress: string;
   readonly unix: boolean;
   readonly fd: number;
-  /** The time since the kernel last received data on this socket; 0 or absent if it is unknown. */
+  /** The time since the kernel last received data on this socket. It is 0 or absent if unknown. */
   readonly receivedAgoMs?: number;
-  /** The client is connected to another node, which sends its commands here. */
+  /** True if the client is connected to another node, which forwards its commands here. */
   readonly relayed?: true;
   /**
-   * The client cannot reach other nodes, so a follower relays its commands instead of replying
-   * MOVED.
+   * True if the client cannot reach other nodes, so that a follower relays its commands instead of
+   * replying MOVED.
    */
   readonly followsNoRedirection?: true;
   /** Bytes passed to the socket that the client has not received yet. */
@@ -43,7 +43,7 @@ export interface Transport {
    * been sent.
    */
   flush(): void;
-  /** For a relayed client: tells it which keys have changed, after the replies so far. */
+  /** Notifies a relayed client of changed keys, after the replies written so far. */
   changed?(keys: readonly string[] | null): void;
   pause(): void;
   resume(): void;
@@ -62,7 +62,7 @@ export const pauseReasons = {
   paused: 5,
   barrier: 6,
   ended: 7,
-  /** A blocking command has no reply yet. */
+  /** A blocking command is waiting for its reply. */
   blocked: 8,
   /** The cluster's leader is unknown, or is not accepting more commands. */
   leader: 9,
@@ -88,9 +88,12 @@ export interface ParkedConnection {
 export interface ConnectionServer extends ServerContext {
   /** The number of calls that this call's duration represents, or 0 if it is not measured. */
   callsToTime(entry: TableEntry): number;
-  /** Every command needs further checks: MONITOR, CLIENT PAUSE or `min-replicas-to-write`. */
+  /**
+   * True if every command needs additional checks because of MONITOR, CLIENT PAUSE or
+   * `min-replicas-to-write`.
+   */
   readonly guardsAll: boolean;
-  /** Other groups of the cluster own some of the hash slots. */
+  /** True if other groups of the cluster own some of the hash slots. */
   readonly isDivided: boolean;
   readonly readLatency: ReadLatency;
   readonly prefetch: PipelinePrefetch;
@@ -122,10 +125,13 @@ export interface ConnectionServer extends ServerContext {
   ): string | null;
   /** Runs a server command. An error becomes its reply. */
   run(client: ClientConnection, entry: TableEntry, args: Args, reply: Reply): Promise<void> | null;
-  /** Text of the error reply for a thrown error. Reports an unexpected error as a bug. */
+  /** Returns the reply text for a thrown error. An unexpected error is reported as a bug. */
   errorText(error: unknown): string;
   countError(entry: TableEntry | null, text: string): void;
-  /** The rows of `fastCommands`, in the same order; null for a command that is not served. */
+  /**
+   * The table rows for `fastCommands`, in the same order. A row is null if the command is not
+   * served.
+   */
   readonly fastEntries: readonly (TableEntry | null)[];
   /** The command table's rows for data commands. */
   readonly entryOf: ReadonlyMap<CommandSpec, TableEntry>;
@@ -137,7 +143,7 @@ export interface ConnectionServer extends ServerContext {
     args: () => Args,
     calls: number,
   ): void;
-  /** @param calls - The result of `callsToTime`, which is not 0. */
+  /** @param calls - The result of `callsToTime`, which must not be 0. */
   timed(
     client: ClientConnection,
     entry: TableEntry,

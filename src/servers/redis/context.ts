@@ -28,17 +28,17 @@ export interface Transaction {
   readonly commands: QueuedCommand[];
   /** Database of the next queued command. A queued SELECT changes it. */
   db: number;
-  /** Size of the queued arguments in bytes. */
+  /** Size of the queued arguments, in bytes. */
   bytes: number;
-  /** Memory of the queued commands in bytes. */
+  /** Memory used by the queued commands, in bytes. */
   memoryBytes: number;
-  /** A command could not be queued, so EXEC replies EXECABORT. */
+  /** True if a command could not be queued, in which case EXEC replies with EXECABORT. */
   aborted: boolean;
-  /** A queued command may change data. */
+  /** True if a queued command may change data. */
   writes: boolean;
-  /** CLIENT PAUSE WRITE delays one of the queued commands. */
+  /** True if CLIENT PAUSE WRITE would delay one of the queued commands. */
   replicates: boolean;
-  /** A queued command changes the session at EXEC. */
+  /** True if a queued command changes the session at EXEC. */
   local: boolean;
   /** The time that the server commands have taken since EXEC. */
   localMs?: number;
@@ -50,18 +50,21 @@ export interface Session {
   name: string;
   libName: string;
   libVersion: string;
-  /** The default user until AUTH, even if that one needs a password. */
+  /** The current user. Until AUTH this is the default user, even if it requires a password. */
   user: User;
   authenticated: boolean;
   transaction: Transaction | null;
   watches: WatchToken[];
-  /** READONLY: reads do not wait for a barrier. */
+  /** Set by READONLY, so that reads do not wait for a barrier. */
   localReads: boolean;
   noEvict: boolean;
   noTouch: boolean;
   /** One letter for each capability announced with CLIENT CAPA. */
   capabilities: string;
-  /** CLIENT CAPA cross-slot: the commands of a transaction may use different slots of the group. */
+  /**
+   * Set by CLIENT CAPA cross-slot, which lets a transaction's commands use different slots of the
+   * group.
+   */
   spansSlots: boolean;
   monitor: boolean;
   /** Null if CLIENT TRACKING is off. */
@@ -76,11 +79,11 @@ export interface Session {
   subscribedBytes: number;
 }
 
-/** What a connection holds in memory, in bytes. */
+/** The memory that a connection holds, in bytes. */
 export interface ClientMemory {
-  /** Received, but not yet part of a command. */
+  /** Bytes that have been received but are not yet part of a command. */
   readonly queryBytes: number;
-  /** Buffer for incomplete commands, without the bytes in it. */
+  /** The buffer for incomplete commands, excluding its contents. */
   readonly queryRoomBytes: number;
   /** The arguments of a waiting command. */
   readonly argumentBytes: number;
@@ -89,9 +92,9 @@ export interface ClientMemory {
    */
   readonly outputBytes: number;
   readonly replyBytes: number;
-  /** Number of writes without a reply. */
+  /** Number of writes that are awaiting a reply. */
   readonly inFlight: number;
-  /** The connection is reading from its socket. */
+  /** True if the connection is reading from its socket. */
   readonly reading: boolean;
 }
 
@@ -107,13 +110,13 @@ export interface ClientConnection {
     readonly fd: number;
     readonly followsNoRedirection?: true;
   };
-  /** The client is connected to another node, which sends its commands here. */
+  /** True if the client is connected to another node, which forwards its commands here. */
   readonly relayed: boolean;
   readonly sinceMs: number;
   activeMs: number;
   /** RESP version of the replies: 2 or 3. */
   protocol: 2 | 3;
-  /** Name of the last command, "client|list". */
+  /** Name of the last command, such as "client|list". */
   lastCommand: string;
   readonly stats: ClientMemory;
   /** Totals since the connection was opened. `reads` counts the chunks of input. */
@@ -122,11 +125,11 @@ export interface ClientConnection {
   readonly blocked: boolean;
   /** See `Engine.blocked`. */
   unblock(end: WaitEnd, done?: (ended: boolean) => void): boolean;
-  /** For pub/sub messages and MONITOR lines. */
+  /** Used for pub/sub messages and MONITOR lines. */
   readonly reply: Reply;
-  /** Call this after writing to `reply` outside a command of this connection. */
+  /** Must be called after writing to `reply` outside one of this connection's commands. */
   wake(): void;
-  /** For a relayed client: tells its node which keys have changed; null means all keys. */
+  /** Tells a relayed client's node which keys have changed. Null means all keys. */
   changed(keys: readonly string[] | null): void;
   /**
    * Resolves when the leader, which runs the reads of this client, knows its session.
@@ -140,27 +143,30 @@ export interface ClientConnection {
   submitExec(transaction: Transaction, watches: WatchToken[]): boolean;
   /** Discards replies while `muted`. */
   mute(muted: boolean): void;
-  /** Call this after a session change that affects the checks of later commands. */
+  /** Must be called after a session change that affects the checks for later commands. */
   refresh(): void;
   /** Closes the connection after all replies are sent. */
   closeAfterReplies(): void;
-  /** True if the connection closes after its replies. A later message may not reach the client. */
+  /**
+   * True if the connection will close once its replies are sent. Later messages may not reach the
+   * client.
+   */
   readonly ending: boolean;
   /** Closes the connection immediately. */
   kill(): void;
 }
 
-/** Statistics of one command for INFO commandstats. */
+/** Statistics for one command for INFO commandstats. */
 interface CommandStats {
   calls: number;
-  /** The number of reads that have run, which determines the ones that are timed. */
+  /** The number of reads so far, which determines which reads are timed. */
   runs: number;
   usec: number;
   rejected: number;
   failed: number;
 }
 
-/** One call of a server command. `args` begin after the command name (and subcommand). */
+/** One call to a server command. `args` start after the command name and any subcommand. */
 export interface Call {
   readonly server: ServerContext;
   readonly client: ClientConnection;
@@ -174,7 +180,7 @@ export interface Call {
 
 /** A command that concerns a connection or the server. */
 export interface ServerCommand extends CommandDocs {
-  /** Lower case. For a subcommand, only its own part. */
+  /** The name in lower case. For a subcommand, this excludes the container's name. */
   readonly name: string;
   /** As in Redis. For a subcommand, it includes the container's name. */
   readonly arity: number;
@@ -187,8 +193,9 @@ export interface ServerCommand extends CommandDocs {
   /** Channels among the arguments, which ACL rules may forbid. */
   readonly channels?: ChannelUse;
   /**
-   * `at-once`: independent of data and of pending writes. Runs when it is parsed; its reply is sent
-   * in order. `in-order`: runs after all earlier commands have replied.
+   * An `at-once` command does not depend on data or pending writes. It runs as soon as it is
+   * parsed, but its reply is still sent in order. An `in-order` command runs after all earlier
+   * commands have replied.
    */
   readonly when: "at-once" | "in-order";
   readonly subcommands?: readonly ServerCommand[];
@@ -196,14 +203,17 @@ export interface ServerCommand extends CommandDocs {
   answersLater?(args: Args, server: ServerContext): boolean;
   /** If defined, the audit log records each call with this detail. It must hold no user data. */
   audited?(call: Omit<Call, "reply">): AuditDetail | null;
-  /** The promise of `run` never resolves. The audit log records the command when it starts. */
+  /**
+   * True if the promise returned by `run` never resolves. The audit log then records the command
+   * when it starts.
+   */
   readonly endsProcess?: true;
   /** Error with which the command is refused before it is queued. */
   readonly refusal?: string;
   /** Error that EXEC returns instead of running the command. */
   readonly refusedInExec?: string;
   /**
-   * Writes one reply, at the latest when the promise resolves. @throws CommandError instead of
+   * Writes one reply, no later than when the promise resolves. @throws CommandError instead of
    * replying.
    */
   run?(call: Call): void | Promise<void>;
@@ -211,11 +221,11 @@ export interface ServerCommand extends CommandDocs {
 
 /** A row of the command table. */
 export interface TableEntry {
-  /** Full name, "client|list". */
+  /** The full name, such as "client|list". */
   readonly name: string;
   readonly arity: number;
   readonly flags: ReadonlySet<string>;
-  /** Calls become part of the log. */
+  /** True if calls are written to the log. */
   readonly isWrite: boolean;
   readonly access: CommandAccess;
   /** A data command, or null. */
@@ -225,12 +235,14 @@ export interface TableEntry {
   /** Subcommands of a container by lower-case name. */
   readonly subcommands: ReadonlyMap<string, TableEntry> | null;
   readonly stats: CommandStats;
-  /** Measure the duration, because the command may be slow enough for the slow log. */
+  /** True if calls are timed, because the command may be slow enough for the slow log. */
   readonly timed: boolean;
 }
 
 export interface CommandTable {
-  /** The command that clients call by this name, in any case; null if there is none. */
+  /**
+   * Returns the command that clients call by this case-insensitive name, or null if there is none.
+   */
   find(buffer: Buffer, start: number, end: number): TableEntry | null;
   /** Finds a command by its original name, such as "client|list", even if it is disabled. */
   byName(name: string): TableEntry | null;
@@ -280,26 +292,26 @@ export interface SettingChange {
 export interface ConfigParameters {
   readonly names: readonly string[];
   get(name: string): string | null;
-  /** For a server whose sockets change while it runs. It opens and closes nothing. */
+  /** Used for a server whose sockets change at runtime. It does not open or close anything. */
   showSocket(name: "port" | "tls-port" | "bind" | "unixsocket", value: string): void;
-  /** True if a change of the parameter is a write in the log. */
+  /** True if changing the parameter requires a write to the log. */
   isReplicated(name: string): boolean;
   /** @returns null, or the error text. */
   set(name: string, value: string): string | null;
   /**
-   * Sets parameters that all replicas share, with values that were checked. Resolves when the
-   * change is durable. @throws CommandError if the node does not accept writes.
+   * Sets parameters that all replicas share. The values must already have been validated. Resolves
+   * when the change is durable. @throws CommandError if the node does not accept writes.
    */
   share(changes: readonly SettingChange[]): Promise<void>;
   /**
-   * Called after a CONFIG SET of `names`, even if the values are the same. Reads the files again.
+   * Called after a CONFIG SET of `names`, even if the values are the same. Reloads the files.
    * @returns null, or the error text.
    */
   apply(names: readonly string[]): string | null;
   reset?(): void;
   /** True for a setting of `serve`, even if it is not a parameter. */
   isOfStart(name: string): boolean;
-  /** Absolute path of the configuration file; "" without one. */
+  /** Absolute path of the configuration file, or "" if there is none. */
   readonly filePath: string;
   /** See `ConfigRewriter`. */
   readonly rewriter: { begin(): void; touch(name: string): void; rewrite(): Promise<void> };
@@ -316,7 +328,7 @@ export interface PubSub {
     isMeant?: (client: ClientConnection) => boolean,
   ): number;
   publishShard(channel: string, message: Buffer): number;
-  /** False if too many of the names are long. */
+  /** False if too many of the names are long ones. */
   hasRoomFor(kind: SubscriptionKind, names: readonly string[]): boolean;
   subscribe(client: ClientConnection, kind: SubscriptionKind, name: string): void;
   unsubscribe(client: ClientConnection, kind: SubscriptionKind, name: string): void;
@@ -324,13 +336,16 @@ export interface PubSub {
   names(kind: SubscriptionKind): string[];
   count(kind: SubscriptionKind, name: string): number;
   readonly patternCount: number;
-  /** The subscribers in the whole group that a script with these arguments sees. */
+  /** Returns the group-wide subscribers that are visible to a script with these arguments. */
   forScript(args: Args): SubscribersByChannel;
 }
 
 /** The master's names for Sentinel clients. */
 export interface MasterNames {
-  /** The addresses that a single node announces; null to use the one that the client reached. */
+  /**
+   * The addresses that a single node announces, or null to use the address to which the client
+   * connected.
+   */
   announced: ClientAddresses | null;
   configured: readonly string[];
   /** Those names, plus the names that clients have asked for recently. */
@@ -339,8 +354,8 @@ export interface MasterNames {
   /** The last known leader. */
   leader: Member | null;
   /**
-   * Since when clients have been asking for a leader without success, in ms since 1970. Null while
-   * there is a leader.
+   * The time since which clients have been asking for a leader without success, in ms since 1970.
+   * Null while there is a leader.
    */
   missedMs: number | null;
 }
@@ -351,14 +366,14 @@ export type SubscriptionKind = "channels" | "patterns" | "shardChannels";
 export interface Tracking extends TrackedReads {
   /** The id of the connection that receives the messages, or 0 for the client itself. */
   readonly redirect: number;
-  /** The `redirect` connection has closed. */
+  /** True if the `redirect` connection has closed. */
   isBroken: boolean;
   caching: boolean | null;
 }
 
 /** The keys that caching clients have read, and the prefixes that they have subscribed to. */
 export interface TrackingTable {
-  /** `tracking-table-max-keys`; 0 means no limit. */
+  /** `tracking-table-max-keys`, or 0 for no limit. */
   readonly keysMax: number;
   limit(keysMax: number): void;
   readonly counts: Readonly<Record<"clients" | "keys" | "items" | "prefixes", number>>;
@@ -369,7 +384,7 @@ export interface TrackingTable {
   report(client: ClientConnection, keys: readonly string[] | null): void;
   /** Records the keys of the command that is running. */
   note(client: ClientConnection, entry: TableEntry, args: Args): void;
-  /** The same for a read outside a transaction, if the client's mode requires it. */
+  /** Records the keys of a read outside a transaction, if the client's mode requires it. */
   noteRead(client: ClientConnection, entry: TableEntry, args: Args): void;
   /** Keeps a submitted command until `noteAnswered`, which notes its keys. */
   noteLater(client: ClientConnection, entry: TableEntry, args: Args): void;
@@ -396,11 +411,11 @@ export interface ServerContext {
   readonly engine: Engine;
   /** Null on a single node. */
   readonly cluster: ClusterAccess | null;
-  /** For the server of the sentinel port, the server of the data ports. Otherwise null. */
+  /** On the sentinel port's server, this refers to the data ports' server. Otherwise it is null. */
   readonly dataServer: ServerContext | null;
   /** True if only clients on this machine may connect, because there is no password. */
   readonly isProtected: boolean;
-  /** Another node is the leader and runs the commands that access data. */
+  /** True if another node is the leader and runs the commands that access data. */
   readonly relays: boolean;
   readonly host: Host;
   readonly table: CommandTable;
@@ -412,12 +427,12 @@ export interface ServerContext {
   readonly errorCounts: Map<string, number>;
   readonly slowLog: SlowEntry[];
   readonly latency: Latency;
-  /** Applies new thresholds of `latency` to the code that measures durations. */
+  /** Applies the current `latency` thresholds to the code that measures durations. */
   latencySettingsChanged(): void;
   readonly audit: {
     /**
      * @param user - Undefined if there is no user with the given name.
-     * @param error - Text of the error reply; null if the password was right.
+     * @param error - Text of the error reply, or null if the password was correct.
      */
     login(client: ClientConnection, user: User | undefined, error: string | null): void;
   };
@@ -431,7 +446,7 @@ export interface ServerContext {
   readonly nowMs: number;
   /** `min-replicas-to-write`, and `min-replicas-max-lag` in seconds. */
   readonly replicas: { countMin: number; lagMax: number };
-  /** Writes are refused, because fewer replicas are connected than `replicas` requires. */
+  /** True if writes are refused because fewer replicas are connected than `replicas` requires. */
   readonly lacksReplicas: boolean;
   readonly tracking: TrackingTable;
   readonly users: UserDirectory;

@@ -8,7 +8,7 @@
 const nsMax = 1_000_000_000;
 const halfBits = 7;
 const half = 1 << halfBits;
-/** Powers of two that `nsMax` needs beyond the first 256 ns. */
+/** Number of powers of two needed to cover `nsMax` beyond the first 256 ns. */
 const bucketCount = half * 24;
 /** LATENCY HISTOGRAM reports the counts up to these bounds: 1024 ns, 2048 ns … */
 const firstStepNs = 1024;
@@ -40,7 +40,7 @@ export class DurationHistogram {
     this.total += times;
   }
 
-  /** The duration in ns that `percent` % of the calls did not exceed. */
+  /** Returns the given percentile of the durations, in ns. */
   at(percent: number): number {
     const wanted = Math.max(1, Math.floor((percent / 100) * this.total + 0.5));
     let seen = 0;

@@ -35,19 +35,19 @@ export interface Host {
   readonly clock: Clock;
   readonly random: Random;
   sha256(data: Uint8Array): Buffer;
-  /** Only for data digests that are compared with Redis's digests, never for secrets. */
+  /** Used only for data digests that are compared with Redis's, never for secrets. */
   sha1(data: Uint8Array): Buffer;
   /** Runs `job` once after the current callback of the event loop, before other I/O. */
   tick(job: () => void): void;
   /** Runs `job` once after `ms`. @returns a function that cancels it. */
   later(ms: number, job: () => void): () => void;
   processStats(): ProcessStats;
-  /** DEBUG SLEEP: blocks the whole process. */
+  /** Blocks the whole process, for DEBUG SLEEP. */
   block(ms: number): void;
   /** Connects to another server. The connection fails after `idleMsMax` without traffic. */
   connect(host: string, port: number, idleMsMax: number): Promise<Peer>;
   /** Reports that the server closed a connection because of a limit. */
   disconnected(address: string, reason: string): void;
-  /** Reports a bug that occurred while a command ran. The report holds no user data. */
+  /** Reports a bug that occurred while a command was running. The report contains no user data. */
   report(error: unknown): void;
 }

@@ -25,7 +25,7 @@ export class Latency {
   slowUsec = 10_000;
   /** `latency-monitor-threshold`; 0 disables sampling. */
   thresholdMs = 0;
-  /** `latency-tracking`: keep a histogram for every command. */
+  /** The `latency-tracking` setting. If true, a histogram is kept for every command. */
   tracking = true;
   /** `latency-tracking-info-percentiles`, for INFO latencystats. */
   percentiles: readonly number[] = [50, 99, 99.9];
@@ -71,7 +71,7 @@ export class Latency {
     histogram.add(ms * 1e6, times);
   }
 
-  /** Null if there are no durations of this command. */
+  /** Null if no durations have been recorded for this command. */
   histogramOf(command: object): DurationHistogram | null {
     return this.histograms.get(command) ?? null;
   }

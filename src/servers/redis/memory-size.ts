@@ -3,7 +3,7 @@
  * @module
  */
 
-/** Bytes of a size such as "100", "1kb" or "2gb"; null if it is invalid. */
+/** Parses a size such as "100", "1kb" or "2gb" into bytes. Returns null if it is invalid. */
 export function parseMemory(text: string): number | null {
   const found = /^(\d{1,15})(b|k|kb|m|mb|g|gb)?$/i.exec(text);
   if (found === null) return null;

@@ -13,7 +13,7 @@ import { parseMemory } from "./memory-size.ts";
 export const outputBytesHigh = 1024 * 1024;
 
 interface OutputLimit {
-  /** 0 means no limit. */
+  /** A value of 0 disables the limit. */
   readonly hardBytes: number;
   readonly softBytes: number;
   /** Time in seconds for which the soft limit may be exceeded. */
@@ -44,7 +44,7 @@ export class OutputLimits {
     slave: limit(256 << 20, 64 << 20, 60),
     pubsub: limit(32 << 20, 8 << 20, 60),
   };
-  /** Clients with less unread output than this need no check. */
+  /** Clients with less unread output than this do not need to be checked. */
   leastBytes = 8 << 20;
 
   /** @param listens - True for subscribers and MONITOR clients. */
@@ -52,7 +52,7 @@ export class OutputLimits {
     return listens ? this.limits.pubsub : this.limits.normal;
   }
 
-  /** The value of CONFIG GET. */
+  /** The value as CONFIG GET shows it. */
   get text(): string {
     const words = classes.map((name) => {
       const { hardBytes, softBytes, softSeconds } = this.limits[name];
@@ -62,8 +62,8 @@ export class OutputLimits {
   }
 
   /**
-   * Applies "class hard soft seconds …", or nothing if a part is invalid. @returns null, or Redis's
-   * error.
+   * Applies "class hard soft seconds …". If any part is invalid, nothing is changed.
+   * @returns null, or Redis's error.
    */
   set(text: string): string | null {
     const words = text.split(/\s+/).filter((word) => word !== "");
@@ -91,7 +91,7 @@ export class OutputLimits {
 
 /** The part of a connection that `TotalOutput` needs. */
 interface OutputHolder {
-  /** Bytes that the client has not read; 0 after `dropOutput`. */
+  /** Number of bytes that the client has not read. It is 0 after `dropOutput`. */
   readonly unreadBytes: number;
   /** Discards the output, and closes the connection at the end of the tick. */
   dropOutput(): void;
@@ -104,17 +104,17 @@ const totalBytesMin = 2 ** 30;
  * On a small node, it may use the size of the longest reply plus a quarter for the other clients.
  */
 const replyFactor = 5 / 4;
-/** The output is summed again when it may have grown by this fraction of its limit. */
+/** The total is recomputed whenever the output may have grown by this fraction of its limit. */
 const growthShare = 1 / 32;
 /** A new chunk of a reply counts as at least this many bytes. */
 const chunkBytesMin = 16 << 10;
 
 /**
- * Limits the total unread output of all clients. Hazard: a short command can ask for the same value
- * a million times, and one write can answer thousands of clients.
+ * Limits the total unread output of all clients. This is necessary because a short command can
+ * request the same value a million times, and one write can answer thousands of clients.
  */
 export class TotalOutput {
-  /** Tests may change it. */
+  /** Tests may override this value. */
   bytesMax: number;
   private readonly clients: ReadonlyMap<number, OutputHolder>;
   private readonly limits: OutputLimits;
@@ -161,9 +161,12 @@ export class TotalOutput {
 export class UnreadOutput {
   /** Unread output in bytes after the previous reply. */
   level = 0;
-  /** A reply exceeded the hard limit while it was written. Nothing more is sent. */
+  /** True if a reply exceeded the hard limit while it was being written. Nothing more is sent. */
   isOver = false;
-  /** Monotonic ms at which the output exceeded the soft limit; 0 if it is below. */
+  /**
+   * The monotonic time in ms at which the output exceeded the soft limit, or 0 if it is below the
+   * limit.
+   */
   private softSinceMs = 0;
   private readonly limits: OutputLimits;
   private readonly clock: Clock;

@@ -6,7 +6,10 @@
  */
 import { type Engine, pipelinePrefetchMax } from "./engine-api.ts";
 
-/** A GET up to the type of the key: `*2`, a name of three bytes in any case, and `$`. */
+/**
+ * The prefix of a GET request, up to the key's type byte: `*2`, a case-insensitive three-byte name,
+ * and `$`.
+ */
 const get = Buffer.from("*2\r\n$3\r\nget\r\n$");
 const nameAt = 8;
 const nameEnd = 11;
@@ -34,7 +37,7 @@ export class PipelinePrefetch {
   }
 
   /**
-   * Takes the GETs at the start of `buffer[from, to)`, as many as fit. The buffer must not change
+   * Collects as many GETs as fit from the start of `buffer[from, to)`. The buffer must not change
    * before `announce`.
    * @returns the position after them.
    */
@@ -76,7 +79,7 @@ export class PipelinePrefetch {
     return end + 2;
   }
 
-  /** Announces the collected GETs to the engine. A single GET gains nothing. */
+  /** Announces the collected GETs to the engine. There is no benefit for a single GET. */
   announce(): void {
     const { buffer, count } = this;
     this.count = 0;

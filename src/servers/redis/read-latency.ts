@@ -86,7 +86,7 @@ export class ReadTimer {
 
   /**
    * Called when the connection stops parsing.
-   * @param isOwnWait - The client is blocked, or is not reading its replies. The node is not
+   * @param isOwnWait - True if the client is blocked or is not reading its replies. The node is not
    *   responsible for that delay, so the rest of the chunk is not timed.
    */
   paused(isOwnWait: boolean): void {

@@ -26,7 +26,7 @@ import { PrefixIndex } from "./prefix-index.ts";
 /** Changed keys with a prefix that have not been announced yet. */
 interface Prefix {
   readonly clients: Set<ClientConnection>;
-  /** By name: the client that changed the key last. */
+  /** For each key name, the client that last changed the key. */
   changed: Map<string, Client | null>;
 }
 
@@ -67,18 +67,18 @@ export function endCaching({ tracking, transaction }: Session, command: string):
 }
 
 export class ClientTracking implements TrackingTable {
-  /** `tracking-table-max-keys`; 0 means no limit. */
+  /** `tracking-table-max-keys`, or 0 for no limit. */
   keysMax = 1_000_000;
   private readonly server: Server;
   private readonly clients = new Set<ClientConnection>();
-  /** Ids of the clients that have read a key. Most keys have one. */
+  /** Ids of the clients that have read a key. Most keys have only one reader. */
   private readonly readers = new Map<string, number | Set<number>>();
   /** The total number of readers over all keys. */
   private items = 0;
   /** Sum of the lengths of the keys in `readers`. */
   private nameBytes = 0;
   private readonly prefixes = new Map<string, Prefix>();
-  /** Null after `prefixes` has changed. */
+  /** Reset to null when `prefixes` changes. */
   private index: PrefixIndex | null = null;
   /** Submitted commands that read keys, such as PFCOUNT. A client has at most one. */
   private readonly submitted = new Map<ClientConnection, [TableEntry, Args]>();
@@ -274,7 +274,8 @@ export class ClientTracking implements TrackingTable {
       const client = this.server.clients.get(id);
       const tracking = client?.session.tracking ?? null;
       if (client === undefined || tracking === null || tracking.mode === "broadcast") continue;
-      // Others may change the key later, and the client may have kept its own value.
+      // Other clients may change the key later, and this client may have cached the value that it
+      // wrote.
       if (tracking.ignoresOwn && isSame(client, by)) this.addReader(key, id);
       else this.invalidate(client, [key]);
     }

@@ -5,7 +5,7 @@
 import { Budget, budgetMax } from "../../../state/keyspace/budget.ts";
 import type { ServerContext } from "../context.ts";
 
-/** A budget for one command: half of `work-budget`, and the time limit of a read. */
+/** Returns a budget for one command, with half of `work-budget` and the time limit of a read. */
 export function serverBudget({ engine, host }: ServerContext): Budget {
   const budget = new Budget();
   budget.allow(Number(engine.settings.get("work-budget") ?? budgetMax) / 2);

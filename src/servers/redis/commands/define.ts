@@ -5,7 +5,7 @@
 import { helpSummary, writeHelp } from "../../../state/commands/container.ts";
 import type { Call, ServerCommand } from "../context.ts";
 
-/** Flags of commands that may always run, and of administrative commands. */
+/** Flags for commands that are always allowed, and for administrative commands. */
 export const always = ["loading", "stale"] as const;
 export const adminFlags = ["admin", "noscript", "loading", "stale"] as const;
 export const sessionFlags = ["noscript", "loading", "stale"] as const;
@@ -20,12 +20,12 @@ export const entryFlags = [
 
 type Required = Pick<ServerCommand, "name" | "arity" | "flags" | "summary">;
 
-/** Defines a command with defaults: group "server", in order, O(1). */
+/** Defines a command. By default it is in the "server" group, runs in order, and is O(1). */
 export function command(parts: Required & Partial<ServerCommand>): ServerCommand {
   return { group: "server", complexity: "O(1)", when: "in-order", ...parts };
 }
 
-/** Defines a container of `subcommands`, with HELP. */
+/** Defines a container command with the given `subcommands` and a HELP subcommand. */
 export function container(
   given: Omit<Required, "flags"> &
     Partial<ServerCommand> & { subcommands: ServerCommand[]; helpSince?: string },

@@ -9,8 +9,8 @@ import type { effective } from "./parameters.ts";
 
 /**
  * Applies a value. @returns the error text, or null.
- * @param text - As CONFIG GET shows it.
- * @param given - As the client wrote it.
+ * @param text - The value as CONFIG GET shows it.
+ * @param given - The value as the client sent it.
  */
 export type Act = (text: string, given: string) => string | null;
 type Acting = readonly [name: keyof typeof effective, value: string, act?: Act];
@@ -28,7 +28,7 @@ function done(act: (text: string) => void): Act {
 function ofClients(server: ServerContext, options: ServerOptions): Acting[] {
   const digestOf = (text: string, encoding: BufferEncoding): Buffer | null =>
     text === "" ? null : server.host.sha256(Buffer.from(text, encoding));
-  // CONFIG SET receives bytes, one character each. The start options contain UTF-8 text.
+  // CONFIG SET receives one character per byte, whereas startup options contain UTF-8 text.
   const password = done((text) => {
     server.users.require(digestOf(text, "latin1"));
   });

@@ -25,7 +25,9 @@ const noLinks =
 const encrypted = "encrypted key files are not supported. Use a key file with mode 0600";
 const oomScore = "set it for the process, for example with OOMScoreAdjust of systemd";
 
-/** Parameters that have only one possible value here, and the reason. Redis has other values. */
+/**
+ * Parameters that have only one possible value here, with the reason. Redis allows other values.
+ */
 export const only: Record<string, readonly [value: string, kind: Kind, why: string]> = {
   appendonly: ["yes", yesNo, durable],
   appendfsync: ["always", choice("everysec", "always", "no"), fsync],
@@ -61,8 +63,8 @@ export const only: Record<string, readonly [value: string, kind: Kind, why: stri
 };
 
 /**
- * The parameters in `only` whose other values promise no more than the node provides. A file may
- * contain them, and startup reports that they have no effect.
+ * The parameters in `only` whose other values guarantee no more than the node already provides. A
+ * file may contain them, and startup reports that they have no effect.
  */
 export const harmless: ReadonlySet<string> = new Set([
   "aof-use-rdb-preamble",
@@ -105,7 +107,7 @@ export const immutable: Readonly<Record<string, string>> = {
   "syslog-facility": "local0",
   "syslog-ident": "redis",
   "tcp-backlog": "511",
-  // The rest exist only in Valkey.
+  // The remaining parameters exist only in Valkey.
   "cluster-databases": "1",
   "hash-seed": "",
   mptcp: "no",

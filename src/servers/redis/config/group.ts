@@ -27,7 +27,8 @@ const groupNames = new Set([
 const followersMsMax = 1000;
 
 /**
- * A single node stores its password, too, or a restart would bring back the previous one.
+ * A single node also stores its password, because a restart would otherwise restore the previous
+ * one.
  * @param name - In lower case.
  */
 export function isOfGroup({ cluster }: Pick<ServerContext, "cluster">, name: string): boolean {
@@ -35,7 +36,7 @@ export function isOfGroup({ cluster }: Pick<ServerContext, "cluster">, name: str
 }
 
 /**
- * Stores checked values for the group, in one write.
+ * Stores validated values for the group, in one write.
  * @throws CommandError if the node does not accept writes.
  */
 export function setForGroup(server: ServerContext, all: readonly SettingChange[]): Promise<void> {
@@ -45,7 +46,7 @@ export function setForGroup(server: ServerContext, all: readonly SettingChange[]
   return server.users.configure(values, password);
 }
 
-/** Applies the values that are stored for the group. They take precedence over start options. */
+/** Applies the values that are stored for the group. They take precedence over startup options. */
 export function applyGroupSettings({ users, settings, cluster }: ServerContext): void {
   if (cluster !== null) for (const [name, value] of users.configured) settings.set(name, value);
 }

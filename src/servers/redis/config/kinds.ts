@@ -54,7 +54,7 @@ export function choice(...words: string[]): Kind {
   };
 }
 
-/** One or more of the words, with spaces between them. */
+/** One or more of the given words, separated by spaces. */
 export function choices(...words: string[]): Kind {
   return (value) => {
     const all = value.split(" ").map(choice(...words));
@@ -67,7 +67,7 @@ export function outputLimits(value: string): Taken {
   return error === null ? { text: value } : { error };
 }
 
-/** `tls-protocols`. A list with both versions that the node accepts is the same as none. */
+/** Parses `tls-protocols`. Listing both supported versions is equivalent to an empty list. */
 export function tlsProtocols(value: string): Taken {
   const words = value.toLowerCase().split(" ");
   return { text: words.includes("tlsv1.2") && words.includes("tlsv1.3") ? "" : value };
@@ -94,7 +94,7 @@ export function clamped(kind: Kind, min: number, max: number): Kind {
   };
 }
 
-/** Pairs of seconds and changes. */
+/** Pairs of a number of seconds and a number of changes. */
 export function savePoints(value: string): Taken {
   if (value === "") return { text: "" };
   const words = value.split(" ");
@@ -106,7 +106,9 @@ export function savePoints(value: string): Taken {
 
 const allClasses = "g$lshzxetda";
 
-/** Classes of keyspace events in Redis's order. "A" stands for `allClasses` and hides "noc". */
+/**
+ * Classes of keyspace events in Redis's order. "A" stands for `allClasses` and suppresses "noc".
+ */
 export function events(value: string): Taken {
   const given = new Set(value.replaceAll("A", allClasses));
   const has = (letter: string): boolean => given.delete(letter);
@@ -119,15 +121,15 @@ export function events(value: string): Taken {
 }
 
 /**
- * The event classes in a value that `events` accepted, with "f" for the channels of fields. Empty
- * if the value selects no channel type.
+ * The event classes in a value that `events` accepted, with "f" for field channels. Empty if the
+ * value selects no channel type.
  */
 export function classesIn(value: string): string {
   const given = value.replaceAll("A", allClasses);
   return /[KESTIV]/.test(given) ? given.replace(/[KE]/g, "").replace(/[STIV]/g, "f") : "";
 }
 
-/** `latency-tracking-info-percentiles`: numbers from 0 to 100, or nothing. */
+/** Parses `latency-tracking-info-percentiles`, a possibly empty list of numbers from 0 to 100. */
 export function percentiles(value: string): Taken {
   if (value === "") return { text: "" };
   const isNumber = (word: string): boolean =>

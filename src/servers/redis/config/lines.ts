@@ -8,11 +8,11 @@ import { harmless, immutable, only } from "./fixed.ts";
 import type { Kind } from "./kinds.ts";
 import { canonical, effective, inert, inertOfReplicas, shared } from "./parameters.ts";
 
-/** `text` is the value in the form of CONFIG GET. */
+/** `text` is the value as CONFIG GET shows it. */
 type Meaning =
   /** CONFIG SET accepts the value. With `inert`, its only effect is that CONFIG GET shows it. */
   | { readonly use: "effective" | "inert"; readonly text: string }
-  /** The node always works like this, or ignores the line. */
+  /** The node always behaves this way, or ignores the line. */
   | { readonly use: "always" | "ignored" }
   | { readonly use: "refused"; readonly why: string };
 
@@ -20,7 +20,7 @@ const noReplica =
   "a node cannot be a replica of Redis. Copy the data with `strongroom import`, and use " +
   "`strongroom cluster join` for replicas";
 
-/** Lines that are not parameters. */
+/** Directives that are not parameters. */
 const refused: Readonly<Record<string, string>> = {
   loadmodule: "modules cannot be loaded. Remove the line if no client uses the module's commands",
   sentinel:
@@ -28,7 +28,7 @@ const refused: Readonly<Record<string, string>> = {
     "Sentinel clients, set --sentinel-port",
 };
 
-/** Immutable parameters that must have their value, and the reason. */
+/** Immutable parameters that must have a specific value, with the reason. */
 const promises: Readonly<Record<string, string>> = {
   replicaof: noReplica,
   "socket-mark-id":
@@ -102,7 +102,10 @@ export function meaningOf(given: string, words: readonly string[]): Meaning | nu
   return { use: "refused", why: "takes one value. Put a value with spaces in quotes" };
 }
 
-/** The words that a line needs for this value of CONFIG GET. Each inner list is one line. */
+/**
+ * Converts a CONFIG GET value to the words of configuration file lines. Each inner list is one
+ * line.
+ */
 export function wordsOf(name: string, value: string): string[][] {
   if (!severalWords.has(name) || value === "") return [[value]];
   const words = value.split(" ");

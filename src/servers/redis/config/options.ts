@@ -8,10 +8,13 @@ import type { AclFile } from "../acl-file.ts";
 
 export const tlsNames = ["tls-cert-file", "tls-key-file", "tls-ca-cert-file"] as const;
 
-/** Paths of PEM files; "" for none. */
+/** Paths of PEM files. An empty string means that no file is set. */
 export type TlsPaths = Readonly<Record<(typeof tlsNames)[number], string>>;
 
-/** In a configuration file: SHA-256 of `requirepass` in hexadecimal; "" for no such password. */
+/**
+ * The SHA-256 of `requirepass` in hexadecimal, as written in a configuration file, or "" if there
+ * is no such password.
+ */
 export const digestName = "requirepass-digest";
 
 /**
@@ -26,7 +29,7 @@ export interface ConfigFile {
   /**
    * Stores values by their canonical names, one character per byte, and keeps all other lines.
    * @param users - All users, as the text of an ACL file. They replace the `user` lines, if any.
-   * @returns the `user` lines as the next start reads them; null if they were not replaced.
+   * @returns the `user` lines as the next start reads them, or null if they were not replaced.
    * @throws StrongroomError CONFIG_INVALID, CONFIG_UNREADABLE, CONFIG_UNSAFE, CONFIG_UNWRITABLE.
    */
   write(changes: ReadonlyMap<string, string>, users: string): Promise<string | null>;
@@ -34,18 +37,25 @@ export interface ConfigFile {
 
 export interface ServerOptions extends Partial<TlsPaths> {
   readonly maxclients?: number;
-  /** Number of clients that the available descriptors allow. Limits `maxclients`. */
+  /**
+   * The number of clients that the available file descriptors can support. It caps `maxclients`.
+   */
   readonly clientsMax?: number;
   readonly timeout?: number;
   readonly requirepass?: string;
-  /** In place of `requirepass`: its SHA-256 in hexadecimal, or `storedPasswords`. */
+  /**
+   * An alternative to `requirepass`, which holds either its SHA-256 in hexadecimal or
+   * `storedPasswords`.
+   */
   readonly passwordDigest?: string;
   readonly aclFile?: AclFile;
   readonly renames?: CommandRenames;
   readonly configFile?: ConfigFile;
-  /** The settings of `serve`. CONFIG SET explains those that are not parameters. */
+  /**
+   * The settings of `serve`. CONFIG SET returns an explanation for those that are not parameters.
+   */
   readonly startNames?: readonly string[];
-  /** Without a password, accept only loopback and Unix socket clients. Default yes. */
+  /** Accept only loopback and Unix socket clients if no password is set. Enabled by default. */
   readonly "protected-mode"?: "yes" | "no";
   readonly "tcp-keepalive"?: number;
   readonly "enable-debug-command"?: "yes" | "no" | "local";
@@ -57,6 +67,6 @@ export interface ServerOptions extends Partial<TlsPaths> {
   readonly "tls-port"?: number;
   readonly "tls-auth-clients"?: "yes" | "no" | "optional";
   readonly dir?: string;
-  /** Reads the TLS files again. Throws if they cannot be used. */
+  /** Reloads the TLS files. Throws if they are unusable. */
   readonly renewTls?: (paths: TlsPaths) => void;
 }

@@ -121,7 +121,7 @@ export const inert: Record<string, readonly [value: string, kind: Kind]> = {
   "shutdown-on-sigint": ["default", shutdownFlags],
   "shutdown-on-sigterm": ["default", shutdownFlags],
   "propagation-error-behavior": ["ignore", choice("ignore", "panic", "panic-on-replicas")],
-  // The rest exist only in Valkey.
+  // The remaining parameters exist only in Valkey.
   "active-defrag-cycle-us": ["500", integer(0, 100_000)],
   "availability-zone": ["", anything],
   "commandlog-large-reply-max-len": ["128", count],
@@ -136,7 +136,7 @@ export const inert: Record<string, readonly [value: string, kind: Kind]> = {
   "rdb-version-check": ["strict", choice("strict", "relaxed")],
 };
 
-/** The same for replica and Redis Cluster parameters, neither of which applies to this node. */
+/** Replica and Redis Cluster parameters, which are stored but do not apply to this node. */
 export const inertOfReplicas: Record<string, readonly [value: string, kind: Kind]> = {
   masterauth: ["", anything],
   masteruser: ["", anything],
@@ -183,7 +183,7 @@ export const inertOfReplicas: Record<string, readonly [value: string, kind: Kind
   "cluster-announce-port": ["0", port],
   "cluster-announce-tls-port": ["0", port],
   "cluster-announce-bus-port": ["0", port],
-  // The rest exist only in Valkey.
+  // The remaining parameters exist only in Valkey.
   "cluster-announce-client-ipv4": ["", anything],
   "cluster-announce-client-ipv6": ["", anything],
   "cluster-announce-client-port": ["0", port],
@@ -246,7 +246,7 @@ export function canonical(name: string): string {
   return Object.hasOwn(aliases, name) ? aliases[name] : name;
 }
 
-/** The kind of a shared parameter, by any of its names; undefined for other parameters. */
+/** The kind of a shared parameter, by any of its names, or undefined for other parameters. */
 export function sharedKind(name: string): Kind | undefined {
   const own = canonical(name);
   return Object.hasOwn(shared, own) ? shared[own] : undefined;

@@ -18,7 +18,10 @@ export class ConfigRewriter {
   private readonly file: ConfigFile | undefined;
   /** The values that the node would have if it started with the current file. */
   private stored = new Map<string, string>();
-  /** Names that CONFIG SET has set. A flag may hide that the file has another value. */
+  /**
+   * The parameters that CONFIG SET has set. A command-line flag may mask a different value in the
+   * file.
+   */
   private readonly touched = new Set<string>();
   private hasStartPassword: boolean;
   private last: Promise<void> = Promise.resolve();
@@ -54,7 +57,10 @@ export class ConfigRewriter {
     return values.set(digestName, enabled && nopass ? "" : digest);
   }
 
-  /** Resolves when the file is durable. @throws CommandError without a file; StrongroomError. */
+  /**
+   * Resolves when the file is durable. @throws CommandError if there is no file, or
+   * StrongroomError.
+   */
   rewrite(): Promise<void> {
     const { file } = this;
     if (file === undefined)
@@ -71,7 +77,7 @@ export class ConfigRewriter {
     const isChanged = ([name, value]: [string, string]): boolean =>
       touched.has(name) || this.stored.get(name) !== value;
     const changes = new Map([...values].filter(isChanged));
-    // Otherwise the password is stored with the data, and no start option replaces it.
+    // Otherwise the password is stored with the data, and no startup option overrides it.
     const isOfNode = cluster === null && touched.has(digestName);
     if (!this.hasStartPassword && !isOfNode) changes.delete(digestName);
     const lines = await file.write(changes, fileText(users.all));

@@ -28,7 +28,7 @@ interface Parameter {
   readonly kind: Kind;
   /** Applies the value once `kind` has accepted it. @returns the error text, or null. */
   readonly act?: Act;
-  /** Why the value cannot change. Setting it to its current value still succeeds. */
+  /** The reason why the value cannot change. Setting it to its current value still succeeds. */
   readonly fixed?: string;
 }
 
@@ -70,7 +70,7 @@ class Parameters implements ConfigParameters {
   get(name: string): string | null {
     const { settings } = this.server.engine;
     if (this.isOfNode(name)) return settings.get(name);
-    // Another node, or an earlier start, may have set it.
+    // Another node, or an earlier run of this node, may have set it.
     if (name === "requirepass")
       return this.server.users.default.nopass ? "" : shownValue(name, "set");
     if (sharedKind(name) !== undefined)

@@ -18,9 +18,9 @@ import { type ConnectionServer, type PauseReason, pauseReasons } from "../connec
 import type { ClientConnection, TableEntry } from "../context.ts";
 import { specFor } from "./command-checks.ts";
 
-/** Commands are sent at the end of a tick, or earlier at this size. */
+/** Commands are sent at the end of a tick, or earlier if they reach this size. */
 const collectedBytesMax = 64 * 1024;
-/** Server commands that belong to the data or to a transaction. */
+/** Server commands that involve the data or a transaction. */
 const leaderCommands = new Set([
   "acl|deluser",
   "acl|load",
@@ -54,18 +54,18 @@ export interface RelayedConnection extends ClientConnection {
 }
 
 export class ClientRelay implements RelayEvents {
-  /** The leader has not answered all commands. */
+  /** True while the leader has not answered all commands. */
   inFlight = false;
   private readonly client: RelayedConnection;
   private readonly server: ConnectionServer;
   private relay: Relay | null = null;
   private isOpen = false;
   private readonly requests = new RequestWriter();
-  /** A transaction is open on the leader. */
+  /** True if a transaction is open on the leader. */
   private transaction = false;
-  /** The leader is watching keys for the client. */
+  /** True if the leader is watching keys for the client. */
   private watches = false;
-  /** EXEC is in flight. It may change the database. */
+  /** True while an EXEC is in flight, which may change the selected database. */
   private executes = false;
   /** The session on the leader. */
   private known: RelayedSession | null = null;
@@ -176,7 +176,7 @@ export class ClientRelay implements RelayEvents {
     }
     this.update();
     this.begin();
-    // The leader answers an empty message, too.
+    // The leader responds even to an empty message.
     this.relay?.send(Buffer.alloc(0));
     while (this.inFlight) await this.event();
   }
@@ -193,7 +193,7 @@ export class ClientRelay implements RelayEvents {
     this.client.submitted();
   }
 
-  /** Sends a command. `flush` must follow in the same tick. */
+  /** Sends a command. `flush` must be called in the same tick. */
   submit(entry: TableEntry | null, args: Args): void {
     const { requests } = this;
     if (!this.transaction) {
@@ -279,7 +279,7 @@ export class ClientRelay implements RelayEvents {
   }
 
   closed(error: StrongroomError | null): void {
-    // The values that a client has cached would become stale unnoticed.
+    // Otherwise the client's cached values would become stale without notice.
     const tracks = this.isOpen && this.client.session.tracking !== null;
     const holdsState = this.inFlight || this.transaction || this.watches || tracks;
     this.relay = null;

@@ -27,7 +27,9 @@ function quoted(buffer: Buffer, start: number, end: number, bytesMax: number): s
   return zero < 0 ? text : text.slice(0, zero);
 }
 
-/** False for a container such as XGROUP: only its subcommand shows whether it writes. */
+/**
+ * False for a container such as XGROUP, because only its subcommand determines whether it writes.
+ */
 export function isPlainData({ server, subcommands }: TableEntry): boolean {
   return server === null && subcommands === null;
 }
@@ -38,7 +40,7 @@ export function specFor({ spec }: TableEntry, args: Args): CommandSpec {
   return blocking?.isMeant(args) === true ? blocking.spec : spec!;
 }
 
-/** True for an EXEC without writes. It has no log entry, so the engine replies at once. */
+/** True for an EXEC without writes. It has no log entry, so the engine replies immediately. */
 export function isReadingExec({ name }: TableEntry, { transaction }: Session): boolean {
   return transaction !== null && name === "exec" && !transaction.writes;
 }
@@ -101,7 +103,10 @@ const subscribedCommands = new Set([
   "reset",
 ]);
 
-/** These affect the node to which the client is connected, which cannot run them at EXEC. */
+/**
+ * These commands affect the node to which the client is connected, and that node cannot run them at
+ * EXEC.
+ */
 const sessionCommands = new Set([
   "auth",
   "client|reply",
@@ -131,7 +136,7 @@ export function plainRefusal(
   return denied ?? slotError(server, client, entry, args);
 }
 
-/** The complete error text; null if the command may run or be queued. */
+/** The complete error text, or null if the command may run or be queued. */
 export function rejectReason(
   server: ConnectionServer,
   client: ClientConnection,
@@ -188,7 +193,10 @@ function lacksMemory(
   return isDenied;
 }
 
-/** The reply if EXEC was refused. A client must see whether another node has to run it. */
+/**
+ * The reply if EXEC was refused. The client must be able to tell whether another node has to run
+ * it.
+ */
 export function execRefusal(reason: string): string {
   if (isRedirection(reason)) return reason;
   return `EXECABORT Transaction discarded because of: ${reason.replace(/^ERR /, "")}`;

@@ -36,10 +36,10 @@ export class FastCommands {
   }
 
   /**
-   * Runs the next commands of a connection that needs no checks besides these.
-   * @param isRestricted - The user may not run everything.
-   * @param isTracked - Reads are noted for CLIENT TRACKING.
-   * @returns false if no command was taken.
+   * Runs the next commands of a connection that needs no checks other than these.
+   * @param isRestricted - True if the user has ACL restrictions.
+   * @param isTracked - True if reads are recorded for CLIENT TRACKING.
+   * @returns false if no command was handled.
    */
   run(isRestricted: boolean, isTracked: boolean): boolean {
     const { server, client, parser, order } = this;
@@ -82,7 +82,10 @@ export class FastCommands {
     return count;
   }
 
-  /** Answers the first commands. One that is due for timing runs alone. @returns their number. */
+  /**
+   * Answers the leading commands. A command that is due to be timed runs on its own.
+   * @returns the number of commands answered.
+   */
   private answer(path: FastPathApi, count: number): number {
     const { client } = this;
     const { scanned } = path;
@@ -104,7 +107,7 @@ export class FastCommands {
     return done;
   }
 
-  /** The addon takes only calls that are quick, so all of its commands are sampled. */
+  /** The addon handles only fast calls, so all of its commands are sampled. */
   private callsToTime(path: FastPathApi, n: number): number {
     if (this.server.engine.probe.timesAll) return 1;
     return callsPerSample(this.entryOf(path, n).stats.runs + 1);
@@ -121,7 +124,10 @@ export class FastCommands {
     return true;
   }
 
-  /** Submits the writes from command `from` on, up to the next read. @returns their number. */
+  /**
+   * Submits the writes starting at command `from`, up to the next read.
+   * @returns the number of writes submitted.
+   */
   private submit(path: FastPathApi, from: number, count: number): number {
     const { client } = this;
     let end = from;

@@ -11,9 +11,9 @@ import type { ConnectionServer } from "../connection-api.ts";
 import type { Session, TableEntry } from "../context.ts";
 import { DiskWait, type NamedCommand } from "../engine-api.ts";
 
-/** Two pipelined GETs take at least 40 bytes. */
+/** Two pipelined GETs occupy at least 40 bytes. */
 const aheadBytesMin = 40;
-/** Bytes of a pipeline that are parsed when one of its commands waits for the disk. */
+/** Number of pipeline bytes that are parsed ahead when one of its commands waits for the disk. */
 const upcomingBytesMax = 64 * 1024;
 
 interface Reader {
@@ -26,7 +26,7 @@ export class LookAhead {
   readonly diskWait: DiskWait;
   /** Position in the parser's chunk up to which GETs were announced to the engine. */
   announcedTo = 0;
-  /** `announced` has already looked at the bytes that are received next. */
+  /** True if `announced` has already scanned the bytes that will be received next. */
   private looked = false;
   private readonly server: ConnectionServer;
   private readonly parser: RespParser;
@@ -60,7 +60,10 @@ export class LookAhead {
     this.looked = false;
   }
 
-  /** Announces the next GETs to the engine, unless it has done so or too few bytes follow. */
+  /**
+   * Announces the next GETs to the engine, unless they have already been announced or too few bytes
+   * remain.
+   */
   announceGets(): void {
     const { ahead, aheadAt, aheadEnd } = this.parser;
     if (aheadAt < this.announcedTo) return;
@@ -70,7 +73,10 @@ export class LookAhead {
     prefetch.announce();
   }
 
-  /** For a server command with keys, such as WATCH. @returns false if it waits for the disk. */
+  /**
+   * Prefetches for a server command with keys, such as WATCH. @returns false if it must wait for
+   * the disk.
+   */
   prepareKeys({ access }: TableEntry, args: Args): boolean {
     if (!access.hasKeys) return true;
     const found = access.findKeys(args).filter(({ at }) => at < args.count);

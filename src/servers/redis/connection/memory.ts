@@ -24,7 +24,7 @@ const offsetBytes = 24;
 const awaitedKeyBytes = 2000;
 /** A blocking command is copied into its log entry, its stored row and the index of its keys. */
 const blockingCopies = 5;
-/** V8 collects smaller amounts soon enough on its own. */
+/** V8 garbage-collects smaller amounts quickly enough without help. */
 const garbageBytesMin = 1 << 20;
 
 type Server = Pick<ConnectionServer, "eviction" | "host">;
@@ -80,7 +80,7 @@ export class ConnectionMemory implements Evictable {
   }
 
   /**
-   * Reports the memory that the connection holds between commands, which may get it closed.
+   * Reports the memory that the connection holds between commands, which may cause it to be closed.
    * @param waiting - The command that cannot run yet.
    */
   count(pausedBy: PauseReason, waiting: WaitingCommand | null): void {

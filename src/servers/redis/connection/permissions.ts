@@ -33,7 +33,7 @@ export function recheckWait(server: ConnectionServer, client: ClientConnection):
 /** When the command is checked: before it runs, before MULTI queues it, or by EXEC. */
 type Moment = "run" | "queue" | "exec";
 
-/** The error text; null if the user may run the command. */
+/** Returns the error text, or null if the user may run the command. */
 export function permissionError(
   server: ServerContext,
   client: ClientConnection,
@@ -77,8 +77,9 @@ export function noteScriptDenial(
 }
 
 /**
- * The commands of a transaction for EXEC. The user's permissions may have changed since they were
- * queued. A forbidden command becomes its error. Reads are marked for CLIENT TRACKING.
+ * Returns a transaction's commands for EXEC. The user's permissions may have changed since they
+ * were queued, so a forbidden command is replaced with its error. Reads are marked for CLIENT
+ * TRACKING.
  */
 export function checkedAgain(
   server: ConnectionServer,

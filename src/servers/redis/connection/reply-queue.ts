@@ -11,16 +11,16 @@ import type { Arrival, ReadTimer } from "../read-latency.ts";
 import { copyArgs } from "./copy-args.ts";
 import { RecordedReply } from "./recorded-reply.ts";
 
-/** Maximum number of reads and replies that wait for pending writes. */
+/** Maximum number of reads and replies that may be waiting for pending writes. */
 const deferredMax = 1024;
-/** No further command runs once their arguments reach this many bytes. */
+/** No further commands run once the queued arguments reach this many bytes. */
 const deferredBytesMax = 64 * 1024;
 
-/** A command that waits until its connection may run it. */
+/** A command that is deferred until its connection can run it. */
 export interface WaitingCommand {
   readonly entry: TableEntry;
   readonly args: Args;
-  /** MONITOR clients have seen the command. */
+  /** True if the command has already been shown to MONITOR clients. */
   readonly shown: boolean;
 }
 

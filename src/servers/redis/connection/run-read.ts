@@ -9,7 +9,7 @@ import type { Client, DiskWait } from "../engine-api.ts";
 
 type Reader = ClientConnection & Client & { readonly scriptUser: string | null };
 
-/** Writes the reply or the error. @returns false if the read must wait for the disk instead. */
+/** Writes the reply or the error. @returns false if the read must wait for the disk first. */
 export function runRead(
   server: ConnectionServer,
   client: Reader,

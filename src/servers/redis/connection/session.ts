@@ -32,7 +32,7 @@ export function newSession(users: UserDirectory): Session {
   };
 }
 
-/** True until AUTH, if the default user needs a password. */
+/** True until the client authenticates, if the default user requires a password. */
 export function needsPassword(users: UserDirectory, session: Session): boolean {
   return !session.authenticated && !users.isOpen;
 }

@@ -21,7 +21,7 @@ import type { ClientConnection, TableEntry, Transaction } from "../context.ts";
 const crossSlot = "CROSSSLOT Keys in request don't hash to the same slot";
 const down = "CLUSTERDOWN Hash slot not served; the command was not executed, try again";
 
-/** True for an error that tells the client to ask another node, or the same one later. */
+/** True for an error that tells the client to try another node, or to retry later. */
 export function isRedirection(error: string): boolean {
   return /^(MOVED|CROSSSLOT|CLUSTERDOWN) /.test(error);
 }
@@ -96,7 +96,7 @@ export function presentSlotError(
   if (table === null) return null;
   const { transaction, watches, spansSlots } = client.session;
   const isExec = entry.name === "exec" && transaction !== null;
-  // Only another node knows whether the watched key has changed since.
+  // Only another node knows whether the watched key has changed in the meantime.
   const gone = isExec && watches.find(({ key }) => table[slotOf(key)] === 0);
   if (gone) return redirection(server, client, slotOf(gone.key));
   const slot = isExec

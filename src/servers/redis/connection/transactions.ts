@@ -84,10 +84,10 @@ export function queueCommand(
   return null;
 }
 
-/** True for commands such as SELECT and PUBLISH, which belong to the writes around them. */
+/** True for commands such as SELECT and PUBLISH, which are tied to the surrounding writes. */
 const isCheap = ({ flags }: TableEntry): boolean => flags.has("fast");
 
-/** Commands queued after a SELECT belong to the selected database. */
+/** Commands queued after a SELECT run in the newly selected database. */
 function noteSelect(server: ServerContext, transaction: Transaction, args: Args): void {
   const text = args.text(0);
   const db = /^\d{1,4}$/.test(text) ? Number(text) : -1;

@@ -7,7 +7,7 @@ import { detachBuffer } from "../../../base/bytes.ts";
 
 /**
  * The maximum input that a blocked connection buffers. Below this limit its socket continues to
- * read, because a socket that does not read cannot see that the client is gone.
+ * read, because a paused socket cannot detect that the client has disconnected.
  */
 export const blockedBytesMax = 64 * 1024;
 
@@ -15,7 +15,7 @@ export const blockedBytesMax = 64 * 1024;
 const blockBytes = 64 * 1024;
 
 export class WaitingInput {
-  /** Number of waiting bytes. */
+  /** Number of buffered bytes. */
   bytes = 0;
   private blocks: Buffer[] = [];
   /** Number of used bytes in the last block. */
@@ -35,7 +35,7 @@ export class WaitingInput {
     }
   }
 
-  /** Removes and returns the oldest block; null if there is none. */
+  /** Removes and returns the oldest block, or null if there is none. */
   take(): Buffer | null {
     const block = this.blocks.shift();
     if (block === undefined) return null;

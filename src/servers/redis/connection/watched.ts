@@ -11,7 +11,7 @@ interface Watched {
   bytes: number;
 }
 
-/** An entry is freed with its list of watches. */
+/** An entry is freed together with its list of watches. */
 const watched = new WeakMap<readonly WatchToken[], Watched>();
 
 /** @param watches - The list in the session. */

@@ -9,7 +9,7 @@ import { isSecret, redacted } from "./redaction.ts";
 
 /** Maximum number of bytes shown of one argument. */
 const argumentBytesMax = 64 * 1024;
-/** A line shows no further arguments once it has this length. */
+/** Once a line reaches this length, the remaining arguments are omitted. */
 const lineBytesMax = 1 << 20;
 
 /** Quotes a string like Redis's sdscatrepr, without control bytes. */

@@ -12,7 +12,7 @@ const shapes = "_o#";
 const rows = 4;
 const columns = 80;
 
-/** Character of a column in a row. `step` is the height in thirds of a row. */
+/** Returns the character for a column in a given row. `step` is the height in thirds of a row. */
 function mark(step: number, row: number): string {
   const over = step - (rows - row - 1) * shapes.length;
   if (over < 0) return " ";

@@ -11,11 +11,14 @@ import type { Host } from "../host.ts";
 
 export class ClientPause implements PauseState {
   private paused = false;
-  /** The numbers of active `hold` calls, for writes only and for all commands. */
+  /**
+   * The number of active `hold` calls that pause only writes, and the number that pause all
+   * commands.
+   */
   private readonly holders = { writes: 0, all: 0 };
   private readonly host: Host;
   private readonly changed: () => void;
-  /** On the monotonic clock. */
+  /** Measured on the monotonic clock. */
   private untilMs = 0;
   private writesOnly = false;
   private readonly waiting = new Set<ParkedConnection>();
@@ -37,7 +40,7 @@ export class ClientPause implements PauseState {
 
   begin(ms: number, writesOnly: boolean): void {
     const until = this.host.clock.monotonicMs() + ms;
-    // A second pause can only extend the first one in time and scope.
+    // A second pause can only extend the duration and scope of the first one.
     this.writesOnly = writesOnly && (!this.paused || this.writesOnly);
     this.untilMs = this.paused ? Math.max(until, this.untilMs) : until;
     this.paused = true;

@@ -59,7 +59,7 @@ function holdsState({ relayed, session }: Connection): boolean {
   return relayed || session.transaction !== null || session.watches.length > 0;
 }
 
-/** The parts of the server that hold client state. */
+/** The components of the server that hold client state. */
 interface SessionServer {
   readonly users: UserDirectory;
   readonly tracking: TrackingTable;
@@ -76,7 +76,7 @@ export function addRelayed(
   return connection;
 }
 
-/** Adopts the client's state from the other node, which has checked its password. */
+/** Adopts the client's state from the other node, which has already checked its password. */
 export function applySession(
   { users, tracking: table }: SessionServer,
   connection: Connection,

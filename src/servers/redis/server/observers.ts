@@ -113,10 +113,13 @@ export function keyEventObserver({ pubsub }: ConnectionServer, value: string): E
   };
 }
 
-/** The length that precedes a name in field events. */
+/** The length prefix of a name in field events. */
 const counted = (before: string, { length }: Buffer): Buffer => Buffer.from(`${before}${length}:`);
 
-/** Each node runs every script, so it serves its own subscribers. The leader tells other groups. */
+/**
+ * Each node runs every script, so it serves its own subscribers. The leader notifies the other
+ * groups.
+ */
 function publish(server: ConnectionServer, { channel, message, isShard }: ScriptMessage): void {
   const name = channel.toString("latin1");
   if (isShard) server.pubsub.publishShard(name, message);
@@ -127,8 +130,8 @@ function publish(server: ConnectionServer, { channel, message, isShard }: Script
 }
 
 /**
- * Pauses all clients during a slot migration. @returns a function that ends the pause; call it
- * once.
+ * Pauses all clients during a slot migration. @returns a function that ends the pause, which must
+ * be called only once.
  */
 function holdClients(server: ObservingServer): () => void {
   const release = server.pause.hold("all");

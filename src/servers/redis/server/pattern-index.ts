@@ -6,7 +6,9 @@
 
 /** The number of characters from each end that the index uses. */
 const endLengthMax = 100;
-/** Bounds the look-ups for one channel. Further patterns are compared with every channel. */
+/**
+ * Bounds the number of lookups per channel. Any further patterns are compared with every channel.
+ */
 const shapesMax = 64;
 
 /** The patterns whose literal prefix and suffix have these lengths, keyed by both. */

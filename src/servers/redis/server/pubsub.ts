@@ -44,7 +44,7 @@ function latin1(text: string): Buffer {
 /** A pattern is kept as text and as bytes. */
 const subscriptionBytes = ({ length }: string): number => 2 * (length + nameOverheadBytes);
 
-/** Sends a message to all clients. @returns their number. */
+/** Sends a message to all clients. @returns the number of recipients. */
 function sendTo(
   clients: ReadonlySet<ClientConnection>,
   write: (out: Reply) => void,
@@ -68,13 +68,13 @@ export class PubSubChannels implements PubSub {
   /** Called after a client has subscribed (1) or unsubscribed (-1). */
   onChange: (kind: SubscriptionKind, name: string, change: number) => void = () => {};
   private readonly patterns = new PatternIndex<Pattern>();
-  /** The patterns that have taken steps in this tick. */
+  /** The patterns that have done matching work in this tick. */
   private used: Pattern[] = [];
   /** Number of long names in `listeners`. */
   private longNames = 0;
-  /** Steps of all patterns in this tick. */
+  /** Total matching steps of all patterns in this tick. */
   private steps = 0;
-  /** Tests may lower it. */
+  /** Tests may lower this value. */
   stepsMax = stepsMax;
   private readonly host: Pick<Host, "tick" | "disconnected">;
 

@@ -84,7 +84,7 @@ export function announceFollowers(server: ServerContext): void {
   });
 }
 
-/** @param textOf - Gets a master's name, and a function that formats a node as "HOST PORT". */
+/** @param textOf - Receives a master's name and a function that formats a node as "HOST PORT". */
 function announce(
   server: ServerContext,
   channel: string,

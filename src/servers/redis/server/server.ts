@@ -66,7 +66,7 @@ import { announceFollowers, announceLeaders, SentinelNames, sentinelUsers } from
 const sampleMs = 1000;
 /** How long a pipeline of server commands may run in one tick before it yields to other clients. */
 const turnMsMax = 100;
-/** The memory budget of the sentinel port's clients, who may not know any password. */
+/** The memory budget of the sentinel port's clients, which may be unauthenticated. */
 const sentinelBytesMax = 16 << 20;
 
 /**
@@ -137,7 +137,7 @@ export class RedisServer implements ConnectionServer {
   private ready: ParkedConnection[] = [];
   private toFlush: ParkedConnection[] = [];
   private ticking = false;
-  /** The clock was read in this tick. */
+  /** True if the clock has been read in this tick. */
   private touched = false;
   private readonly busyClients = new Set<ParkedConnection>();
   /** DEBUG SET-ACTIVE-EXPIRE. */
@@ -153,7 +153,7 @@ export class RedisServer implements ConnectionServer {
   constructor(options: {
     readonly engine: Engine;
     readonly cluster?: ClusterAccess | null;
-    /** If given, this is the server of the sentinel port. */
+    /** If set, this server serves the sentinel port. */
     readonly dataServer?: ServerContext | undefined;
     readonly host: Host;
     readonly commands: readonly CommandSpec[];
@@ -211,7 +211,7 @@ export class RedisServer implements ConnectionServer {
     for (const entry of this.table.all)
       for (const spec of [entry.spec, entry.spec?.blocking?.spec])
         if (spec) this.entryOf.set(spec, entry);
-    // The addon knows a command by its original name, which `rename-command` may have taken away.
+    // The addon recognizes a command by its original name, which `rename-command` may have removed.
     this.fastEntries = fastCommands.map(({ spec }) => {
       const entry = this.table.find(Buffer.from(spec.name), 0, spec.name.length);
       return entry?.spec === spec ? entry : null;
@@ -279,7 +279,7 @@ export class RedisServer implements ConnectionServer {
   }
 
   get guardsAll(): boolean {
-    // This also keeps the sentinel port's clients away from prefetching and the fast paths.
+    // This also excludes the sentinel port's clients from prefetching and the fast paths.
     if (this.dataServer !== null) return true;
     return this.relays || this.monitors.size > 0 || this.pause.active || this.lacksReplicas;
   }

@@ -21,7 +21,10 @@ import type { SubscriptionKind } from "../context.ts";
 const unnamedMax = 8;
 /** Arguments of a script that may be channels. */
 const argumentsMax = 1024;
-/** Limits the work for one script: comparisons of a name with a pattern, and a pattern's length. */
+/**
+ * Limits on the work for one script: the number of pattern comparisons, and the length of a
+ * pattern.
+ */
 const comparisonsMax = 1024;
 const patternBytesMax = 128;
 

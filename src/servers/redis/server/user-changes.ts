@@ -10,14 +10,14 @@ import { recheckWait } from "../connection/permissions.ts";
 import type { ConnectionServer } from "../connection-api.ts";
 import type { ClientConnection, Session } from "../context.ts";
 
-/** Called while the change is applied, so connections are closed later. */
+/** Called while the change is being applied, so connections are closed afterwards. */
 export function applyUserChange(server: ConnectionServer, name: string): void {
   const user = server.users.get(name);
   const ended: ClientConnection[] = [];
   for (const client of server.clients.values()) {
     const { session } = client;
     if (session.user.name === name) {
-      // Until it is closed, a deleted user's connection may not do anything.
+      // Until it is closed, a deleted user's connection is denied all commands.
       session.user = user ?? new User(name);
       if (user === undefined || !allowsSubscriptions(user, session)) ended.push(client);
       else if (client.blocked) recheckWait(server, client);

@@ -18,7 +18,8 @@ import { adminFlags, bulkLatin1, command, container, forAllNodes } from "../defi
 const since = "2.0.0";
 
 /**
- * Names for the reply. A plain name keeps the client's spelling; a pattern yields the stored names.
+ * Returns the names for the reply. A plain name keeps the client's spelling, whereas a pattern
+ * yields the stored names.
  */
 function namesOf({ server, args }: Call): string[] {
   const found = new Map<string, string>();
@@ -104,7 +105,8 @@ function setAll(call: Call, all: readonly SettingChange[]): Promise<void> | null
   const own = all.find((change) => !shared.includes(change) && !ofGroup.includes(change));
   if (own !== undefined && call.client.relayed)
     throw failed(own.name, "it applies to only one node, so set it in a separate command");
-  // The password changes only when it is stored, because the old one could not be restored.
+  // The password is changed only once it has been stored, because the old one could not be
+  // restored.
   const changes = all.filter(({ name }) => name !== "requirepass" && !isShared(name));
   const before = changes.map(({ name }) => settings.get(name) ?? "");
   const restore = (count: number): void => {
@@ -137,7 +139,10 @@ function setAll(call: Call, all: readonly SettingChange[]): Promise<void> | null
   return null;
 }
 
-/** For the audit log. Only numbers and switches are shown, because text may contain secrets. */
+/**
+ * Formats the change for the audit log. Only numbers and switches are shown, because text may
+ * contain secrets.
+ */
 function describeChanges({ settings }: Call["server"], changes: readonly { name: string }[]) {
   const parameters = settings.names.filter((name) => changes.some((one) => one.name === name));
   const values = parameters

@@ -33,7 +33,10 @@ function subcommandOf(args: Args): DebugSubcommand | undefined {
   );
 }
 
-/** Moves `args` past the subcommand while it starts. SLOWLOG needs all arguments afterwards. */
+/**
+ * Advances `args` past the subcommand while it starts, then restores them, because SLOWLOG needs
+ * all arguments.
+ */
 function perform(call: Call, subcommand: DebugSubcommand): void | Promise<void> {
   const { args } = call;
   args.first++;

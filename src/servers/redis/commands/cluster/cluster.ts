@@ -126,7 +126,7 @@ const whole = container({
   subcommands,
 });
 
-/** HELP is refused without a cluster, too. */
+/** Even HELP is refused on a node without a cluster. */
 export const cluster: ServerCommand = {
   ...whole,
   subcommands:

@@ -56,7 +56,7 @@ export const migrate = command({
     "host port:integer key-selector{key@0|empty-string=''} destination-db:integer " +
     "timeout:integer copy=^3.0.0? replace=^3.0.0? authentication?{" +
     "auth~password:string=^4.0.7|auth2=^6.0.0{username password}} keys~key@1=^3.0.6?*",
-  // It can send any key to any server.
+  // The command can send any key to any server.
   audited: () => null,
   answersLater: () => true,
   run,

@@ -17,7 +17,7 @@ export const readwrite = command({
     const wasAnnouncedHere = session.localReads && session.tracking?.mode === "broadcast";
     session.localReads = false;
     if (!server.relays || !wasAnnouncedHere) return reply.ok();
-    // The leader reports changes from now on, but changes made in between were never reported.
+    // The leader reports changes from now on, but changes made in the meantime were never reported.
     return client
       .synchronize()
       .finally(() => server.tracking.report(client, null))

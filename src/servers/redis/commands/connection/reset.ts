@@ -16,7 +16,7 @@ export const reset = command({
     server.pubsub.dropAll(client);
     server.monitors.delete(client);
     server.tracking.disable(client);
-    // After CLIENT REPLY SKIP the reply of RESET itself stays muted.
+    // After CLIENT REPLY SKIP, the reply to RESET itself is still suppressed.
     if (client.session.replies === "off") client.mute(false);
     Object.assign(client.session, newSession(server.users));
     client.protocol = 2;

@@ -22,7 +22,7 @@ function sub(name: string, arity: number, docs: Omit<CommandDocs, "group">, run:
   return define({ name, arity, flags: always, ...docs, run });
 }
 
-/** Larger than the number of commands. Each name can add 10,000 bytes to the reply. */
+/** This limit exceeds the number of commands. Each name can add 10,000 bytes to the reply. */
 const namesMax = 2000;
 
 function named({ server, args }: Call): (TableEntry | null)[] {

@@ -7,7 +7,7 @@ import type { Call } from "../../context.ts";
 import { always, command } from "../define.ts";
 import { sections } from "./info/sections.ts";
 
-/** Replies with those of `all` that the arguments select. */
+/** Replies with the sections in `all` that the arguments select. */
 export function writeSections({ server, args, reply }: Call, all: typeof sections): void {
   const asked = Array.from({ length: args.count }, (_, i) => args.text(i).toLowerCase());
   const every = asked.includes("all") || asked.includes("everything");

@@ -13,7 +13,7 @@ import { adminFlags, command, container } from "../define.ts";
 import { diagnosis } from "./latency/doctor.ts";
 
 const columns = 80;
-/** Command tips of the reporting subcommands. */
+/** Command tips for the reporting subcommands. */
 const reporting = [
   "nondeterministic_output",
   "request_policy:all_nodes",

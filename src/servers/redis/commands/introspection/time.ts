@@ -4,7 +4,9 @@
  */
 import { command } from "../define.ts";
 
-/** The last reply. It combines two system clocks whose milliseconds start at different moments. */
+/**
+ * The last time returned. It is derived from two system clocks whose millisecond boundaries differ.
+ */
 let lastMicros = 0;
 
 export const time = command({

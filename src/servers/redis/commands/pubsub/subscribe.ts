@@ -28,7 +28,7 @@ function confirm(call: Call, word: string, kind: SubscriptionKind, name: string 
   });
 }
 
-/** Shard channels have a hash slot like keys. */
+/** Shard channels map to a hash slot, just as keys do. */
 function about(
   kind: SubscriptionKind,
 ): Pick<ServerCommand, "group" | "since" | "keys" | "keySpecs"> {

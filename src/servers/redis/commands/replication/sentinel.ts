@@ -28,7 +28,7 @@ interface Group {
   readonly master: Node | undefined;
 }
 
-/** The address at which the client reaches the data of a single node. */
+/** The address at which the client can reach a single node's data port. */
 function ownAddress({ server, client }: Call): Pick<Node, "host" | "port"> {
   const { unix, localAddress } = client.transport;
   const { dataServer, masterNames } = server;
@@ -57,7 +57,9 @@ function groupOf(call: Call): Group {
   return { nodes, master: server.cluster.view.reachesLeader ? master : undefined };
 }
 
-/** The name in the first argument. Later messages about a new leader use it, too. */
+/**
+ * Returns the name in the first argument, which is also used in later messages about a new leader.
+ */
 function nameIn({ server, args }: Call): string {
   const name = args.beginning(0, 256);
   server.masterNames.note(name);
@@ -151,7 +153,7 @@ function sentinels(call: Call): void {
   const isOnSentinelPort = call.server.dataServer !== null;
   const fieldsOf = (node: Node): Fields[] => {
     const port = isOnSentinelPort ? node.sentinelPort : node.port;
-    // Perl's client connects to the name, which was the address in early versions of Sentinel.
+    // The Perl client connects to the name, which was the address in early versions of Sentinel.
     return port === undefined
       ? []
       : [describe({ ...node, port }, `${node.host}:${port}`, "sentinel")];
@@ -170,7 +172,7 @@ export function masterSummaries(call: Call): string[] {
   });
 }
 
-/** Clients that need no password must not be able to disrupt a database that has one. */
+/** Clients that need no password must not be able to disrupt a database that requires one. */
 function failOver(call: Call): Promise<void> {
   const { users, dataServer } = call.server;
   const unrestricted = dataServer?.users.isOpen === true && dataServer.users.default.unrestricted;

@@ -9,7 +9,7 @@ import { CommandError } from "../../../../../state/keyspace/errors.ts";
 import type { Call, TableEntry } from "../../../context.ts";
 import { adminFlags, bulkLatin1, command } from "../../define.ts";
 
-/** The command after the user's name, and its arguments. @throws CommandError */
+/** Returns the command that follows the user name, and its arguments. @throws CommandError */
 function commandOf({ server, args }: Call): { readonly entry: TableEntry; readonly inner: Args } {
   const inner = Object.assign(new Args(), args, { first: args.first + 2, count: args.count - 2 });
   let entry = server.table.find(args.buffer, args.start(1), args.end(1)) ?? undefined;

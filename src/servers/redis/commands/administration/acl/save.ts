@@ -14,7 +14,7 @@ const noFile =
   "ERR This node has no ACL file. Users are durable without one. To export or import them, start " +
   "the node with --aclfile PATH";
 
-/** @throws CommandError without `--aclfile`. */
+/** @throws CommandError if `--aclfile` is not set. */
 export function fileOf({ aclFile }: ServerContext): AclFile {
   if (aclFile === null) throw new CommandError(noFile);
   return aclFile;

@@ -8,7 +8,9 @@ import { subjectOfChange } from "../../../audit.ts";
 import { awaitFollowers } from "../../../config/group.ts";
 import { adminFlags, command, forAllNodes } from "../../define.ts";
 
-/** The time to apply rules is quadratic in their number, and is spent again at every start. */
+/**
+ * Applying rules takes quadratic time in their number, and the work is repeated at every startup.
+ */
 const rulesMax = 10_000;
 
 export const setuser = command({

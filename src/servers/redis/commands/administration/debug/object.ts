@@ -10,7 +10,7 @@ import { payloadOf } from "../../../../../state/commands/rdb/dumping.ts";
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
 import type { DebugSubcommand } from "./subcommand.ts";
 
-/** The bytes in a DUMP payload besides the value: type, version and checksum. */
+/** The overhead of a DUMP payload, which consists of the type, the version and the checksum. */
 const payloadOverheadBytes = 11;
 /** Redis's access clock, in seconds modulo 2^24. */
 const lruMask = 0xffffff;

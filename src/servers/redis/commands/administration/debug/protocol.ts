@@ -38,7 +38,7 @@ function push(reply: Reply): void {
   });
 }
 
-/** In the order of Redis's error text. */
+/** Listed in the same order as in Redis's error message. */
 const types: Record<string, (reply: Reply) => void> = {
   string: (reply) => reply.bulkText("Hello World"),
   integer: (reply) => reply.integer(12345),

@@ -14,8 +14,8 @@ export interface DebugSubcommand {
   /** Number of arguments after the name. */
   readonly argumentsMin: number;
   readonly argumentsMax: number;
-  /** The reply is asynchronous, which is not allowed inside a transaction. */
+  /** True if the reply is asynchronous, which is not allowed inside a transaction. */
   readonly later?: true;
-  /** `args` begin after the name. */
+  /** `args` start after the subcommand name. */
   run(call: Call): void | Promise<void>;
 }

@@ -25,7 +25,7 @@ function sub(
   return { name, arguments: syntax, summary, argumentsMin: count, argumentsMax: count, run };
 }
 
-/** Like C's strtod: text that is not a number counts as 0. */
+/** Like C's strtod, which returns 0 for text that is not a number. */
 function sleep({ server, args, reply }: Call): void {
   const seconds = Number.parseFloat(args.beginning(0, 64)) || 0;
   if (seconds > secondsMax) throw syntaxError();
@@ -43,7 +43,7 @@ async function reload({ server, args, reply }: Call): Promise<void> {
   reply.ok();
 }
 
-/** Like C's atoi: text that is not a number counts as 0. */
+/** Like C's atoi, which returns 0 for text that is not a number. */
 function activeExpire({ server, args, reply }: Call): void {
   server.setActiveExpiry((Number.parseInt(args.beginning(0, 32), 10) || 0) !== 0);
   reply.ok();

@@ -31,13 +31,13 @@ export class Digest {
     this.sha1 = sha1;
   }
 
-  /** Adds data so that its order does not matter. */
+  /** Mixes in data in an order-independent way. */
   join(data: Uint8Array): void {
     const other = this.sha1(data);
     for (let i = 0; i < digestBytes; i++) this.bytes[i] ^= other[i];
   }
 
-  /** Adds data in order. */
+  /** Mixes in data in an order-dependent way. */
   mix(data: Uint8Array): void {
     this.join(data);
     this.bytes = this.sha1(this.bytes);

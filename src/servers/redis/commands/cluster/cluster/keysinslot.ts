@@ -18,7 +18,9 @@ export function keyslot(call: Call): void {
   call.reply.integer(slotOf(call.args.bytes(0)));
 }
 
-/** At most `countMax` keys of a slot. Keys that the client's user may not access are left out. */
+/**
+ * Returns up to `countMax` keys in a slot, omitting those that the client's user may not access.
+ */
 function keysIn({ server, client, reply }: Call, slot: number, countMax: number): Buffer[] {
   const { user } = client.session;
   const found: Buffer[] = [];

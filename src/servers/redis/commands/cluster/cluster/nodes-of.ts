@@ -41,11 +41,11 @@ export function clusterOf({ server }: Pick<Call, "server">): ClusterAccess {
   return server.cluster;
 }
 
-/** A group of nodes as Redis Cluster describes a shard. */
+/** A group of nodes, described as a Redis Cluster shard. */
 export interface ClusterShard {
   /** Slot ranges, inclusive at both ends. */
   readonly ranges: readonly (readonly [first: number, last: number])[];
-  /** The master first, if there is one. */
+  /** The master comes first, if there is one. */
   readonly nodes: readonly ClusterNode[];
 }
 
@@ -59,7 +59,7 @@ export function isMaster({ cluster }: ServerContext): boolean {
   return cluster?.view.isMaster ?? true;
 }
 
-/** For a node that is not the master, the leader that it knows and whether it can reach it. */
+/** On a node that is not the master, the known leader and whether it is reachable. */
 export function linkOf(server: ServerContext): { master: ClusterNode | undefined; isUp: boolean } {
   const master = nodesOf(server, server.cluster).find((node) => node.isMaster && !node.isSelf);
   return { master, isUp: master?.alive === true && server.cluster?.view.reachesLeader === true };

@@ -18,7 +18,7 @@ export function slots(call: Call): void {
   const { reply } = call;
   const rows = shardsOf(call).flatMap(({ ranges, nodes }) => {
     const alive = nodes.filter((node) => node.alive);
-    // Without a master, clients must ask again later.
+    // If there is no master, clients must retry later.
     return alive[0]?.isMaster === true ? ranges.map((range) => ({ range, alive })) : [];
   });
   rows.sort((one, other) => one.range[0] - other.range[0]);

@@ -11,14 +11,14 @@ import { CommandError } from "../../../../../state/keyspace/errors.ts";
 export interface MigrateRequest {
   readonly host: string;
   readonly port: number;
-  /** Database of the target, as text. */
+  /** The target database, as text. */
   readonly database: string;
   readonly timeoutMs: number;
   readonly copies: boolean;
   readonly replaces: boolean;
   /** The arguments of AUTH, or null if there are none. */
   readonly login: readonly Buffer[] | null;
-  /** Without duplicates. */
+  /** Contains no duplicates. */
   readonly keys: readonly Buffer[];
 }
 
@@ -27,7 +27,9 @@ const optionsFrom = 5;
 const timeoutMsDefault = 1000;
 const timeoutMsMax = 2 ** 31 - 1;
 
-/** The position of the word KEYS, or -1 if it is absent. A password can be the same word. */
+/**
+ * The position of the word KEYS, or -1 if it is absent. Note that a password could also be "KEYS".
+ */
 function keysOptionAt(args: Args): number {
   for (let at = optionsFrom; at < args.count; at++) {
     if (args.is(at, "keys")) return at;
@@ -44,7 +46,10 @@ export function migratedKeys(args: Args): number[] {
   return Array.from({ length: args.count - option - 1 }, (_, n) => option + 1 + n);
 }
 
-/** Copies the arguments, because the command runs after they are gone. @throws CommandError */
+/**
+ * Copies the arguments, because the command runs after their buffer has been reused. @throws
+ * CommandError
+ */
 export function parseMigrate(args: Args): MigrateRequest {
   const copyOf = (at: number): Buffer => Buffer.from(args.bytes(at));
   const end = keysOptionAt(args);

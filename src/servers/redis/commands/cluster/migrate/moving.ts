@@ -25,7 +25,7 @@ import type { MigrateTarget } from "./target.ts";
 
 /** Size in bytes at which the collected payloads are sent. */
 const partBytesMax = 1 << 20;
-/** The later rounds hold writes, so only writes that were already in flight can interfere. */
+/** Later rounds pause writes, so only writes that were already in flight can interfere. */
 const roundsMax = 5;
 
 interface Sent {
@@ -34,7 +34,7 @@ interface Sent {
   readonly command: readonly Word[];
 }
 
-/** Runs a data command that reads. */
+/** Runs a read-only data command. */
 export function readValue(server: ServerContext, spec: unknown, db: number, args: Args): Value {
   const reply = new ValueReply(false);
   server.engine.read(spec as CommandSpec, db, args, reply);
@@ -68,7 +68,7 @@ export class KeyMover {
     this.target = target;
   }
 
-  /** @throws CommandError, after it has moved the keys that can be moved. */
+  /** @throws CommandError, but only after moving all keys that can be moved. */
   async run(): Promise<void> {
     let left = await this.round(this.request.keys, false);
     if (left.length > 0) {
@@ -86,7 +86,10 @@ export class KeyMover {
       );
   }
 
-  /** @param again - True if the target has old copies. @returns the keys that changed meanwhile. */
+  /**
+   * @param again - True if the target has old copies. @returns the keys that changed in the
+   *   meantime.
+   */
   private async round(keys: readonly Buffer[], again: boolean): Promise<Buffer[]> {
     const changed: Buffer[] = [];
     let part: Sent[] = [];
@@ -147,7 +150,7 @@ export class KeyMover {
   /** @returns false if the key has changed, in which case it was not deleted. */
   private async delete({ key, token }: Sent): Promise<boolean> {
     const command = { spec: del as CommandSpec, db: this.db, args: Args.of(key), local: null };
-    // After a hold, the key may belong to another group, where it would survive.
+    // After a pause, the key may belong to another group, where it would not be deleted.
     const options = { ignoresHolds: true };
     const result = await callTransaction(this.server.engine, [command], [token], options);
     const error = Array.isArray(result) ? result[0] : result;

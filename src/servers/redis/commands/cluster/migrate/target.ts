@@ -76,7 +76,7 @@ export class MigrateTarget {
     return results;
   }
 
-  /** The next reply; undefined if the connection has failed. */
+  /** Returns the next reply, or undefined if the connection has failed. */
   private async next(): Promise<Value | undefined> {
     for (;;) {
       const value = this.replies.take();

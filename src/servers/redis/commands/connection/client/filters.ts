@@ -47,7 +47,7 @@ const typeNames: ReadonlyMap<string, string> = new Map([
   ["primary", "master"],
 ]);
 
-/** These also exist with NOT- before their names. */
+/** These filters also have negated forms with a NOT- prefix. */
 const negatable: Readonly<Record<string, Parser>> = {
   type({ args }, at) {
     const type = typeNames.get(args.text(at).toLowerCase());
@@ -92,7 +92,7 @@ function not(filter: Filter): Filter {
   return (client) => !filter(client);
 }
 
-/** The ids from argument `first` on, at least one. @throws CommandError */
+/** Parses one or more ids, starting at argument `first`. @throws CommandError */
 function idsAt({ args }: Call, first: number): number[] {
   const ids: number[] = [];
   for (let at = first; at < args.count; at++) {
@@ -106,7 +106,7 @@ function idsAt({ args }: Call, first: number): number[] {
 
 /**
  * The connections that match the arguments.
- * @param skipsMe - The default of SKIPME.
+ * @param skipsMe - The default value of SKIPME.
  * @throws CommandError
  */
 export function filteredClients(call: Call, skipsMe: boolean): ClientConnection[] {

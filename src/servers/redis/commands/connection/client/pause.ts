@@ -17,7 +17,7 @@ export const pause = command({
   since: "3.0.0",
   summary: "Pauses all commands, or only writes, for the given time",
   arguments: "timeout:integer mode^6.2.0?{write=|all=}",
-  // It can lock out all clients.
+  // The command can lock out all clients.
   audited: () => null,
   run: ({ server, args, reply, audit }) => {
     const ms = Math.min(args.long(0, badTimeout), timeoutMsMax);

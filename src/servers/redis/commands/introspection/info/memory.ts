@@ -16,7 +16,7 @@ function clientBytes(server: ServerContext): number {
   return bytes;
 }
 
-/** The statistics, with the names of MEMORY STATS. */
+/** The statistics, named as in MEMORY STATS. */
 export function memoryStats(server: ServerContext): Figure[] {
   const process = server.host.processStats();
   const { resident } = server.engine.status();

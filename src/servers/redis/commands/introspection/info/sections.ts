@@ -184,7 +184,7 @@ function statsSection({ stats, engine, pubsub, rates, tracking, aclLog }: Server
   ];
 }
 
-/** Statistics of replicas and defragmentation. */
+/** Replica and defragmentation statistics. */
 const absentFeatures: readonly Field[] = [
   ["slave_expires_tracked_keys", 0],
   ["active_defrag_hits", 0],
@@ -243,7 +243,10 @@ function keyspaceSection({ engine }: ServerContext): Field[] {
     ]);
 }
 
-/** In Redis's order. `extra` sections appear only by name or for ALL and EVERYTHING. */
+/**
+ * Listed in Redis's order. `extra` sections appear only if requested by name, or with ALL or
+ * EVERYTHING.
+ */
 export const sections: readonly { name: string; extra?: true; fields: Section }[] = [
   { name: "Server", fields: serverSection },
   { name: "Clients", fields: clientsSection },
