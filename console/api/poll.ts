@@ -12,7 +12,10 @@ const answerMsMax = 15_000;
 const retryMs = 3000;
 
 export interface Poll<T> {
-  /** The last response. Undefined before the first one and after access was denied. */
+  /**
+   * The last response. It is undefined until the first response arrives, and after access is
+   * denied.
+   */
   readonly data: T | undefined;
   /** The error from the last call, if any. */
   readonly problem: Problem | null;

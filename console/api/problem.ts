@@ -6,16 +6,19 @@ import { Code, ConnectError } from "@connectrpc/connect";
 import { RefusalSchema } from "../../src/proto/strongroom/admin/v1/admin_pb.ts";
 
 export interface Problem {
-  /** `refused`: the login does not permit the call. `unreachable`: the node did not answer. */
+  /**
+   * `refused` means that the login does not permit the call. `unreachable` means that the node did
+   * not respond.
+   */
   readonly kind: "refused" | "unreachable" | "failed";
-  /** From docs/errors.md; empty if the node sent none. */
+  /** The code from docs/errors.md, or empty if the node did not send one. */
   readonly code: string;
   readonly what: string;
-  /** What is safe, and what to do. */
+  /** Tells the user what is safe and what to do next. */
   readonly todo: string;
 }
 
-/** Receives the event `doubt` when the node refuses a call, because the session may have ended. */
+/** Receives a `doubt` event when the node refuses a call, because the session may have ended. */
 export const sessionEvents = new EventTarget();
 
 /** Capitalizes the text and ends it with a full stop. */

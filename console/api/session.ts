@@ -14,7 +14,7 @@ import { rootPath } from "./root.ts";
 export type Right = "user" | "status" | "admin" | "operator";
 
 interface Session {
-  /** Name of the ACL user; empty if there is none. */
+  /** Name of the ACL user, or empty if there is none. */
   readonly user: string;
   readonly defaultIsOpen: boolean;
   may(right: Right): boolean;

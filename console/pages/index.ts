@@ -13,7 +13,7 @@ import { Overview } from "./overview/overview.tsx";
 import { Queues } from "./queues/queues.tsx";
 
 export interface PageEntry {
-  /** The page has the address `#/NAME`. */
+  /** The page's address is `#/NAME`. */
   readonly name: string;
   readonly title: string;
   readonly icon: IconName;

@@ -35,7 +35,7 @@ function Gate({ problem }: { problem: Problem | null }) {
 }
 
 export function App() {
-  // Undefined while the token is checked.
+  // Undefined while the token is being checked.
   const [problem, setProblem] = useState<Problem | null>();
   useEffect(() => {
     const takeToken = (): boolean => {

@@ -14,7 +14,10 @@ export interface ButtonProps {
   onClick?: () => unknown;
   kind?: "primary" | "danger" | "quiet";
   icon?: IconName;
-  /** For screen readers, if there is no text or the text makes sense only within its row. */
+  /**
+   * A label for screen readers, needed if there is no text or the text makes sense only within its
+   * row.
+   */
   label?: string;
   small?: boolean;
   submit?: boolean;
@@ -123,7 +126,7 @@ export function Select<Value>({ label, value, onValue, options, hint }: Choice<V
   );
 }
 
-/** Tabs: several views, of which one is shown at a time. */
+/** A tab bar for several views, only one of which is shown at a time. */
 export function Tabs<Value>({ label, value, onValue, options }: Choice<Value>) {
   return (
     <fieldset class="tabs" aria-label={label}>

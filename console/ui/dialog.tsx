@@ -46,7 +46,7 @@ export function Dialog({ title, onClose, children }: DialogProps) {
 interface ChangeProps extends DialogProps {
   /** Text of the button that makes the change. */
   verb: string;
-  /** For a destructive change: the name that the user must type. */
+  /** The name that the user must type to confirm a destructive change. */
   typed?: string | undefined;
   /** Makes the change. @returns the message for a toast. Errors are shown in the dialog. */
   run: (requestId: string) => Promise<string>;

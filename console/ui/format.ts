@@ -4,7 +4,7 @@
  */
 type Amount = number | bigint;
 
-/** Three significant digits at most, for a value below 1000. */
+/** Formats a value below 1000 with at most three significant digits. */
 const short = (value: number): string =>
   String(value >= 100 ? Math.round(value) : Number(value.toPrecision(value < 1 ? 2 : 3)));
 
@@ -47,7 +47,10 @@ export function ago(ms: Amount): string {
   return pastMs < 2000 ? "just now" : `${duration(Math.round(pastMs / 1000) * 1000)} ago`;
 }
 
-/** "2026-01-31 12:00:00 UTC", as the command line uses UTC; a dash for 0. */
+/**
+ * Formats a time as "2026-01-31 12:00:00 UTC", or as a dash if it is 0. UTC matches the command
+ * line.
+ */
 export function time(ms: Amount): string {
   if (Number(ms) === 0) return "–";
   return `${new Date(Number(ms)).toISOString().slice(0, 19).replace("T", " ")} UTC`;

@@ -10,9 +10,9 @@ export type Tone = "good" | "warn" | "bad" | "info" | "neutral";
 
 interface Titled {
   title: string;
-  /** One sentence below the title. */
+  /** A one-sentence description shown below the title. */
   note?: ComponentChildren;
-  /** Controls beside the title. */
+  /** Controls shown next to the title. */
   actions?: ComponentChildren;
   children?: ComponentChildren;
 }
@@ -49,7 +49,7 @@ export function Card({ title, note, actions, children }: Titled) {
   );
 }
 
-/** A large number. Group several in a `<div class="stats">`. */
+/** Displays a prominent number. Several can be grouped in a `<div class="stats">`. */
 export function Stat(props: { label: string; value: ComponentChildren; note?: ComponentChildren }) {
   return (
     <div class="stat">
@@ -106,7 +106,7 @@ export function Facts({ rows }: { rows: readonly (readonly [string, ComponentChi
   );
 }
 
-/** @param props.part - From 0 to 1; null if it is unknown. */
+/** @param props.part - A fraction between 0 and 1, or null if it is unknown. */
 export function Progress(props: { label: string; part: number | null; note?: ComponentChildren }) {
   const { label, part, note } = props;
   return (

@@ -11,9 +11,9 @@ import { Banner, Card, Progress } from "./layout.tsx";
 import { ProblemBanner } from "./states.tsx";
 
 export interface Step {
-  /** From 0 to 1. */
+  /** Progress as a fraction between 0 and 1. */
   readonly part: number;
-  /** The amount that was checked, in the last step only. Otherwise null. */
+  /** The amount that was checked. It is null except in the last step. */
   readonly checked: string | null;
   readonly failures: number;
   readonly findings: readonly { readonly code: string; readonly place: string }[];

@@ -8,9 +8,12 @@
 export interface BindAddress {
   /** Host name or IP address. `0.0.0.0` or `::` stands for all interfaces. */
   readonly host: string;
-  /** As in Redis, a name means its IPv4 address, and an IPv6 socket accepts no IPv4 clients. */
+  /**
+   * As in Redis, a host name resolves to its IPv4 address, and an IPv6 socket does not accept IPv4
+   * clients.
+   */
   readonly family: 4 | 6;
-  /** Ignore the address if this machine does not have it. */
+  /** If true, the address is ignored if this machine does not have it. */
   readonly optional: boolean;
 }
 
@@ -35,7 +38,7 @@ const loopback = /^(localhost|::1|(::ffff:)?127(\.\d{1,3}){3})$/i;
 
 /**
  * True for hosts that only this machine can reach.
- * @param host - Name or address; IPv6 with or without brackets.
+ * @param host - A name or an address. Brackets around an IPv6 address are optional.
  */
 export function isLoopback(host: string): boolean {
   return loopback.test(host.startsWith("[") && host.endsWith("]") ? host.slice(1, -1) : host);

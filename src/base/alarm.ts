@@ -6,7 +6,7 @@
 /**
  * Raises an alarm.
  * @param event - One of `alarmEvents`.
- * @param cause - The error; a description if there is no error object.
+ * @param cause - The error, or a description if there is no error object.
  * @param detail - The log message. Defaults to the error's message.
  */
 export type Alarm = (event: string, cause: Error | string, detail?: string) => void;

@@ -4,7 +4,7 @@
  * @module
  */
 
-/** A broken invariant: a bug in this program, never bad input. */
+/** A violated invariant. It always indicates a bug in this program, never bad input. */
 export class AssertionError extends Error {
   override readonly name = "AssertionError";
 }
@@ -20,7 +20,7 @@ export function assertInteger(value: number, bounds: { min: number; max: number 
     throw new AssertionError(`not an integer in [${bounds.min}, ${bounds.max}]`);
 }
 
-/** For the default branch of an exhaustive switch. */
+/** Used in the default branch of an exhaustive switch. */
 export function unreachable(_: never, text = "unreachable"): never {
   throw new AssertionError(text);
 }

@@ -47,23 +47,25 @@ export class ByteReader {
   u64(): bigint {
     return this.buffer.readBigUInt64BE(this.take(8));
   }
-  /** A u64 that must be a safe integer. */
+  /** Reads a u64, which must be a safe integer. */
   safe64(): number {
     return readSafe64(this.buffer, this.take(8));
   }
-  /** A view, not a copy. */
+  /** Returns a view rather than a copy. */
   bytes(length: number): Buffer {
     const at = this.take(length);
     return this.buffer.subarray(at, at + length);
   }
-  /** @throws FORMAT_TRAILING if anything is left. */
+  /** @throws FORMAT_TRAILING if any bytes remain. */
   finish(): void {
     if (this.at !== this.end)
       throw new StrongroomError("FORMAT_TRAILING", `${this.left} unexpected trailing bytes`);
   }
 }
 
-/** Smaller Buffers may share the memory of a pool; larger ones have their own. */
+/**
+ * Smaller Buffers may be allocated from a shared pool, whereas larger ones have their own memory.
+ */
 const ownBytesMin = 128 * 1024;
 
 /**
@@ -121,7 +123,7 @@ export class ByteWriter {
     this.buffer.writeBigUInt64BE(value, at);
     return this;
   }
-  /** A safe integer as a u64. */
+  /** Writes a safe integer as a u64. */
   safe64(value: number): this {
     const at = this.reserve(8);
     this.buffer.writeUInt32BE(Math.floor(value / 0x1_0000_0000), at);
@@ -143,7 +145,10 @@ export class ByteWriter {
   }
 }
 
-/** True if both hold the same bytes. Not constant time: never for tags or passwords. */
+/**
+ * True if both hold the same bytes. It does not run in constant time, so it must not be used for
+ * tags or passwords.
+ */
 export function equalBytes(one: Uint8Array, other: Uint8Array): boolean {
   return Buffer.compare(one, other) === 0;
 }
@@ -152,7 +157,8 @@ export function equalBytes(one: Uint8Array, other: Uint8Array): boolean {
 const shortBytes = 64;
 
 /**
- * True if `one[at, +length)` and `other[otherAt, +length)` hold the same bytes. Not constant time.
+ * True if `one[at, +length)` and `other[otherAt, +length)` hold the same bytes. It does not run in
+ * constant time.
  */
 export function sameBytes(
   one: Buffer,
@@ -175,8 +181,8 @@ export function fnv1a64(data: Uint8Array): bigint {
 }
 
 /**
- * Writes a big-endian u32. The caller has checked the bounds: Buffer's own method checks them again
- * and is not inlined, which is several times slower on the hot path.
+ * Writes a big-endian u32. The caller must have checked the bounds. Buffer's own method checks them
+ * again and is not inlined, which is several times slower on the hot path.
  */
 export function putU32(buffer: Uint8Array, value: number, at: number): void {
   buffer[at] = value >>> 24;
@@ -185,13 +191,13 @@ export function putU32(buffer: Uint8Array, value: number, at: number): void {
   buffer[at + 3] = value;
 }
 
-/** Reads a big-endian u32. The caller has checked the bounds. */
+/** Reads a big-endian u32. The caller must have checked the bounds. */
 export function getU32(buffer: Uint8Array, at: number): number {
   const upper = (buffer[at] << 16) | (buffer[at + 1] << 8);
   return ((upper | buffer[at + 2]) * 0x100 + buffer[at + 3]) >>> 0;
 }
 
-/** Writes a safe integer as a big-endian u64. The caller has checked the bounds. */
+/** Writes a safe integer as a big-endian u64. The caller must have checked the bounds. */
 export function putSafe64(buffer: Uint8Array, value: number, at: number): void {
   putU32(buffer, Math.floor(value / 0x1_0000_0000), at);
   putU32(buffer, value >>> 0, at + 4);
@@ -205,13 +211,13 @@ export function readRounded64(buffer: Buffer, at: number): number {
   return buffer.readUInt32BE(at) * 0x1_0000_0000 + buffer.readUInt32BE(at + 4);
 }
 
-/** A big-endian u64 that must be a safe integer. @throws FORMAT_RANGE above 2^53 - 1. */
+/** Reads a big-endian u64, which must be a safe integer. @throws FORMAT_RANGE above 2^53 - 1. */
 export function readSafe64(buffer: Buffer, at: number): number {
   return safe(readRounded64(buffer, at));
 }
 
 /**
- * Like `readSafe64`, but the caller has checked that 8 bytes are available.
+ * Like `readSafe64`, but the caller must have checked that 8 bytes are available.
  * @throws FORMAT_RANGE above 2^53 - 1.
  */
 export function getSafe64(buffer: Uint8Array, at: number): number {

@@ -14,9 +14,12 @@ const leastOfShare = 8;
 interface DescriptorShares {
   /** Store segments that stay open for reading. */
   readonly segments: number;
-  /** Connections of the admin port. */
+  /** Number of connections to the admin port. */
   readonly admin: number;
-  /** Client connections. Less than 1 means that there are too few descriptors to serve a client. */
+  /**
+   * Number of client connections. A value below 1 means that there are too few descriptors to serve
+   * any client.
+   */
   readonly clients: number;
 }
 

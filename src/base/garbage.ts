@@ -5,11 +5,11 @@
  * @module
  */
 
-/** Minimum amount of garbage that is worth a collection. */
+/** Minimum amount of garbage that justifies a collection. */
 const garbageBytesMin = 32 << 20;
 
 /**
- * Runs a collection if allocating `bytes` would leave memory short.
+ * Runs a collection if allocating `bytes` would leave too little memory.
  * @returns whether a collection ran.
  */
 export type Collector = (bytes: number) => boolean;

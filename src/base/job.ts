@@ -18,11 +18,20 @@ const defaultBackoff = exponentialBackoff(1000, 60_000);
 const repeatAlarmMsDefault = 600_000;
 
 export interface JobOptions {
-  /** Milliseconds from the end of a successful run to the next run. Default: the next tick. */
+  /**
+   * Milliseconds from the end of a successful run to the next run. By default, the job runs on
+   * every tick.
+   */
   readonly everyMs?: number;
-  /** Checked at each tick, so it must be cheap. False skips the run and clears any failure. */
+  /**
+   * Checked at each tick, so it must be cheap. Returning false skips the run and clears any
+   * failure.
+   */
   readonly isDue?: () => boolean;
-  /** The delay after a failed run; a number is constant. Default: 1 s, doubling up to 1 min. */
+  /**
+   * The delay after a failed run. A number means a constant delay. The default starts at 1 s and
+   * doubles up to 1 min.
+   */
   readonly backoff?: Backoff | number;
   /** A failure is reported only after it has persisted for this long. Default: 0. */
   readonly graceMs?: number;
@@ -32,7 +41,7 @@ export interface JobOptions {
    * an unhandled rejection, which ends the process.
    */
   readonly alarm?: string;
-  /** A further failure repeats the alarm after this long. Default: 10 min. */
+  /** If the job keeps failing, the alarm is repeated after this long. Default: 10 min. */
   readonly repeatAlarmMs?: number;
 }
 
@@ -55,7 +64,7 @@ interface JobDeps {
 /** The current failure of a job. Times are on the monotonic clock. */
 interface Failure {
   readonly error: Error;
-  /** The first of the consecutive failures. */
+  /** The time of the first of the consecutive failures. */
   readonly sinceMs: number;
   readonly lastMs: number;
   /** The last time at which the job was known to fail. A retry in flight may still succeed. */
@@ -76,7 +85,7 @@ export class Job {
   private failureTotal = 0;
   private nextRunMs = Number.NEGATIVE_INFINITY;
 
-  /** Use `JobRunner.add`. */
+  /** Do not call directly. Use `JobRunner.add` instead. */
   constructor(deps: Job["deps"], name: string, scope: JobScope, options: JobOptions, run: JobRun) {
     this.deps = deps;
     this.name = name;
@@ -90,7 +99,7 @@ export class Job {
     return this.failureTotal;
   }
 
-  /** The current failure, once it has persisted for `graceMs`; otherwise null. */
+  /** The current failure, once it has persisted for `graceMs`, otherwise null. */
   get reported(): Readonly<Failure> | null {
     const failure = this.currentFailure;
     if (failure === null) return null;
@@ -111,7 +120,7 @@ export class Job {
     return this.deps.clock.monotonicMs() - failure.sinceMs >= ms ? failure.error : null;
   }
 
-  /** A failure ends with the state in which it occurred. */
+  /** A failure is cleared when the state in which it occurred ends. */
   private get currentFailure(): Failure | null {
     return this.signal?.aborted === true ? null : this.failure;
   }
@@ -197,7 +206,7 @@ export class Job {
   }
 }
 
-/** A job that is failing, as the status shows it. */
+/** A failing job, as reported in the status. */
 export interface FailingJob {
   readonly name: string;
   readonly problem: string;

@@ -24,7 +24,9 @@ class OutputGate {
     this.isClosed = true;
   }
 
-  /** @param failure - The reason if the entry has failed. Its replies are then dropped. */
+  /**
+   * @param failure - The reason why the entry has failed, if it has. Its replies are then dropped.
+   */
   open(failure: Error | null): void {
     const { held } = this;
     this.isClosed = false;

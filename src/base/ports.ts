@@ -6,21 +6,21 @@
  */
 
 export interface Clock {
-  /** Wall clock, milliseconds since 1970. May jump. */
+  /** Wall-clock time in milliseconds since 1970. It may jump. */
   nowMs(): number;
-  /** Monotonic milliseconds with fractions, for durations. */
+  /** Monotonic time in fractional milliseconds, for measuring durations. */
   monotonicMs(): number;
   /** Milliseconds since the machine booted, including sleep. Resolution: 10 ms. */
   sinceBootMs(): number;
 }
 
 export interface Random {
-  /** Cryptographically secure random bytes in a new buffer that shares no memory. */
+  /** Returns cryptographically secure random bytes in a new, unshared buffer. */
   bytes(length: number): Buffer;
 }
 
 export interface Scheduler {
-  /** Resolves after other pending work of the event loop has run. */
+  /** Resolves after other pending event loop work has run. */
   yieldNow(): Promise<void>;
   /**
    * Resolves after about `ms` milliseconds. Does not keep the process alive.
@@ -51,7 +51,10 @@ export interface Watchdog {
 }
 
 export interface OpenOptions {
-  /** `read`: must exist. `create`: must not exist (O_EXCL, mode 0600). `write`: must exist. */
+  /**
+   * With `read` and `write`, the file must exist. With `create`, it must not exist (O_EXCL, mode
+   * 0600).
+   */
   readonly mode: "read" | "create" | "write";
   /** Request O_DIRECT. `DiskFile.direct` says whether the file system granted it. */
   readonly direct?: boolean;
@@ -60,19 +63,22 @@ export interface OpenOptions {
 }
 
 /**
- * An open file. A write is complete or throws. With `direct`, positions and lengths are multiples
- * of 4096 and buffers are page-aligned (see `Disk.alignedBuffer`).
+ * An open file. A write either completes fully or throws. With `direct`, positions and lengths are
+ * multiples of 4096 and buffers are page-aligned (see `Disk.alignedBuffer`).
  */
 export interface DiskFile {
   readonly path: string;
   readonly direct: boolean;
-  /** Descriptor, for native batch reads; -1 where there is none (tests). */
+  /** The file descriptor for native batch reads, or -1 if there is none, as in tests. */
   readonly fd: number;
-  /** Reads at `position` until `target` is full or the file ends; returns the bytes read. */
+  /**
+   * Reads at `position` until `target` is full or the file ends. Returns the number of bytes read.
+   */
   read(target: Uint8Array, position: number): number;
   /**
-   * Fills `target` if the page cache holds all of it. Returns false if the read would wait for the
-   * disk or fail; call `read` then. A disk that cannot tell reads immediately.
+   * Fills `target` if the page cache holds all of it. Returns false if the read would block or
+   * fail, in which case the caller should use `read`. A disk that cannot determine this simply
+   * performs the read.
    */
   readCached(target: Uint8Array, position: number): boolean;
   /**
@@ -82,13 +88,16 @@ export interface DiskFile {
    */
   loadAsync(position: number, length: number, done: (isWhole: boolean) => void): void;
   /**
-   * Loads a range into the page cache with sequential reads. Not for `direct` files: their reads
-   * bypass the page cache.
+   * Loads a range into the page cache with sequential reads. It is not useful for `direct` files,
+   * whose reads bypass the page cache.
    */
   warm(position: number, length: number): void;
   write(data: Uint8Array, position: number): void;
   writeAsync(data: Uint8Array, position: number, done: (error: Error | null) => void): void;
-  /** fdatasync. After a failure the writer must stop: it is unknown which data is durable. */
+  /**
+   * Calls fdatasync. After a failure the writer must stop, because it is unknown which data is
+   * durable.
+   */
   sync(): void;
   syncAsync(done: (error: Error | null) => void): void;
   truncate(bytes: number): void;
@@ -106,7 +115,7 @@ export interface FileStatus {
   readonly mode: number;
   /** Number of hard links. */
   readonly links: number;
-  /** Identifies the file system. Absent if the disk cannot tell. */
+  /** Identifies the file system. Absent if the disk does not report it. */
   readonly device?: number;
   /** Set if its owner is neither this user nor root. */
   readonly isForeign?: true;
@@ -139,7 +148,7 @@ export interface Disk {
    * alone.
    */
   readMany(files: readonly DiskFile[], target: Uint8Array, rows: Uint32Array, count: number): void;
-  /** Names in a directory, sorted; [] if it does not exist. */
+  /** Returns the sorted names in a directory, or [] if it does not exist. */
   list(directory: string): string[];
   status(path: string): FileStatus | null;
   /** The absolute path with symbolic links resolved. Parts that do not exist stay as they are. */
@@ -147,7 +156,7 @@ export interface Disk {
   makeDirectory(path: string): void;
   rename(from: string, to: string): void;
   unlink(path: string): void;
-  /** Removes an empty directory; throws for any other. */
+  /** Removes an empty directory. Throws if it is not empty. */
   removeDirectory(path: string): void;
   /**
    * Deletes a file asynchronously. It first truncates the file step by step, because freeing a
@@ -158,24 +167,27 @@ export interface Disk {
   unlinkInPieces(path: string): Promise<void>;
   link(from: string, to: string): void;
   /**
-   * fsync of the directory: makes its file names durable. Throws if the file system does not
-   * support it.
+   * Syncs a directory, which makes its entries durable. Throws if the file system does not support
+   * it.
    */
   syncDirectory(directory: string): void;
   readFile(path: string): Buffer;
-  /** `<path>.tmp` (O_EXCL after removing a stale one), fsync, rename, directory fsync. */
+  /**
+   * Atomically replaces a file. It writes `<path>.tmp` (with O_EXCL, after removing a stale one),
+   * syncs it, renames it, and syncs the directory.
+   */
   replaceFile(path: string, data: Uint8Array): void;
   /** Like `replaceFile`, but asynchronous. Calls for the same path must not overlap. */
   replaceFileAsync(path: string, data: Uint8Array): Promise<void>;
   /**
-   * Appends to the file that has this name now, and creates it (0600) if it does not exist. Other
-   * processes may append to the same file. Does not sync.
+   * Appends to the file that currently has this name, and creates it (0600) if it does not exist.
+   * Other processes may append to the same file. Does not sync.
    */
   appendAsync(path: string, data: Uint8Array): Promise<void>;
   /**
    * Takes an exclusive flock on a file. The kernel releases it when the process ends. Returns null
    * if another process holds it.
-   * @param mode - `existing`: do not create the file; it may be read-only.
+   * @param mode - With `existing`, the file is not created and may be read-only.
    */
   lock(path: string, mode?: "existing"): FileLock | null;
   /**

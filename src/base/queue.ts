@@ -4,7 +4,8 @@
  */
 
 /**
- * Minimum number of removed elements before the array is compacted. They must also fill half of it.
+ * Minimum number of removed elements before the array is compacted. They must also make up half of
+ * the array.
  */
 const cutMin = 1024;
 

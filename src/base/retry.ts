@@ -7,7 +7,7 @@ import { assert } from "./assert.ts";
 import { isStrongroomError, StrongroomError } from "./errors.ts";
 import type { Clock, Scheduler } from "./ports.ts";
 
-/** Returns the delay in milliseconds after `count` attempts in a row. The first count is 1. */
+/** Returns the delay in milliseconds after `count` consecutive attempts. The first count is 1. */
 export type Backoff = (count: number) => number;
 
 /** A delay that starts at `firstMs`, and grows by `factor` with each attempt up to `maxMs`. */
@@ -38,7 +38,10 @@ export interface RetryPolicy {
   readonly retryIf?: (error: Error, failures: Failures) => boolean;
   /** The maximum number of attempts, including the first. Default: no limit. */
   readonly attemptsMax?: number;
-  /** A failure is final once `elapsedMs` reaches this. It does not interrupt an attempt. */
+  /**
+   * No retry is made once `elapsedMs` reaches this value. An attempt in progress is not
+   * interrupted.
+   */
   readonly deadlineMs?: number;
   /** Called and awaited before each delay. An error that it throws ends the retries. */
   readonly onRetry?: (error: Error, failures: Failures) => unknown;

@@ -6,7 +6,10 @@
 export class TurnQueue {
   private last: Promise<unknown> = Promise.resolve();
 
-  /** Runs `work` after all earlier work, even if some of it failed. Resolves with its result. */
+  /**
+   * Runs `work` after all previously queued work, even if some of that failed, and resolves with
+   * its result.
+   */
   run<T>(work: () => Promise<T>): Promise<T> {
     const result = this.last.then(work);
     this.last = result.catch(() => {});

@@ -25,7 +25,7 @@ function rotatedFiles(disk: Disk, path: string): string[] {
     .filter((name) => name.startsWith(basename(path)))
     .map((name) => name.slice(basename(path).length))
     .filter((end) => rotated.test(end));
-  // A higher number is older, and a higher date is newer.
+  // A higher number means an older file, whereas a later date means a newer file.
   const rank = (end: string): number => Number(rotated.exec(end)?.[1]) * (end[0] === "." ? -1 : 1);
   return ends.sort((one, other) => rank(one) - rank(other)).map((end) => path + end);
 }
@@ -61,7 +61,7 @@ function render({ lines, first, last, problems, unchecked }: AuditReport): strin
   ];
 }
 
-/** @param report - Receives whether the log is intact. */
+/** @param report - Called with true if the log is intact. */
 export function addAudit(program: Command, context: CliContext, report: (well: boolean) => void) {
   const { disk } = context;
   const audit = program.command("audit").summary("check the audit log");

@@ -13,7 +13,7 @@ import { addTarget, type Options, targetOf } from "./admin/target.ts";
 import type { CliContext } from "./context.ts";
 import { settingsOf } from "./settings/read.ts";
 
-/** The program that opens a file in the browser; null without a desktop. */
+/** The program that opens a file in the browser, or null if there is no desktop. */
 function opener({ BROWSER, DISPLAY, WAYLAND_DISPLAY }: CliContext["environment"]): string | null {
   if (BROWSER) return BROWSER;
   if (process.platform === "darwin") return "open";

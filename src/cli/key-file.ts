@@ -48,7 +48,7 @@ export function makeKeyFile(disk: Disk, random: Random, path: string): void {
   }
 }
 
-/** True if `path` is `directory` or a path in it. */
+/** True if `path` is `directory` or is inside it. */
 export function isInside(path: string, directory: string): boolean {
   const way = relative(resolve(directory), resolve(path));
   return way !== ".." && !way.startsWith("../") && !way.startsWith("/");
@@ -85,7 +85,7 @@ function checkNew(disk: Disk, { dataDir, stateDir }: Places, path: string): void
   if (foreign > 0) throw new StrongroomError("DATA_DIR_FOREIGN", `${foreign} unknown files`);
 }
 
-/** Path of the default key file; null if the user has no home directory. */
+/** Path of the default key file, or null if the user has no home directory. */
 export function defaultKeyPath({ home }: CliContext): string | null {
   return home === "" ? null : join(home, ".strongroom", "kek");
 }

@@ -51,14 +51,14 @@ export interface Invocation<Node extends ServedNode> {
   readonly parts: Parts<Node>;
   readonly stop: StopRequest;
   readonly version: string;
-  /** The flags of Redis that `run` has taken from the command line. */
+  /** The Redis flags that `run` has extracted from the command line. */
   readonly redisFlags?: readonly FileEntry[];
 }
 
 /**
- * Exit statuses other than 0. `refused`: the command failed. `usage`: wrong arguments. `unwell`:
- * the command worked but found a problem, for example a proof that is not clean. `crash`: a bug
- * (sysexits.h EX_SOFTWARE).
+ * The nonzero exit statuses. `refused` means that the command failed, and `usage` that its
+ * arguments were wrong. `unwell` means that it succeeded but found a problem, such as a proof that
+ * is not clean. `crash` indicates a bug (EX_SOFTWARE in sysexits.h).
  */
 export const exitStatus = {
   refused: 1,

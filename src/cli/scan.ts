@@ -21,7 +21,7 @@ interface Finding {
   readonly form: string;
   /** Relative to the directory. */
   readonly path: string;
-  /** Offset in the file; -1 if the file's name matches. */
+  /** Offset in the file, or -1 if the match is in the file's name. */
   readonly offset: number;
 }
 
@@ -62,7 +62,7 @@ function formsOf(text: string, number: number): Pattern[] {
   return forms;
 }
 
-/** @throws CONFIG_INVALID for a text that is too short. */
+/** @throws CONFIG_INVALID if the string is too short. */
 export function patternsOf(texts: readonly string[]): Pattern[] {
   const seen = new Set<string>();
   return texts.flatMap((text, at) => {

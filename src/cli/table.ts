@@ -22,7 +22,7 @@ export function renderTable(rows: readonly (readonly (string | number)[])[]): st
 
 const steps = ["bytes", "KiB", "MiB", "GiB", "TiB"] as const;
 
-/** `1536` is "1.5 KiB". */
+/** For example, `1536` becomes "1.5 KiB". */
 export function renderBytes(bytes: number): string {
   let value = bytes;
   let step = 0;

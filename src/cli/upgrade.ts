@@ -12,7 +12,7 @@ import { allMembers } from "./cluster/members.ts";
 import type { CliContext } from "./context.ts";
 import { renderTable } from "./table.ts";
 
-/** Both levels are 0 for a node that did not answer. */
+/** Both levels are 0 for a node that did not respond. */
 interface NodeLevels {
   readonly nodeId: string;
   readonly group: number;
@@ -22,7 +22,7 @@ interface NodeLevels {
 
 interface Outcome {
   readonly nodes: readonly NodeLevels[];
-  /** The level that all nodes support; 0 if a node did not answer. */
+  /** The level that all nodes support, or 0 if a node did not respond. */
   readonly level: number;
   readonly changed: boolean;
 }

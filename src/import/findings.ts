@@ -8,7 +8,7 @@ import type { Report } from "./report.ts";
 
 /** Maximum number of lines that are remembered, so that a second pass does not repeat them. */
 const knownMax = 4_000_000;
-/** Maximum number of lines for an import that is going to fail anyway. */
+/** Maximum number of lines to print for an import that is going to fail anyway. */
 const refusedLinesMax = 20;
 const kindsMax = 10;
 
@@ -71,7 +71,7 @@ export class Findings {
   }
 
   /**
-   * Reports a difference from the source. The import continues, but does not count as a success.
+   * Reports a difference from the source. The import continues, but is not considered successful.
    */
   alters(line: string): void {
     this.mention(line);

@@ -34,7 +34,7 @@ interface GroupState {
   readonly keys: number;
   readonly libraries: number;
   readonly usedBytes: number;
-  /** 0 if there is none. */
+  /** The value is 0 if there is none. */
   readonly limitBytes: number;
   readonly policy: string;
 }

@@ -52,7 +52,7 @@ export function recordText({ suspectKeys, unconfirmed, ...rest }: ImportRecord):
   return JSON.stringify({ ...rest, doubts: suspectKeys, unconfirmed });
 }
 
-/** Null for any value that is not a valid record. */
+/** Returns null for any value that is not a valid record. */
 export function parseRecord(value: unknown): ImportRecord | null {
   if (!Buffer.isBuffer(value)) return null;
   try {

@@ -15,7 +15,7 @@ export interface Report {
   list(line: string): void;
   /** Records that the target will differ from the source, as described in an earlier line. */
   differs?(): void;
-  /** True if the user wants to stop. */
+  /** True if the user has asked to stop. */
   readonly stopping: boolean;
 }
 
@@ -25,9 +25,9 @@ export type Filled = "refuse" | "flush" | "merge";
 export interface ImportRequest {
   readonly target: Endpoint;
   readonly filled: Filled;
-  /** Skip data that the target cannot store. */
+  /** If true, data that the target cannot store is skipped. */
   readonly skips: boolean;
-  /** Only check whether the import is possible. */
+  /** If true, only checks whether the import is possible. */
   readonly checks: boolean;
   /** A random string that identifies this process. */
   readonly owner: string;

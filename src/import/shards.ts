@@ -12,7 +12,7 @@ export interface Shard {
   readonly endpoint: Endpoint;
   /** Contains 1 for each hash slot that the shard owns. Null if it has all keys. */
   readonly slots: Uint8Array | null;
-  /** Nodes that can be asked who currently owns its slots. */
+  /** Nodes that can be queried for the current owner of its slots. */
   readonly others: readonly Endpoint[];
 }
 

@@ -15,7 +15,7 @@ type Backup = Omit<Listed, "timelines"> & { readonly timelines: readonly Timelin
 
 const gapsShownMax = 3;
 
-/** Milliseconds since 1970; NaN unless the text is a valid date with a time. */
+/** Returns milliseconds since 1970, or NaN unless the text is a valid date and time. */
 function parseMoment(text: string): number {
   const [, day, clock] = /^(\d{4}-\d\d-\d\d)[ T]([\d:.]{5,12})( UTC|Z)?$/.exec(text.trim()) ?? [];
   const ms = Date.parse(`${day}T${clock}Z`);

@@ -6,7 +6,7 @@ import { admin, drawRequestId, inGroup } from "../../api/client.ts";
 import { ChangeDialog, Opener } from "../../ui/dialog.tsx";
 import { Card } from "../../ui/layout.tsx";
 
-/** Both levels are 0 for a node that does not respond. */
+/** Both levels are 0 for a node that is not responding. */
 interface Levels {
   readonly nodeId: string;
   /** Null for a single node. */

@@ -5,7 +5,10 @@
  * @module
  */
 
-/** Bytes as a string with one character per byte. Never show it without `escaped`. */
+/**
+ * Bytes as a string with one character per byte. It must be passed through `escaped` before it is
+ * displayed.
+ */
 export type Bytes = string;
 
 export function toArray(bytes: Bytes): Uint8Array {
@@ -50,7 +53,10 @@ const notPlain =
 const piledMarks = /\p{M}{12,}/gu;
 const inHex = (bytes: Bytes): string => bytes.replace(/./gs, (byte) => `\\x${hexOf(byte)}`);
 
-/** One line of visible characters. Other bytes become `\n` or `\xff`, and a backslash `\\`. */
+/**
+ * Renders bytes as one line of visible characters. Other bytes are escaped as `\n` or `\xff`, and a
+ * backslash as `\\`.
+ */
 export function escaped(bytes: Bytes): string {
   const shown = bytes.replace(notPlain, (found) => {
     if (found in shortEscapes) return `\\${shortEscapes[found]}`;
@@ -98,7 +104,7 @@ export const linesMax = 20_000;
 
 const hasFewLines = (text: string): boolean => text.split("\n", linesMax + 1).length <= linesMax;
 
-/** Removes the white space between the tokens. Numbers keep all their digits. */
+/** Removes the whitespace between the tokens. Numbers keep all their digits. */
 const compact = (json: string): string => json.match(jsonToken)?.join("") ?? "";
 const isCompact = (bytes: Bytes): boolean => compact(plain.show(bytes)) === plain.show(bytes);
 
@@ -123,8 +129,8 @@ export interface Format {
 }
 
 /**
- * Compact JSON is shown indented if it is not too long, and stored compact again. Other JSON keeps
- * its white space.
+ * Compact JSON is shown indented if it is not too long, and is compacted again when saved. Other
+ * JSON keeps its whitespace.
  */
 const json: Format = {
   name: "JSON",
@@ -148,7 +154,7 @@ const json: Format = {
 
 const notText = /[^\P{Cc}\n\t]|\p{Bidi_Control}|\ufeff|[\p{M}\p{Cf}]{12}/u;
 
-/** Browsers normalize line endings in a text field, so a value with CR does not count as text. */
+/** Browsers normalize line endings in a text field, so a value with CR is not treated as text. */
 const plain: Format = {
   name: "Text",
   shows: (bytes) => hasFewLines(bytes) && !notText.test(decoded(bytes) ?? "\0"),
@@ -173,7 +179,7 @@ const hex: Format = {
 
 export const formats: readonly Format[] = [json, plain, escapes, hex];
 
-/** The format in which a person most likely wants to see these bytes. */
+/** Returns the format in which the user most likely wants to see these bytes. */
 export function formatOf(bytes: Bytes): Format {
   const sample = bytes.slice(0, 512);
   const isBinary = escaped(sample).length > sample.length * 1.5;

@@ -9,7 +9,7 @@ import { literally } from "./tree.ts";
 
 export interface Row {
   readonly id: string;
-  /** A reply is user data. A string is the page's own text, on one or two lines. */
+  /** A reply holds user data, whereas a string is one or two lines of the page's own text. */
   readonly cells: readonly (Reply | string)[];
   readonly actions: readonly Action[];
   /** The nested elements, such as the consumers of a group. */
@@ -37,21 +37,21 @@ export interface Collection {
   readonly columns: readonly string[];
   /** The label of the search field. */
   readonly search?: string;
-  /** The names of the two directions. */
+  /** The labels of the two sort directions. */
   readonly orders?: readonly [string, string];
   page(request: PageRequest): Promise<Rows>;
   readonly add?: Action;
 }
 
-/** A key type. */
+/** Describes one type of key. */
 export interface KeyType {
   readonly title: string;
   /** The command that counts the elements, and the singular noun for an element. */
   readonly length: readonly [command: string, noun: string];
-  /** The inputs for a new key, and its commands. */
+  /** The form inputs for a new key, and the commands that create it. */
   readonly inputs: readonly Input[];
   create(key: Bytes, values: readonly Bytes[]): Words[];
-  /** None for a string. */
+  /** Absent for a string. */
   collections(redis: Redis, key: Bytes): readonly Collection[];
 }
 
@@ -63,8 +63,8 @@ export const limitsOf = ({ size }: PageRequest) => ({
 const scanCallsMax = 20;
 
 /**
- * The next elements of HSCAN, SSCAN or ZSCAN. A search without a wildcard matches any part of a
- * name. Because the search is bounded, a page may be empty and still have a successor.
+ * Returns the next elements from HSCAN, SSCAN or ZSCAN. A search without a wildcard matches any
+ * part of a name. Because the search is bounded, a page may be empty and still have a successor.
  */
 export async function scanPage(redis: Redis, head: Words, request: PageRequest, tail: Words = []) {
   const { search, size } = request;

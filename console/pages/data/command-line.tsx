@@ -51,7 +51,9 @@ function commandOf({ info }: Redis, words: readonly string[]): CommandHint | und
 const calledBy = (redis: Redis, line: string): CommandHint | undefined =>
   commandOf(redis, line.trim().replace(/["']/g, "").split(/\s+/));
 
-/** The commands that start with the typed text, or else the command that it calls. */
+/**
+ * Returns the commands that start with the typed text, or else the command that the text invokes.
+ */
 function hintsOf(redis: Redis, line: string): CommandHint[] {
   const typed = line.trimStart().replace(/\s+/g, " ").toUpperCase();
   if (typed === "") return [];
@@ -76,7 +78,7 @@ function Prompt({ redis, onLine }: { redis: Redis; onLine: (line: string) => voi
   };
   const press = (event: KeyboardEvent) => {
     const step = { ArrowUp: -1, ArrowDown: 1 }[event.key];
-    // Tab leaves the field if there is nothing to complete.
+    // Tab moves the focus out of the field if there is nothing to complete.
     const completes = event.key === "Tab" && !event.shiftKey;
     if (step !== undefined) {
       history.at = Math.max(0, Math.min(history.lines.length, history.at + step));

@@ -15,7 +15,10 @@ import { ValueField } from "./value.tsx";
 
 export interface Input {
   readonly label: string;
-  /** `line`: one line with escapes. `value`: any bytes. `words`: the text as it is typed. */
+  /**
+   * `line` is a single line with escapes, `value` holds arbitrary bytes, and `words` is the text
+   * exactly as typed.
+   */
   readonly kind: "line" | "value" | "words" | readonly string[];
   readonly initial?: Bytes;
   readonly hint?: string;
@@ -134,7 +137,7 @@ export function FormDialog({ redis, form, onDone, onClose, children }: FormProps
   );
 }
 
-/** The button of an action, with its dialog. */
+/** The button for an action, together with its dialog. */
 export function ActionButton(
   props: ButtonProps & Pick<FormProps, "redis" | "onDone"> & { action: Action },
 ) {

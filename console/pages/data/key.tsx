@@ -45,7 +45,10 @@ async function describe(redis: Redis, name: Bytes) {
   return { type, length, ttlMs: Number(ttl.text), memoryBytes: Number(memory.text) };
 }
 
-/** Across slots, the new key is written first. The old key is deleted only if it is unchanged. */
+/**
+ * If the names are in different slots, the new key is written first. The old key is deleted only if
+ * it is unchanged.
+ */
 async function rename(redis: Redis, from: Bytes, to: Bytes): Promise<Change> {
   const [both] = await redis.all([["EXISTS", from, to]]);
   const free = { expect: [["EXISTS", to], "0"], otherwise: taken } as const;

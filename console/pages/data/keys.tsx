@@ -33,7 +33,7 @@ interface KeysProps {
   onRefresh: () => void;
 }
 
-/** The type and the time to live of the visible keys. Each is loaded once. */
+/** The type and TTL of each visible key, which are loaded only once. */
 function useFacts({ redis, selected, version }: KeysProps, rows: readonly TreeRow[]) {
   const [known] = useState(() => new Map<Bytes, { type: string; endMs: number }>());
   const load = async () => {

@@ -21,7 +21,7 @@ export interface Reply {
   readonly length: number;
 }
 
-/** Commands that belong together. */
+/** A group of related commands. */
 export interface Change {
   readonly commands: readonly Words[];
   /** A read command, and the reply that it must still return. */

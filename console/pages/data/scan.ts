@@ -26,7 +26,7 @@ const namesPerStep = 5000;
 const callsPerStep = 100;
 const nameBytesMax = 64 * 1024;
 
-/** A key that matches the search exactly is found immediately, even among billions. */
+/** A key that matches the search exactly is found immediately, even among billions of keys. */
 export async function firstScan(redis: Redis, { text, type }: Search): Promise<Scan> {
   const [found] = text === "" ? [] : await redis.all([["TYPE", text]]);
   const fits = found?.kind === "status" && found.text !== "none" && ["", found.text].includes(type);

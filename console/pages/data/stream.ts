@@ -76,7 +76,7 @@ const entries = (redis: Redis, key: Bytes): Collection => ({
     const [command, first, last] = isReversed ? ["XRANGE", "-", "+"] : ["XREVRANGE", "+", "-"];
     const range = [command, key, from ?? (search || first), last, "COUNT", size + 1];
     const reply = await redis.one(range, { stringBytesMax: 256 });
-    // Entries with very many fields end the page early.
+    // Entries with a very large number of fields end the page early.
     const items = reply.items.filter((entry) => entry.items.length > 0);
     const shown = items.slice(0, size);
     const next = reply.length > shown.length ? `(${shown.at(-1)?.items[0].text}` : null;
@@ -89,7 +89,7 @@ const entries = (redis: Redis, key: Bytes): Collection => ({
   }),
 });
 
-/** Paginates an XINFO reply, which has no cursor. */
+/** Paginates an XINFO reply on the client, because the command has no cursor. */
 function infoPages(redis: Redis, words: Words, rowOf: (fields: Map<Bytes, Reply>) => Row) {
   return (async ({ from, size }) => {
     const all = (await redis.one(words)).items.map(fieldsOf).filter((one) => one.has("name"));

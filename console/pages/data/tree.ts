@@ -6,12 +6,12 @@ import type { Bytes } from "./bytes.ts";
 
 export interface TreeRow {
   readonly kind: "folder" | "key" | "more";
-  /** The name of a key, or the prefix of a folder with its colon. */
+  /** The name of a key, or the prefix of a folder including its colon. */
   readonly path: Bytes;
   /** The part of `path` after the parent folder. */
   readonly label: Bytes;
   readonly depth: number;
-  /** The keys in a folder, or the rows that `more` stands for. */
+  /** The number of keys in a folder, or the number of rows that `more` represents. */
   readonly count: number;
   readonly isOpen: boolean;
 }
@@ -65,7 +65,7 @@ export const sortedNames = (names: Iterable<Bytes>): Bytes[] => [...names].sort(
 /** A pattern that matches only these bytes. */
 export const literally = (bytes: Bytes): Bytes => bytes.replace(/[*?[\]\\]/g, "\\$&");
 
-/** A search without a wildcard looks for a prefix. */
+/** A search without a wildcard is a prefix search. */
 export function patternOf(search: Bytes): Bytes {
   return /[*?[]/.test(search) ? search : `${literally(search)}*`;
 }

@@ -61,7 +61,9 @@ function fieldActions(redis: Redis, key: Bytes, name: Reply): Action[] {
   return ifWhole(name, open, removal("field", name.text, ["HDEL"], remove));
 }
 
-/** In milliseconds. Negative if there is none or the user is not allowed to see it. */
+/**
+ * The TTL in milliseconds. It is negative if there is no TTL or the user is not allowed to see it.
+ */
 async function fieldTimes(redis: Redis, key: Bytes, names: readonly Reply[]): Promise<number[]> {
   const replies = await redis.all(names.map(({ text }) => ["HPTTL", key, "FIELDS", 1, text]));
   return replies.map(({ items }) => Number(items[0]?.text ?? -1));

@@ -9,7 +9,7 @@ import { type Bytes, type Format, formatOf, formats, mayWrap } from "./bytes.ts"
 
 interface ValueProps {
   label: string;
-  /** Later changes have no effect. */
+  /** Later changes to this value are ignored. */
   initial: Bytes;
   /**
    * Receives the bytes, or the reason why the text is invalid. If absent, the value is read-only.

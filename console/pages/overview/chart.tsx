@@ -13,7 +13,7 @@ interface Timed {
 export interface ChartSpec<Sample> {
   readonly title: string;
   readonly format: (value: number) => string;
-  /** 1024 for bytes. */
+  /** Use 1024 for byte values. */
   readonly base?: number;
   /** The top of the axis. Defaults to just above the highest value. */
   readonly top?: number;
@@ -24,7 +24,7 @@ export interface ChartSpec<Sample> {
 type Point = readonly [timeMs: number, value: number];
 
 const pointsMax = 150;
-/** A line is broken when this many points are missing. */
+/** A line is interrupted if this many points are missing. */
 const missingMax = 5;
 const stepMsMin = 2000;
 
@@ -42,7 +42,7 @@ function pointsOf<Sample extends Timed>(
   ]);
 }
 
-/** The value, rounded up to a round number. */
+/** Rounds the value up to a round number. */
 function roundUp(value: number, base: number): number {
   if (value <= 0) return 2;
   const unit = base ** Math.floor(Math.log(value) / Math.log(base));

@@ -72,7 +72,7 @@ function Charts({ samples, spanMs }: { samples: readonly Sample[]; spanMs: numbe
   );
 }
 
-/** @param props.children - A card beside the charts. */
+/** @param props.children - A card shown next to the charts. */
 export function Load({
   groups,
   children,

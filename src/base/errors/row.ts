@@ -4,7 +4,7 @@
  */
 
 export interface ErrorRow {
-  /** True if the same request may succeed later without any intervention. */
+  /** True if the same request may succeed later without intervention. */
   readonly retryable: boolean;
   /** What is wrong, in one clause. */
   readonly what: string;

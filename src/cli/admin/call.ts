@@ -51,7 +51,7 @@ export async function change<T>(
   }
 }
 
-/** @throws CONFIRMATION_MISSING without `--yes`. */
+/** @throws CONFIRMATION_MISSING unless `--yes` is given. */
 export function confirmed(options: Options, what: string): void {
   if (options.yes !== true) throw new StrongroomError("CONFIRMATION_MISSING", what);
 }

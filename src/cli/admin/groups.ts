@@ -26,7 +26,10 @@ export function inGroups(context: CliContext, options: Options, run: Run): Promi
   return inNamedGroups(context, { group: "all", ...options }, run);
 }
 
-/** The same, but requires `--group` if the cluster has several groups. @throws CONFIG_INVALID. */
+/**
+ * Like the previous function, but requires `--group` if the cluster has several groups. @throws
+ * CONFIG_INVALID.
+ */
 export async function inNamedGroups(context: CliContext, given: Options, run: Run): Promise<void> {
   const { group, ...options } = given;
   if (group !== undefined && group !== "all") {
@@ -41,7 +44,7 @@ export async function inNamedGroups(context: CliContext, given: Options, run: Ru
   throw new StrongroomError("CONFIG_INVALID", detail);
 }
 
-/** A group that fails does not stop the others. */
+/** A failure in one group does not stop the others. */
 async function inEach(context: CliContext, options: Options, groups: readonly number[], run: Run) {
   const isJson = options.json === true;
   const answers: object[] = [];

@@ -20,12 +20,12 @@ export function print<T>(
   else for (const line of lines(answer)) context.out(line);
 }
 
-/** A time in UTC; a dash if it is unknown. */
+/** Formats a time in UTC, or returns a dash if it is unknown. */
 export function renderTime(ms: number): string {
   return ms === 0 ? "-" : new Date(ms).toISOString().replace(/\.\d+Z$/, "Z");
 }
 
-/** `since log entry 17`, or that the change had already been made. */
+/** Returns text such as `since log entry 17`, or a note that the change had already been made. */
 export function since({ appliedIndex, changed }: Applied): string {
   return changed ? `since log entry ${appliedIndex}` : `unchanged since log entry ${appliedIndex}`;
 }

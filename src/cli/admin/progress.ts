@@ -7,7 +7,7 @@ import type { CliContext } from "../context.ts";
 
 const barCells = 30;
 
-/** For example `2m 5s`; a dash if it is unknown. */
+/** Formats a duration such as `2m 5s`, or returns a dash if it is unknown. */
 export function renderDuration(ms: number): string {
   if (ms < 0 || !Number.isFinite(ms)) return "-";
   const seconds = Math.ceil(ms / 1000);
@@ -17,7 +17,7 @@ export function renderDuration(ms: number): string {
   return `${Math.floor(minutes / 60)}h ${minutes % 60}m`;
 }
 
-/** `[#####.....]  50%`. @param part - 0 to 1. */
+/** Renders a bar such as `[#####.....]  50%`. @param part - A fraction between 0 and 1. */
 function renderBar(part: number): string {
   const bounded = Math.min(1, Math.max(0, part));
   const full = Math.floor(bounded * barCells);
@@ -36,7 +36,7 @@ export class Progress {
 
   /**
    * Shows the progress.
-   * @param part - 0 to 1.
+   * @param part - A fraction between 0 and 1.
    * @param note - Text shown after the bar.
    */
   show(part: number, note: string): void {

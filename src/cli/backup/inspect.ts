@@ -113,7 +113,7 @@ export async function verify(session: Session): Promise<number> {
     `damage: ${problems.length}${full ? "" : "; --full also reads the content of the parts"}`,
   ]);
   if (problems.length > 0) return 1;
-  // The operator would otherwise believe that this KEK opens the backup, too.
+  // Otherwise the operator would assume that this KEK can also decrypt the backup.
   if (session.kekSet.broken.length > 0) throw session.kekSet.broken[0].error;
   if (!timelines.some(({ restorable }) => restorable))
     throw new StrongroomError("BACKUP_NOT_FOUND", "no timeline has a base backup");

@@ -9,7 +9,9 @@ import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { confirmed } from "../admin/call.ts";
 import { listOf, type Session } from "./session.ts";
 
-/** A timeline that cannot be read does not stop the cleanup of the others. @returns exit status. */
+/**
+ * A timeline that cannot be read does not stop the cleanup of the others. @returns the exit status.
+ */
 export async function cleanupCommand(session: Session): Promise<number> {
   const { source, timelines } = session;
   const names = await timelinesAt(source);

@@ -95,7 +95,7 @@ function addInspection(backup: Command, cli: BackupCli): void {
   define(backup.command("list"), cli, {
     summary: "show the time ranges that can be restored",
     description: "Shows each timeline with its restorable time ranges and any gaps.",
-    // It is often the first test of new settings, and has no progress to lose.
+    // This command is often the first test of new settings, and has no progress to lose.
     retryFor: "20s",
     examples: [""],
     run: async (session) => (await inspect()).list(session),
@@ -148,7 +148,7 @@ function addRestoring(backup: Command, cli: BackupCli): void {
     shown: ["data-dir", "state-dir", "group", "node-id", "cache-bytes"],
     run: async (session) => (await import("./restore.ts")).restoreCommand(session),
   });
-  // The settings of these names have defaults, which do not apply here.
+  // The settings with these names have defaults that do not apply here.
   const own = { dataDir: "the new directory", group: "with --cluster: write only this group" };
   for (const option of restore.options)
     option.description = own[option.attributeName() as keyof typeof own] ?? option.description;

@@ -15,7 +15,7 @@ const version = 1;
 interface PlanFile {
   /** Keyed by timeline. */
   readonly targets: ReadonlyMap<string, Target>;
-  /** The value of `--time` or `--before` that it was made for. */
+  /** The value of `--time` or `--before` for which the plan was made. */
   readonly wanted: string;
   readonly partial: boolean;
   readonly foreignErasures: ErasureChoices;

@@ -136,7 +136,7 @@ export function dataDirOf(disk: Disk, { "data-dir": dataDir }: Settings): string
   try {
     return disk.status(`${dataDir}/${folders.store}`) === null ? [] : [dataDir];
   } catch {
-    // A user who cannot reach it cannot write into it either.
+    // A user who cannot access it cannot write to it either.
     return [];
   }
 }

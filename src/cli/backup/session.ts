@@ -27,7 +27,7 @@ interface Invoked {
   readonly context: CliContext;
   readonly stop: StopRequest;
   readonly options: Options;
-  /** Without this, the session cannot change the destination. */
+  /** Unless this is set, the session cannot modify the destination. */
   readonly writes?: boolean;
 }
 
@@ -44,7 +44,7 @@ export interface Session extends Invoked {
 const quietMs = 500;
 const aliveMs = 60_000;
 
-/** One bar for each step. */
+/** Each step has its own progress bar. */
 function stepsOf({ context, options }: Invoked) {
   let shown: { step: string; bar: Progress; sinceMs: number; percent: number } | null = null;
   const settle = (): void => shown?.bar.end();
@@ -81,7 +81,7 @@ export async function withSession<T>(
   work: (session: Session) => Promise<T>,
 ): Promise<T> {
   const { context, stop, options } = invoked;
-  // As a setting, the group would require the other cluster settings as well.
+  // If it were passed as a setting, the group would also require the other cluster settings.
   const settings = settingsOf(context, { ...options, group: undefined });
   if (settings.backup === undefined)
     throw new StrongroomError("CONFIG_INVALID", "pass --backup as for `serve`, or its --config");

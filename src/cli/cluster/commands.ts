@@ -14,7 +14,7 @@ import { allMembers } from "./members.ts";
 import { addSlots } from "./slots.ts";
 import { renderMembers } from "./status.ts";
 
-/** @param end - Called with false if the command worked but found a problem. */
+/** @param end - Called with false if the command succeeded but found a problem. */
 export function addCluster(
   program: Command,
   context: CliContext,

@@ -25,7 +25,7 @@ const stallsMax = 60;
 interface Diagnosis {
   readonly problems: string[];
   readonly etcd: EtcdReport;
-  /** With `--deep`: one for each group. */
+  /** One for each group, if `--deep` is given. */
   readonly comparisons: (Comparison & { readonly group: number })[];
 }
 

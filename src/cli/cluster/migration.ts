@@ -17,7 +17,8 @@ import type { PlannedMove } from "./balance.ts";
 
 const pollMs = 300;
 /**
- * Maximum number of migrations that start and are rolled back. Waiting for a leader does not count.
+ * Maximum number of times that a migration may be started and rolled back. Waiting for a leader
+ * does not count.
  */
 const attemptsMax = 5;
 
@@ -35,8 +36,8 @@ function isDone(groups: readonly SlotGroup[], { target, slots }: Migration): boo
 }
 
 /**
- * Starts the migration, or finds it running, for example after the command was interrupted.
- * @returns its number; null if an earlier attempt has completed it.
+ * Starts the migration, or finds it already running, for example after the command was interrupted.
+ * @returns its number, or null if an earlier attempt has completed it.
  */
 function begin(context: Context, connect: Connect, wanted: Migration, isRepeated: boolean) {
   let wasSent = isRepeated;
@@ -55,7 +56,7 @@ function begin(context: Context, connect: Connect, wanted: Migration, isRepeated
 }
 
 /**
- * @returns the reason if the migration was undone.
+ * @returns the reason if the migration was rolled back.
  * @throws CLUSTER_NO_LEADER while it cannot continue.
  */
 function outcomeIn(groups: readonly SlotGroup[], wanted: Migration, number: number): Outcome {
@@ -74,9 +75,9 @@ function outcomeIn(groups: readonly SlotGroup[], wanted: Migration, number: numb
   return "running";
 }
 
-/** Resolves when the target owns the slots. @throws the reason of the last failure. */
+/** Resolves when the target owns the slots. @throws the reason for the last failure. */
 export async function migrate(context: Context, connect: Connect, wanted: Migration) {
-  /** The reason why the last migration was undone. Other errors have already been retried. */
+  /** The reason why the last migration was rolled back. Other errors have already been retried. */
   let undone: StrongroomError | null = null;
   const policy: RetryPolicy = {
     backoff: (count) => pollMs * count,

@@ -30,7 +30,7 @@ const states: readonly ErasureState[] = [
 /** The admin port accepts requests of up to 64 KiB. Each prefix adds up to 3 bytes of overhead. */
 const prefixBytesMax = 60_000;
 const pollBackoff = exponentialBackoff(50, 1000, 1.1);
-/** `--wait` does not wait longer for old backups to expire. */
+/** `--wait` waits at most this long for old backups to expire. */
 const expiryMsMax = 3_600_000;
 
 const invalid = (detail: string) => new StrongroomError("CONFIG_INVALID", detail);
@@ -45,7 +45,7 @@ function linesOf({ disk }: CliContext, path: string): Buffer[] {
   }
 }
 
-/** @throws CONFIG_INVALID. No error quotes a prefix. */
+/** @throws CONFIG_INVALID. Error messages never include a prefix. */
 function prefixesOf(context: CliContext, options: Options): Buffer[] {
   const { prefix = [], prefixFile } = options as { prefix?: string[]; prefixFile?: string };
   const listed = prefixFile === undefined ? [] : linesOf(context, prefixFile);
@@ -65,7 +65,7 @@ function prefixesOf(context: CliContext, options: Options): Buffer[] {
   return prefixes;
 }
 
-/** One erasure in all groups. */
+/** The state of one erasure across all groups. */
 interface Seen {
   /** The state of the slowest group. */
   readonly state: ErasureState;

@@ -43,7 +43,10 @@ function renderGroup(status: ErasureStatus): string[] {
   ];
 }
 
-/** A group that does not respond does not hide the others. @throws CLUSTER_GROUPS_FAILED. */
+/**
+ * An unresponsive group does not prevent the others from being shown. @throws
+ * CLUSTER_GROUPS_FAILED.
+ */
 export async function showStatus(context: CliContext, options: Options, id: string): Promise<void> {
   const failed: { readonly group: number; readonly error: StrongroomError }[] = [];
   const answers = await askGroups(context, options, (client, group) =>

@@ -74,7 +74,7 @@ function localNode(context: CliContext, options: Options): Endpoint {
   return { host: "127.0.0.1", port: settings.port, tls: null, login };
 }
 
-/** Options that do not work together. */
+/** Combinations of options that are mutually exclusive. */
 const conflicts = [
   ["flush", "merge"],
   ["check", "compare"],

@@ -17,7 +17,7 @@ interface Secrets {
 
 type Options = Readonly<Record<string, unknown>>;
 
-/** Prefix of the options of one side, in camel case, and its environment variable. */
+/** The camel-case option prefix for one side of the import, and its environment variable. */
 interface SideOptions {
   readonly prefix: "source" | "to";
   readonly variable: string;

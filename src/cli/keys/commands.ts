@@ -15,7 +15,7 @@ import { addKeysRotate } from "./rotate.ts";
 import { addKeysStatus } from "./status.ts";
 import { addKeysRegister, addKeysSkip } from "./writer.ts";
 
-/** @param end - Called with false if the command worked but found a problem. */
+/** @param end - Called with false if the command succeeded but found a problem. */
 export function addKeys(program: Command, context: CliContext, end: (well: boolean) => void): void {
   const keys = program
     .command("keys")

@@ -99,7 +99,7 @@ class Lockout {
     if (wasUsed) return;
     if (!kekId.includes(":"))
       throw new StrongroomError("CONFIG_INVALID", "--leaked: give the id of a KEK, or file:PATH");
-    // A mistyped id passes all checks above.
+    // A mistyped id would pass all of the checks above.
     this.context.err(
       `Warning: ${kekId} does not appear in the key history. Make sure that the leaked KEK is ` +
         `not among those that wrap the new keys: ${[...left].join(", ")}`,
@@ -152,7 +152,7 @@ class Lockout {
     });
   }
 
-  /** Deletes the access keys, unless the operator replaces them by hand. */
+  /** Deletes the access keys, unless the operator replaces them manually. */
   async revokeAccessKeys(): Promise<Result["accessKeys"]> {
     const { client } = this.groups[0];
     const { keys } = await withRetries(this.context, () => client.listAccessKeys());
@@ -242,7 +242,7 @@ export function addKeysLockout(keys: Command, context: CliContext): void {
     )
     .requiredOption("--leaked <kek>", "id of the KEK, as `keys status` showed it, or its spec")
     .option("--keep-access-keys", "only list the SQS access keys; you must replace them yourself")
-    // Accepted because the other commands that fence a key require it.
+    // Accepted for consistency with the other commands that fence a key, which require it.
     .addOption(new Option("--yes").hideHelp())
     .addHelpText(
       "after",

@@ -19,7 +19,7 @@ const heldByBackup =
   "prune --before now`; `backup list` shows whether other timelines are still in use; old " +
   "object versions need a lifecycle rule on the bucket";
 
-/** The lines of the output. */
+/** The output lines. */
 function renderProof(view: Proof): string[] {
   const facts = [
     ["key", `${view.keyId} (${view.purpose || "plaintext"}), ${view.state}`],

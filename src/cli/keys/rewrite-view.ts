@@ -6,7 +6,7 @@ import type { RewriteInfo } from "../../replica/api/key-api.ts";
 import { renderDuration } from "../admin/progress.ts";
 import { renderBytes } from "../table.ts";
 
-/** Progress from 0 to 1; 1 if there is nothing to rewrite. */
+/** Progress as a fraction between 0 and 1. It is 1 if there is nothing to rewrite. */
 export function partDone(view: RewriteInfo): number {
   if (view.state === "done") return 1;
   return view.bytesTotal === 0 ? 0 : Math.min(1, view.bytesDone / view.bytesTotal);

@@ -22,7 +22,7 @@ function lettersOf(view: KeyringInfo): ReadonlyMap<string, string> {
   return new Map([...new Set(ids)].map((id, at) => [id, letterOf(at)]));
 }
 
-/** A to Z, then AA. */
+/** The letters run from A to Z, and then continue with AA. */
 function letterOf(at: number): string {
   const last = String.fromCharCode(65 + (at % 26));
   return at < 26 ? last : letterOf(Math.floor(at / 26) - 1) + last;

@@ -16,7 +16,7 @@ export interface BannerFacts {
   readonly settings: Settings;
   /** Absolute path of the data directory. */
   readonly dataDir: string;
-  /** Port without TLS, or 0 for none. */
+  /** The non-TLS port, or 0 if there is none. */
   readonly port: number;
   readonly status: Pick<
     NodeStatus,
@@ -66,7 +66,7 @@ function consoleLine({ context, dataDir, settings }: BannerFacts): string {
   return `${isClone ? "npm run strongroom --" : "strongroom"} console --data-dir ${dataDir}${own}`;
 }
 
-/** For a cluster member that cannot join at startup. */
+/** Printed for a cluster member that cannot join at startup. */
 export function waitingLines(version: string, { writesRefused }: BannerFacts["status"]): string[] {
   return [
     `Strongroom ${version} is WAITING: it accepts no clients`,
@@ -75,7 +75,7 @@ export function waitingLines(version: string, { writesRefused }: BannerFacts["st
   ];
 }
 
-/** A node that refuses commands never calls itself ready. */
+/** A node that refuses commands never reports that it is ready. */
 function stateLines(facts: BannerFacts): string[] {
   const { state, haltReason, writesRefused } = facts.status;
   const name = `Strongroom ${facts.version}`;

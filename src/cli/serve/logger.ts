@@ -10,7 +10,7 @@ import { framesOf } from "../../platform/process/stack.ts";
 
 export type { Logger } from "pino";
 
-/** While the log cannot be written, lines beyond this size are lost. */
+/** While the log cannot be written, lines that exceed this buffer size are dropped. */
 const waitingBytesMax = 2 ** 20;
 
 /** Writes synchronously, so that the last line before an exit is not lost. */
@@ -27,8 +27,8 @@ function now(): string {
 }
 
 /**
- * The fields of an error that are safe to log: all of a StrongroomError; only kind and stack
- * locations of others.
+ * Returns the fields of an error that are safe to log: all fields of a StrongroomError, and only
+ * the kind and stack locations of any other error.
  */
 export function loggableFields(error: unknown): Record<string, unknown> {
   if (error instanceof StrongroomError) return { code: error.code, message: error.explain() };

@@ -7,8 +7,8 @@ import type { Logger } from "./logger.ts";
 
 const lineMs = 2000;
 /**
- * Each of the last entries gets a line. If a node was killed because an entry took too long, that
- * entry is one of them.
+ * Each of the last few entries is logged individually. If a node was killed because an entry took
+ * too long, that entry is one of them.
  */
 const namedEntries = 4;
 

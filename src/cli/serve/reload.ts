@@ -19,7 +19,7 @@ type Commit = () => void;
 type Reloadable = (settings: Settings) => Promise<Commit>;
 
 const reloaded: readonly SettingName[] = ["kek", "log-level", "tls-cert", "tls-key", "tls-ca"];
-/** These files can be replaced by others, but adding or removing them requires a restart. */
+/** These files can be replaced, but adding or removing one requires a restart. */
 const replaced: readonly SettingName[] = ["admin-tls-cert", "admin-tls-key", "admin-tls-ca"];
 
 /** The names of the changed settings that SIGHUP does not apply. */
@@ -76,7 +76,7 @@ export class Reload {
     void this.run();
   }
 
-  /** Called before the node closes. A later request does nothing. */
+  /** Called before the node closes. Later reload requests are ignored. */
   end(): void {
     this.parts = null;
   }

@@ -21,7 +21,7 @@ const drillDaysMax = 90;
 type Found = readonly (Risk | false)[];
 
 interface Place {
-  /** Without symbolic links. */
+  /** The path with symbolic links resolved. */
   readonly path: string;
   /** Undefined if unknown. */
   readonly device: number | undefined;
@@ -35,7 +35,7 @@ function placeOf(disk: Disk, given: string): Place {
     while (disk.status(existing) === null && existing !== "/") existing = dirname(existing);
     return { path, device: disk.status(existing)?.device };
   } catch {
-    // An unreadable path raises an alarm of its own.
+    // An unreadable path raises a separate alarm.
     return { path: resolve(given), device: undefined };
   }
 }

@@ -42,7 +42,7 @@ export interface ServedNode extends AdminBackend {
 }
 
 export interface Listening {
-  /** Port without TLS, or 0 for none. */
+  /** The non-TLS port, or 0 if there is none. */
   readonly port: number;
   readonly redis?: RedisServer;
   /** Counters for metrics. */
@@ -58,14 +58,14 @@ export interface Listening {
 
 /** Callbacks from a node while it is opening. */
 export interface StartHooks {
-  /** The node has locked its data directory. */
+  /** Called once the node has locked its data directory. */
   locked(): Promise<void>;
   replaying(index: number, last: number): void;
-  /** Startup cannot continue yet. */
+  /** Called when startup has to wait. */
   waiting(reason: string): void;
 }
 
-/** The components of a running server. `bin` passes the real ones, tests pass fakes. */
+/** The components of a running server. `bin` passes the real ones, and tests pass fakes. */
 export interface ServeParts<Node extends ServedNode> {
   openNode(
     settings: Settings,
@@ -116,7 +116,7 @@ function rereadSettings(context: CliContext, request: ServeRequest): Settings {
 
 /**
  * Logs the risks that an operator must not overlook.
- * @returns their number.
+ * @returns the number of risks.
  */
 function logSerious(risks: readonly Risk[], logger: Logger): number {
   const serious = risks.filter(({ level }) => level !== "advisory");
@@ -142,7 +142,7 @@ type Starting = ServeRequest & { stop: StopRequest; logger: Logger; auditLog: Au
 
 /**
  * Opens the node and the admin port, which answers health checks during a long start. The port
- * opens only after the lock, because it replaces the token of the data directory.
+ * opens only after the lock is taken, because it replaces the data directory's token.
  */
 async function openWithAdminPort<Node extends ServedNode>(
   context: CliContext,
@@ -291,8 +291,8 @@ function logStop(reason: StopReason, logger: Logger): void {
 
 /**
  * Runs a node until a signal, SHUTDOWN or a fatal error stops it.
- * @returns the exit status: 0 after a clean stop.
- * @throws the error that prevented the start, after everything is closed again.
+ * @returns the exit status, which is 0 after a clean stop.
+ * @throws the error that prevented startup, after everything has been closed.
  */
 export async function serve<Node extends ServedNode>(
   context: CliContext,

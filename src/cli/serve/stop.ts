@@ -13,7 +13,7 @@ export type StopReason =
 export class StopRequest {
   #reason: StopReason | null = null;
   #resolve: (reason: StopReason) => void = () => {};
-  /** Resolves with the first reason. */
+  /** Resolves with the reason for the first stop request. */
   readonly requested: Promise<StopReason>;
 
   constructor() {

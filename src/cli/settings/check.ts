@@ -48,7 +48,7 @@ export function checkMemory(settings: Settings, memoryBytes: number): void {
   if (problem !== null) throw invalid(`cache-bytes is too large: ${problem}`);
 }
 
-/** Rejects redis.conf lines that promise more than the other settings provide. */
+/** Rejects redis.conf lines that guarantee more than the other settings provide. */
 function checkFile(settings: Settings): void {
   const { clustered, users, origins } = settings.file;
   if (clustered !== undefined && settings.etcd.length === 0)

@@ -12,9 +12,9 @@ interface ClusterAddresses {
   /** `HOST:PORT` for other nodes and for clients. */
   readonly peerAddress: string;
   readonly clientAddress: string;
-  /** For clients with TLS; absent without a TLS port. */
+  /** The port for TLS clients. Absent if there is no TLS port. */
   readonly tlsPort?: number;
-  /** Absent without a sentinel port. */
+  /** Absent if there is no sentinel port. */
   readonly sentinelPort?: number;
 }
 

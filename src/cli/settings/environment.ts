@@ -60,7 +60,7 @@ function nearestTo(name: string): string {
 }
 
 /**
- * @param keks - Configured KEKs; those of the form `env:NAME` name variables, too.
+ * @param keks - The configured KEKs. Those of the form `env:NAME` also refer to variables.
  * @throws CONFIG_INVALID for an unknown variable.
  */
 export function checkEnvironment(environment: Environment, keks: readonly string[]): void {

@@ -20,7 +20,7 @@ export const textOf = (bytes: string): string => Buffer.from(bytes, "latin1").to
 
 export const isJson = (bytes: string): boolean => bytes.trimStart().startsWith("{");
 
-/** The words of a line; none for a comment. @throws CONFIG_INVALID. */
+/** Splits a line into words. A comment has no words. @throws CONFIG_INVALID. */
 export function wordsIn(line: string, origin: Origin): string[] {
   if (/^[ \t]*#/.test(line)) return [];
   if (line.includes("\0")) throw invalid(origin, "must not contain a zero byte");
@@ -29,7 +29,7 @@ export function wordsIn(line: string, origin: Origin): string[] {
   return found.starts.map((start, n) => found.buffer.toString("latin1", start, found.ends[n]));
 }
 
-/** A word in the form that `wordsIn` reads back. */
+/** Quotes a word so that `wordsIn` can parse it. */
 export function quoted(word: string): string {
   if (/^[!#-&(-[\]-~]+$/.test(word)) return word;
   const hex = (byte: string): string => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`;
@@ -70,7 +70,7 @@ function readJson(bytes: string, file: string): FileEntry[] {
 
 /**
  * Returns the entries of a configuration file in order.
- * @param file - Name of the file in errors.
+ * @param file - The file name to use in error messages.
  * @throws CONFIG_INVALID if the text is in neither format.
  */
 export function readConfiguration(bytes: string, file: string): FileEntry[] {

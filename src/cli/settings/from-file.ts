@@ -18,13 +18,13 @@ import type { Setting } from "./spec.ts";
 import { findSetting } from "./table.ts";
 
 export interface ConfigurationFile {
-  /** For errors. */
+  /** Used in error messages. */
   readonly name: string;
   /** One character per byte. */
   readonly text: string;
 }
 
-/** Reads the files that the path of an `include` line names. It may have wildcards. */
+/** Reads the files that an `include` line specifies. The path may contain wildcards. */
 export type Include = (pattern: string) => readonly ConfigurationFile[];
 
 /** The unparsed settings of `serve`, by name. */
@@ -87,7 +87,7 @@ export class FileSettings {
   private readonly include: Include;
 
   /**
-   * @param flags - Flags of Redis, which count as further lines after those of the file.
+   * @param flags - Redis flags, which are treated as additional lines at the end of the file.
    * @throws CONFIG_INVALID, and the errors of `include`.
    */
   constructor(
@@ -133,7 +133,7 @@ export class FileSettings {
     return isAbsolute(path) ? path : join(this.directory?.path ?? "", path);
   }
 
-  /** @param depth - 0 only for the entries of the main file. */
+  /** @param depth - The include depth, which is 0 for the main file. */
   private read(entries: readonly FileEntry[], depth: number): void {
     for (const entry of entries) {
       if (entry.name !== "include") {
@@ -231,7 +231,7 @@ function onlyWord({ words, origin }: FileEntry): string {
   return words[0];
 }
 
-/** The text for a setting of `serve`. It may be spelt in any way that CONFIG SET accepts. */
+/** The text for a setting of `serve`. The input may use any spelling that CONFIG SET accepts. */
 export function settingText(name: string, row: Setting, word: string): string {
   // Such clients may connect without a certificate.
   if (name === "tls-auth-clients" && word.toLowerCase() === "optional") return "no";

@@ -49,7 +49,7 @@ const shared = [
   "work-budget",
 ] as const satisfies readonly (keyof typeof settingTable)[];
 
-/** The settings that become parameters of CONFIG. */
+/** The settings that become CONFIG parameters. */
 const parameters = ["maxmemory", "maxmemory-policy", "notify-keyspace-events"] as const;
 
 type CamelCase<Name> = Name extends `${infer First}-${infer Rest}`
@@ -59,7 +59,7 @@ type CamelCase<Name> = Name extends `${infer First}-${infer Rest}`
 /** The options of `open` that take milliseconds, or a string such as `5m`. */
 type DurationOption = "backupKeep" | "eraseWithin" | "lockWithoutKek";
 
-/** The options of `open` that reach the node unchanged. */
+/** The options of `open` that are passed to the node unchanged. */
 export type SharedOption =
   | Exclude<CamelCase<(typeof shared)[number]>, "auditLog" | "dataDir" | "kek" | DurationOption>
   | "worker";
@@ -72,7 +72,7 @@ const known = new Map<string, Setting>([
   ["worker", { kind: "switch", default: true, help: "" }],
 ]);
 
-/** The parameters of CONFIG among the options of `open`. */
+/** The options of `open` that are CONFIG parameters. */
 export function parametersOf(options: object): [name: string, value: string][] {
   return parameters.flatMap((name): [string, string][] => {
     const value = (options as Record<string, unknown>)[camelCase(name)];
@@ -85,7 +85,7 @@ export function msOf(value: string | number): number {
   return typeof value === "string" ? parseDuration(value) : value;
 }
 
-/** Describes the expected form if the value is invalid. Otherwise null. */
+/** Returns a description of the expected form if the value is invalid, otherwise null. */
 function expectedOf(setting: Setting, value: unknown): string | null {
   switch (setting.kind) {
     case "duration": {

@@ -13,7 +13,10 @@ import type {
   SizeSetting,
 } from "./spec.ts";
 
-/** Units of redis.conf: without `b`, powers of 1000; with `b`, powers of 1024. */
+/**
+ * The units of redis.conf. Units without `b` are powers of 1000, and units with `b` are powers of
+ * 1024.
+ */
 const units: Readonly<Record<string, number>> = {
   "": 1,
   b: 1,
@@ -25,7 +28,9 @@ const units: Readonly<Record<string, number>> = {
   gb: 1024 ** 3,
 };
 
-/** The source of a value, for errors: `--port`, `STRONGROOM_PORT`, `file.conf:3`. */
+/**
+ * The source of a value, for error messages, such as `--port`, `STRONGROOM_PORT` or `file.conf:3`.
+ */
 export type Origin = string;
 
 /** The error for an invalid setting, with its source. */

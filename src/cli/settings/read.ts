@@ -15,9 +15,9 @@ import type { Include } from "./from-file.ts";
 import { resolveSettings, type Settings } from "./resolve.ts";
 
 /**
- * Checks the opened file, not the path, because another file could replace it between check and
- * read.
- * @returns one character per byte.
+ * Checks the opened file, not the path, because another file could replace it between the check and
+ * the read.
+ * @returns the contents, with one character per byte.
  * @throws CONFIG_UNREADABLE, CONFIG_UNSAFE.
  */
 export function readFileOf(path: string): string {
@@ -79,8 +79,8 @@ function fitDefaults(
 }
 
 /**
- * Returns the absolute path of the state directory. In a file, it may start with `~/`. Empty
- * without a home directory.
+ * Returns the absolute path of the state directory. In a file, it may start with `~/`. The result
+ * is empty if there is no home directory.
  */
 function stateDirIn({ home }: CliContext, given: string): string {
   if (!given.startsWith("~/")) return resolve(given);

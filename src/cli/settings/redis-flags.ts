@@ -12,7 +12,7 @@ import { findSetting } from "./table.ts";
 
 const isFlag = (word: string): boolean => word.startsWith("--");
 
-/** True for a name that redis.conf accepts, and that is not a flag of `serve` itself. */
+/** True for a name that redis.conf accepts but that is not a flag of `serve` itself. */
 function isOfRedis(name: string): boolean {
   if (findSetting(name) !== null) return false;
   return directives.has(name) || renamed.has(name) || meaningOf(name, [""]) !== null;
@@ -26,7 +26,7 @@ function splitFlag(argument: string): string[] {
 
 /**
  * @param argv - The arguments of `serve` or `cluster join`.
- * @returns the flags of Redis as lines, and all other arguments.
+ * @returns the Redis flags as lines, and all other arguments.
  * @throws CONFIG_INVALID for an argument with an unclosed quote.
  */
 export function takeRedisFlags(argv: readonly string[]): { lines: FileEntry[]; rest: string[] } {

@@ -50,9 +50,9 @@ type ValueOf<Row> = Row extends SwitchSetting
             : string
           : never;
 
-/** The contents of the configuration file and the flags of Redis, other than `serve` settings. */
+/** The contents of the configuration file and the Redis flags, other than `serve` settings. */
 export interface FromFile {
-  /** Absolute path; "" without a file. */
+  /** The absolute path, or "" if there is no file. */
   readonly path: string;
   /** The path as it was given. */
   readonly name: string;
@@ -65,7 +65,10 @@ export interface FromFile {
   /** True if some of them are in an included file or in a flag. */
   readonly includesUsers: boolean;
   readonly renames: CommandRenames;
-  /** In place of `requirepass`: its SHA-256 in hexadecimal, or `storedPasswords`. */
+  /**
+   * An alternative to `requirepass`, which holds either its SHA-256 in hexadecimal or
+   * `storedPasswords`.
+   */
   readonly passwordDigest: string | undefined;
   /** The `cluster-enabled yes` line. */
   readonly clustered: Origin | undefined;
@@ -81,7 +84,7 @@ export function hasPassword({ requirepass, file }: Settings): boolean {
   return (requirepass ?? file.passwordDigest) !== undefined;
 }
 
-/** The source of each setting that has no default value. */
+/** The source of each setting that was set explicitly. */
 type Origins = ReadonlyMap<SettingName, Origin>;
 
 interface Sources {
@@ -103,8 +106,8 @@ function fromEnvironment(environment: Sources["environment"]): Given {
     const secret = row.secret === true ? readVariableFile(environment, variable) : null;
     if (secret !== null) given.set(name, { texts: [secret], origin: `${variable}_FILE` });
     const text = environment[variable];
-    // An empty variable is an error, not "unset": otherwise an empty password would silently mean
-    // no password.
+    // An empty variable is an error rather than being treated as unset, because an empty password
+    // would otherwise silently disable authentication.
     if (text === undefined || isServiceVariable(variable, text)) continue;
     given.set(name, { texts: [text], origin: variable });
     if (row.secret === true) delete environment[variable];
@@ -124,14 +127,14 @@ function fromFlags(flags: Sources["flags"]): Given {
 }
 
 /**
- * The settings that flags of Redis give under another name, such as `--tls-cert-file`. `--dir` is
+ * The settings that Redis flags set under a different name, such as `--tls-cert-file`. `--dir` is
  * not one of them, because it only supplies a default for `data-dir`.
  */
 function fromRedisFlags({ given }: FileSettings): Given {
   return new Map([...given].filter(([, { origin }]) => /^--(?!dir$)/.test(origin)));
 }
 
-/** Removes what flags and variables override, and reports those lines as having no effect. */
+/** Removes the lines that flags and variables override, and reports them as having no effect. */
 function restOf(file: FileSettings, name: string, used: Origins, fsync: unknown): FromFile {
   const origins = new Map<string, Origin>();
   const parameters = new Map<string, string>();

@@ -4,21 +4,27 @@
  * @module
  */
 
-/** Parsed value: sizes and counts are numbers, `on`/`off` are booleans. */
+/** A parsed value. Sizes and counts are numbers, and `on` and `off` are booleans. */
 export type SettingValue = string | number | boolean | readonly string[];
 
 interface Common {
   /** One line for `--help`, without a full stop. */
   readonly help: string;
-  /** True for passwords: never printed, and deleted from the environment after reading. */
+  /**
+   * True for passwords, which are never printed and are deleted from the environment after being
+   * read.
+   */
   readonly secret?: boolean;
-  /** Hidden in `--help`; for tests and rare tuning. */
+  /** Hidden from `--help`. Intended for tests and rarely needed tuning. */
   readonly hidden?: boolean;
   /** Describes the default in `--help`, if it is computed at startup. */
   readonly defaultText?: string;
 }
 
-/** Bytes: an integer with an optional unit, as in redis.conf (`1k` 1000, `1kb` 1024, …). */
+/**
+ * A size in bytes, given as an integer with an optional unit, as in redis.conf (`1k` is 1000, `1kb`
+ * is 1024, and so on).
+ */
 export interface SizeSetting extends Common {
   readonly kind: "size";
   readonly min: number;
@@ -33,7 +39,10 @@ export interface CountSetting extends Common {
   readonly default: number | undefined;
 }
 
-/** Milliseconds. The text is a number of seconds, or has the unit `ms`, `s`, `m`, `h` or `d`. */
+/**
+ * A duration in milliseconds. The text is a number of seconds, or has the unit `ms`, `s`, `m`, `h`
+ * or `d`.
+ */
 export interface DurationSetting extends Common {
   readonly kind: "duration";
   readonly min: number;
@@ -48,7 +57,7 @@ export interface SwitchSetting extends Common {
 
 export interface TextSetting extends Common {
   readonly kind: "text";
-  /** Placeholder for the value in `--help`: `path`, `text`. */
+  /** Placeholder for the value in `--help`, such as `path` or `text`. */
   readonly placeholder: string;
   readonly default: string | undefined;
 }
@@ -66,7 +75,7 @@ export interface ListSetting extends Common {
   readonly default: readonly string[];
   /** Combine the values of all sources, instead of using only the one with the highest priority. */
   readonly sum?: true;
-  /** As in redis.conf: spaces separate values, and a later line replaces an earlier one. */
+  /** As in redis.conf, spaces separate values, and a later line replaces an earlier one. */
   readonly redis?: true;
 }
 
@@ -79,7 +88,10 @@ export type Setting =
   | ChoiceSetting
   | ListSetting;
 
-/** Name in the environment: `cache-bytes` is `STRONGROOM_CACHE_BYTES`. */
+/**
+ * The name of the environment variable. For example, `cache-bytes` becomes
+ * `STRONGROOM_CACHE_BYTES`.
+ */
 export function environmentName(name: string): string {
   return `STRONGROOM_${name.replaceAll("-", "_").toUpperCase()}`;
 }

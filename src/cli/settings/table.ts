@@ -491,10 +491,10 @@ export type SettingName = keyof typeof settingTable;
 
 export const settingNames = Object.keys(settingTable) as SettingName[];
 
-/** The row of a setting; null for an unknown name. */
+/** Returns a setting's table row, or null for an unknown name. */
 export function findSetting(name: string): Setting | null {
   return Object.hasOwn(settingTable, name) ? settingTable[name as SettingName] : null;
 }
 
-/** For the banner and `strongroom status`. */
+/** Used by the banner and `strongroom status`. */
 export const everysecText = "appendfsync everysec: A CRASH LOSES up to a second of writes";

@@ -18,7 +18,7 @@ import { verifyOnline } from "./online.ts";
 export interface VerifyParts {
   /** Decrypts every record and log entry. The caller holds the lock. */
   verifyDirectory(settings: Settings, keks: readonly string[], disk: Disk): Promise<VerifyResult>;
-  /** Locks a data directory; null if a node uses it. */
+  /** Locks a data directory. Returns null if a node is using it. */
   lockDirectory(dataDir: string, disk: Disk): { release(): void } | null;
   /** A disk that does not follow links below the directory. @throws VERIFY_UNSAFE_FILE. */
   untrustedDisk(dataDir: string): Disk & Disposable;
@@ -28,7 +28,7 @@ interface VerifyRequest {
   readonly settings: Settings;
   readonly texts: readonly string[];
   readonly json: boolean;
-  /** The operator trusts the symbolic links in the directory. */
+  /** True if the operator trusts the symbolic links in the directory. */
   readonly followsLinks: boolean;
   /** The KEKs from the command line, excluding those in a node's configuration. */
   readonly namedKeks?: readonly string[] | undefined;
@@ -54,7 +54,7 @@ function isThere(disk: Disk, path: string): boolean {
   }
 }
 
-/** A running node uses its own KEKs, so a mistyped one would pass unnoticed. @throws KEK_*. */
+/** A running node uses its own KEKs, so a mistyped one would go unnoticed. @throws KEK_*. */
 async function requireLoadable(specs: readonly string[]): Promise<void> {
   const { openKeks } = await import("../../crypto/kek/kek-set.ts");
   const kekSet = await openKeks(specs);
@@ -99,9 +99,9 @@ function printOpened(context: CliContext, result: VerifyResult): void {
 
 /**
  * Verifies a directory and prints the result.
- * @returns the exit status: 0 if no problem was found.
- * @throws VERIFY_RUNNING, VERIFY_UNSAFE_FILE, DATA_DIR_UNUSABLE, or the error that prevents
- *   opening the directory.
+ * @returns the exit status, which is 0 if no problem was found.
+ * @throws VERIFY_RUNNING, VERIFY_UNSAFE_FILE, DATA_DIR_UNUSABLE, or the error that prevents opening
+ *   the directory.
  */
 export async function verify(
   context: CliContext,

@@ -8,15 +8,15 @@ import type { Disk } from "../../base/ports.ts";
 import { isUnwritable } from "../../platform/disk/lock.ts";
 import { folders } from "../../replica/api/data-directory.ts";
 
-/** Without a lock file, no node uses the directory. */
+/** If there is no lock file, no node is using the directory. */
 const unheld = { release(): void {} };
 
-/** @returns null if a node uses the directory. */
+/** @returns null if a node is using the directory. */
 export function lockForReading(disk: Disk, dataDir: string): { release(): void } | null {
   const path = `${dataDir}/${folders.lock}`;
   try {
     const lock = disk.lock(path);
-    // Delete a lock file that this call created, so that nothing is changed.
+    // Delete a lock file that this call created, so that the directory is left unchanged.
     return lock?.made === true ? { release: () => lock.remove() } : lock;
   } catch (error) {
     if (!isUnwritable(error)) throw error;

@@ -54,7 +54,10 @@ const equal = (part: string, words: readonly Word[], expected: Expected): Check 
   accepts: (reply) => isSame(reply, expected),
 });
 
-/** While an import is unfinished, the target has the shifted time. @param at - 0 for no expiry. */
+/**
+ * While an import is unfinished, the target has the shifted time. @param at - The expiry, or 0 for
+ * none.
+ */
 function isSameTime(found: Value, at: number, max: number): boolean {
   if (at === 0) return found === -1;
   const kept = keptTime(at, max);
@@ -80,7 +83,7 @@ const each = (
 const everySecond = (words: Word[], first: number): Word[] =>
   words.filter((_, n) => n % 2 === first);
 
-/** @param done - The number of elements before this chunk. */
+/** @param done - The number of elements that precede this chunk. */
 function checksOf(key: Buffer, { kind, words, expiries }: Chunk, done: number): Check[] {
   if (kind === "list")
     return [equal("elements", ["LRANGE", key, `${done}`, `${done + words.length - 1}`], words)];

@@ -102,7 +102,7 @@ export async function readContents(
   for (const log of logs) {
     const left = await surveyLog(log, reading);
     if (left === 0) continue;
-    // As with `aof-load-truncated yes`.
+    // This matches the behaviour of `aof-load-truncated yes`.
     if (log.file !== files.at(-1)) throw corrupted("a file other than the last one is truncated");
     reading.report.note(`the last ${left} bytes are an incomplete write and were skipped`);
     // A truncated copy looks the same, and may be missing much more.

@@ -110,7 +110,7 @@ class FileImport {
     await this.dropSuspectKeys(changes);
   }
 
-  /** A file cannot tell us the value of a key after a command that the target rejected. */
+  /** A file cannot provide the value of a key after a command that the target rejected. */
   private async dropSuspectKeys(changes: ChangesTarget): Promise<void> {
     const { findings } = this.plan;
     findings.collects = true;

@@ -64,8 +64,8 @@ const watching = ({ recordKey: key }: Route): Commands => [
 ];
 
 /**
- * True for an error that leaves both sides equal: the key was skipped, another master has already
- * deleted the library, or the target remembers a message for longer than the source does.
+ * True for an error that leaves both sides identical: the key was skipped, another master has
+ * already deleted the library, or the target remembers a message for longer than the source does.
  */
 function isHarmless(words: readonly Word[], { message }: ReplyError, skips: boolean): boolean {
   const name = nameOf(words);

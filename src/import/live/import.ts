@@ -32,7 +32,7 @@ interface LiveRequest extends ImportRequest {
   readonly finishes: boolean;
 }
 
-/** A route and its progress. */
+/** A route, together with its progress. */
 interface Flow {
   readonly route: Route;
   readonly master: Shard;

@@ -50,7 +50,7 @@ function singly(name: string, words: Command): Command[] | null {
   if (!/^mset(nx|ex)?$/.test(name)) return null;
   const first = name === "msetex" ? 2 : 1;
   const end = name === "msetex" ? 2 + 2 * Number(String(words[1])) : words.length;
-  // The source has already found the condition to be true.
+  // The source has already evaluated the condition as true.
   const options = words.slice(end).filter((word) => !/^[nx]x$/i.test(String(word)));
   const pairs = words.slice(first, end);
   if (pairs.length % 2 !== 0) throw corrupted("a key has no value");

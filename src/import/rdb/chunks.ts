@@ -25,7 +25,7 @@ const itemBytesMax = 256 * 1024;
 
 export interface Chunk {
   readonly kind: "list" | "set" | "hash" | "zset";
-  /** In the form that RPUSH, SADD, HSET or ZADD expects. Never empty. */
+  /** The elements, in the form that RPUSH, SADD, HSET or ZADD expects. Never empty. */
   readonly words: Word[];
   /** For a hash with expiring fields, the expiry of each field, or 0 if it has none. */
   readonly expiries?: number[];

@@ -43,7 +43,7 @@ export const marker = {
 const markersMax = 8;
 
 interface Head {
-  /** A marker or a type. */
+  /** Either a marker or a value type. */
   readonly code: number;
   readonly expireAt: number;
   /** Empty for a marker. */

@@ -31,7 +31,7 @@ interface PendingEntry {
 export interface StreamGroup {
   readonly name: Buffer;
   readonly lastId: Id;
-  /** -1 if unknown. */
+  /** The value is -1 if it is unknown. */
   readonly entriesRead: bigint;
   readonly consumers: readonly { readonly name: Buffer; readonly pending: PendingEntry[] }[];
   /** The entries released by XNACK, in order. */
@@ -44,7 +44,7 @@ interface Producers {
   readonly messages: readonly { producer: Buffer; name: Buffer; id: Id }[];
 }
 
-/** Everything but the entries. */
+/** Everything except the entries. */
 export interface StreamState {
   readonly length: number;
   readonly lastId: Id;
