@@ -25,7 +25,7 @@ import { systemClock } from "../platform/process/clock.ts";
 import { keepAliveScheduler, keepingAlive } from "../platform/process/scheduler.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
 
-/** As for `open`. */
+/** The same as the option of `open`. */
 export interface BackupOptions {
   /** A directory, or `s3://BUCKET/PATH`. */
   readonly backup: string;
@@ -50,14 +50,17 @@ interface TimelineOptions extends BackupOptions {
 }
 
 export interface VerifyOptions extends TimelineOptions {
-  /** Also download and decrypt the parts. Default: check only that they exist. */
+  /**
+   * If true, the parts are also downloaded and decrypted. By default, only their existence is
+   * checked.
+   */
   readonly full?: boolean;
 }
 
 export interface RestoreOptions
   extends TimelineOptions,
     Partial<Pick<NodeOptions, "stateDir" | "cacheBytes" | "compress">> {
-  /** Must be new or empty. */
+  /** The directory must be new or empty. */
   readonly dataDir: string;
   /**
    * A Date, milliseconds since 1970, or an ISO 8601 string with a time zone. Default: the newest
@@ -74,7 +77,9 @@ export interface RestoreOptions
 /** One history of a database. A restored database starts a new timeline. */
 export interface BackupTimeline {
   readonly timeline: string;
-  /** 0, unless a cluster with several groups has written the backup. */
+  /**
+   * The group number, which is 0 unless the backup was written by a cluster with several groups.
+   */
   readonly group: number;
   /** Any point in time within these periods can be restored. */
   readonly periods: { readonly from: Date; readonly to: Date }[];
@@ -85,11 +90,11 @@ export interface BackupTimeline {
   readonly head: string;
   /** The timeline that its data came from. Null for a database's first timeline. */
   readonly origin: string | null;
-  /** The node, host and directory that wrote it last. */
+  /** The node, host and directory that last wrote to it. */
   readonly writer: string;
-  /** True if that node has written it within the last minute, and has not stopped. */
+  /** True if that node has written to it within the last minute and has not stopped. */
   readonly live: boolean;
-  /** The reason why the timeline cannot be read completely; empty if there is none. */
+  /** The reason why the timeline cannot be read completely, or empty if it can. */
   readonly problem: string;
 }
 

@@ -85,7 +85,8 @@ function errorOf(reply: ReplyError): Error {
 
 /**
  * The client of an embedded node. Commands run in the order of the calls: writes are pipelined, and
- * a read waits for the writes before it. A blocking command delays later reads only until it waits.
+ * a read waits for the writes before it. A blocking command delays later reads only until it
+ * blocks.
  */
 export class LibraryClient implements Client {
   readonly reply = new ValueReply();
@@ -136,7 +137,7 @@ export class LibraryClient implements Client {
     return (await this.changeUsers("acl|deluser", () => this.users.delete([latin1(name)]))) === 1;
   }
 
-  /** Records the changes in the audit log. @returns their number. */
+  /** Records the changes in the audit log. @returns the number of changes. */
   private async changeUsers(what: string, change: () => Promise<UserChange[]>): Promise<number> {
     const changes = await this.alone(change);
     for (const one of changes) this.audited({ event: "command", what, ...subjectOfChange(one) });
@@ -165,7 +166,7 @@ export class LibraryClient implements Client {
     return result as T;
   }
 
-  /** @param user - Null allows everything. */
+  /** @param user - If null, everything is allowed. */
   call(user: string | null, db: number, words: readonly Argument[]): Promise<RawValue> {
     const command = this.prepared(words);
     if ("entry" in command) return this.alone(() => this.askServer(user, command));
@@ -209,7 +210,7 @@ export class LibraryClient implements Client {
     });
   }
 
-  /** @returns the replies; null if a watched key has changed. */
+  /** @returns the replies, or null if a watched key has changed. */
   transaction(
     user: string | null,
     db: number,
@@ -231,8 +232,8 @@ export class LibraryClient implements Client {
   }
 
   /**
-   * This client acting as a user, to whom the failure is attributed if a write breaks its log
-   * entry.
+   * Returns this client acting as a user, to whom the failure is attributed if a write makes its
+   * log entry fail.
    */
   private clientOf(user: string | null): Client {
     if (user === null) return this;
@@ -371,7 +372,7 @@ export class LibraryClient implements Client {
   ): boolean {
     const reply = new ValueReply();
     const parked = (): void => {
-      // The engine is inside a command, so no read may run now.
+      // The engine is in the middle of a command, so no read may run now.
       if (this.blocking.delete(call)) queueMicrotask(() => this.pump());
     };
     const completed = (): void => {

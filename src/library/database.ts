@@ -41,7 +41,7 @@ export class Database {
   readonly #db: number;
   readonly #user: string | null;
 
-  /** Use `open`, `select` and `as`. */
+  /** Do not call directly. Use `open`, `select` or `as` instead. */
   constructor(session: LibraryClient, db: number, user: string | null = null) {
     this.#session = session;
     this.#db = db;
@@ -49,8 +49,8 @@ export class Database {
   }
 
   /**
-   * The same database with the permissions of an ACL user. It needs no password. Commands without
-   * permission throw a ReplyError with the code NOPERM.
+   * Returns the same database with the permissions of an ACL user. No password is required.
+   * Commands without permission throw a ReplyError with the code NOPERM.
    */
   as(user: string): Database {
     return new Database(this.#session, this.#db, user);
@@ -86,7 +86,7 @@ export class Database {
   }
 
   /**
-   * WATCH: records the state of keys after the earlier calls. Each call has its own result, so
+   * Like WATCH, records the state of keys after the earlier calls. Each call has its own result, so
    * concurrent tasks do not interfere with each other.
    * @throws ReplyError if no keys are given or permission is denied.
    */

@@ -20,7 +20,10 @@ export interface ListenOptions {
    * The password of the `default` user. It applies to all listeners until the database is closed.
    */
   readonly password?: string | undefined;
-  /** Paths of PEM files, for `port`. With `ca`, clients need a certificate issued by that CA. */
+  /**
+   * Paths of the PEM files for `port`. If `ca` is set, clients need a certificate issued by that
+   * CA.
+   */
   readonly tls?: { readonly cert: string; readonly key: string; readonly ca?: string } | undefined;
 }
 
@@ -65,7 +68,7 @@ function problemOf(options: ListenOptions): string | null {
   if (tls === undefined) return null;
   const { cert, key, ca, ...more } = tls ?? {};
   const files = [cert, key, ...(ca === undefined ? [] : [ca])];
-  // An error about a file includes its path, so the path must not be key material.
+  // File errors include the path, so key material must not be passed in place of a path.
   const isPath = (file: string): boolean => isText(file) && !file.includes("\n");
   const isValid = files.every(isPath) && Object.keys(more).length === 0;
   return isValid ? null : "tls takes the paths of PEM files as cert, key and optionally ca";

@@ -5,10 +5,10 @@
  */
 import type { ReplyError } from "../resp/values.ts";
 
-/** Strings are sent as UTF-8, numbers in decimal, bytes unchanged. */
+/** Strings are sent as UTF-8, numbers are sent in decimal, and bytes are sent unchanged. */
 export type Argument = string | number | bigint | Uint8Array;
 
-/** A reply with bulk strings as UTF-8 text. Errors inside EXEC's array are values. */
+/** A reply with bulk strings as UTF-8 text. Errors inside EXEC's array are returned as values. */
 export type Reply =
   | string
   | number
@@ -30,7 +30,9 @@ type Page = [cursor: string, items: string[]];
 type Entry = [id: string, fieldsAndValues: string[]];
 /** A pending entry has no fields if it was deleted. */
 type PendingEntry = [id: string, fieldsAndValues: string[] | null];
-/** With CLAIM: also the time since the last delivery in ms, and the number of deliveries. */
+/**
+ * With CLAIM, it also includes the time since the last delivery in ms and the number of deliveries.
+ */
 type ClaimedEntry = [...PendingEntry, idleMs: Integer, deliveries: Integer];
 type Position = [longitude: number, latitude: number];
 /** The distance, the hash and the position follow the member, if they were requested. */
@@ -74,7 +76,7 @@ type Given<All extends Words, At extends number> = `${At}` extends keyof All
     ? boolean
     : false;
 
-/** Both types if the condition is not known. */
+/** The union of both types if the condition is not known at compile time. */
 type If<Condition, Then, Else> = Condition extends true ? Then : Else;
 
 type Members<A extends Words, Skipped extends number> = If<
@@ -96,7 +98,7 @@ type Rank<A extends Words> = If<Given<A, 2>, [rank: number, score: number], numb
 type Popped<A extends Words> = If<Given<A, 1>, string[], string> | null;
 type PoppedScores<A extends Words> = If<Given<A, 1>, Scored[], Scored | []>;
 
-/** The reply of the subcommand that the first word names. */
+/** The reply type of the subcommand that the first word specifies. */
 type Sub<A extends Words, Table> = A[0] extends string
   ? Uppercase<A[0]> extends keyof Table
     ? Table[Uppercase<A[0]>]
@@ -128,7 +130,7 @@ interface KeyReplies<A extends Words>
   extends All<"COPY" | "DBSIZE" | "DEL" | "EXISTS" | "MOVE" | "PERSIST" | "RENAMENX", number>,
     All<"EXPIRE" | "EXPIREAT" | "PEXPIRE" | "PEXPIREAT" | "TOUCH" | "UNLINK", number>,
     All<"FLUSHALL" | "FLUSHDB" | "RENAME" | "RESTORE" | "RESTORE-ASKING" | "SWAPDB", Done>,
-    // A bigint only for a key that expires in more than 280,000 years.
+    // It is a bigint only for a key that expires in more than 280,000 years.
     All<"TTL" | "PTTL" | "EXPIRETIME" | "PEXPIRETIME", number> {
   /** Use `executeBytes`, because the payload is binary. */
   DUMP: Text;
@@ -189,7 +191,7 @@ interface SortedSetReplies<A extends Words>
     All<"BZPOPMAX" | "BZPOPMIN", [key: string, ...Scored] | null>,
     All<"BZMPOP" | "ZMPOP", [key: string, members: Scored[]] | null>,
     All<"GEOADD" | "GEOSEARCHSTORE", number> {
-  /** Null only with INCR. */
+  /** The reply can be null only with INCR. */
   ZADD: number | null;
   ZMSCORE: (number | null)[];
   ZRANDMEMBER: If<Given<A, 2>, Scored[], If<Given<A, 1>, string[], Text>>;
@@ -263,7 +265,7 @@ export interface Replies<A extends Words = Argument[]>
     ScriptReplies<A>,
     ServerReplies<A> {}
 
-/** `Reply` if the name is not known to the compiler. */
+/** Falls back to `Reply` if the name is not known at compile time. */
 export type ReplyOf<Name extends string, A extends Words = Argument[]> =
   Uppercase<Name> extends keyof Replies ? Replies<A>[Uppercase<Name>] : Reply;
 

@@ -51,7 +51,10 @@ function refuseRenewal(): never {
 export class EmbeddedServer {
   private readonly engine: Engine;
   private readonly audit: Audit;
-  /** Has all permissions. No ACL user name can contain a space. */
+  /**
+   * This user has all permissions. Its name cannot collide with an ACL user's, which cannot contain
+   * a space.
+   */
   private readonly owner = User.parse("the application", "on ~* &* +@all") as User;
   private started: { redis: RedisServer; connection: LocalConnection } | null = null;
 
@@ -76,7 +79,7 @@ export class EmbeddedServer {
       audit: this.audit,
       settings: {
         clientsMax: Math.max(1, shareDescriptors(descriptorsMax()).clients),
-        // DEBUG SLEEP would stop the whole application.
+        // DEBUG SLEEP would block the whole application.
         "enable-debug-command": "no",
         renewTls: refuseRenewal,
       },
@@ -128,7 +131,7 @@ export class EmbeddedServer {
     throw new ReplyError(refusal);
   }
 
-  /** Writes the reply or the refusal, at the latest when the promise resolves. */
+  /** Writes the reply or the refusal, no later than when the promise resolves. */
   run(
     user: string | null,
     call: ServerCall,

@@ -10,10 +10,10 @@ import { checkTable } from "./bounds.ts";
 import { checkAeadKey, nodePrimitives } from "./node.ts";
 import { type AeadKey, type MacKey, openRow, type Primitives } from "./types.ts";
 
-/** Not a valid key: the addon refuses it. */
+/** An invalid key handle, which the addon rejects. */
 const disposed = -1;
 
-/** A key that the addon holds. */
+/** A key that is stored inside the addon. */
 class NativeKey {
   protected readonly addon: NativeAddon;
   protected key: number;
@@ -92,7 +92,7 @@ class NativeMacKey extends NativeKey implements MacKey {
   }
 }
 
-/** HKDF and SHA-256 are not performance-critical, so they stay with node:crypto. */
+/** HKDF and SHA-256 are not performance-critical, so they use node:crypto. */
 export function nativePrimitives(addon: NativeAddon): Primitives {
   const collected = new FinalizationRegistry<number>((key) => addon.dispose(key));
   return {

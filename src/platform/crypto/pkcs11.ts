@@ -14,7 +14,7 @@ export interface Pkcs11Place {
   readonly manufacturer?: string;
   readonly serial?: string;
   readonly model?: string;
-  /** Decimal number. */
+  /** A decimal number. */
   readonly slot?: string;
   readonly label?: string;
   readonly id?: Uint8Array;
@@ -25,7 +25,7 @@ export interface Pkcs11Request {
   readonly place: Pkcs11Place;
   /** Empty if no login is needed. The caller zeroes this buffer. */
   readonly pin: Uint8Array;
-  /** 12 bytes. Some tokens use an IV of their own when they encrypt. */
+  /** The 12-byte IV. Some tokens generate their own IV when they encrypt. */
   readonly iv?: Uint8Array;
   readonly aad?: Uint8Array;
   readonly input?: Uint8Array;
@@ -53,7 +53,7 @@ const pkcs11Steps = [
 
 export interface Pkcs11Answer {
   readonly step: (typeof pkcs11Steps)[number];
-  /** Return value of the library (CKR_…); 0 if the step alone describes the result. */
+  /** The library's return value (CKR_…), or 0 if the step alone describes the result. */
   readonly code: number;
   /**
    * For `examine`: may encrypt u8, may decrypt u8, key size in bytes u8. For the other operations:
@@ -80,7 +80,7 @@ function pack({ place, pin, iv, aad, input }: Pkcs11Request): Buffer {
   return packed;
 }
 
-/** The driver; null without the addon. */
+/** The driver, or null if the addon is not loaded. */
 export function loadPkcs11(): Pkcs11Driver | null {
   const addon = loadNative();
   if (addon === null) return null;

@@ -13,7 +13,8 @@ export * from "./types.ts";
 let native: Primitives | null | undefined;
 
 /**
- * The addon's primitives; null if they are missing or produce different output from `node:crypto`.
+ * The addon's primitives, or null if they are missing or produce different output from
+ * `node:crypto`.
  */
 function nativeOrNull(): Primitives | null {
   if (native === undefined) {

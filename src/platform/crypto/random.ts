@@ -6,6 +6,6 @@ import { randomFillSync } from "node:crypto";
 import type { Random } from "../../base/ports.ts";
 
 export const systemRandom: Random = {
-  // Not from Node's shared pool: a key needs its own buffer, so that it can be zeroed.
+  // Avoids Node's shared pool, because a key needs its own buffer so that it can be zeroed.
   bytes: (length) => randomFillSync(Buffer.allocUnsafeSlow(length)),
 };

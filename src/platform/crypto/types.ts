@@ -28,7 +28,7 @@ export interface Primitives {
    * @param aadPrefix - Authenticated before the AAD of every call. Copied. At most 256 bytes.
    */
   aead(key: Uint8Array, aadPrefix: Uint8Array): AeadKey;
-  /** @param key - Any length. Copied. */
+  /** @param key - A key of any length, which is copied. */
   mac(key: Uint8Array): MacKey;
   /**
    * Decrypts row n of `rows` with `keys[n]`, for all n below `count`. A row has `openRow` integers:
@@ -38,7 +38,7 @@ export interface Primitives {
    * @param keys - Created by the same implementation.
    */
   openMany(keys: readonly AeadKey[], buffer: Uint8Array, rows: Uint32Array, count: number): void;
-  /** HKDF-SHA-256. @param length - 1..8160 bytes. */
+  /** Derives a key with HKDF-SHA-256. @param length - From 1 to 8160 bytes. */
   hkdf(ikm: Uint8Array, salt: Uint8Array, info: Uint8Array, length: number): Buffer;
   sha256(data: Uint8Array): Buffer;
 }
@@ -72,13 +72,13 @@ export interface AeadKey {
   sealMany(buffer: Uint8Array, table: Uint32Array, count: number): void;
   /** Decrypts in place. If the tag does not match, zeroes the text and returns false. */
   open(buffer: Uint8Array, at: number, aadLength: number, textLength: number): boolean;
-  /** Zeroes and frees the key. Can be called repeatedly. */
+  /** Zeroes and frees the key. Idempotent. */
   dispose(): void;
 }
 
-/** HMAC-SHA-256 with one key. Throws like AeadKey. */
+/** HMAC-SHA-256 with one key. Throws the same errors as AeadKey. */
 export interface MacKey {
-  /** Encodes entries whose physical keys are MACs of this key; null without the addon. */
+  /** Encodes entries whose physical keys are MACs of this key. Null if the addon is not loaded. */
   readonly encodeMany: EncodeRecords | null;
   /** Writes the first `outLength` (1..32) bytes of the MAC of `data[at, at + length)`. */
   sign(
@@ -90,8 +90,8 @@ export interface MacKey {
     outLength: number,
   ): void;
   /**
-   * Signs `count` ranges and writes the MACs, `outLength` bytes each, to `out` from `outAt` on. Row
-   * i of `table` is `at, length` at 2i. All rows are checked before the first one is signed.
+   * Signs `count` ranges and writes the MACs, `outLength` bytes each, to `out` starting at `outAt`.
+   * Row i of `table` is `at, length` at 2i. All rows are checked before the first one is signed.
    */
   signMany(
     data: Uint8Array,
@@ -101,6 +101,6 @@ export interface MacKey {
     outAt: number,
     outLength: number,
   ): void;
-  /** Zeroes and frees the key. Can be called repeatedly. */
+  /** Zeroes and frees the key. Idempotent. */
   dispose(): void;
 }

@@ -6,7 +6,10 @@
 import { readFileSync } from "node:fs";
 import { softLimit } from "../process/limits.ts";
 
-/** The soft limit in the text of /proc/pid/limits (proc(5)); Infinity if there is none. */
+/**
+ * Parses the soft limit from the contents of /proc/pid/limits (see proc(5)). Returns Infinity if
+ * there is none.
+ */
 export function openFilesIn(limits: string): number {
   const found = /^Max open files +(\d+) /m.exec(limits);
   return found === null ? Number.POSITIVE_INFINITY : Number(found[1]);
@@ -14,7 +17,7 @@ export function openFilesIn(limits: string): number {
 
 let known: number | undefined;
 
-/** RLIMIT_NOFILE at the first call; Infinity if there is no limit or it is unknown. */
+/** Returns RLIMIT_NOFILE as of the first call, or Infinity if it is unlimited or unknown. */
 export function descriptorsMax(): number {
   known ??= read();
   return known;

@@ -125,7 +125,8 @@ export class NodeDisk implements Disk {
   }
 
   makeDirectory(path: string): void {
-    // A link to a directory counts: data directories are often moved to another disk that way.
+    // A link to a directory is accepted, because data directories are often moved to another disk
+    // that way.
     const exists = (): boolean => statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
     if (exists()) return;
     const parent = dirname(path);
@@ -133,7 +134,7 @@ export class NodeDisk implements Disk {
     try {
       mkdirSync(path, { mode: directoryMode });
     } catch (error) {
-      // Nodes that start together may share a state directory.
+      // Nodes that start concurrently may share a state directory.
       if (codeOf(error) !== "EEXIST" || !exists()) throw error;
     }
     try {

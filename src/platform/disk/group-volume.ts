@@ -8,7 +8,7 @@ import { chmodSync, lstatSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { ownGroups } from "./secret-file.ts";
 
-/** Setgid and group-writable. */
+/** The setgid and group-write permission bits. */
 const opened = 0o2020;
 const othersWrite = 0o002;
 

@@ -35,8 +35,10 @@ const helpers = [
 const heldStatus = 1;
 
 /**
- * Takes the lock; null if another process holds it. Creates a missing file with mode 0600.
- * @param mode - `existing`: does not create the file, and opens it read-only if it is not writable.
+ * Acquires the lock, or returns null if another process holds it. A missing file is created with
+ * mode 0600.
+ * @param mode - With `existing`, the file is not created, and is opened read-only if it is not
+ *   writable.
  */
 export function lockFile(
   path: string,
@@ -88,7 +90,8 @@ function heldLock(path: string, fd: number, made: boolean): FileLock {
     made,
     release,
     remove() {
-      // Remove while locked, so that no other process takes a lock on a removed file unnoticed.
+      // Remove the file while holding the lock, so that no other process can unknowingly lock a
+      // removed file.
       try {
         if (open && isAt(fd, path)) unlinkSync(path);
       } finally {
@@ -106,7 +109,7 @@ function isAt(fd: number, path: string): boolean {
 }
 
 function openOrMake(path: string, open: Open): { fd: number; made: boolean } {
-  // A link there would create or lock a file elsewhere.
+  // A symbolic link at this path would cause a file elsewhere to be created or locked.
   const flags = constants.O_RDWR | constants.O_CREAT | constants.O_NOFOLLOW;
   try {
     return { fd: open(path, flags | constants.O_EXCL, fileMode), made: true };
@@ -131,7 +134,7 @@ function openExisting(path: string, open: Open): { fd: number; made: boolean } {
   }
 }
 
-/** Errors of open(2) for a file that exists but is not writable. */
+/** The open(2) errors for a file that exists but is not writable. */
 export function isUnwritable(error: unknown): boolean {
   return ["EACCES", "EPERM", "EROFS"].includes(String((error as { code?: unknown }).code));
 }

@@ -38,7 +38,7 @@ export function typeOf(status: fs.Stats): string {
 export abstract class Pinned implements Disposable {
   /** The path by which it was found, for messages. */
   readonly name: string;
-  /** Refers to this inode until it is disposed. Check its status before opening it. */
+  /** A path that refers to this inode until it is disposed. Check its status before opening it. */
   readonly path: string;
 
   protected constructor(path: string, name: string) {

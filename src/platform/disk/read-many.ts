@@ -6,10 +6,10 @@
 import { type DiskFile, readRow } from "../../base/ports.ts";
 import { checkTable } from "../crypto/bounds.ts";
 
-/** Result of a failed read. No row requests this many bytes. */
+/** The result that marks a failed read. No row requests this many bytes. */
 const failed = 0xffff_ffff;
 
-/** `Disk.readMany` by single reads of the files. */
+/** Implements `Disk.readMany` with individual reads. */
 export function readEach(
   files: readonly DiskFile[],
   target: Uint8Array,

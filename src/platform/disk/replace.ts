@@ -10,8 +10,8 @@ import { dirname } from "node:path";
 import type { Disk } from "../../base/ports.ts";
 
 /**
- * See `Disk.replaceFile`. The bytes are durable before the name, and both are durable when the call
- * returns.
+ * See `Disk.replaceFile`. The contents become durable before the name does, and both are durable
+ * when the call returns.
  */
 export function replaceFile(disk: Disk, path: string, data: Uint8Array): void {
   const temporary = `${path}.tmp`;
@@ -35,10 +35,10 @@ export function replaceFile(disk: Disk, path: string, data: Uint8Array): void {
 function removeQuietly(disk: Disk, temporary: string): void {
   try {
     disk.unlink(temporary);
-  } catch {} // The next replacement or start removes it.
+  } catch {} // It is removed by the next replacement or at the next startup.
 }
 
-/** The same with Node's asynchronous file API, which does not block the event loop. */
+/** A variant that uses Node's asynchronous file API, so that it does not block the event loop. */
 export async function replaceFileAsync(
   path: string,
   data: Uint8Array,

@@ -16,13 +16,14 @@ import { join } from "node:path";
 
 export interface SecretFileStatus {
   readonly regular: boolean;
-  /** Permission bits, with setuid, setgid and sticky. */
+  /** The permission bits, including setuid, setgid and the sticky bit. */
   readonly mode: number;
-  /** The owner is the user of this process or root. */
+  /** True if the owner is this process's user or root. */
   readonly ownerTrusted: boolean;
   /**
-   * The file's group may read it: either root owns the file and chose the group, or this process is
-   * in the group. Kubernetes (`fsGroup`) and systemd (`LoadCredential`) create such files.
+   * True if the file's group is trusted to read it, because either root owns the file and chose the
+   * group, or this process is in the group. Kubernetes (`fsGroup`) and systemd (`LoadCredential`)
+   * create such files.
    */
   readonly groupTrusted: boolean;
   readonly bytes: number;
@@ -49,7 +50,8 @@ export function readSecretFile(
   bytesMax: number,
   judge: (status: SecretFileStatus) => void,
 ): Buffer {
-  // O_NONBLOCK: opening a pipe without a writer must not block. Regular files ignore it.
+  // O_NONBLOCK prevents the open from blocking on a pipe without a writer. It has no effect on
+  // regular files.
   const fd = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK | constants.O_NOCTTY);
   try {
     const found = fstatSync(fd);

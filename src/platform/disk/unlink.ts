@@ -13,9 +13,9 @@ const pieceBytes = 8 << 20;
 const pauseMs = 10;
 
 /**
- * Truncates a file piece by piece, then removes it. The first piece stays until the end: after a
- * crash the file or an older name of it may reappear, and its header must still identify it. A file
- * with other hard links is not truncated.
+ * Truncates a file in stages, then removes it. The first part is kept until the end, because after
+ * a crash the file or an older name of it may reappear, and its header must still identify it. A
+ * file with other hard links is not truncated.
  */
 export async function unlinkInPieces(path: string): Promise<void> {
   const file = await open(path, constants.O_RDWR | constants.O_NOFOLLOW);

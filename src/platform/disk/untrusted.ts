@@ -37,7 +37,7 @@ function checkTree(folder: Pinned): void {
   }
 }
 
-/** Its methods also throw VERIFY_UNSAFE_FILE. */
+/** Its methods can also throw VERIFY_UNSAFE_FILE. */
 export class UntrustedDisk extends NodeDisk implements Disposable {
   readonly #root: Pinned;
 
@@ -56,7 +56,7 @@ export class UntrustedDisk extends NodeDisk implements Disposable {
     }
   }
 
-  /** The components of a path below the root; null for any other path. */
+  /** The components of a path below the root, or null for any other path. */
   #partsOf(path: string): string[] | null {
     const parts = relative(resolve(this.#root.name), resolve(path)).split("/");
     return parts[0] === ".." ? null : parts.filter((part) => part !== "");

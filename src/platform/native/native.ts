@@ -30,7 +30,7 @@ export type IndexRecords = (
 
 /**
  * Loads the index slots of `count` keys into the CPU cache. Each key has 16 bytes; the first one is
- * at `at` in `keys`, and they are `stride` bytes apart. Changes nothing.
+ * at `at` in `keys`, and they are `stride` bytes apart. Has no other effects.
  */
 export type CachePrefetchSlots = (
   shards: readonly Uint32Array[],
@@ -92,8 +92,8 @@ export interface EntriesNative {
     rows: Int32Array,
   ): void;
   /**
-   * The calls of the fast path; see src/state/machine/fast-path. `shared` holds the request and the
-   * results. Each call returns the number of commands that it has completed.
+   * The fast path's entry points. See src/state/machine/fast-path. `shared` holds the request and
+   * the results. Each call returns the number of commands that it has completed.
    */
   fastScan(input: Uint8Array, shared: Uint8Array): number;
   fastRead(...call: FastCall): number;
@@ -137,10 +137,14 @@ export type EncodeRecords = (
 
 /** The addon's file reads. Positions and lengths are in bytes. */
 interface NativeIo {
-  /** pread(2) into `target[targetAt, +length)`. Returns the bytes read, or a negated errno. */
+  /**
+   * Calls pread(2) to fill `target[targetAt, +length)`. Returns the number of bytes read, or a
+   * negated errno.
+   */
   pread(fd: number, target: Uint8Array, targetAt: number, length: number, position: number): number;
   /**
-   * The same, but returns -EAGAIN if it would wait for the disk, and for a range beyond the end.
+   * A variant that returns -EAGAIN if the read would block on the disk, or if the range extends
+   * past the end.
    */
   preadCached(
     fd: number,
@@ -149,19 +153,22 @@ interface NativeIo {
     length: number,
     position: number,
   ): number;
-  /** `preadCached` for rows (fd, at, length, position, result) of `readMany`. */
+  /** Performs `preadCached` for each `readMany` row (fd, at, length, position, result). */
   preadMany(target: Uint8Array, rows: Uint32Array, count: number): void;
-  /** `DiskFile.loadAsync`. Returns 0, or a negated errno instead of calling `done`. */
+  /**
+   * Implements `DiskFile.loadAsync`. Returns 0, or a negated errno, in which case `done` is not
+   * called.
+   */
   fetch(fd: number, position: number, length: number, done: (isWhole: boolean) => void): number;
   /** Reads `[position, +length)` of a file into the page cache. Returns 0 or a negated errno. */
   warm(fd: number, position: number, length: number): number;
 }
 
-/** Returns free memory to the system. Works with the allocator of glibc only. */
+/** Returns free memory to the system. Works only with the glibc allocator. */
 export interface NativeHeap {
   /** Free bytes held by the allocator. Some of their pages may already have been returned. */
   heapFree(): number;
-  /** Returns pages without a live block to the system (malloc_trim(3)). */
+  /** Returns pages that contain no live allocations to the system (malloc_trim(3)). */
   heapTrim(): void;
   /**
    * Returns whole pages of mapped memory to the system; they then read as zeros (madvise(2),
@@ -176,7 +183,7 @@ export interface NativeHeap {
  * where the result is -EBADF.
  */
 export interface NativeSocketCalls {
-  /** Call once per thread. The addon calls `ready` when `socketsReceive` has events. */
+  /** Must be called once per thread. The addon calls `ready` when `socketsReceive` has events. */
   socketsOpen(ready: () => void): void;
   /**
    * Duplicates a listening stream socket and returns its slot. A result of 1 in its rows means that
@@ -185,21 +192,28 @@ export interface NativeSocketCalls {
   socketsListen(fd: number): number;
   /**
    * Accepts the next connection of a listening socket and returns its slot. Disables Nagle's
-   * algorithm (RFC 896) for TCP. Watches nothing yet. -EAGAIN: no connection is pending;
-   * -ECONNABORTED: the connection was lost.
-   * @param keepAliveSeconds - Idle seconds before the first keepalive probe (tcp(7), TCP_KEEPIDLE);
-   *   0: none.
+   * algorithm (RFC 896) for TCP. No events are watched yet. Returns -EAGAIN if no connection is
+   * pending, and -ECONNABORTED if the connection was lost.
+   * @param keepAliveSeconds - Idle time in seconds before the first keepalive probe (TCP_KEEPIDLE
+   *   in tcp(7)), or 0 to disable probes.
    */
   socketsAccept(slot: number, keepAliveSeconds: number): number;
-  /** The remote and the local "ADDRESS:PORT", separated by a space. "" if there are none. */
+  /**
+   * Returns the remote and local "ADDRESS:PORT", separated by a space, or "" if they are not
+   * available.
+   */
   socketsNames(slot: number): string;
-  /** Events to report: 1 readable, 2 writable. Errors and a complete close are always reported. */
+  /**
+   * Sets the events to report: 1 for readable, 2 for writable. Errors and a full close are always
+   * reported.
+   */
   socketsWatch(slot: number, what: number): number;
-  /** @param orderly - 1 to end the stream only after all sent bytes are delivered. */
+  /** @param orderly - If 1, the stream is ended only after all sent bytes have been delivered. */
   socketsClose(slot: number, orderly: number): void;
   /**
-   * Fills rows (slot, writable, at, result): `result` bytes were received to `input[at]`; 0: the
-   * stream has ended; -EAGAIN: nothing was received. @returns the number of rows.
+   * Fills rows (slot, writable, at, result). A positive `result` is the number of bytes received at
+   * `input[at]`, 0 means the end of the stream, and -EAGAIN means that nothing was received.
+   * @returns the number of rows.
    */
   socketsReceive(input: Uint8Array, rows: Int32Array, bytesMax: number): number;
   /**
@@ -215,7 +229,7 @@ export interface NativeSocketCalls {
  * key is identified by a small integer until `dispose`. Only crypto/native.ts holds these integers.
  */
 export interface NativeAddon extends NativeIo, NativeHeap, NativeSocketCalls, EntriesNative {
-  /** Incremented when a function below changes. An addon with another version is not used. */
+  /** Incremented when a function below changes. An addon with a different version is not used. */
   readonly version: number;
   aead(key: Uint8Array, aadPrefix: Uint8Array): number;
   seal(key: number, buffer: Uint8Array, at: number, aadLength: number, textLength: number): void;
@@ -230,7 +244,7 @@ export interface NativeAddon extends NativeIo, NativeHeap, NativeSocketCalls, En
   ): void;
   sealMany(key: number, buffer: Uint8Array, table: Uint32Array, count: number): void;
   open(key: number, buffer: Uint8Array, at: number, aadLength: number, textLength: number): boolean;
-  /** Rows (key, at, aadLength, textLength, opened). Sets `opened` to 1 or 0. */
+  /** Each row is (key, at, aadLength, textLength, opened). Sets `opened` to 1 or 0. */
   openMany(buffer: Uint8Array, rows: Uint32Array, count: number): void;
   mac(key: Uint8Array): number;
   sign(
@@ -257,15 +271,15 @@ export interface NativeAddon extends NativeIo, NativeHeap, NativeSocketCalls, En
   send(fd: number, data: Uint8Array, at: number, length: number): number;
   /** The time since a TCP socket last received data, in kernel ticks; 0 for other descriptors. */
   receivedAgoMs(fd: number): number;
-  /** flock(2), LOCK_EX | LOCK_NB. Returns 0 or a negated errno. */
+  /** Calls flock(2) with LOCK_EX | LOCK_NB. Returns 0 or a negated errno. */
   flock(fd: number): number;
-  /** CRC-32 as in zlib of `data[at, +length)`, continued from the CRC `start`. */
+  /** Computes the zlib CRC-32 of `data[at, +length)`, continuing from the CRC `start`. */
   crc32(data: Uint8Array, at: number, length: number, start: number): number;
   indexRecords: IndexRecords;
   cachePrefetchSlots: CachePrefetchSlots;
   classifyRecords: ClassifyRecords;
   relocateRecords: RelocateRecords;
-  /** @param key - The MAC key of the physical keys. */
+  /** @param key - The MAC key used to derive physical keys. */
   encodeRecords(key: number, ...rest: Parameters<EncodeRecords>): number;
   /**
    * Calls a PKCS #11 token on a separate thread, then calls `done` once. crypto/pkcs11.ts packs and
@@ -283,11 +297,11 @@ export interface NativeAddon extends NativeIo, NativeHeap, NativeSocketCalls, En
   setSlice(thread: number, nanoseconds: number): number;
   /** Sets RLIMIT_CORE to 0. @returns 0 or a negated errno. */
   forbidCoreDumps(): number;
-  /** `Disk.map`; undefined if the file cannot be mapped. */
+  /** Implements `Disk.map`. Returns undefined if the file cannot be mapped. */
   mapFile(fd: number, length: number): ArrayBuffer | undefined;
   /** Terminates the process immediately, from any thread (_exit(2)). */
   exitProcess(status: number): never;
-  /** Address of the first byte modulo 4096. */
+  /** Returns the address of the first byte, modulo 4096. */
   pageOffset(bytes: Uint8Array): number;
 }
 
@@ -313,14 +327,17 @@ function load(): NativeAddon | null {
       const addon = createRequire(import.meta.url)(name) as NativeAddon;
       if (addon.version === version) return addon;
     } catch {
-      // The banner and `status` say that the node runs without an addon.
+      // The banner and `status` report that the node is running without the addon.
     }
   return null;
 }
 
 let loaded: NativeAddon | null | undefined;
 
-/** The addon, or null. The first call's result holds for the lifetime of the thread. */
+/**
+ * Returns the addon, or null. The result of the first call is cached for the lifetime of the
+ * thread.
+ */
 export function loadNative(): NativeAddon | null {
   loaded ??= load();
   return loaded;

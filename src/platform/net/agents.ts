@@ -14,12 +14,12 @@ import type { Environment } from "../process/variables.ts";
 import { ProxyError, proxyFor } from "./proxy.ts";
 import { type ClientTls, clientContext, defaultAuthorities } from "./trust.ts";
 
-/** A request that gives up earlier cannot cancel its tunnel, so the tunnel has its own limit. */
+/** A request that times out earlier cannot cancel its tunnel, so the tunnel has its own timeout. */
 const tunnelMsMax = 15_000;
 
 /**
- * Names such as `bucket.localhost` mean the loopback, but many resolvers do not know that (RFC
- * 6761, section 6.3).
+ * Names such as `bucket.localhost` refer to the loopback address, but many resolvers do not
+ * implement this (RFC 6761, section 6.3).
  */
 const lookup: LookupFunction = (host, options, done) =>
   lookUpName(host.endsWith(".localhost") ? "localhost" : host, options, done);

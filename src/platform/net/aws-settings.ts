@@ -8,13 +8,13 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Environment, readVariable } from "../process/variables.ts";
 
-/** Each one is null if it is not set. */
+/** Each field is null if it is not set. */
 interface AwsSettings {
   readonly region: string | null;
-  /** Path of a PEM file that replaces the default authorities. */
+  /** Path of a PEM file that replaces the default certificate authorities. */
   readonly caBundle: string | null;
   readonly s3Endpoint: string | null;
-  /** `path`, `virtual` or `auto`; not validated. */
+  /** One of `path`, `virtual` or `auto`. The value is not validated. */
   readonly s3Addressing: string | null;
 }
 
@@ -41,7 +41,7 @@ function parseConfig(text: string): Map<string, string> {
   return values;
 }
 
-/** As in the AWS tools, a file that cannot be read counts as empty. */
+/** As in the AWS tools, a file that cannot be read is treated as empty. */
 function readConfig(path: string): Map<string, string> {
   try {
     return parseConfig(readFileSync(path, "utf8"));

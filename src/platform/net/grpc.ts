@@ -28,7 +28,7 @@ export class GrpcError extends Error {
   }
 }
 
-/** PEM files. Without `ca`, the system's certificates are trusted. */
+/** PEM files. If `ca` is omitted, the system's certificates are trusted. */
 export interface GrpcTls {
   readonly ca?: string;
   readonly cert?: string;
@@ -52,7 +52,9 @@ export interface GrpcStreamEvents {
 /** Requests up to this size are copied into one write. */
 const copiedBytesMax = 4096;
 const prefixBytes = 5;
-/** Flow control window, so that a large response needs no round trips. */
+/**
+ * The flow control window, which is large enough that a large response needs no extra round trips.
+ */
 const windowBytes = 32 << 20;
 const sessionMemoryMebibytes = 256;
 /** The HTTP/2 error code CANCEL. */
@@ -115,7 +117,7 @@ export class GrpcConnection {
 
   /**
    * Sends one message and receives any number of them.
-   * @param complete - False if the server must not see the end of the requests.
+   * @param complete - If false, the request stream is left open.
    * @returns a function that ends the stream.
    */
   stream(call: GrpcCall, complete: boolean, events: GrpcStreamEvents): () => void {

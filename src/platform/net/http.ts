@@ -32,7 +32,7 @@ export interface HttpResponse {
 /** @throws Node's errors, with `code`; ProxyError; the signal's abort reason. */
 export type HttpClient = (request: HttpRequest) => Promise<HttpResponse>;
 
-/** The HttpClient on Node. Redirects are returned, not followed. */
+/** The Node.js implementation of HttpClient. Redirects are returned rather than followed. */
 export const systemHttp: HttpClient = async (request) => {
   const agent = request.url.protocol === "https:" && httpsAgent(request.connection);
   try {

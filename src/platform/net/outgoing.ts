@@ -27,12 +27,15 @@ interface OutgoingPlace {
 export interface Outgoing {
   /** Resolves when the socket accepts more data. */
   write(bytes: Uint8Array): Promise<void>;
-  /** The next received bytes; null after the peer has closed its side. */
+  /** Returns the next received bytes, or null once the peer has closed its side. */
   read(): Promise<Buffer | null>;
   close(): void;
 }
 
-/** Without `idleMsMax`: the connect timeout, and the idle time before TCP keepalive probes. */
+/**
+ * The connect timeout and the idle time before TCP keepalive probes, used if `idleMsMax` is not
+ * set.
+ */
 const openMsMax = 30_000;
 
 class TimeoutError extends Error {
@@ -82,7 +85,7 @@ export function connectOutgoing(place: OutgoingPlace): Promise<Outgoing> {
     socket.once("error", reject);
     socket.once(place.tls === null ? "connect" : "secureConnect", () => {
       socket.setTimeout(place.idleMsMax);
-      // Reads and writes report later errors.
+      // Later errors are reported by reads and writes.
       socket.on("error", () => {});
       resolve(new OutgoingSocket(socket));
     });

@@ -22,7 +22,7 @@ export class ProxyError extends Error {
   }
 }
 
-/** The message of a ProxyError, even if an SDK has wrapped it; null for any other error. */
+/** The message of a ProxyError, even if an SDK has wrapped it, or null for any other error. */
 export function proxyProblem(error: unknown): string | null {
   let at = Object(error);
   for (let depth = 0; depth < 5; depth++) {

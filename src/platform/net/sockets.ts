@@ -18,21 +18,23 @@ export interface SocketEvents {
    * @returns false to receive the announced data before further data is announced.
    */
   announced(buffer: Buffer, start: number, end: number): boolean;
-  /** `buffer[start, end)` was received. The buffer is valid during the call. */
+  /**
+   * Called when `buffer[start, end)` has been received. The buffer is valid only during the call.
+   */
   received(buffer: Buffer, start: number, end: number): void;
-  /** The client has ended its side of the stream. */
+  /** Called when the client has closed its side of the stream. */
   ended(): void;
-  /** The connection is broken. */
+  /** Called when the connection is broken. */
   broken(): void;
-  /** The socket can send again. */
+  /** Called when the socket becomes writable again. */
   writable(): void;
 }
 
-/** Maximum bytes that one tick receives in total, and from one socket. */
+/** Maximum number of bytes received per tick, in total and from one socket. */
 const inputBytes = 512 * 1024;
 const socketBytesMax = 64 * 1024;
 const rowsMax = 256;
-/** Integers per row. */
+/** Number of integers per row. */
 const row = 4;
 const EAGAIN = -11;
 const ENOMEM = -12;
@@ -65,7 +67,7 @@ export class NativeSocket {
     this.events = events;
   }
 
-  /** Slot of this socket in calls of the addon and in rows of `socketsSendMany`. */
+  /** This socket's slot, used in addon calls and in the rows of `socketsSendMany`. */
   get place(): number {
     return this.slot;
   }
@@ -80,7 +82,7 @@ export class NativeSocket {
 
   /**
    * Passes new events to epoll immediately, but defers removals until the next receive, because
-   * they are often undone.
+   * they are often reverted.
    */
   private watch(wanted: number): void {
     if (this.closed) return;
@@ -109,14 +111,17 @@ export class NativeSocket {
     this.watched = this.wanted;
   }
 
-  /** Bytes sent of `data[at, +length)`; below 0 if the connection is broken. */
+  /**
+   * Sends `data[at, +length)`. Returns the number of bytes sent, or a negative value if the
+   * connection is broken.
+   */
   send(data: Uint8Array, at: number, length: number): number {
     if (this.closed) return -1;
     const taken = this.set.calls.socketsSend(this.slot, data, at, length);
     return taken === EAGAIN ? 0 : taken;
   }
 
-  /** @param orderly - The client receives all sent bytes, then the end of the stream. */
+  /** @param orderly - If true, the client receives all sent bytes before the end of the stream. */
   close(orderly: boolean): void {
     if (this.closed) return;
     this.closed = true;
@@ -127,13 +132,19 @@ export class NativeSocket {
 
 /** Events of a listening socket. */
 export interface ListenEvents {
-  /** Idle seconds before keepalive probes of the next connection, or 0 to disable them. */
+  /**
+   * Idle time in seconds before keepalive probes start on the next connection, or 0 to disable
+   * them.
+   */
   keepAliveSeconds(): number;
-  /** A new connection. Accept it by calling `join` with its slot, or close it with `refuse`. */
+  /**
+   * Called for a new connection. Accept it by calling `join` with its slot, or close it with
+   * `refuse`.
+   */
   accepted(slot: number): void;
 }
 
-/** A listening socket. Accepts many connections per tick. */
+/** A listening socket that can accept many connections per tick. */
 class Listener implements SocketEvents {
   socket!: NativeSocket;
   private readonly set: NativeSockets;
@@ -149,8 +160,8 @@ class Listener implements SocketEvents {
   }
 
   /**
-   * Accepts the waiting connections at the end of the tick. Data of this tick for a socket that is
-   * closed in the same tick may still follow, and must not reach a new connection in the reused
+   * Accepts the waiting connections at the end of the tick. A socket that was closed in this tick
+   * may still have pending data, which must not be delivered to a new connection that reuses its
    * slot.
    */
   received(): void {
@@ -225,7 +236,8 @@ export class NativeSockets {
   }
 
   /**
-   * "ADDRESS:PORT" of both ends of a TCP connection, the client's first; "?:0" if there is none.
+   * Returns "ADDRESS:PORT" for both ends of a TCP connection, the client's first, or "?:0" if it is
+   * not available.
    */
   names(slot: number): readonly [string, string] {
     const [peer, near] = this.calls.socketsNames(slot).split(" ");
@@ -278,7 +290,7 @@ export class NativeSockets {
   private handle(at: number): void {
     const { rows } = this;
     const socket = this.sockets[rows[at]];
-    // An earlier event of this tick closed the socket.
+    // An earlier event in this tick has closed the socket.
     if (socket === null || socket === undefined) return;
     const result = rows[at + 3];
     if (result > 0) {
@@ -295,7 +307,7 @@ export class NativeSockets {
 
 let opened: NativeSockets | null | undefined;
 
-/** The sockets of this thread; null without the addon. */
+/** This thread's sockets, or null if the addon is not loaded. */
 export function nativeSockets(): NativeSockets | null {
   if (opened === undefined) {
     const native = loadNative();

@@ -9,7 +9,7 @@ import { createSecureContext, getCACertificates, type SecureContext } from "node
 
 /** The contents of PEM files. */
 export interface ClientTls {
-  /** Replaces the default authorities. */
+  /** Replaces the default certificate authorities. */
   readonly ca?: string | Buffer;
   /** A client certificate. */
   readonly cert?: string | Buffer;
@@ -46,7 +46,7 @@ const untrusted = new RegExp(
     "INVALID_(CA|PURPOSE)|ERR_TLS_CERT|PATH_LENGTH_EXCEEDED)",
 );
 
-/** True for an error code of Node or OpenSSL that means a certificate cannot be verified. */
+/** True for a Node or OpenSSL error code which means that a certificate cannot be verified. */
 export function isUntrusted(code: string): boolean {
   return untrusted.test(code);
 }

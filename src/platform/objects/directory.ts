@@ -33,7 +33,7 @@ import {
 const incoming = ".incoming";
 const sweepEveryMs = 600_000;
 const attemptsMax = 5;
-/** A listing ignores deeper folders. The names of a backup have four parts. */
+/** Listings ignore folders nested deeper than this. Backup object names have four components. */
 const depthMax = 16;
 /**
  * The log uses the same four libuv threads, so a hung network file system must not occupy them all.
@@ -67,7 +67,7 @@ async function makeFolder(path: string): Promise<void> {
   for (let at = path; at.length >= first.length; at = dirname(at)) await syncFolder(dirname(at));
 }
 
-/** The folders of a name or a prefix, and the rest. */
+/** Splits a name or a prefix into its folders and the remainder. */
 function split(name: string): { folders: string[]; last: string } {
   const parts = name.split("/");
   return { folders: parts.slice(0, -1), last: parts[parts.length - 1] };
@@ -98,7 +98,7 @@ async function descend(held: DisposableStack, root: Pinned, names: readonly stri
   return chain;
 }
 
-/** The innermost of these folders; null if it does not exist. */
+/** The innermost of these folders, or null if it does not exist. */
 async function folderAt(held: DisposableStack, root: Pinned | null, names: readonly string[]) {
   return root === null ? null : ((await descend(held, root, names)).at(names.length) ?? null);
 }
@@ -154,7 +154,8 @@ async function walk(
   const { prefix, after, limit } = wanted;
   const folders: string[] = [];
   let files: string[] = [];
-  // A folder may hold a million records. A few spare names replace files that disappear.
+  // A folder may hold a million records. A few extra names are kept to make up for files that
+  // disappear.
   const keptMax = limit + 1000;
   for await (const entry of entriesOf(folder)) {
     const name = `${path}${entry.name}${entry.isDirectory() ? "/" : ""}`;
@@ -175,7 +176,7 @@ async function walk(
   }
 }
 
-/** One call. `held` releases its folders. */
+/** The context of one call. `held` releases its folders. */
 interface Call {
   /** Null if the directory has never existed. */
   readonly root: Pinned | null;
@@ -186,7 +187,7 @@ interface Call {
 export class DirectoryObjects implements ObjectStore {
   /** The absolute path. */
   readonly url: string;
-  /** What the path first resolved to. Null until the directory exists. */
+  /** The directory to which the path first resolved. Null until the directory exists. */
   #first: { readonly realPath: string; readonly dev: number } | null = null;
   #sweptMs = Number.NEGATIVE_INFINITY;
   #running = 0;
@@ -244,7 +245,8 @@ export class DirectoryObjects implements ObjectStore {
       const folder = await folderAt(held, root, split(prefix).folders);
       if (folder === null) return [];
       const names: string[] = [];
-      // A link is listed, so that a caller who needs this folder learns why it is refused.
+      // Links are included in the listing, so that a caller that needs this folder finds out why it
+      // is refused.
       for await (const entry of entriesOf(folder))
         if (entry.isDirectory() ? await holdsFile(folder, entry.name) : entry.isSymbolicLink())
           names.push(entry.name);
@@ -312,7 +314,7 @@ export class DirectoryObjects implements ObjectStore {
     }
   }
 
-  /** Anything else with the name of this folder is replaced, because it holds no object. */
+  /** Any non-directory with this folder's name is replaced, because it cannot contain an object. */
   async #incoming(held: DisposableStack, root: Pinned): Promise<Pinned> {
     const found = await unless(["ENOENT", "ENOTDIR"], root.folder(incoming), null);
     if (found !== null) return held.use(found);

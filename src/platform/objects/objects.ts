@@ -42,10 +42,10 @@ export interface Space {
  * DESTINATION_UNTRUSTED and DESTINATION_DRIVER_MISSING.
  */
 export interface ObjectStore {
-  /** For messages. It contains no secret. */
+  /** Used in messages. It does not contain any secrets. */
   readonly url: string;
   /**
-   * Stores an object durably, unless the name is taken. Readers see all of it or nothing.
+   * Stores an object durably, unless the name already exists. Readers never see a partial object.
    * @param bytes - Must not change until the call completes.
    * @throws DESTINATION_UNREACHABLE: the object may exist, or may appear later. DESTINATION_FULL.
    */
@@ -55,8 +55,9 @@ export interface ObjectStore {
   /** The objects whose names begin with `prefix`, at any depth, in ascending order of names. */
   list(prefix: string, options?: ListOptions): Promise<StoredObject[]>;
   /**
-   * The next parts of the names below `prefix`, sorted, if more parts follow them.
-   * @param prefix - Empty, or ends with `/`.
+   * Returns the sorted next components of the names below `prefix`, for names that have further
+   * components.
+   * @param prefix - Must be empty or end with `/`.
    */
   folders(prefix: string, options?: CallOptions): Promise<string[]>;
   /** Succeeds even if there is no such object. @throws DESTINATION_DELETE_DENIED. */
@@ -77,7 +78,7 @@ export const requestTimeoutMs = (bytes = 0): number => 20_000 + Math.ceil(bytes 
 
 /**
  * Gives up on `work` after `ms`, or when the caller aborts, even if `work` ignores its signal.
- * @throws DESTINATION_UNREACHABLE then.
+ * @throws DESTINATION_UNREACHABLE in either case.
  */
 export async function within<T>(
   { url, ms, signal }: CallOptions & { readonly url: string; readonly ms: number },

@@ -13,7 +13,7 @@ import { DirectoryObjects } from "./directory.ts";
 import type { ObjectStore } from "./objects.ts";
 import { type S3Destination, S3Objects } from "./s3.ts";
 
-/** It may contain credentials: log only `url`. */
+/** It may contain credentials, so only `url` may be logged. */
 type Destination = { readonly kind: "directory"; readonly url: string } | S3Destination;
 
 interface DestinationOptions extends BucketOptions {
@@ -93,7 +93,7 @@ function credentialsIn(environment: Environment) {
   return { accessKeyId, secretAccessKey, ...(sessionToken === null ? {} : { sessionToken }) };
 }
 
-/** Makes no requests and creates nothing. @throws DESTINATION_INVALID. */
+/** Does not make any requests or create anything. @throws DESTINATION_INVALID. */
 export function openObjectStore(url: string, options?: DestinationOptions): ObjectStore {
   const destination = parseDestination(url, options);
   return destination.kind === "s3"

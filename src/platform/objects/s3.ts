@@ -31,12 +31,12 @@ export interface S3Destination {
   readonly kind: "s3";
   readonly url: string;
   readonly bucket: string;
-  /** Empty, or ends with `/`. */
+  /** Either empty or ending with `/`. */
   readonly path: string;
   readonly region: string;
   /** Null for AWS. */
   readonly endpoint: string | null;
-  /** False puts the bucket into the host name, if it is a valid part of one. */
+  /** If false, the bucket is put into the host name, provided that it is valid there. */
   readonly usesPathStyle: boolean;
   /** Added to each upload. */
   readonly encryption: Pick<PutObjectRequest, "ServerSideEncryption" | "SSEKMSKeyId">;
@@ -216,7 +216,7 @@ export class S3Objects implements ObjectStore {
     return { Bucket: this.#at.bucket, Key: this.#at.path + name };
   }
 
-  /** Names a request in errors. Object names contain no user data. */
+  /** Describes a request in error messages. Object names contain no user data. */
   #describe(operation: string, name: string): string {
     return `${operation} ${this.url}/${name}`;
   }
@@ -273,7 +273,7 @@ export class S3Objects implements ObjectStore {
   }
 }
 
-/** The service's own message is left out, because it may quote a credential. */
+/** The service's own message is omitted, because it may quote a credential. */
 function failureOf(error: unknown, what: string): StrongroomError {
   if (error instanceof StrongroomError) return error;
   const ofProxy = proxyProblem(error);

@@ -12,7 +12,7 @@ function bootSession(): string | null {
   return execFileSync("/usr/sbin/sysctl", ["-n", "kern.bootsessionuuid"], options).trim() || null;
 }
 
-/** Null on a system that has none. */
+/** Null on a system that has no boot id. */
 export function bootId(disk: Pick<Disk, "readFile">): string | null {
   try {
     if (process.platform === "darwin") return bootSession();

@@ -5,10 +5,10 @@
  */
 import { loadNative } from "../native/native.ts";
 
-/** EX_SOFTWARE of sysexits(3). */
+/** EX_SOFTWARE from sysexits(3). */
 export const crashStatus = 70;
 
-/** Terminates the process without running or sending anything more. Any thread may call it. */
+/** Terminates the process without running or sending anything further. Any thread may call it. */
 export function killProcess(): void {
   loadNative()?.exitProcess(crashStatus);
   process.kill(process.pid, "SIGKILL");

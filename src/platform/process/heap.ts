@@ -9,7 +9,7 @@ import { loadNative, type NativeHeap } from "../native/native.ts";
 
 /** Time between two checks. A check takes 10 µs, and returning 50 MiB takes half a millisecond. */
 const periodMs = 1000;
-/** Returning less than this costs more in later page faults than it saves. */
+/** Releasing less than this costs more in subsequent page faults than it saves. */
 const leastBytes = 4 * 1024 * 1024;
 /** Trim again after this many periods, because the kernel rebuilds huge pages (khugepaged). */
 const trustedPeriods = 16;

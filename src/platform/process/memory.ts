@@ -10,7 +10,9 @@ import type { Disk } from "../../base/ports.ts";
 
 type Files = Pick<Disk, "readFile">;
 
-/** The files with a group's limits, by cgroup version. `memory.high` throttles the process. */
+/**
+ * The files that contain a cgroup's limits, by cgroup version. `memory.high` throttles the process.
+ */
 const limitFiles = {
   cgroup: ["memory.limit_in_bytes"],
   cgroup2: ["memory.max", "memory.high"],
@@ -31,7 +33,7 @@ interface Mount {
   readonly directory: string;
 }
 
-/** Mounted hierarchies that limit memory. proc(5): fields of mountinfo. */
+/** Returns the mounted hierarchies that limit memory. See proc(5) for the fields of mountinfo. */
 function mountsOf(disk: Files): Mount[] {
   const mounts: Mount[] = [];
   for (const line of textOf(disk, "/proc/self/mountinfo").split("\n")) {
@@ -72,7 +74,7 @@ export function memoryLimit(disk: Files): number {
   return limit;
 }
 
-/** Memory of the machine in bytes, or the limit of the container if that is lower. */
+/** The machine's memory in bytes, or the container's limit if that is lower. */
 export function memoryBytes(disk: Files): number {
   return Math.min(totalmem(), memoryLimit(disk));
 }

@@ -20,18 +20,18 @@ export const systemScheduler: Scheduler = {
   delay: (ms, signal) => delay(ms, signal, false),
 };
 
-/** The same, but a pending delay keeps the process alive. */
+/** A variant in which a pending delay keeps the process alive. */
 export const keepAliveScheduler: Scheduler = {
   yieldNow: () => immediate(),
   delay: (ms, signal) => delay(ms, signal, true),
 };
 
-/** The ports of `retry` for a command, which must stay alive between its attempts. */
+/** The `retry` ports for a CLI command, whose process must stay alive between attempts. */
 export const keepAliveTime = { clock: systemClock, scheduler: keepAliveScheduler } as const;
 
 /**
- * Keeps the process alive until the work has finished. Hazard: a node's timers do not, so a program
- * that awaits only this work would exit in the middle of it.
+ * Keeps the process alive until the work has finished. A node's timers do not keep it alive, so a
+ * program that awaits only this work would otherwise exit before it completes.
  */
 export async function keepingAlive<T>(work: () => Promise<T>): Promise<T> {
   const timer = setInterval(() => {}, 60_000);

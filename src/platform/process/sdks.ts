@@ -7,7 +7,10 @@
 import { createRequire, findPackageJSON } from "node:module";
 import { type ErrorCode, StrongroomError } from "../../base/errors.ts";
 
-/** `oldest`: the first version that is known to work. `tested`: the version used in tests. */
+/**
+ * `oldest` is the earliest version that is known to work, and `tested` is the version used in
+ * tests.
+ */
 export const sdkVersions = {
   "@aws-sdk/client-kms": { oldest: "3.699.0", tested: "3.1162.0" },
   "@aws-sdk/client-s3": { oldest: "3.699.0", tested: "3.1162.0" },
@@ -16,7 +19,7 @@ export const sdkVersions = {
   "@google-cloud/kms": { oldest: "5.0.0", tested: "6.3.0" },
 } as const;
 
-/** Null if the SDK has no package.json, as in the bundle of an application. */
+/** Null if the SDK has no package.json, as in an application bundle. */
 function installedVersion(name: string): string | null {
   try {
     const path = findPackageJSON(name, import.meta.url) as string;

@@ -15,8 +15,8 @@ const threads = "/proc/self/task";
 const poolName = "libuv-worker";
 
 /**
- * Lets the main thread and the threads that write the log run soon after they are woken. Without
- * support or permission nothing changes except latency.
+ * Lets the main thread and the threads that write the log run soon after they are woken. If this is
+ * unsupported or not permitted, only latency is affected.
  * @returns the number of threads that have short time slices.
  */
 export function requestShortTimeSlices(native: NativeAddon | null = loadNative()): number {

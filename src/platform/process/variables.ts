@@ -9,7 +9,10 @@ import { StrongroomError } from "../../base/errors.ts";
 
 export type Environment = Record<string, string | undefined>;
 
-/** Values that were removed from an environment; a second client may need the same variable. */
+/**
+ * Values that were removed from an environment. They are kept because a second client may need the
+ * same variable.
+ */
 const taken = new WeakMap<Environment, Map<string, string>>();
 
 const secretBytesMax = 64 * 1024;
@@ -30,7 +33,7 @@ function readSecret(variable: string, path: string): string {
 /**
  * Reads the file that `NAME_FILE` specifies. Its mode is not checked, because Docker mounts secrets
  * with mode 0444.
- * @returns its text without trailing line breaks; null if that variable is not set.
+ * @returns its text without trailing line breaks, or null if that variable is not set.
  * @throws CONFIG_UNREADABLE; CONFIG_INVALID if the file is empty or `NAME` is set as well.
  */
 export function readVariableFile(environment: Environment, name: string): string | null {
@@ -54,8 +57,8 @@ export function takeVariable(environment: Environment, names: readonly string[])
 }
 
 /**
- * Returns the first of `names` that is set, and removes it from the environment; null if none is
- * set.
+ * Returns the first of `names` that is set, and removes it from the environment. Returns null if
+ * none is set.
  */
 export function takeFromEnvironment(
   environment: Environment,

@@ -14,7 +14,7 @@ const reportMs = 10_000;
 const level = { warn: 40, fatal: 60 } as const;
 
 const { turn, fields } = workerData as WatchdogWords;
-/** It never changes, so waiting on it is a sleep. */
+/** This value never changes, so waiting on it is equivalent to sleeping. */
 const pause = new Int32Array(new SharedArrayBuffer(4));
 
 /** CPU time of all other threads. When the main thread is stuck, they soon run out of work. */
@@ -41,7 +41,7 @@ function markEntry(): void {
     writeSync(fd, Uint8Array.of(fields[field.markValue]), 0, 1, fields[field.markPosition]);
     fdatasyncSync(fd);
   } catch {
-    // The next start then counts an ordinary crash in the entry.
+    // The next startup then treats this as an ordinary crash during the entry.
   }
 }
 

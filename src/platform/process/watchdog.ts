@@ -14,8 +14,8 @@ import { killProcess } from "./exit.ts";
 /** The memory that both threads share. */
 export interface WatchdogWords {
   /**
-   * One counter: odd while an entry is being applied, and `tripped` once the worker terminates the
-   * process. The main thread changes it whenever it makes progress.
+   * A counter that is odd while an entry is being applied, and is set to `tripped` once the worker
+   * terminates the process. The main thread changes it whenever it makes progress.
    */
   readonly turn: Int32Array;
   /** See `field`. Written before the counter changes. */
@@ -46,7 +46,7 @@ export class ThreadWatchdog implements Watchdog {
   /** @param failed - Called if the thread exits. The process then runs without a watchdog. */
   constructor(failed: (error: Error) => void) {
     this.fields[field.turnMsMax] = Number.POSITIVE_INFINITY;
-    // The sources end in .ts, the files of a bundle or a package in .js.
+    // Source files end in .ts, whereas those in a bundle or a package end in .js.
     const file = new URL(`watchdog-worker${extname(import.meta.url)}`, import.meta.url);
     const workerData: WatchdogWords = { turn: this.turn, fields: this.fields };
     const resourceLimits = { maxOldGenerationSizeMb: 32, maxYoungGenerationSizeMb: 1 };

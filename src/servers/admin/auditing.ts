@@ -32,7 +32,7 @@ export const callerKey = createContextKey<Caller>({});
 
 const subjectKey = createContextKey<AuditSubject>({});
 
-/** Names a subject that is neither in the request nor in the response. */
+/** Specifies a subject that appears in neither the request nor the response. */
 export function auditAbout(context: HandlerContext | undefined, subject: AuditSubject): void {
   context?.values.set(subjectKey, subject);
 }

@@ -20,11 +20,11 @@ export interface AdminBackend {
   checkpoint(): Promise<unknown>;
   /**
    * Decrypts all data while the node is serving. The last progress report has the phase `done`.
-   * @param bytesPerSecond - 0 selects the node's default.
+   * @param bytesPerSecond - If 0, the node's default is used.
    */
   verify(bytesPerSecond: number): AsyncIterable<VerifyProgress>;
   openBackup: StrongroomNode["openBackup"];
-  /** The values for metrics. */
+  /** The values from which metrics are computed. */
   metrics(): NodeMetrics;
   /** Null if the node is not a member of a cluster. */
   readonly cluster: ClusterMembership | null;

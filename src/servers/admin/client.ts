@@ -78,7 +78,7 @@ export type AdminClient = { readonly [Name in keyof Methods]: Call<Methods[Name]
   status(): Promise<AdminStatus>;
 };
 
-/** A new request id. Keep it until the result of the change is known. */
+/** Generates a new request id. The caller must keep it until the result of the change is known. */
 function drawRequestId(): string {
   return randomBytes(16).toString("hex");
 }

@@ -72,7 +72,7 @@ function latest(members: readonly Member[]): Member[] {
   return members.filter(({ alive, nodeId }) => alive || !running.has(nodeId));
 }
 
-/** The members of all groups that are running or that died moments ago. */
+/** The members of all groups that are running or have only just died. */
 function membersOf(cluster: ClusterMembership): FoundMember[] {
   const own = ownGroup(cluster);
   const listed = (group: number, slots: string, seen: Pick<GroupSummary, "members" | "leader">) =>

@@ -17,14 +17,16 @@ export interface AdminTarget {
   /** `http://127.0.0.1:PORT`, `https://HOST:PORT`. */
   readonly url: string;
   readonly token?: string;
-  /** CA certificates for the node's certificate. Default: those of the system. */
+  /**
+   * CA certificates for verifying the node's certificate. Defaults to the system's certificates.
+   */
   readonly ca?: string;
   /** Client certificate, used instead of a token. */
   readonly cert?: string;
   readonly key?: string;
-  /** The node's own certificate. Any other certificate is rejected, whatever its name. */
+  /** The node's own certificate. Any other certificate is rejected, regardless of its name. */
   readonly pinned?: string;
-  /** The node forwards all calls to this group of its cluster. */
+  /** If set, the node forwards all calls to this group of its cluster. */
   readonly group?: number;
 }
 

@@ -57,7 +57,7 @@ function adminCallOf(method: DescMethod) {
 
 /**
  * Finds a live node of a group.
- * @param nodeId - Default: the leader, or any node if there is none.
+ * @param nodeId - Defaults to the leader, or to any node if there is no leader.
  * @throws SLOTS_GROUP_UNKNOWN, CLUSTER_NO_LEADER.
  */
 export function nodeOfGroup(

@@ -10,7 +10,7 @@ import { type Page, type Pages, pageOf, sendPage } from "./pages.ts";
 interface HealthPortOptions {
   readonly host: string;
   readonly port: number;
-  /** Whether `/metrics` is served, too. */
+  /** Whether `/metrics` is also served. */
   readonly metrics: boolean;
   readonly limits: HttpLimits;
   /** The admin port's current pages. */

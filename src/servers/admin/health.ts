@@ -19,12 +19,15 @@ function json(status: number, body: unknown): Page {
   return { status, type: "application/json", text: `${JSON.stringify(body)}\n` };
 }
 
-/** True if etcd is short of space. Reads still work, and no other node would do better. */
+/**
+ * True if etcd is short of space. Reads still work, and a different node would have the same
+ * problem.
+ */
 function isShort({ writesRefused = "" }: NodeStatus): boolean {
   return shortageCodes.some((code) => code === parseError(writesRefused)?.code);
 }
 
-/** The reasons why the node is not serving clients; empty if it is. */
+/** The reasons why the node is not serving clients. Empty if it is serving. */
 function unserved({ state, haltReason, writesRefused, cluster }: NodeStatus, listens: boolean) {
   if (state === "halted") return [`halted: ${haltReason ?? "unknown"}`];
   if (state === "waiting") return [`waiting: ${writesRefused}`];
@@ -91,7 +94,7 @@ function warnings({ keys }: HealthSource): string[] {
 
 const alive = async (): Promise<Page> => json(200, { status: "ok" });
 
-/** The pages served until the node is open. @param progress - The current startup step. */
+/** The pages that are served until the node is open. @param progress - The current startup step. */
 export function startingPages(progress: () => string): Pages {
   const starting = async (): Promise<Page> =>
     json(503, { status: "unready", reasons: [`starting: ${progress()}`], warnings: [] });

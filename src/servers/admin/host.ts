@@ -28,8 +28,8 @@ function readCertificate(pem: Buffer): X509Certificate {
 }
 
 /**
- * Returns a check of `Host` and `:authority`. It accepts requests without either, which no browser
- * sends.
+ * Returns a function that checks `Host` and `:authority`. It accepts requests without either, which
+ * no browser sends.
  * @throws ADMIN_TLS_INVALID.
  */
 export function hostCheck(own: OwnNames): (given: string | undefined) => boolean {

@@ -46,15 +46,15 @@ const minVersion = "TLSv1.2";
 export interface HttpTls {
   readonly cert: Buffer;
   readonly key: Buffer;
-  /** CA certificates; clients with a certificate from them need no token. */
+  /** CA certificates. Clients with a certificate issued by one of them do not need a token. */
   readonly ca?: Buffer;
 }
 
 export type AdminRequest = IncomingMessage | Http2ServerRequest;
 export type AdminResponse = ServerResponse | Http2ServerResponse;
 /**
- * `unauthenticated`: no valid credential. `anonymous`: no valid credential, but the request needs
- * none. `reader`: the read token or an ACL user. `operator`: may make any call.
+ * `unauthenticated` has no valid credential. `anonymous` has none either, but the request does not
+ * need one. `reader` has the read token or is an ACL user. `operator` may make any call.
  */
 export type Access = "unauthenticated" | "anonymous" | "reader" | "operator";
 const isKnown = (access: Access): boolean => access === "reader" || access === "operator";
@@ -64,9 +64,9 @@ const isKnown = (access: Access): boolean => access === "reader" || access === "
 type HttpListener = (request: AdminRequest, response: AdminResponse) => Access;
 
 interface HttpAddress {
-  /** `*` means all addresses. */
+  /** The address to listen on. `*` means all addresses. */
   readonly host: string;
-  /** 0 selects any free port. */
+  /** If 0, the system chooses a free port. */
   readonly port: number;
   readonly tls?: HttpTls | undefined;
   /** The port's name in error messages. */
@@ -75,7 +75,7 @@ interface HttpAddress {
 
 export interface HttpServer {
   readonly port: number;
-  /** The same as `AdminServer.prepareTls`. */
+  /** See `AdminServer.prepareTls`. */
   prepareTls(tls: HttpTls): () => void;
   close(): Promise<void>;
 }
@@ -96,7 +96,7 @@ function secondVersion(listener: HttpListener, limits: HttpLimits): Http2Server 
   });
   const unauthenticated = new WeakMap<object, { leaveSoon(): void; stay(): void }>();
   server.on("session", (session: ServerHttp2Session) => {
-    // Only an authenticated request stops the timer, not a ping.
+    // Only an authenticated request stops the timer. A ping does not.
     const late = setTimeout(() => session.destroy(), limits.requestMsMax);
     let leaving: NodeJS.Timeout | undefined;
     const leaveSoon = (): void => {
@@ -185,7 +185,10 @@ function endAfter(response: ServerResponse): void {
   response.once("finish", () => socket?.destroySoon());
 }
 
-/** Waits for the first bytes to detect the protocol, then passes the socket on with them. */
+/**
+ * Waits for the first bytes to detect the protocol, then hands the socket on together with those
+ * bytes.
+ */
 function sniff(socket: Socket, limits: HttpLimits, take: (second: boolean) => void): void {
   const late = setTimeout(() => socket.destroy(), limits.requestMsMax);
   let seen = Buffer.alloc(0);

@@ -9,7 +9,7 @@ import { StrongroomError } from "../../base/errors.ts";
 
 const prefix = "join1.";
 
-/** Named like the flags of `serve`. */
+/** The fields are named after the flags of `serve`. */
 interface JoinSettings {
   readonly clusterId: string;
   readonly group: string;

@@ -16,11 +16,11 @@ const idBytes = 16;
 const idPattern = /^[0-9a-f]{32}$/;
 
 export interface MutationLimits {
-  /** Maximum time a client waits. */
+  /** Maximum time that a client waits. */
   readonly waitMsMax: number;
   /** Maximum number of concurrent changes. */
   readonly runningMax: number;
-  /** Number of remembered results. */
+  /** Number of results that are retained. */
   readonly rememberedMax: number;
 }
 

@@ -8,8 +8,8 @@ import type { Disk } from "../../base/ports.ts";
 import type { KeyOperations } from "../../replica/api/key-api.ts";
 
 /**
- * `keys`: the database must have keys. `first`: a step of the migration to encryption, which can
- * run before there are keys.
+ * With `keys`, the database must have keys. `first` marks a step of the migration to encryption,
+ * which can run before there are keys.
  */
 export type GateKind = "keys" | "first";
 
@@ -38,8 +38,8 @@ export function keyringFileProbe(disk: Disk, directory: string): KeyringFileProb
 }
 
 /**
- * @throws ADMIN_GATE_KEK_MISSING, ADMIN_GATE_ENCRYPTION_OFF, ADMIN_GATE_SIDECAR_UNUSABLE: the first
- *   condition that is not met, in this order.
+ * @throws ADMIN_GATE_KEK_MISSING, ADMIN_GATE_ENCRYPTION_OFF, ADMIN_GATE_SIDECAR_UNUSABLE, for the
+ *   first condition that is not met, in this order.
  */
 export async function checkPreconditions(
   operations: Pick<KeyOperations, "capability" | "keyring">,

@@ -37,7 +37,7 @@ export function isForwarded(headers: IncomingHttpHeaders): boolean {
   );
 }
 
-/** The client's address as reported by the nearest proxy; null if there is no valid one. */
+/** The client's address as reported by the nearest proxy, or null if it is missing or invalid. */
 export function forwardedFor(headers: IncomingHttpHeaders): string | null {
   const last = String(headers["x-forwarded-for"]).split(",").at(-1)?.trim() ?? "";
   // An IPv6 zone could contain arbitrary text.

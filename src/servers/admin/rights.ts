@@ -40,7 +40,10 @@ function hasAdmin(who: Principal): boolean {
   return hasStatus(who) && (idsIn("admin") ?? [-1]).every((id) => permits(user, id));
 }
 
-/** For each right, a test for the callers that have it, and a description of them. */
+/**
+ * For each right, a predicate that matches the callers who have it, and a description of those
+ * callers.
+ */
 const holders = {
   anyone: [() => true, ""],
   user: [(who) => who.user !== null, "an ACL user"],

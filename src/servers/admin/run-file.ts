@@ -55,7 +55,7 @@ export function removeRunFile(disk: Disk, folder: string): void {
 }
 
 export interface FoundRunFile extends RunFile {
-  /** `identityOf` the node's data directory. */
+  /** The result of `identityOf` for the node's data directory. */
   readonly directory: string;
 }
 
@@ -70,7 +70,7 @@ function isRunFile(value: unknown): value is FoundRunFile {
   );
 }
 
-/** Reads the run file; null if it is missing or invalid. */
+/** Reads the run file. Returns null if it is missing or invalid. */
 export function readRunFile(disk: Disk, folder: string): FoundRunFile | null {
   try {
     const value: unknown = JSON.parse(disk.readFile(nodeFile(folder)).toString("utf8"));

@@ -58,30 +58,33 @@ const requestBytesMax = 64 * 1024;
 /** Maximum timeout that a client can request. */
 const waitMsMax = 24 * 3600 * 1000;
 
-/** The parts that need an open node. */
+/** The components that need an open node. */
 export interface AdminServices extends HandlerDeps {
-  /** Metrics and health. */
+  /** The metrics and health pages. */
   readonly pages: Pages;
 }
 
 export interface AdminOptions {
   readonly token: string;
-  /** Permits metrics, health and read-only methods. */
+  /** The token that permits metrics, health and read-only methods. */
   readonly readToken: string;
   readonly host: string;
-  /** 0 selects any free port. */
+  /** If 0, the system chooses a free port. */
   readonly port: number;
   readonly tls?: HttpTls | undefined;
   /** The address of a reverse proxy in front of this port, from `parsePublicUrl`. */
   readonly publicUrl?: URL | undefined;
-  /** The current startup step, which is the answer to all calls until `attach`. */
+  /** The current startup step, which is returned for all calls until `attach` is called. */
   readonly progress?: () => string;
   readonly listenerLimits?: HttpLimits;
   readonly audit?: Audit;
 }
 
 export interface AdminServer {
-  /** `http://127.0.0.1:PORT` or https. For a wildcard address, the loopback address. */
+  /**
+   * The URL, such as `http://127.0.0.1:PORT` or its https equivalent. A wildcard address is
+   * replaced with the loopback address.
+   */
   readonly url: string;
   /** The pages that the port currently serves. */
   pages(): Pages;

@@ -38,7 +38,7 @@ export const methodRights: ReadonlyMap<DescMethod, Right> = new Map([
     failover: "admin",
     checkpoint: "admin",
     moveSlots: "admin",
-    // The user's rules decide on access to each queue.
+    // The user's rules determine access to each queue.
     listQueues: "login",
     peekMessages: "login",
     sendMessage: "login",

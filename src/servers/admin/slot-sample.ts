@@ -44,7 +44,7 @@ export async function sampleSlots(backend: AdminBackend) {
     const before = workMs;
     await delay(turnMsMax);
     backend.engine.read(turn, 0, new Args(), discardReply);
-    // The engine has turned an error into a reply.
+    // The engine has converted an error into a reply.
     if (workMs === before) break;
   } while (
     cursor !== 0n &&

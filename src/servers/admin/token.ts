@@ -65,7 +65,8 @@ function digest(text: string): Buffer {
 }
 
 /**
- * Returns a check of `authorization` headers. It compares in constant time, whatever the length.
+ * Returns a function that checks `authorization` headers. It compares in constant time, regardless
+ * of the length.
  */
 export function tokenCheck(token: string): (header: string | undefined) => boolean {
   const wanted = digest(`Bearer ${token}`);

@@ -52,7 +52,7 @@ function rewrap(accepted: Socket, read: (bytes: number, buffer: Buffer) => void)
 }
 
 export interface AcceptOptions {
-  /** Path of the Unix socket; "" for TCP. */
+  /** Path of the Unix socket, or "" for TCP. */
   readonly unixPath: string;
   readonly keepAliveSeconds: () => number;
 }

@@ -44,7 +44,7 @@ export interface ListenOptions extends Sockets {
   readonly configure?: (redis: RedisServer) => void;
   readonly engine: Engine;
   readonly cluster?: ClusterAccess | null;
-  /** If given, the sockets are the sentinel port for this server. */
+  /** If set, the sockets serve as the sentinel port for this server. */
   readonly dataServer?: RedisServer;
   readonly commands: readonly CommandSpec[];
   /** Receives unexpected errors from commands, which are bugs. */
@@ -52,7 +52,7 @@ export interface ListenOptions extends Sockets {
   /** Called when the server closes a connection because of a limit. */
   readonly disconnected?: (address: string, reason: string) => void;
   readonly audit?: Audit | undefined;
-  /** Records successful logins, too. */
+  /** If true, successful logins are also recorded. */
   readonly auditLogins?: boolean;
 }
 
@@ -60,7 +60,7 @@ export interface Listening {
   readonly redis: RedisServer;
   /** Addresses for clients, such as "127.0.0.1:6380". */
   readonly addresses: readonly string[];
-  /** Port of the first TCP listener; 0 if there is none. */
+  /** Port of the first TCP listener, or 0 if there is none. */
   readonly port: number;
   /**
    * Rereads the TLS files, or reads different ones. Once the returned function has been called, new
@@ -123,7 +123,7 @@ export async function listenAt(
 
 class Listeners {
   readonly servers: Server[] = [];
-  /** Listening sockets of the addon. */
+  /** The addon's listening sockets. */
   private readonly native: NativeSocket[] = [];
   private readonly secure: TlsListener[] = [];
   private readonly files: UnixPath[] = [];
@@ -137,7 +137,7 @@ class Listeners {
     this.acceptor = new Acceptor(redis, nodeSockets === true ? null : nativeSockets());
   }
 
-  /** @param unixPath - "" for TCP. */
+  /** @param unixPath - The Unix socket path, or "" for TCP. */
   private accepting(unixPath: string): AcceptOptions {
     return { unixPath, keepAliveSeconds: () => Number(this.redis.settings.get("tcp-keepalive")) };
   }

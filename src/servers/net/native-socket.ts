@@ -13,7 +13,10 @@ import type { Transport } from "../redis/connection-api.ts";
 import type { Outbox, Sender } from "./outbox.ts";
 import { receivedAgoMs, type SocketNames, type Traffic } from "./socket.ts";
 
-/** Larger output is sent immediately, so that output limits see what the client is not reading. */
+/**
+ * Output larger than this is sent immediately, so that output limits can detect a client that is
+ * not reading.
+ */
 const bytesDeferredMax = 64 * 1024;
 
 /** Minimum size of the blocks that collect small waiting replies. */

@@ -22,7 +22,7 @@ export interface Sender {
 }
 
 const rowsMax = 512;
-/** Integers per row. */
+/** Number of integers per row. */
 const row = 4;
 /** Send before the end of the tick at this size, while the replies are still in the CPU cache. */
 const bytesMax = 128 * 1024;
@@ -73,7 +73,9 @@ export class Outbox {
     this.send();
   };
 
-  /** Sends a region outside the shared memory. It is long, so a separate call is worthwhile. */
+  /**
+   * Sends a region outside the shared memory. It is long, so a separate system call is justified.
+   */
   private sendAlone(sender: Sender, chunk: Chunk, from: number, to: number): void {
     const sent = sender.socket.send(chunk.buffer, from, to - from);
     if (sent === to - from) this.pool.give(chunk);

@@ -28,7 +28,7 @@ export function namesOnPath(path: string): SocketNames {
   return { address: `${path}:0`, localAddress: `${path}:0`, unix: true };
 }
 
-/** @param unixPath - "" for TCP. */
+/** @param unixPath - The Unix socket path, or "" for TCP. */
 export function namesOf(socket: Socket, unixPath: string): SocketNames {
   if (unixPath !== "") return namesOnPath(unixPath);
   return {
@@ -38,7 +38,10 @@ export function namesOf(socket: Socket, unixPath: string): SocketNames {
   };
 }
 
-/** Descriptor of a Node socket or listener; -1 if unknown. Uses a private field of Node. */
+/**
+ * Returns the descriptor of a Node socket or listener, or -1 if it is unknown. Relies on a private
+ * Node field.
+ */
 export function descriptorOf(socket: Socket | Server): number {
   return (socket as { _handle?: { fd?: number } | null })._handle?.fd ?? -1;
 }

@@ -22,7 +22,10 @@ const requestBytesMax = 16 << 20;
  * sent it all.
  */
 const skippedBytesMax = 64 << 20;
-/** An upload is slow if, at its current speed, the whole body would take longer than this. */
+/**
+ * An upload is considered slow if, at its current speed, the whole body would take longer than
+ * this.
+ */
 const uploadMsMax = 15_000;
 const checkEveryMs = 500;
 /** A single check is not enough, because the node may have been too busy to read in between. */
@@ -47,7 +50,8 @@ export class BodyReader {
   }
 
   /**
-   * Reads a request to its end. A long request first needs an access key, and then free memory.
+   * Reads a request to its end. A large request must first present an access key, and then wait for
+   * free memory.
    * @param reservation - The memory for the body is released when this ends.
    * @param done - Receives the body, or the reply that rejects it.
    */

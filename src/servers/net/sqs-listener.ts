@@ -33,7 +33,7 @@ const limits = {
   headersTimeout: 10_000,
   requestTimeout: 60_000,
   connectionsCheckingInterval: 2000,
-  // Longer than the SDKs' idle timeout, so that the client is the one to close a connection.
+  // Longer than the SDKs' idle timeout, so that idle connections are closed by the client.
   keepAliveTimeout: idleMsMax,
   requireHostHeader: false,
 } as const;
@@ -54,7 +54,7 @@ interface SqsSockets extends TlsFiles {
 }
 
 export class SqsListener {
-  /** The first port; 0 if there is none. */
+  /** The first port, or 0 if there is none. */
   port = 0;
   private readonly service: SqsService;
   private readonly options: SqsSockets;
@@ -74,7 +74,7 @@ export class SqsListener {
     this.bodies = new BodyReader(service);
   }
 
-  /** @throws SERVER_LISTEN_FAILED, SERVER_TLS_INVALID. No socket stays open then. */
+  /** @throws SERVER_LISTEN_FAILED, SERVER_TLS_INVALID. In that case no socket is left open. */
   static async open(service: SqsService, options: SqsSockets): Promise<SqsListener> {
     const { port, tlsPort } = options;
     const listener = new SqsListener(service, options);
@@ -132,7 +132,8 @@ export class SqsListener {
     const { origin, region, account } = this.options;
     const { remoteAddress: from = "", remotePort: port = 0 } = socket;
     const isHost = /^[\w.:[\]-]{1,261}$/.test(headers.host ?? "");
-    // Any client can send this header, so it counts only if a proxy is expected to terminate TLS.
+    // Any client can send this header, so it is trusted only if a proxy is expected to terminate
+    // TLS.
     const hasProxy = origin?.startsWith("https:") === true;
     const isProxied = hasProxy && /^https\b/i.test(String(headers["x-forwarded-proto"]));
     return {

@@ -29,7 +29,7 @@ export interface TlsFiles {
 }
 
 /**
- * Reads the files and checks that they belong together.
+ * Reads the files and checks that they match each other.
  * @throws SERVER_TLS_INVALID.
  */
 export function tlsOptions(options: TlsFiles): TlsOptions {

@@ -13,7 +13,7 @@ import type { Session, Sessions } from "./sessions.ts";
 const cookieName = "strongroom-session";
 
 export interface Visit {
-  /** The request's path without the public path and the session prefix. */
+  /** The request's path, without the public path and the session prefix. */
   readonly path: string;
   readonly session: Session | null;
   /** True if the browser uses TLS, either to this port or to a proxy. */
@@ -26,7 +26,10 @@ export interface Visit {
 
 export const visitKey = createContextKey<Visit | null>(null);
 
-/** The origin of a page that this port has served without a proxy; null behind the proxy. */
+/**
+ * The origin of a page that this port has served without a proxy, or null if it was served through
+ * the proxy.
+ */
 function directOrigin({ headers, socket }: AdminRequest, publicUrl: URL | null): string | null {
   const host = String(headers[":authority"] ?? headers.host);
   const scheme = (socket as Partial<TLSSocket>).encrypted === true ? "https" : "http";
@@ -54,7 +57,7 @@ export function visitOf(request: AdminRequest, sessions: Sessions, publicUrl: UR
 }
 
 /**
- * `Set-Cookie` for a cookie that the browser keeps in memory.
+ * Builds a `Set-Cookie` header for a session cookie.
  * @param path - The session's path as the browser sees it.
  * @param value - "" deletes the cookie.
  */

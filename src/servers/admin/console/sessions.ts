@@ -46,9 +46,9 @@ const passwordsOf = ({ nopass, passwords }: User): string => `${nopass} ${passwo
 export class Sessions {
   readonly #random: Random;
   readonly #clock: Pick<Clock, "sinceBootMs">;
-  /** Creation times, by digest. */
+  /** Creation times, keyed by digest. */
   readonly #tokens = new Map<string, number>();
-  /** By the digest of the path, oldest first. */
+  /** Keyed by the digest of the path, oldest first. */
   readonly #sessions = new Map<string, Session>();
   #failures: { readonly source: string; readonly atMs: number }[] = [];
   /** Null while the node is starting. */
@@ -78,8 +78,8 @@ export class Sessions {
   /**
    * Checks a password. Only an operator may log in as a user without a password.
    * @param name - One character per byte.
-   * @param source - The address of an unauthenticated client; null for an operator, whom
-   *   unauthenticated clients cannot block.
+   * @param source - The address of an unauthenticated client, or null for an operator, so that
+   *   unauthenticated clients cannot lock operators out.
    * @throws CONSOLE_LOGIN_REFUSED, CONSOLE_LOGIN_LIMIT.
    */
   checkPassword(name: string, password: Buffer, source: string | null): User {

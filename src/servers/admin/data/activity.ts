@@ -63,7 +63,7 @@ export function slowLog(
 ): MessageInitShape<typeof proto.GetSlowLogResponseSchema> {
   const hasArguments = readsAllKeys(admit(server.users, actor, "slowlog|get"));
   const describe = ({ id, unixSeconds, usec, args, address }: SlowEntry) => {
-    // Only a name from the command table is shown to everyone.
+    // Only names from the command table are shown to all callers.
     const container = server.table.byName(server.table.renames.originalOf(args[0].toLowerCase()));
     const name = (container?.subcommands?.get(args[1]?.toLowerCase()) ?? container)?.name ?? "";
     return {

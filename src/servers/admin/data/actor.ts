@@ -31,7 +31,7 @@ export function actorOf(context: HandlerContext): Actor {
   };
 }
 
-/** The user in this group; null if there is none. */
+/** The user in this group, or null if there is none. */
 export function userOf(users: UserDirectory, actor: Actor): User | null {
   return actor.user && users.resume(actor.user);
 }
@@ -46,7 +46,7 @@ export function readsAllKeys(user: User | null): boolean {
 }
 
 /**
- * Admits an operator, or a user who may run this command.
+ * Authorizes an operator, or a user who may run this command.
  * @returns the user if the command is permitted, otherwise null. @throws DATA_FORBIDDEN.
  */
 export function admit(users: UserDirectory, actor: Actor, name: string): User | null {

@@ -14,7 +14,7 @@ export const bodyLimits = {
   bytesMax: 3 * 2 ** 20,
   /** The maximum number of commands, words and other fields in one request. */
   fieldsMax: 32_768,
-  /** Requests up to this size are always read. Longer ones share `sharedBytesMax`. */
+  /** Requests up to this size are always read. Larger requests share `sharedBytesMax`. */
   smallBytesMax: 64 * 1024,
   sharedBytesMax: 32 * 2 ** 20,
 } as const;
@@ -29,8 +29,8 @@ function wireTypeOf({ message, scalar }: DescField): WireType {
 }
 
 /**
- * @returns `left` minus the message's field count; negative if there are too many fields or an
- *   unknown one.
+ * @returns `left` minus the message's field count. The result is negative if there are too many
+ *   fields or an unknown one.
  */
 function countFields(schema: DescMessage, bytes: Uint8Array, left: number): number {
   let rest = left;

@@ -16,7 +16,7 @@ import { changes, isDestructive, type Parsed, parseCommand, slotOfCommand } from
 
 const commandsMax = 2000;
 const callMsMax = 15_000;
-/** No attempt starts after this time, so that the last one has time to find a leader. */
+/** No attempt starts after this time, so that the last attempt has time to find a leader. */
 const retriesMsMax = 8000;
 const retryMs = 200;
 

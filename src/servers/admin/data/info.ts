@@ -10,7 +10,7 @@ import type { RedisServer } from "../../redis/server/server.ts";
 import { type Actor, mayRun, titleOf, userOf } from "./actor.ts";
 import { changes, isDestructive } from "./rules.ts";
 
-/** The running nodes of all groups, this one first. */
+/** The running nodes of all groups, starting with this node. */
 export function nodesOf(view: ClusterView | null) {
   if (view === null) return [{ nodeId: "", group: 0, address: "", leads: true }];
   const { self, groups } = view;

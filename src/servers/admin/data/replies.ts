@@ -46,7 +46,7 @@ export function textOf({ text }: Reply): string {
   return Buffer.from(text).toString("latin1");
 }
 
-/** The text of an error; null for any other reply. */
+/** Returns the text of an error reply, or null for any other reply. */
 export function errorOf(reply: Reply): string | null {
   return reply.kind === "error" ? textOf(reply) : null;
 }
@@ -59,7 +59,7 @@ export class BoundedReplies {
   private itemsLeft: number;
   private line = "";
   private top: Reply | null = null;
-  /** The incomplete arrays; `array` is null for a skipped one. */
+  /** The incomplete arrays. `array` is null for one that is being skipped. */
   private readonly open: { readonly array: Reply | null; missing: number }[] = [];
   /** The retained part of the incomplete string. */
   private kept: Uint8Array = nothing;
@@ -73,7 +73,7 @@ export class BoundedReplies {
     this.itemsLeft = limits.itemsMax;
   }
 
-  /** @param bytes - Valid during the call. */
+  /** @param bytes - Valid only during the call. */
   feed(bytes: Buffer): void {
     for (let at = 0; at < bytes.length; )
       at = this.missingBytes > 0 ? this.readString(bytes, at) : this.readLine(bytes, at);

@@ -15,7 +15,7 @@ export interface Parsed {
   readonly words: readonly Uint8Array[];
   /** Null for an unknown command. */
   readonly entry: TableEntry | null;
-  /** Without the name and the subcommand. */
+  /** Excludes the command name and the subcommand. */
   readonly args: Args;
 }
 
@@ -32,7 +32,7 @@ const listingKeys = ["keys", "randomkey", "scan"];
 const scripts = named("eval eval_ro evalsha evalsha_ro fcall fcall_ro");
 /** Their replies can contain other users' keys. */
 const quotingKeys = named("acl|log debug slowlog|get");
-/** In addition to the data commands that only delete. */
+/** These are in addition to the data commands that only delete. */
 const destroying = named("acl|deluser acl|load client|kill debug migrate shutdown swapdb");
 /** Administrative commands that change nothing. */
 const inspecting = named(`
@@ -40,7 +40,7 @@ const inspecting = named(`
   lastsave latency|doctor latency|graph latency|histogram latency|history latency|latest
   module|list role slowlog|get slowlog|len`);
 
-/** @param words - At least one. */
+/** @param words - Must not be empty. */
 export function parseCommand(table: CommandTable, words: readonly Uint8Array[]): Parsed {
   const args = Args.from(words);
   const container = table.find(args.buffer, args.start(0), args.end(0));

@@ -35,8 +35,8 @@ export const alarmOfRisk = ({ name, level, what, todo }: Risk): Alarm => ({
 });
 
 /**
- * Extracts the facts and the remedy from a message with a coded error. Returns null for other
- * messages.
+ * Extracts the facts and the remedy from a message that contains an error code. Returns null for
+ * other messages.
  */
 function explained(text: string): [what: string, todo: string] | null {
   const [, before, code = "", rest] = /^(.*?)\[([A-Z_]+)\] (.*)$/s.exec(text) ?? [];

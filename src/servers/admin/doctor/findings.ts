@@ -6,7 +6,7 @@
 import type { Comparison } from "../../../replica/api/doctor-api.ts";
 import type { ClusterMember, EtcdReport, ExaminedNode } from "../client.ts";
 
-/** As in the alert `StrongroomEtcdAlmostFull`. */
+/** The same threshold as in the `StrongroomEtcdAlmostFull` alert. */
 const usedShareMax = 0.4;
 const fileShareMax = 0.9;
 

@@ -34,7 +34,7 @@ import { mergeRisks, type Risk, type RiskSource, risksCall } from "./risks.ts";
 /** Nodes and etcd members have 2 seconds to respond. */
 const waitsMs = { stopped: 2000, risks: 2000, etcd: 2500, group: 3000 } as const;
 const etcdAgeMsMax = 10_000;
-/** As a fraction of the node's time. */
+/** Expressed as a fraction of the node's time. */
 const countingShareMax = 0.002;
 
 type GroupInit = MessageInitShape<typeof GroupHealthSchema>;
@@ -152,7 +152,7 @@ export class Overview {
     return this.#etcd;
   }
 
-  /** The risks of this group's nodes. A node that does not respond has an alarm of its own. */
+  /** The risks of this group's nodes. A node that does not respond raises a separate alarm. */
   async #groupRisks(): Promise<Risk[]> {
     const { cluster } = this.#backend;
     if (cluster === null) return [...this.#risks()];

@@ -30,10 +30,14 @@ type RiskName = keyof typeof riskAreas;
 export interface Risk {
   readonly name: RiskName;
   /**
-   * `critical`: the data is exposed now. `serious` and `critical` risks are also logged at startup.
+   * `critical` means that the data is currently exposed. `serious` and `critical` risks are also
+   * logged at startup.
    */
   readonly level: "critical" | "serious" | "advisory";
-  /** The problem and its remedy. The read token can see them, so they contain no paths or users. */
+  /**
+   * The problem and its remedy. They are visible with the read token, so they contain no paths or
+   * users.
+   */
   readonly what: string;
   readonly todo: string;
 }
@@ -55,7 +59,7 @@ export function mergeRisks(byNode: ReadonlyMap<string, readonly Risk[]>): Risk[]
   return [...same.values()].flatMap((found) => {
     const [{ risk }] = found;
     if (found.length === byNode.size) return [risk];
-    // One drill on any machine tests the backup of all nodes.
+    // A drill on any one machine tests the backup for all nodes.
     if (risk.name === "no-drill") return [];
     const nodes = found.map(({ nodeId }) => nodeId).join(", ");
     return [{ ...risk, what: `node ${nodes}: ${risk.what}` }];

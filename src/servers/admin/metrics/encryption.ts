@@ -36,7 +36,7 @@ const rewritten = (read: (rewrite: RewriteInfo) => number) => (snapshot: Snapsho
     sample({ key_id: String(rewrite.keyId) }, read(rewrite)),
   );
 
-/** True for a permanent failure: a deleted key file, or a KMS that refuses access. */
+/** True for a permanent failure, such as a deleted key file or a KMS that refuses access. */
 function isLost({ healthy, reason }: KekInfo): boolean {
   const failure = healthy ? null : parseError(reason);
   return failure !== null && !errorTable[failure.code].retryable;

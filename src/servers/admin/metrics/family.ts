@@ -27,7 +27,7 @@ export interface Snapshot {
 export interface Sample {
   readonly labels: Readonly<Record<string, string>>;
   readonly value: number;
-  /** Set for histograms: `<name>_bucket` and similar names. */
+  /** Set for histograms, whose series have names such as `<name>_bucket`. */
   readonly metricName?: string;
 }
 
@@ -55,7 +55,7 @@ function family(type: Family["type"], name: string, help: string, collect: Colle
 export const gauge = (name: string, help: string, collect: Collect): Family =>
   family("gauge", name, help, collect);
 
-/** A value that only grows, and restarts at 0 with the node. */
+/** A counter, which only increases and is reset to 0 when the node restarts. */
 export const counter = (name: string, help: string, collect: Collect): Family =>
   family("counter", name, help, collect);
 

@@ -64,7 +64,7 @@ class Probes {
         for (const { id, healthy } of result)
           this.failures.set(id, (this.failures.get(id) ?? 0) + (healthy ? 0 : 1));
       },
-      // The node has no KEKs or is stopping: keep the last known health.
+      // The node has no KEKs or is stopping, so keep the last known health.
       () => {},
     );
   }
