@@ -94,6 +94,40 @@ test("warm-up: an unreadable record is not taken as absent; the others are loade
   await node.node.close();
 });
 
+test("warm-up: compressed values cannot make the cache exceed its limit", async () => {
+  const disk = new MemoryDisk();
+  const first = await openTestNode(disk, { compress: true, flushBytes: 1 << 20 });
+  // Unlike a long string, a long element is a single record.
+  const value = "x".repeat(256 << 10);
+  for (let n = 0; n < 100; n++) await first.run("rpush", "list", value);
+  await first.node.close();
+  const cacheBytes = 8 << 20;
+  const { node } = await openTestNode(disk, { cacheWarmup: "on", cacheBytes });
+  const { jobs, databases }: Replica = Reflect.get(node, "replica");
+  const { resident } = databases;
+  const { adopt } = resident;
+  let peakBytes = 0;
+  vi.spyOn(resident, "adopt").mockImplementation((record) => {
+    adopt.call(resident, record);
+    peakBytes = Math.max(peakBytes, resident.bytes);
+  });
+  jobs.tick();
+  await expect.poll(() => peakBytes > 0 && resident.holds).toBe("some");
+  expect(peakBytes).toBeLessThan(cacheBytes);
+  await node.close();
+});
+
+test("warm-up: long values are loaded in several steps, and none is left out", async () => {
+  const { disk, node, resident } = await restarted(16 << 10, { cacheBytes: 128 << 20 });
+  const pageCache = new MemoryPageCache();
+  disk.pageCache = pageCache;
+  await expect.poll(() => resident.holds, { timeout: 30_000 }).toBe("all");
+  expect(pageCache.blockingReads).toBe(0);
+  const names = Array.from({ length: keys }, (_, n) => `key:${n}`);
+  expect(await node.run("exists", ...names)).toBe(`:${keys}\r\n`);
+  await node.node.close();
+});
+
 test.for([
   ["data that does not fit", 300, { cacheBytes: 256 << 10 }],
   ["a node with --cache-warmup off", 10, { cacheWarmup: "off" }],

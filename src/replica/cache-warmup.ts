@@ -17,6 +17,8 @@ import type { RecordLoader } from "./read/record-loader.ts";
  * Number of records loaded before yielding to clients. Loading them takes less than a millisecond.
  */
 const stepRecords = 128;
+/** A step also ends after this many bytes. A compressed record may be far larger than on disk. */
+const stepBytes = 1 << 20;
 /** The store reads and decrypts at most this many records together. */
 const prefetchedRecords = 16;
 /**
@@ -77,10 +79,12 @@ export class CacheWarmup {
         cursor = store.scanRecords(cursor, stepRecords, (each) =>
           physicals.push(Buffer.from(each)),
         );
-        const fetched = await this.loadOrFetch(physicals);
-        await node.scheduler.yieldNow();
-        if (!mayContinue()) return;
-        this.load(fetched);
+        let rest = await this.loadOrFetch(physicals);
+        do {
+          await node.scheduler.yieldNow();
+          if (!mayContinue()) return;
+          rest = this.load(rest);
+        } while (rest.length > 0);
       } while (cursor !== 0n);
       isComplete = !this.hasUnreadable;
     } finally {
@@ -89,29 +93,39 @@ export class CacheWarmup {
   }
 
   /**
-   * Loads the records that are in the kernel's page cache, and has other threads read the rest into
-   * it.
+   * Loads one step of the records that are in the kernel's page cache, and has other threads read
+   * the missing ones into it.
    * @returns the physical keys of the rest.
    */
   private loadOrFetch(physicals: readonly Buffer[]): Promise<Buffer[]> {
-    const { fetcher } = this.replica.store;
+    const { store } = this.replica;
+    const { fetcher } = store;
     return new Promise((resolve) => {
-      let cold: Buffer[] = [];
+      let rest: Buffer[] = [];
       fetcher.begin();
       try {
-        cold = this.load(physicals);
-        if (fetcher.missedBytes === 0) resolve(cold);
+        rest = this.load(physicals, (physical) => store.want(physical, 0));
+        if (fetcher.missedBytes === 0) resolve(rest);
       } finally {
-        fetcher.end(() => resolve(cold));
+        fetcher.end(() => resolve(rest));
       }
     });
   }
 
-  /** @returns the physical keys of the records that the fetcher has queued instead. */
-  private load(physicals: readonly Buffer[]): Buffer[] {
+  /**
+   * @param postponed - Called for each record that does not fit into this step.
+   * @returns the physical keys of those records, and of the ones that the fetcher has queued.
+   */
+  private load(physicals: readonly Buffer[], postponed?: (physical: Buffer) => void): Buffer[] {
     const { store, databases } = this.replica;
-    const cold: Buffer[] = [];
+    const rest: Buffer[] = [];
+    let bytes = 0;
     for (const [n, physical] of physicals.entries()) {
+      if (bytes >= stepBytes) {
+        postponed?.(physical);
+        rest.push(physical);
+        continue;
+      }
       if (n % prefetchedRecords === 0) {
         const next = physicals.slice(n, n + prefetchedRecords);
         store.prefetch(Buffer.concat(next), next.length);
@@ -119,13 +133,15 @@ export class CacheWarmup {
       try {
         // Expired keys are loaded too, because the time of a log entry may be earlier.
         const record = this.source.loadPhysical(physical, 0);
-        if (record !== null && databases.isLive(record.keyspace)) databases.resident.adopt(record);
+        if (record === null) continue;
+        bytes += record.valueEnd - record.keyStart;
+        if (databases.isLive(record.keyspace)) databases.resident.adopt(record);
       } catch (error) {
         if (!isStrongroomError(error)) throw error;
-        if (isStrongroomError(error, "STORE_RECORD_COLD")) cold.push(physical);
+        if (isStrongroomError(error, "STORE_RECORD_COLD")) rest.push(physical);
         else this.hasUnreadable = true;
       }
     }
-    return cold;
+    return rest;
   }
 }
