@@ -99,7 +99,8 @@ test("rollback: an old version in place of a newer one is refused after a restar
 });
 
 test("rollback: an old version in place of a newer one is refused by a running node", async () => {
-  const server = await new Server().start();
+  // Otherwise the node might have cached the right version before the file is changed.
+  const server = await new Server({ flags: ["--cache-warmup", "off"] }).start();
   await write(server, ...balances);
   await server.stop();
   await server.start();

@@ -76,15 +76,15 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   private readonly server: ConnectionServer;
   private readonly parser: RespParser;
   private readonly order: ReplyQueue;
-  /** True if commands need additional checks. */
+  /** Commands need further checks. */
   private guarded = false;
-  /** True once the barrier or promise that the waiting command needs has completed. */
+  /** The barrier or the promise that the waiting command needs has completed. */
   private passed = false;
   /** True if this node has confirmed its leadership since the current commands arrived. */
   private confirmed = false;
-  /** True if reads are recorded for CLIENT TRACKING. */
+  /** Reads are recorded for CLIENT TRACKING. */
   private tracked = false;
-  /** True if the user has ACL restrictions. */
+  /** The user has ACL restrictions. */
   private restricted = false;
   private pausedBy: PauseReason = running;
   private waiting: WaitingCommand | null = null;
@@ -92,18 +92,16 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   private readonly fast: FastCommands;
   private readonly diskWait: DiskWait;
   private readonly args = new Args();
-  /** Set by CLIENT REPLY SKIP to discard the reply to the current command. */
+  /** CLIENT REPLY SKIP: discard the reply of the current command. */
   private skipping = false;
-  /** The connection to the leader, created on first use. */
+  /** The connection to the leader, once this node has needed one. */
   private relay: ClientRelay | null = null;
   readonly relayed: boolean;
   readonly transport: Transport;
   readonly totals = { commands: 0, reads: 0, inputBytes: 0, outputBytes: 0 };
   private parsing = false;
   private readingPaused = false;
-  /**
-   * True if the connection is on the server's list of connections to flush at the end of the tick.
-   */
+  /** In the server's list of connections to flush at the end of the tick. */
   private listed = false;
   private readonly unread: UnreadOutput;
   private broken = false;
@@ -198,7 +196,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     return this.pausedBy === running && this.idle && !this.guarded && !this.server.guardsAll;
   }
 
-  /** Processes bytes from the socket. They are valid only during the call. */
+  /** Processes bytes from the socket. They are valid during the call. */
   receive(chunk: Buffer, start: number, end: number): void {
     this.ahead.received();
     if (this.closed) return;
@@ -537,7 +535,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     this.resume(barrier);
   }
 
-  /** Runs the next commands on the fast path. @returns false if it cannot handle any. */
+  /** Runs the next commands on the fast path. @returns false if it takes none. */
   private performFast(): boolean {
     if (this.guarded || this.server.guardsAll || this.relay?.isInTransaction === true) return false;
     if (!this.fast.run(this.restricted, this.tracked)) return false;
@@ -593,7 +591,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     if (this.held(found, args)) return;
     this.lastCommand = found.name;
     if (server.monitors.size > 0 && !shown) server.feedMonitors(this, found, args);
-    // The MONITOR line may have closed this connection if it is itself a monitor.
+    // The MONITOR line may have closed this connection, if it is a monitor itself.
     if (this.closed) return;
     if (session.replies === "skip" && !this.beginSkip(found, args)) return;
     const { transaction } = session;
@@ -666,16 +664,13 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     if (diskWait.isWaiting) this.awaitDisk(entry, args);
   }
 
-  /** The command has had no effect, and will be retried with all checks. */
+  /** The command has had no effect. It runs again, with all checks. */
   private awaitDisk(entry: TableEntry, args: Args): void {
     entry.stats.calls--;
     if (!this.ending) this.waitWith(disk, entry, args);
   }
 
-  /**
-   * If this returns false, `readReady` is called later. The check reads two clocks, so it is done
-   * only once per pipeline.
-   */
+  /** If false, `readReady` is called later. It reads two clocks, so a pipeline checks once. */
   private mayRead(): boolean {
     if (this.passed || this.confirmed || this.session.localReads) return true;
     this.confirmed = this.server.engine.mayRead(this);
@@ -781,9 +776,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     pending.then(done, done);
   }
 
-  /**
-   * Discards this command's reply, for CLIENT REPLY SKIP. Returns false if the command must wait.
-   */
+  /** CLIENT REPLY SKIP: discards this command's reply. Returns false if the command must wait. */
   private beginSkip(entry: TableEntry, args: Args): boolean {
     if (!this.idle) {
       this.waitWith(order, entry, args);
