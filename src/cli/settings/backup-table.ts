@@ -24,7 +24,7 @@ export const backupSettings = {
     kind: "choice",
     choices: addressingStyles,
     default: "auto",
-    help: "name the bucket in the URL's path or in its host name (virtual); auto: as the AWS CLI",
+    help: "use path-style or virtual-hosted-style bucket URLs; auto follows the AWS profile",
   },
   "backup-sse": {
     kind: "choice",

@@ -22,12 +22,12 @@ export const clusterSettings = {
     min: 0,
     max: 65_535,
     default: 0,
-    help: "port on which the node acts as a sentinel and serves no data, such as 26379; 0: off",
+    help: "port for Sentinel clients, such as 26379, which serves no data; 0 disables it",
   },
   "sentinel-tls": {
     kind: "switch",
     default: false,
-    help: "use the TLS of --tls-cert on the sentinel port",
+    help: "use TLS on the sentinel port, with the certificate from --tls-cert",
   },
   "sentinel-password": {
     kind: "text",

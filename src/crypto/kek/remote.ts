@@ -36,7 +36,7 @@ export interface RemoteKms {
   unwrap(wrapped: Uint8Array, binding: Uint8Array, attempt: Attempt): Promise<Uint8Array>;
   /** Checks that the key exists, is enabled, and supports the binding. */
   examine(attempt: Attempt): Promise<void>;
-  /** As `Renewal`. Absent or null if there is nothing to renew. */
+  /** See `Renewal`. Absent or null if there is nothing to renew. */
   readonly renewal?: { isDue(): boolean; run(attempt: Attempt): Promise<void> } | null;
   /** Classifies an error. Not called for a StrongroomError, which is already classified. */
   judge(error: unknown, operation: KmsOperation): Failure;

@@ -67,7 +67,10 @@ export class MemoryLimiter {
     assert(share.held <= this.shareBytes && this.left >= 0, "more memory is held than allowed");
   }
 
-  /** Of the owners whose first request fits, selects the one that would then hold the least. */
+  /**
+   * Selects the next request to admit. Only each owner's oldest request is considered, and the
+   * owner that would end up holding the least memory goes first.
+   */
   private next(): { share: Share; waiter: Waiter } | null {
     let best: { share: Share; waiter: Waiter } | null = null;
     let least = this.shareBytes + 1;
