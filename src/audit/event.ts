@@ -21,7 +21,7 @@ export interface AuditEvent {
   readonly who?: string;
   /** Name of the ACL user. */
   readonly user?: string;
-  /** IP address, "unix" or "library"; absent for actions of the node itself. */
+  /** IP address, "unix" or "library"; absent for the node's own actions. */
   readonly from?: string;
   readonly port?: number;
   readonly detail?: AuditDetail;

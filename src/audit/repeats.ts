@@ -6,7 +6,7 @@
  */
 import type { AuditEvent } from "./event.ts";
 
-/** Events of one kind and address that are written individually in one window. */
+/** Maximum number of events per kind, address and window that are logged individually. */
 export const singleMax = 5;
 export const windowMs = 60_000;
 /**

@@ -50,7 +50,9 @@ export class KeyringPublisher {
     });
   }
 
-  /** Resolves once the shared document matches this node's. @throws as `publish`. */
+  /**
+   * Resolves once the shared document matches this node's. @throws the same errors as `publish`.
+   */
   async published(): Promise<void> {
     const isShared = (): boolean => this.shared === this.node.keeper.document;
     const refused = new StrongroomError(

@@ -213,7 +213,10 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
     });
   }
 
-  /** @returns true if the node has a new key now. @throws as `acceptDocument`; LOG_UNREACHABLE. */
+  /**
+   * @returns true if the node has a new key now. @throws the same errors as `acceptDocument`;
+   *   LOG_UNREACHABLE.
+   */
   private async read(group: number, reading: Reading): Promise<boolean> {
     if (this.closed) return false;
     const { root, groups } = this.parts;

@@ -60,7 +60,7 @@ export function planStart(found: Found): StartPlan {
 /**
  * Compares the configuration with the keyring. On first startup, the keyring file is written before
  * the entry that enables both envelopes.
- * @throws as `requireEncryption`.
+ * @throws the same errors as `requireEncryption`.
  */
 export function checkFlag(encryption: Encryption, document: KeyringFileDocument): void {
   const pending = document.clear === null && document.appliedIndex === 0;

@@ -126,7 +126,7 @@ export class KeyringFileKeeper {
 
   /**
    * Plans epochs and makes them durable, before another caller can plan the same epochs.
-   * @throws the errors of `make`, and SIDECAR_DISK_FULL as `raiseEpochs`.
+   * @throws the errors of `make`, and SIDECAR_DISK_FULL from `raiseEpochs`.
    */
   take<T extends { readonly epochs: ReadonlyMap<number, number> }>(
     make: (document: KeyringFileDocument) => T,

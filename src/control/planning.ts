@@ -176,7 +176,7 @@ interface RotationPlan {
 
 /**
  * First half of a rotation: creates a DEK with an id that was never used.
- * @throws as `wrapDek`.
+ * @throws the same errors as `wrapDek`.
  */
 export async function planRotation(
   state: ControlState,

@@ -15,7 +15,7 @@ import { clearing } from "./retirement.ts";
 /**
  * Removes the copies from every file. After an interruption, the next start or the same request
  * completes the work.
- * @throws as `purgeWrappedKeys`.
+ * @throws the same errors as `purgeWrappedKeys`.
  */
 export async function purgeRemovedWrappedKeys(replica: Replica): Promise<void> {
   const taken = keysWithRemovedWrappedKeys(replica);

@@ -285,7 +285,7 @@ type MemberDeps = KeyMaterialDeps & { readonly root: ClusterRoot };
 
 /**
  * Authenticates the document of this node's group. Waits while no KEK can be reached.
- * @throws as `acceptDocument`.
+ * @throws the same errors as `acceptDocument`.
  */
 async function accept(
   bytes: Buffer,
@@ -302,7 +302,7 @@ async function accept(
 
 /**
  * Adopts the cluster's keys, or creates them as one of its founders.
- * @throws as `acceptDocument` and `awaitFounding`; ENCRYPTION_*.
+ * @throws the same errors as `acceptDocument` and `awaitFounding`; ENCRYPTION_*.
  */
 async function joinKeyring(
   options: NodeOptions,
@@ -321,7 +321,10 @@ async function joinKeyring(
   return withoutEpochs(document, nodeId);
 }
 
-/** Waits until the group has a keyring document. @throws as `awaitDocument`; CLUSTER_OTHER. */
+/**
+ * Waits until the group has a keyring document. @throws the same errors as `awaitDocument`;
+ * CLUSTER_OTHER.
+ */
 async function awaitFounding(options: NodeOptions, deps: KeyMaterialDeps): Promise<Buffer> {
   const { joining, known, primitives } = deps;
   assert(joining !== undefined);

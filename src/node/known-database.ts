@@ -39,7 +39,7 @@ interface KnownRecord {
   readonly nodeId: string;
   /** True while a database is being created. The directory may still be empty. */
   readonly new: boolean;
-  /** True if the database has encryption keys. A database without keys is then refused. */
+  /** True if the database has encryption keys. If so, the node refuses to open it without them. */
   readonly encrypted: boolean;
 }
 
@@ -72,7 +72,7 @@ function checkSame(record: KnownRecord | null, dataDir: string, database: Checke
   const plain = record.encrypted && database.clear !== null;
   if (record.cluster === found && !plain) return;
   const now = record.cluster === found ? "without encryption" : found;
-  const detail = `${dataDir}: cluster ${record.cluster} was here, now it is ${now}`;
+  const detail = `${dataDir} held cluster ${record.cluster}, but its database is now ${now}`;
   throw new StrongroomError("DATA_DIR_EXCHANGED", detail);
 }
 
@@ -220,7 +220,7 @@ export class KnownData {
 
 /**
  * Locks the record at startup, before the data directory is created or locked.
- * @throws as `KnownData.claim`.
+ * @throws the same errors as `KnownData.claim`.
  */
 export function claimKnown(
   disk: Disk,

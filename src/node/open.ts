@@ -126,7 +126,7 @@ export function openNode(options: NodeOptions, deps: NodeDeps = {}): Promise<Str
 /**
  * Converts the directory of a stopped node: `attach` for a cluster, `detach` for a single node.
  * @returns the position of the data.
- * @throws as `attach` and `detach` of `convert.ts`, and any startup error.
+ * @throws the same errors as `attach` and `detach` of `convert.ts`, and any startup error.
  */
 export function convertDirectory(
   how: "attach" | "detach",

@@ -48,7 +48,7 @@ export interface StrongroomNode {
   checkpoint(): Promise<void>;
   /**
    * Resolves once a base backup contains all earlier writes.
-   * @throws BACKUP_NOT_CONFIGURED, and as `GroupBackup.takeBase`.
+   * @throws BACKUP_NOT_CONFIGURED, and the errors of `GroupBackup.takeBase`.
    */
   takeBase(): Promise<BasePlace>;
   /**

@@ -138,7 +138,10 @@ export class QueueMaintenance {
     for (const observer of this.deps.node.observers.all) observer.queueChanged?.(name);
   }
 
-  /** Moves each task's quota of messages for the time since the last run. @throws as `visitAll`. */
+  /**
+   * Moves each task's quota of messages for the time since the last run. @throws the same errors as
+   * `visitAll`.
+   */
   private async moveAll(signal: AbortSignal): Promise<void> {
     // Tasks record their start in database time. The system clock may lag behind it by up to an
     // hour.

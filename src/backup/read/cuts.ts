@@ -14,7 +14,7 @@ import { slotCount, union } from "../../base/slots.ts";
 import type { SlotState, SlotTable } from "../../state/keyspace/slots/state.ts";
 import type { SlotStep } from "./slot-history.ts";
 
-/** Each group's steps up to its cut, by group number. */
+/** The migration steps of each group up to its restore point, by group number. */
 export type StepsByGroup = ReadonlyMap<number, readonly SlotStep[]>;
 
 const stateAt = (all: StepsByGroup, group: number): SlotState | undefined =>

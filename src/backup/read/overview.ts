@@ -92,7 +92,8 @@ export async function overviewOf(reader: TimelineReader): Promise<Overview | nul
 }
 
 /**
- * The node that wrote the head, or null if its writer epoch is corrupted. @throws as `overviewOf`.
+ * The node that wrote the head, or null if its writer epoch is corrupted. @throws the same errors
+ * as `overviewOf`.
  */
 export async function authorOfHead({ reader, head }: Overview): Promise<Author | null> {
   const writerEpoch = await orCorruption(reader.record(head.header.writerEpoch));

@@ -67,7 +67,7 @@ async function restorable(timelines: Timelines, names: readonly TimelineName[]) 
  * Selects one timeline per group. A specified timeline implies those that the other groups were
  * writing at the time.
  * @param isClosed - Use only the specified timelines, if there are any.
- * @throws BACKUP_NOT_FOUND, BACKUP_TIMELINE_*, and as `overviewOf`.
+ * @throws BACKUP_NOT_FOUND, BACKUP_TIMELINE_*, and the errors of `overviewOf`.
  */
 async function chooseTimelines(
   timelines: Timelines,
@@ -149,7 +149,9 @@ function queuesProblem(surveys: Surveys, partial: boolean): string | null {
     ({ steps }) => readGroupList(steps[steps.length - 1].state.rows).get(0) ?? [],
   );
   const isMember = listed.length > 0 && !listed.some(({ removed }) => removed);
-  return isMember && !partial && !surveys.has(0) ? "no backup has group 0 and its queues" : null;
+  return isMember && !partial && !surveys.has(0)
+    ? "group 0, which holds the queues, is not in any backup"
+    : null;
 }
 
 /** A base shows only its group's last migration, but the one before may be the premature step. */

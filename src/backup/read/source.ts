@@ -97,12 +97,12 @@ export function ask<T>(
   return withRetries(source, () => call(source.objects, options()));
 }
 
-/** Calls a function from `listing.ts`. @throws as `ask`. */
+/** Calls a function from `listing.ts`. @throws the same errors as `ask`. */
 export function listing<T>(source: BackupSource, call: (lister: Lister) => Promise<T>): Promise<T> {
   return ask(source, (objects, { signal = source.signal }) => call({ objects, signal }));
 }
 
-/** The sizes of all objects under a prefix, by name. @throws as `ask`. */
+/** The sizes of all objects under a prefix, by name. @throws the same errors as `ask`. */
 export async function sizesBelow(source: BackupSource, prefix: string) {
   const sizes = new Map<string, number>();
   for (let after = ""; ; ) {
@@ -114,7 +114,7 @@ export async function sizesBelow(source: BackupSource, prefix: string) {
   }
 }
 
-/** @throws BACKUP_OBJECT_MISSING, and as `ask`. */
+/** @throws BACKUP_OBJECT_MISSING, and the errors of `ask`. */
 export async function fetchObject(source: BackupSource, name: string): Promise<Buffer> {
   const object = await ask(source, (objects, options) => objects.get(name, options));
   if (object === null) throw new StrongroomError("BACKUP_OBJECT_MISSING", name);

@@ -168,7 +168,7 @@ export class TimelineReader {
     );
   }
 
-  /** @throws as `record`, and also if the record is not a base backup. */
+  /** @throws the same errors as `record`, and also if the record is not a base backup. */
   async base(number: number): Promise<OpenedRecord & { readonly content: Base }> {
     const { content, ...rest } = await this.record(number);
     if (content.kind !== "base")
@@ -176,7 +176,10 @@ export class TimelineReader {
     return { ...rest, content };
   }
 
-  /** The records from `first` to `last`. @throws as `record`, and also if the chain is broken. */
+  /**
+   * The records from `first` to `last`. @throws the same errors as `record`, and also if the chain
+   * is broken.
+   */
   async *records(first: number, last: number): AsyncGenerator<OpenedRecord> {
     let before: OpenedRecord | null = null;
     for await (const record of inOrder(numbers(first, last), recordsAhead, (n) => this.record(n))) {
@@ -199,7 +202,7 @@ export class TimelineReader {
     return openPart(this.source.primitives, part, await fetchObject(this.source, name), name);
   }
 
-  /** The log entries of the record with this number. @throws as `part`. */
+  /** The log entries of the record with this number. @throws the same errors as `part`. */
   async entries(number: number, content: Entries): Promise<ShippedEntry[]> {
     const { inline, parts } = content;
     let text = inline;

@@ -149,13 +149,13 @@ export async function readRecord(
   return { header, digest: recordDigest(reader.primitives, bytes), content };
 }
 
-/** @returns null if the timeline has no records. @throws as `readRecord`. */
+/** @returns null if the timeline has no records. @throws the same errors as `readRecord`. */
 export async function readHead(reader: Reader, place: TimelineName): Promise<ReadRecord | null> {
   const number = await headNumberOf(reader, place);
   return number === 0 ? null : readRecord(reader, place, number);
 }
 
-/** The node that wrote a record. @throws as `readRecord`. */
+/** The node that wrote a record. @throws the same errors as `readRecord`. */
 export async function readAuthor(reader: Reader, record: ReadRecord): Promise<Author> {
   const { header } = record;
   const isWriterEpoch = header.writerEpoch === header.number;
@@ -169,7 +169,7 @@ export async function readAuthor(reader: Reader, record: ReadRecord): Promise<Au
  * @param use - Receives the ids of its data keys, and its backup key for the duration of the call.
  * @returns null if there is no such writer epoch, because its writer failed or has not finished
  *   yet.
- * @throws as `readRecord`.
+ * @throws the same errors as `readRecord`.
  */
 export async function withWriterEpoch<T>(
   reader: Reader,

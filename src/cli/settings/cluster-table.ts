@@ -164,7 +164,7 @@ export const clusterSettings = {
     min: 1,
     max: 65_535,
     default: undefined,
-    help: "sentinel port that clients reach at the host of --announce; default: --sentinel-port",
+    help: "sentinel port to announce to clients; default: --sentinel-port",
   },
   "announce-peer": {
     kind: "text",

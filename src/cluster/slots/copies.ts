@@ -88,7 +88,7 @@ export class SlotCopies implements ChangeObserver {
 
   /**
    * Reads the next part of the scan. Returns null once all keys have been read.
-   * @throws SLOTS_VALUE_TOO_LARGE; STORE_RECORD_DAMAGED; as `requireLeader`.
+   * @throws SLOTS_VALUE_TOO_LARGE; STORE_RECORD_DAMAGED, and the errors of `requireLeader`.
    */
   next(): MovedKey[] | null {
     if (this.isScanned) return null;

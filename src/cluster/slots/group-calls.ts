@@ -85,7 +85,7 @@ export const slotCalls = [stateCall, timeCall, environmentCall, beginCall, chang
 export interface GroupCalls {
   /** The number of this node's group. */
   readonly own: number;
-  /** @throws SLOTS_GROUP_UNKNOWN, and as `Peers.atGroup`. */
+  /** @throws SLOTS_GROUP_UNKNOWN, and the errors of `Peers.atGroup`. */
   call<Request, Result>(
     group: number,
     call: PeerCall<LocalGroup, Request, Result>,

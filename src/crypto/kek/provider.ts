@@ -10,7 +10,7 @@
 export interface Renewal {
   /** True if `run` should be called now. It is cheap, and stays true after a failure. */
   isDue(): boolean;
-  /** @throws as `KekProvider.wrap`; KEK_TOKEN_EXPIRING. */
+  /** @throws the same errors as `KekProvider.wrap`; KEK_TOKEN_EXPIRING. */
   run(): Promise<void>;
 }
 
@@ -33,7 +33,7 @@ export interface KekProvider {
   /**
    * @returns the DEK in a new buffer of 32 bytes, which the caller must zero.
    * @throws KEK_WRONG if the wrapped key is corrupted, or was created by another KEK or for another
-   *   binding; otherwise as `wrap`.
+   *   binding; otherwise the same errors as `wrap`.
    */
   unwrap(wrapped: Uint8Array, binding: Uint8Array): Promise<Buffer>;
   /**

@@ -213,7 +213,7 @@ const steps: Record<Exclude<CycleStep, "done">, Step> = {
 /**
  * Runs the remaining steps of the current cycle.
  * @param progressed - Called after each step, and whenever a long step makes progress.
- * @throws as `requireLeader`, and any error that blocks a step.
+ * @throws the same errors as `requireLeader`, and any error that blocks a step.
  */
 export async function continueCycle(
   replica: ErasureReplica,

@@ -154,7 +154,7 @@ async function dropQueues(
 /**
  * Resumes the recorded search until it finishes, or until another leader has taken it over.
  * @param progressed - Called after each write.
- * @throws as `requireLeader`; STORE_RECORD_DAMAGED; the error for a refused write.
+ * @throws the same errors as `requireLeader`; STORE_RECORD_DAMAGED; the error for a refused write.
  */
 export async function continueSearch(
   replica: ErasureReplica,

@@ -27,7 +27,7 @@ interface Drilled {
   readonly checkMs: number;
 }
 
-/** @throws VERIFY_DAMAGED, and as `restore`. No files are left behind in either case. */
+/** @throws VERIFY_DAMAGED, and the errors of `restore`. No files are left behind in either case. */
 export function drill(request: DrillRequest, deps: RestoreDeps): Promise<Drilled> {
   const { cuts, workDir } = request;
   const { source, kekSet } = deps;

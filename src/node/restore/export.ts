@@ -61,7 +61,7 @@ function exportGroup(system: NodeSystem, cut: Cut, encoder: RdbEncoder, deps: Re
   });
 }
 
-/** @throws as `restore`. */
+/** @throws the same errors as `restore`. */
 export function exportRdb(request: ExportRequest, deps: RestoreDeps): Promise<Exported> {
   const path = resolve(request.file);
   const work = `${path}.restoring`;

@@ -1,5 +1,6 @@
 /**
- * The Random port on Node: the random generator of the operating system, through OpenSSL.
+ * Node.js implementation of the Random port, which uses the operating system's generator through
+ * OpenSSL.
  * @module
  */
 import { randomFillSync } from "node:crypto";

@@ -1,5 +1,5 @@
 /**
- * The Disk port on Node's file system. Hazards: a name is not durable before its directory is
+ * Node.js implementation of the Disk port. Hazards: a name is not durable before its directory is
  * synced, a filesystem may accept O_DIRECT and then refuse direct I/O, and two processes may use
  * one directory. See open(2), fsync(2), rename(2), flock(2).
  * @module

@@ -58,7 +58,7 @@ export type ClassifyRecords = (
 
 /**
  * Points the index slots of copied records to their copies, as compaction/relocate.ts does for one
- * record. `copies` contains offset and length of each copy. `order` is the same as for
+ * record. `copies` contains the offset and length of each copy. `order` is the same as for
  * `ClassifyRecords`, with the segment of the copies in its second word. Relocated records get a new
  * entry in `fates`; the caller handles the others.
  */

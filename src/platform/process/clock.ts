@@ -1,5 +1,5 @@
 /**
- * The Clock port on Node.
+ * Node.js implementation of the Clock port.
  * @module
  */
 import { uptime } from "node:os";

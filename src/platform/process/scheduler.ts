@@ -1,5 +1,5 @@
 /**
- * The Scheduler port on Node.
+ * Node.js implementation of the Scheduler port.
  * @module
  */
 

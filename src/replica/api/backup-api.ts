@@ -80,7 +80,7 @@ export interface GroupBackup {
    * later.
    * @param beforeMs - Milliseconds since 1970. The `timeMs` of a base deletes everything before
    *   that base. Infinity keeps only the new base.
-   * @throws as `takeBase`.
+   * @throws the same errors as `takeBase`.
    */
   prune(beforeMs: number): Promise<Pruned>;
   /**

@@ -114,7 +114,7 @@ function attempting<Result>(
 /**
  * Reads the internal database, which holds the queues. It sees every write that was acknowledged
  * before the call.
- * @throws NODE_NOT_LEADER, and as `readInternalLocally`.
+ * @throws NODE_NOT_LEADER, and the errors of `readInternalLocally`.
  */
 export async function readInternal<Result>(
   engine: CommandEngine,

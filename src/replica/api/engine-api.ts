@@ -215,7 +215,7 @@ export interface DataFigures {
   /** The current and peak values of the size that `maxmemory` limits. */
   readonly bytes: number;
   readonly peakBytes: number;
-  /** Memory of the store's index. */
+  /** Memory used by the store's index. */
   readonly indexBytes: number;
   /** True if all data is in the cache. */
   readonly isCached: boolean;

@@ -88,14 +88,15 @@ export interface ClusterMembership extends ClusterView {
   /** The slots of a group. @throws CLUSTER_NONE if there is only one group. */
   slotsOf(group: number): SlotCalls;
   /**
-   * The kinds of state, such as "ACL users", in which two groups differ. @throws as `SlotCalls`.
+   * The kinds of state, such as "ACL users", in which two groups differ. @throws the same errors as
+   * `SlotCalls`.
    */
   compareGroups(one: number, other: number): Promise<string[]>;
   /**
    * Removes a group without slots from the lists of all other groups.
    * @param force - Do not contact the group itself.
    * @param heir - The group that takes over the slots of a lost group, without their keys.
-   * @throws GROUP_REMOVAL_REFUSED, and as `SlotCalls`.
+   * @throws GROUP_REMOVAL_REFUSED, and the errors of `SlotCalls`.
    */
   removeGroup(group: number, force: boolean, heir?: number): Promise<void>;
 }

@@ -232,7 +232,7 @@ export class StateHolder {
     if (this.isStopping) throw new StrongroomError("NODE_STOPPING");
   }
 
-  /** @throws `notLeader`, and as `requireHealthy`. */
+  /** @throws `notLeader`, and the errors of `requireHealthy`. */
   requireLeader(): void {
     const { notLeader } = this;
     if (notLeader !== null) throw notLeader;

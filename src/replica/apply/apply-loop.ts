@@ -249,7 +249,7 @@ export class ApplyLoop implements Applier {
     if (this.deps.isShared && this.haltedBy !== null) throw this.haltedBy;
   }
 
-  /** @throws unless the entry continues the history of this node. */
+  /** @throws unless the entry follows on from this node's history. */
   private async checked(index: number, entry: Buffer): Promise<LoggedEntry> {
     const { state, opener } = this.deps;
     const logged = new LoggedEntry(entry, state.deps.sha256, opener);
@@ -295,7 +295,7 @@ export class ApplyLoop implements Applier {
     }
   }
 
-  /** True if the entry has commands that will run. @throws as `apply` would. */
+  /** True if the entry has commands that will run. @throws the same errors as `apply`. */
   private willRun(index: number, entry: CommittedEntry): boolean {
     return !entry.isControl && classifyRead(this.deps.state, entry, index) === "apply";
   }

@@ -56,7 +56,7 @@ export interface AuditedWrite {
 
 export class PendingBatch {
   readonly writer = new BatchEncoder(Buffer.allocUnsafeSlow(smallestBytes), headroom, 0);
-  /** The client of command n; null for commands of the node itself. */
+  /** The client that sent command n, or null for the node's own commands. */
   readonly clients: (Client | null)[] = [];
   readonly transactions = new Map<number, PendingTransaction>();
   /**

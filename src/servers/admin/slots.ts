@@ -45,7 +45,8 @@ function messageOf({ number, state, target, slots, problem }: OutgoingMigration)
 
 /**
  * @returns the migration's number.
- * @throws CLUSTER_NONE, ADMIN_REQUEST_INVALID, SLOTS_GROUPS_DIFFER, and as `GroupSlots.begin`.
+ * @throws CLUSTER_NONE, ADMIN_REQUEST_INVALID, SLOTS_GROUPS_DIFFER, and the errors of
+ *   `GroupSlots.begin`.
  */
 export async function beginMigration(
   { cluster }: AdminBackend,

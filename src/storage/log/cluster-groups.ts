@@ -56,7 +56,9 @@ export interface ClusterGroups {
   refresh(): Promise<void>;
   /** The keyring document of any group. @throws LOG_UNREACHABLE, LOG_ACCESS_DENIED. */
   keyring(group: number): Promise<Buffer | null>;
-  /** Prevents all nodes of a group from becoming the leader. @throws as `keyring`. */
+  /**
+   * Prevents all nodes of a group from becoming the leader. @throws the same errors as `keyring`.
+   */
   markLost(group: number): Promise<void>;
   close(): void;
 }

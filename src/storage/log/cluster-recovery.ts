@@ -27,7 +27,7 @@ export interface LogCondition {
 export const awaitsRecovery = ({ hasEntries, isLost }: LogCondition): boolean =>
   isLost || !hasEntries;
 
-/** The entry with which a recovery continues the log. */
+/** The first entry that a recovery appends to the log. */
 export interface Adoption {
   /** The closure during which the node was chosen. */
   readonly closure: string;

@@ -143,7 +143,7 @@ export function objectIn(answer: VaultObject, name: string): VaultObject {
 }
 
 /**
- * A string in a response.
+ * Returns a string field of a response.
  * @throws KEK_REFUSED if it is missing.
  */
 export function textIn(answer: VaultObject, name: string): string {

@@ -92,7 +92,7 @@ function versionOf(query: URLSearchParams, refuse: Refuse): number | null {
     : refuse("version must be a number, at least 1");
 }
 
-/** The id in existing wrapped keys, from before the service had a new address. */
+/** The id stored in keys that were wrapped before the service changed its address. */
 function idOf(query: URLSearchParams, refuse: Refuse): string | null {
   const id = query.get("id");
   if (id === null) return null;

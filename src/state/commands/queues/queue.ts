@@ -78,8 +78,8 @@ const memberKey = ({ group, sequence }: Message): Buffer =>
 /** Maximum number of messages per receive. */
 export const receivedMax = 10;
 /**
- * One receive may move this many dead letters, the next may take as many again, and one further
- * message then becomes the oldest.
+ * Messages to preload per group: enough for one receive to move dead letters, for the next receive
+ * to take as many again, and for the message that then becomes the oldest.
  */
 const aheadInGroup = 2 * receivedMax + 1;
 

@@ -32,7 +32,7 @@ const errorUnits = 2000;
  * commands until its budget is spent, and pays a multiple that matches their time.
  */
 const commandFactor = 2;
-/** More than a script is allowed to overdraw, so that it stops immediately. */
+/** Exceeds the amount by which a script may overrun its budget, so the script stops immediately. */
 const stoppingUnits = 10_000;
 /** Caches names that were used before, because creating a string is slower than comparing one. */
 const recentNames: string[] = Array<string>(256).fill("");

@@ -49,7 +49,7 @@ export function rowOf({ index, ordinal, database, spec, args }: Waiter): Buffer 
   return writer.finish();
 }
 
-/** @throws StrongroomError for a field or a value that this build cannot have written. */
+/** @throws StrongroomError for a field or a value that this build does not support. */
 export function readWaiter(
   field: Buffer,
   value: Buffer,

@@ -131,7 +131,7 @@ export class Follower {
   }
 
   /**
-   * Checks whether the log continues the caller's entries.
+   * Checks that the log follows on from the caller's last entry.
    * @throws LOG_TRUNCATED, LOG_LOST, LOG_REPLACED.
    */
   private async compare(held: Held): Promise<Held> {

@@ -140,7 +140,10 @@ export class EtcdGroups implements ClusterGroups {
     return this.next;
   }
 
-  /** A failed read changes nothing. Leaders that cannot be read eventually count as silent. */
+  /**
+   * A failed read changes nothing. A leader whose record cannot be read is eventually treated as
+   * unresponsive.
+   */
   private async read(): Promise<void> {
     const { trusted } = this;
     if (this.closed || trusted === null) return;

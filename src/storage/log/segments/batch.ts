@@ -47,7 +47,7 @@ export class Batch {
    */
   add(entry: Uint8Array, inPlace: boolean, done: AppendDone): void {
     const buffer = this.buffer;
-    assert(buffer !== null, "a batch without a buffer cannot take an entry");
+    assert(buffer !== null, "cannot add an entry to a batch without a buffer");
     assert(!inPlace || this.count === 0, "only the first entry can be in place");
     buffer.writeUInt32BE(entry.length, this.length);
     if (!inPlace) buffer.set(entry, this.length + entryHeaderBytes);

@@ -14,7 +14,7 @@ import { entryHeadroom } from "./format.ts";
  */
 const keptMax = 6;
 /**
- * Maximum number of buffers on loan. A further loan cancels the oldest, whose entry is then copied.
+ * Maximum number of borrowed buffers. Beyond it, the oldest is reclaimed and its entry is copied.
  */
 const lentMax = 8;
 

@@ -51,7 +51,7 @@ export const restore = defineCommand<Parsed>({
   tips: ["request_policy:all_shards", "response_policy:all_succeeded"],
   group: "scripting",
   since: "7.0.0",
-  summary: "Stores the libraries in a payload of FUNCTION DUMP",
+  summary: "Restores libraries from a FUNCTION DUMP payload",
   complexity: "O(bytes of the payload)",
   arguments: "serialized-value policy?{flush=|append=|replace=}",
   preload: { keys: needsInterpreter },

@@ -298,7 +298,7 @@ export class EtcdLeader {
       try {
         const compare = [this.isTerm(term), heartbeat.exists];
         const own = heartbeat.incarnation;
-        // The renewal tells the next leader the last time that was used in this term.
+        // The renewal records the latest timestamp used in this term, for the next leader.
         const renewal = heartbeat.prepare();
         const { succeeded, revision } = await channel.transact(
           { compare, success: [renewal.put, put] },

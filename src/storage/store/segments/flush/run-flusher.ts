@@ -1,7 +1,7 @@
 /**
  * Makes runs durable, one at a time. Appends to the open segment, or starts a new one if the open
  * segment is full, sealed under another key, or missing. Recovery relies on this order: write the
- * hint of the closed segment, list the new segment in the manifest, then write its first frame.
+ * closed segment's hint file, list the new segment in the manifest, then write its first frame.
  * @module
  */
 import { assert } from "../../../../base/assert.ts";

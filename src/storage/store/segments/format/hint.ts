@@ -1,7 +1,7 @@
 /**
- * The hint of a closed segment: every record without its body, sorted by physical key. With a hint,
- * the segment need not be read at startup. A hint that is missing or corrupted is rebuilt from the
- * segment.
+ * The hint file for a closed segment: every record without its body, sorted by physical key. With a
+ * hint, the segment need not be read at startup. A hint that is missing or corrupted is rebuilt
+ * from the segment.
  *
  *   magic 8 | version u8 | key_id u32 | number u32 | segment length u64 | last commit MAC 32
  *   | records u32 | controls u32 | record 54 * records | (offset u32 | length u32) * controls
@@ -157,7 +157,7 @@ interface SegmentBytes {
 
 /**
  * @param segment - The segment's file, to read the control records.
- * @returns null unless this is the complete and authentic hint of this segment.
+ * @returns null unless the hint file is complete, authentic and belongs to this segment.
  */
 export function decodeHint(
   identity: HintIdentity,

@@ -1,5 +1,5 @@
 /**
- * Reads the header and the hint of a segment that the manifest lists, and verifies their MACs.
+ * Reads the header and hint file of a segment listed in the manifest, and verifies their MACs.
  * Recovery and verification share this code, so they accept the same files.
  * @module
  */
@@ -53,7 +53,7 @@ function readIfWhole(disk: Disk, path: string): Buffer | null {
   }
 }
 
-/** @returns null unless there is a complete and authentic hint of this segment. */
+/** @returns null unless this segment has a complete and authentic hint file. */
 export function readHint(source: StoreFiles, segment: ClosedSegment): DecodedHint | null {
   const { disk, directory, primitives, keys } = source;
   const { header, length, lastMac } = segment;

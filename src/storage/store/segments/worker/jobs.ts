@@ -64,7 +64,7 @@ export type Job =
   | { readonly type: "replace"; readonly path: string; readonly data: Uint8Array }
   | { readonly type: "remove"; readonly directory: string; readonly paths: readonly string[] }
   /**
-   * Reads the hint of a closed segment. The result is null if it is missing, corrupted or
+   * Reads a closed segment's hint file. The result is null if it is missing, corrupted or
    * unreadable.
    */
   | {

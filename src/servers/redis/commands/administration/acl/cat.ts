@@ -1,5 +1,5 @@
 /**
- * ACL CAT [category]. The categories, or the commands of this server in one of them.
+ * ACL CAT [category]. Lists the categories, or the commands in one category.
  * @module
  */
 
