@@ -3,7 +3,7 @@
 // Method: the AWS SDK signs, and the test changes what it has signed. Others are by hand.
 
 import { once } from "node:events";
-import { request as httpRequest, Server } from "node:http";
+import { Agent, request as httpRequest, Server } from "node:http";
 import { connect } from "node:net";
 import { SQS, type SQSClientConfig } from "@aws-sdk/client-sqs";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
@@ -59,14 +59,14 @@ const outcome = (call: Promise<unknown>): Promise<string> =>
   );
 
 async function http(path: string, given: Json = {}) {
-  const { method = "GET", headers = {}, body = "", port = listener.port } = given;
+  const { method = "GET", headers = {}, body = "", port = listener.port, agent = false } = given;
   const sent = httpRequest({
     host: "127.0.0.1",
     port,
     path,
     method,
     headers,
-    agent: false,
+    agent,
   });
   const [response] = await once(sent.end(body), "response");
   return { status: response.statusCode, text: Buffer.concat(await response.toArray()).toString() };
@@ -204,6 +204,23 @@ test("limits: a stalled upload is rejected once another request needs its memory
   const reply = http("/?Action=ListQueues", { method: "POST", headers, body: "x".repeat(100_000) });
   expect((await reply).status).toBe(200);
   expect(String(await rejection)).toMatch(/^HTTP\/1.1 503.*arrived too slowly/s);
+});
+
+test("limits: an authenticated connection does not wait for other uploads", async () => {
+  const agent = new Agent({ keepAlive: true });
+  const screen = vi.spyOn(sqs.service, "screen");
+  onTestFinished(() => {
+    agent.destroy();
+    screen.mockRestore();
+  });
+  await http("/?Action=ListQueues", { agent });
+  const stalled = [stalledUpload(), stalledUpload()];
+  for (const socket of stalled) socket.resume();
+  await until(() => screen.mock.settledResults.length === 2);
+  const request = { agent, method: "POST", body: "x".repeat(3 << 20) };
+  expect((await http("/?Action=ListQueues", request)).status).toBe(200);
+  // Neither upload had to be rejected to make room.
+  expect(stalled.map(({ bytesRead }) => bytesRead)).toEqual([0, 0]);
 });
 
 test("limits: the number of connections and their idle time are bounded", async () => {

@@ -64,14 +64,17 @@ export class SqsListener {
   private readonly sockets = new Set<Socket>();
   /** The last request of each socket. */
   private readonly last = new WeakMap<Socket, { exchange: Exchange; isAnswered: boolean }>();
+  /** The connections on which a request has succeeded, so their clients are authenticated. */
+  private readonly verified = new WeakSet<Socket>();
   /** Complete requests that are waiting to start. */
   private readonly ready: (() => Promise<void>)[] = [];
-  private readonly bodies: BodyReader;
+  /** Each reader has its own memory, so unauthenticated uploads cannot delay known clients. */
+  private readonly bodies: Readonly<Record<"verified" | "unverified", BodyReader>>;
 
   private constructor(service: SqsService, options: SqsSockets) {
     this.service = service;
     this.options = options;
-    this.bodies = new BodyReader(service);
+    this.bodies = { verified: new BodyReader(service), unverified: new BodyReader(service) };
   }
 
   /** @throws SERVER_LISTEN_FAILED, SERVER_TLS_INVALID. In that case no socket is left open. */
@@ -169,11 +172,13 @@ export class SqsListener {
     const reply = ({ status, headers, body }: SqsReply): void => {
       present.isAnswered = true;
       reservation.close();
+      if (status === 200) this.verified.add(socket);
       const bytes = typeof body === "string" ? Buffer.byteLength(body) : body.length;
       outputGate.assertOpen();
       response.writeHead(status, { ...headers, "content-length": bytes }).end(body);
     };
-    this.bodies.read(request, head, reservation, (body) => {
+    const reader = this.verified.has(socket) ? this.bodies.verified : this.bodies.unverified;
+    reader.read(request, head, reservation, (body) => {
       if (!Buffer.isBuffer(body)) return reply(body);
       const count = this.ready.push(async () => {
         const answer = await this.service.answer({ ...head, body }, exchange);

@@ -25,13 +25,16 @@ function isEveryone(principal: unknown = "*"): boolean {
   return listOf(isObject(principal) ? (principal.AWS ?? principal["*"]) : principal).includes("*");
 }
 
+const isFalse = (value: unknown): boolean =>
+  value === false || (typeof value === "string" && value.toLowerCase() === "false");
+
 function holdsWithoutTls(condition: unknown): boolean {
   const keys: string[] = [];
   for (const [operator, tests] of Object.entries(isObject(condition) ? condition : {})) {
     if (!/^(Bool|StringEquals)(IfExists)?$/.test(operator) || !isObject(tests)) return false;
     for (const [key, value] of Object.entries(tests)) {
       const [only, ...others] = listOf(value);
-      if (others.length > 0 || (only !== false && only !== "false")) return false;
+      if (others.length > 0 || !isFalse(only)) return false;
       keys.push(key.toLowerCase());
     }
   }
@@ -58,9 +61,10 @@ function appliesTo(statement: Statement, queue: string, action: string): boolean
   const isListed = (listOf(Action ?? NotAction) as string[]).some((pattern) =>
     matches(pattern.toLowerCase(), `sqs:${action.toLowerCase()}`),
   );
-  // As everywhere, the region and the account in an ARN are ignored.
-  const isThisQueue = (listOf(Resource) as string[]).some((arn) =>
-    matches(arn.slice(arn.lastIndexOf(":") + 1), queue),
+  // As everywhere, the region and the account are ignored. Older policies identify a queue by the
+  // path of its URL instead of its ARN.
+  const isThisQueue = (listOf(Resource) as string[]).some((resource) =>
+    matches(resource.split(/[:/]/).at(-1) as string, queue),
   );
   return isThisQueue && isListed === (Action !== undefined);
 }

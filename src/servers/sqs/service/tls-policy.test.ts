@@ -37,6 +37,8 @@ test("TLS policy: it applies to the actions and queues that it names", async () 
     [{ Principal: { AWS: "*" }, Action: "SQS:*", Resource: ["arn:aws:sqs:*:*:some*"] }, true, true],
     [{ Action: "*", Condition: { BoolIfExists: { "aws:securetransport": [false] } } }, true, true],
     [{ Condition: { Bool: { ...insecure, ...service } } }, true, true],
+    [{ Condition: { Bool: { "aws:SecureTransport": "False" } } }, true, true],
+    [{ Resource: "/111122223333/some*" }, true, true],
     [{ Action: ["sqs:Send*"] }, true, false],
     [{ Action: undefined, NotAction: "sqs:SendMessage" }, false, true],
     [{ Resource: arnOf("other") }, false, false],
