@@ -6,7 +6,8 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { NodeDisk } from "../../platform/disk/disk.ts";
 import type { KeyInfo } from "../../replica/api/key-api.ts";
-import { mergeRisks, type Risk } from "../../servers/admin/doctor/risks.ts";
+import { alarmOfRisk, mergeAlarms } from "../../servers/admin/doctor/alarms.ts";
+import type { Risk } from "../../servers/admin/doctor/risks.ts";
 import { User } from "../../state/acl/user.ts";
 import type { Settings } from "../settings/resolve.ts";
 import { placementRisks, type RiskFacts, risksOf } from "./risks.ts";
@@ -83,12 +84,14 @@ test("risks: a key file next to the data or the backup is found, even through a 
   for (const folder of ["data", "backup"]) mkdirSync(join(home, folder));
   writeFileSync(join(home, "backup/kek"), "");
   symlinkSync(join(home, "backup/kek"), join(home, "link"));
+  const environment = { MOUNTED_FILE: join(home, "data/kek") };
   const found = (kek: string, backup = "s3://bucket") => {
     const settings: Partial<Settings> = { "data-dir": join(home, "data"), kek: [kek], backup };
-    return brief(placementRisks(new NodeDisk(), settings as Settings));
+    return brief(placementRisks({ disk: new NodeDisk(), environment }, settings as Settings));
   };
   expect([found("env:KEK"), found("file:/dev/null")]).toEqual(["", ""]);
   expect(found(`file:${home}/data/..kek`)).toBe("kek-with-data critical");
+  expect(found("env:MOUNTED")).toBe("kek-with-data critical");
   expect(found(`file:${home}/data-kek`)).toBe("kek-on-same-disk advisory");
   expect(found("env:KEK", `${home}/not/yet`)).toBe("backup-on-data-disk advisory");
   expect(found(`file:${home}/link`, `${home}/backup`)).toMatch(/^kek-with-backup critical/);
@@ -97,10 +100,10 @@ test("risks: a key file next to the data or the backup is found, even through a 
 test("risks: a group lists each one once, and one drill is enough for all nodes", () => {
   const shared = keyring({ kekIds: ["a"] });
   const byNode = new Map([
-    ["a", risks({}, { ...shared, backup: { drillMs: 0 } })],
-    ["b", risks({ "audit-log": "off" }, shared)],
+    ["a", risks({}, { ...shared, backup: { drillMs: 0 } }).map(alarmOfRisk)],
+    ["b", risks({ "audit-log": "off" }, shared).map(alarmOfRisk)],
   ]);
-  expect(mergeRisks(byNode).map(({ what }) => what.split(",")[0])).toEqual([
+  expect(mergeAlarms(byNode).map(({ what }) => what.split(",")[0])).toEqual([
     "there is only one KEK",
     "node b: the audit log is off",
   ]);

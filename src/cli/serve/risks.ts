@@ -6,10 +6,12 @@
 import { dirname, resolve } from "node:path";
 import { isLoopback, parseBind } from "../../base/address.ts";
 import type { Disk } from "../../base/ports.ts";
+import { splitSpec } from "../../crypto/kek/spec.ts";
 import type { BackupStatus } from "../../replica/api/backup-api.ts";
 import type { KeyringInfo } from "../../replica/api/key-api.ts";
 import type { Risk } from "../../servers/admin/doctor/risks.ts";
 import type { UserDirectory } from "../../state/acl/directory.ts";
+import type { CliContext } from "../context.ts";
 import { isInside } from "../key-file.ts";
 import type { Settings } from "../settings/resolve.ts";
 
@@ -43,15 +45,25 @@ function placeOf(disk: Disk, given: string): Place {
 const shareDisk = (one: Place, other: Place): boolean =>
   one.device !== undefined && one.device === other.device;
 
+/** The path of the file that holds a KEK, if there is one. `env:NAME` may use `NAME_FILE`. */
+function keyFileOf(spec: string, environment: CliContext["environment"]): string | undefined {
+  const { scheme, rest } = splitSpec(spec);
+  if (scheme === "env") return environment[`${rest}_FILE`];
+  return scheme === "file" ? rest : undefined;
+}
+
 /** The risks that result from where the key files, the data and the backup are stored. */
-export function placementRisks(disk: Disk, settings: Settings): Risk[] {
+export function placementRisks(
+  { disk, environment }: Pick<CliContext, "disk" | "environment">,
+  settings: Settings,
+): Risk[] {
   const data = placeOf(disk, settings["data-dir"]);
   const { backup: destination = "" } = settings;
   const isDirectory = destination !== "" && !destination.startsWith("s3://");
   const backup = isDirectory ? placeOf(disk, destination) : null;
   const keyFiles = settings.kek
-    .filter((spec) => spec.startsWith("file:"))
-    .map((spec) => placeOf(disk, spec.slice("file:".length)));
+    .flatMap((spec) => keyFileOf(spec, environment) ?? [])
+    .map((path) => placeOf(disk, path));
   const isIn = (file: Place, folder: Place | null) => !!folder && isInside(file.path, folder.path);
   const isNear = (file: Place): boolean =>
     !isIn(file, data) &&

@@ -204,7 +204,7 @@ async function start<Node extends ServedNode>(
   const listens = () => listening !== null;
   const queues = () => listening?.queues ?? null;
   const redis = () => listening?.redis ?? null;
-  let placement = placementRisks(context.disk, settings);
+  let placement = placementRisks(context, settings);
   const risks = () => risksOf(settings, placement, riskFacts(context, node, redis()));
   admin.attach({ backend: node, listens, commands, queues, redis, risks });
   if (status.state === "waiting")
@@ -223,7 +223,7 @@ async function start<Node extends ServedNode>(
     },
     async ({ kek }) => {
       await node.keys.configureKeks(kek);
-      placement = placementRisks(context.disk, { ...settings, kek });
+      placement = placementRisks(context, { ...settings, kek });
       return unchanged;
     },
   ]);

@@ -23,6 +23,12 @@ test("alarms: a healthy node has none, and each problem has its own", () => {
   expect(alarmsOf({}, ["backup-damaged", "rotation-failed"])).toEqual(["backup!", "encryption"]);
 });
 
+test("alarms: a token that cannot be renewed is reported before it expires", () => {
+  const problem = new StrongroomError("KEK_TOKEN_EXPIRING", "5 minutes are left").explain();
+  const failingJobs = [{ name: "kek-renewal", problem }];
+  expect(alarmsOf({ status: { ...nodeStatus, failingJobs } })).toEqual(["encryption"]);
+});
+
 test("alarms: a backup is critical once a restore would lack much", () => {
   const problem = new StrongroomError("DESTINATION_UNREACHABLE", "gone").message;
   const critical = (state: string, lagMs: number, text = "") =>

@@ -137,6 +137,15 @@ function encryptionRows({ node: { status }, keyring, capability }: Facts): (Row 
   ];
 }
 
+/** The KEK itself passes its health checks until the token has expired. */
+function renewalAlarms({ status: { failingJobs = [] } }: Snapshot["node"]): Alarm[] {
+  return failingJobs
+    .filter(({ name }) => name === "kek-renewal")
+    .map(({ problem }) =>
+      alarmIn("encryption", false, `a KEK's token was not renewed: ${problem}`),
+    );
+}
+
 export type Facts = Pick<Snapshot, "node" | "keyring" | "capability" | "audit">;
 
 /** @param events - The names of the events in the last ten minutes. */
@@ -147,6 +156,7 @@ export function nodeAlarms(facts: Facts, events: readonly string[]): Alarm[] {
     ...stateAlarms(facts.node),
     ...inArea("service", serviceRows(facts)),
     ...inArea("encryption", encryptionRows(facts)),
+    ...renewalAlarms(facts.node),
     ...kekWarnings(facts.keyring).map((line) => alarmIn("encryption", /^no KEK/.test(line), line)),
     ...Object.entries(eventAlarms)
       .filter(([event]) => events.includes(event))
@@ -166,4 +176,21 @@ export function backupAlarms(
   if (state === "gap")
     return [alarmOf("backup", [true, "the newest writes cannot be restored", wait])];
   return state === "starting" ? [alarmOf("backup", [isLate, "the backup is not ready", wait])] : [];
+}
+
+/**
+ * Lists each alarm once. If only some nodes have it, its description starts with their ids.
+ * @param byNode - The alarms of the nodes that responded.
+ */
+export function mergeAlarms(byNode: ReadonlyMap<string, readonly Alarm[]>): Alarm[] {
+  const all = [...byNode].flatMap(([nodeId, alarms]) => alarms.map((alarm) => ({ nodeId, alarm })));
+  const same = Map.groupBy(all, ({ alarm }) => alarm.what);
+  return [...same.values()].flatMap((found) => {
+    const { alarm } = found.find((one) => one.alarm.isCritical) ?? found[0];
+    if (found.length === byNode.size) return [alarm];
+    // A drill on any one machine tests the backup for all nodes.
+    if (alarm.risk === "no-drill") return [];
+    const nodes = found.map(({ nodeId }) => nodeId).join(", ");
+    return [{ ...alarm, what: `node ${nodes}: ${alarm.what}` }];
+  });
 }

@@ -1,12 +1,12 @@
-// Goal: the health of a cluster includes the risks of the nodes that were not asked.
-// Method: two nodes in memory, of which only the leader has a critical risk.
-import { expect, onTestFinished, test } from "vitest";
+// Goal: the health of a cluster includes the alarms and risks of the nodes that were not asked.
+// Method: two nodes in memory, of which only the leader has a critical risk and a full disk.
+import { expect, onTestFinished, test, vi } from "vitest";
 import { closeAll, TestCluster } from "../../../cluster/testing/nodes.ts";
 import { until } from "../../../platform/testing/wait.ts";
 import { Overview } from "./overview.ts";
 import type { Risk } from "./risks.ts";
 
-test("overview: a node reports the risks of the other nodes in its group", async () => {
+test("overview: a node reports the alarms and risks of the other nodes in its group", async () => {
   const cluster = new TestCluster();
   const nodes = [await cluster.open("a"), await cluster.open("b")];
   onTestFinished(() => closeAll(nodes));
@@ -23,7 +23,10 @@ test("overview: a node reports the risks of the other nodes in its group", async
   );
   for (const overview of overviews) onTestFinished(() => overview.close());
   await until(() => nodes[1].node.cluster?.members.filter(({ alive }) => alive).length === 2);
+  const full = { ...nodes[0].node.metrics(), disk: { freeBytes: 1, reserveBytes: 1 } };
+  vi.spyOn(nodes[0].node, "metrics").mockReturnValue(full);
   const { alarms } = await overviews[1].health(null);
+  expect(alarms.map(({ what }) => what).join()).toContain("node a: the disk is almost full");
   expect(alarms.filter(({ risk }) => risk !== "")).toMatchObject([
     { risk: "kek-with-data", isCritical: true, what: "node a: a KEK" },
     { risk: "single-kek", isCritical: false, what: "one KEK" },

@@ -20,19 +20,28 @@ import {
   type GroupHealthSchema,
 } from "../../../proto/strongroom/admin/v1/admin_pb.ts";
 import type { ClusterMembership } from "../../../replica/api/peer-api.ts";
+import { definePeerCall } from "../../../replica/api/peer-call.ts";
 import type { CommandMetrics, NodeMetrics } from "../../../replica/metrics.ts";
 import type { AdminBackend } from "../backend.ts";
 import { clusterMembers, groupNumbers, stoppedMembers } from "../cluster.ts";
 import { toMessage, toPlain } from "../convert.ts";
 import type { OtherGroups } from "../groups.ts";
 import { History, sampleEveryMs } from "../history.ts";
-import { type Alarm, alarmIn, alarmOf, alarmOfRisk, backupAlarms, nodeAlarms } from "./alarms.ts";
+import {
+  type Alarm,
+  alarmIn,
+  alarmOf,
+  alarmOfRisk,
+  backupAlarms,
+  mergeAlarms,
+  nodeAlarms,
+} from "./alarms.ts";
 import { etcdProblems, hasQuorum } from "./findings.ts";
 import { problemsOfGroup } from "./members.ts";
-import { mergeRisks, type Risk, type RiskSource, risksCall } from "./risks.ts";
+import type { RiskSource } from "./risks.ts";
 
 /** Nodes and etcd members have 2 seconds to respond. */
-const waitsMs = { stopped: 2000, risks: 2000, etcd: 2500, group: 3000 } as const;
+const waitsMs = { stopped: 2000, alarms: 2000, etcd: 2500, group: 3000 } as const;
 const etcdAgeMsMax = 10_000;
 /** Expressed as a fraction of the node's time. */
 const countingShareMax = 0.002;
@@ -42,6 +51,12 @@ interface Part {
   readonly groups: readonly GroupInit[];
   readonly alarms: readonly Alarm[];
 }
+
+const alarmsCall = definePeerCall(
+  "admin.alarms",
+  { idempotent: true },
+  async (own: () => Alarm[]) => own(),
+);
 
 /** Null if the work fails or takes too long. */
 const within = <T>(ms: number, work: Promise<T>): Promise<T | null> =>
@@ -82,7 +97,7 @@ export class Overview {
     this.#commands = commands;
     this.#audit = audit;
     this.#risks = risks;
-    backend.cluster?.peers.serve(risks, [risksCall]);
+    backend.cluster?.peers.serve(() => this.#ownAlarms(), [alarmsCall]);
     this.#timer = setInterval(() => this.#sample(), sampleEveryMs).unref();
     this.#sample();
   }
@@ -152,25 +167,41 @@ export class Overview {
     return this.#etcd;
   }
 
-  /** The risks of this group's nodes. A node that does not respond raises a separate alarm. */
-  async #groupRisks(): Promise<Risk[]> {
+  /** The alarms that only this node can know about, including its risks. */
+  #ownAlarms(): Alarm[] {
+    const { keys } = this.#backend;
+    const node = this.#backend.metrics();
+    const facts = {
+      node,
+      keyring: keys.keyring(),
+      capability: keys.capability(),
+      audit: this.#audit,
+    };
+    return [
+      ...nodeAlarms(facts, this.history.eventsAt(node.uptimeMs)),
+      ...this.#risks().map(alarmOfRisk),
+    ];
+  }
+
+  /** The alarms of this group's nodes. A node that does not respond raises a separate alarm. */
+  async #alarmsOfNodes(): Promise<Alarm[]> {
     const { cluster } = this.#backend;
-    if (cluster === null) return [...this.#risks()];
-    const byNode = new Map([[cluster.self.nodeId, this.#risks()]]);
+    if (cluster === null) return this.#ownAlarms();
+    const byNode = new Map([[cluster.self.nodeId, this.#ownAlarms()]]);
     const others = cluster.members.filter(({ alive, nodeId }) => alive && !byNode.has(nodeId));
     const replies = await Promise.all(
-      others.map((member) => within(waitsMs.risks, cluster.peers.atNode(member, risksCall))),
+      others.map((member) => within(waitsMs.alarms, cluster.peers.atNode(member, alarmsCall))),
     );
-    for (const [n, risks] of replies.entries())
-      if (risks !== null) byNode.set(others[n].nodeId, risks);
-    return mergeRisks(byNode);
+    for (const [n, alarms] of replies.entries())
+      if (alarms !== null) byNode.set(others[n].nodeId, alarms);
+    return mergeAlarms(byNode);
   }
 
   async #ownPart(group: number): Promise<Part> {
     const backend = this.#backend;
-    const { keys, cluster } = backend;
-    const [risks, ...found] = await Promise.all([
-      this.#groupRisks(),
+    const { cluster } = backend;
+    const [ofNodes, ...found] = await Promise.all([
+      this.#alarmsOfNodes(),
       cluster && clusterMembers(backend, "own group"),
       cluster && within(waitsMs.stopped, stoppedMembers(cluster)),
     ]);
@@ -178,13 +209,7 @@ export class Overview {
       .flatMap((some) => some ?? [])
       .map((one) => create(ClusterMemberSchema, one));
     const node = backend.metrics();
-    const { status, uptimeMs } = node;
-    const facts = {
-      node,
-      keyring: keys.keyring(),
-      capability: keys.capability(),
-      audit: this.#audit,
-    };
+    const { status } = node;
     const leader = members.find(({ leads }) => leads);
     const written =
       leader?.backup ?? (status.backup && toMessage(BackupStatusSchema, status.backup));
@@ -198,9 +223,8 @@ export class Overview {
       cluster === null ? [] : problemsOfGroup(toPlain(members), this.#etcd?.copies ?? 1);
     const alarms = [
       ...lines.map((line) => alarmIn("service", isDown, line)),
-      ...nodeAlarms(facts, this.history.eventsAt(uptimeMs)),
       ...(backup === undefined ? [] : backupAlarms(toPlain(backup))),
-      ...risks.map(alarmOfRisk),
+      ...ofNodes,
     ];
     const described = {
       group,

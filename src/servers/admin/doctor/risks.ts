@@ -4,7 +4,6 @@
  * docs/decisions/0158-risks.md.
  * @module
  */
-import { definePeerCall } from "../../../replica/api/peer-call.ts";
 
 /** The risks, by the names that `--accept-risk` and the metrics use, with their alarm areas. */
 export const riskAreas = {
@@ -44,24 +43,3 @@ export interface Risk {
 
 /** Returns a node's current risks, except for the accepted ones. */
 export type RiskSource = () => readonly Risk[];
-
-export const risksCall = definePeerCall("admin.risks", { idempotent: true }, (risks: RiskSource) =>
-  Promise.resolve(risks()),
-);
-
-/**
- * Lists each risk once. If only some nodes have it, its description starts with their ids.
- * @param byNode - The risks of the nodes that responded.
- */
-export function mergeRisks(byNode: ReadonlyMap<string, readonly Risk[]>): Risk[] {
-  const all = [...byNode].flatMap(([nodeId, risks]) => risks.map((risk) => ({ nodeId, risk })));
-  const same = Map.groupBy(all, ({ risk }) => risk.what);
-  return [...same.values()].flatMap((found) => {
-    const [{ risk }] = found;
-    if (found.length === byNode.size) return [risk];
-    // A drill on any one machine tests the backup for all nodes.
-    if (risk.name === "no-drill") return [];
-    const nodes = found.map(({ nodeId }) => nodeId).join(", ");
-    return [{ ...risk, what: `node ${nodes}: ${risk.what}` }];
-  });
-}
