@@ -17,7 +17,8 @@ import type { User } from "../../state/acl/user.ts";
 import type { Call, ClientConnection, TableEntry } from "./context.ts";
 
 const nameLengthMax = 200;
-const rightsLengthMax = 500;
+/** Enough for a rule for each command. A line must fit on a page of the console (32 KiB). */
+const rightsLengthMax = 16_000;
 
 export const userSubject = (name: string): string => `user ${name.slice(0, nameLengthMax)}`;
 
