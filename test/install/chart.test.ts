@@ -168,6 +168,12 @@ test("chart: additions reach the nodes' pods, and keep the chart's own settings"
     expect(metadata).toMatchObject({ namespace: "apps", labels: values.commonLabels });
 });
 
+test("chart: the sentinel port of a single node announces the name of the Service", () => {
+  const { strongroom } = podsOf(render("--values", join(chart, "examples/tls.yaml")));
+  const announce = { name: "STRONGROOM_ANNOUNCE", value: "db-strongroom.apps.svc:6380" };
+  expect(strongroom.containers[0].env).toContainEqual(announce);
+});
+
 test("chart: a KEK that the node would refuse fails before the installation", () => {
   expect(() => template(["--set", "kek.services={aws-kms:x}"])).toThrow(/kek.services/);
 });

@@ -80,6 +80,14 @@ test("sentinel port: without a password it allows no failover and no large reque
   expect(await clientOf(sentinel)("*2\r\n$4\r\nping\r\n$1000000")).toMatch(/Protocol error/);
 });
 
+test("sentinel port: no failover without TLS if the data port requires TLS", async () => {
+  const { data, sentinel } = await serveBoth({});
+  const call = clientOf(sentinel);
+  expect(await call("sentinel failover mymaster")).toMatch(/cluster support disabled/);
+  data.settings.showSocket("port", "0");
+  expect(await call("sentinel failover mymaster")).toMatch(/^-NOPERM/);
+});
+
 test("sentinel port: protected mode applies while the database has no password", async () => {
   const { data, sentinel } = await serveBoth({});
   const remote = () => Object.assign(new FakeTransport(), { address: "10.0.0.9:1000" });

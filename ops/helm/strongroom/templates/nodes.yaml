@@ -79,6 +79,10 @@ spec:
             {{- if .Values.sentinel.enabled }}
             - { name: STRONGROOM_SENTINEL_PORT, value: "26379" }
             - { name: STRONGROOM_SENTINEL_TLS, value: {{ ternary "yes" "no" (ne .Values.tls.existingSecret "") | quote }} }
+            {{- if not .Values.cluster.enabled }}
+            # The default is the pod's IP address, which no certificate contains.
+            - { name: STRONGROOM_ANNOUNCE, value: "{{ $name }}.{{ .Release.Namespace }}.svc:6380" }
+            {{- end }}
             {{- end }}
             {{- if .Values.tls.verifyClients }}
             - { name: STRONGROOM_TLS_CA, value: /etc/strongroom/tls/ca.crt }

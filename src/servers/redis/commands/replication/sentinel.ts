@@ -172,11 +172,18 @@ export function masterSummaries(call: Call): string[] {
   });
 }
 
+/** True if a client of the sentinel port could run any command on the data port. */
+function hasFullAccess({ server, client }: Call, { users, settings }: Call["server"]): boolean {
+  // A data port that accepts only TLS may rely on client certificates instead of a password.
+  const mayConnect =
+    settings.get("port") !== "0" || usesTls(server.settings, client.transport.localAddress);
+  return mayConnect && users.isOpen && users.default.unrestricted;
+}
+
 /** Clients that need no password must not be able to disrupt a database that requires one. */
 function failOver(call: Call): Promise<void> {
   const { users, dataServer } = call.server;
-  const unrestricted = dataServer?.users.isOpen === true && dataServer.users.default.unrestricted;
-  if (dataServer !== null && users.isOpen && !unrestricted)
+  if (dataServer !== null && users.isOpen && !hasFullAccess(call, dataServer))
     throw new CommandError(
       "NOPERM the sentinel port has no password, so it cannot start a failover. Send the command " +
         "to the data port, or set --sentinel-password",
