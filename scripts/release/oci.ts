@@ -34,7 +34,9 @@ function writeLayer(release: Release, { folder, volumes }: Image, path: string):
   const members = volumes.map((volume) => `./${volume}`);
   for (const volume of volumes) mkdirSync(join(folder, volume), { recursive: true, mode: 0o755 });
   archive(release, path, folder, ...members.map((member) => `--exclude=${member}`), ".");
-  const owner = [`--owner=${userId}`, `--group=${userId}`, "--numeric-owner", "--mode=700"];
+  // A new volume inherits this mode, which lets `--user` choose any id. The servers keep their
+  // files in private subdirectories.
+  const owner = [`--owner=${userId}`, `--group=${userId}`, "--numeric-owner", "--mode=1777"];
   run(["tar", "-rf", path, ...owner, `--mtime=@${release.timeS}`, "-C", folder, ...members]);
 }
 

@@ -26,3 +26,14 @@ podman rm db >/dev/null
 start "$NEW"
 prints "Strongroom $NEW is ready" podman logs db
 no_plaintext lib/containers/storage/volumes
+
+step "another user, an init process, and the command of the Redis image"
+podman rm --force db >/dev/null
+chown 1234 kek
+podman run --detach --name db --read-only --cap-drop all -p 127.0.0.1:6380:6380 \
+  --user 1234:1234 --init -v ./kek:/run/kek:ro -e STRONGROOM_KEK=file:/run/kek \
+  "localhost/strongroom:$NEW" redis-server --requirepass password --save 60 1 >/dev/null
+soon prints OK redis-cli -p 6380 set user 1234
+podman restart db >/dev/null
+soon prints 1234 redis-cli -p 6380 get user
+prints 'native addon' podman exec db strongroom status
