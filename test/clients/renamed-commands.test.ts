@@ -2,6 +2,7 @@
 // the names does not alter the replay of earlier scripts.
 // Method: a real node, started like redis-server, with a file and flags as well-known charts ship
 // them. Its sockets are those of the addon, if that is built.
+import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -63,4 +64,15 @@ test("rename-command: old names are unknown everywhere, and scripts replay uncha
   expect(await call("GET", "n")).toBe("5");
   expect(await call("SET", "n", "6")).toMatch("NOREPLICAS");
   expect((await server.stop()).output).toMatch("this node refuses all writes with NOREPLICAS");
+});
+
+test("startup: the node warns if its data already exceeds maxmemory", async () => {
+  const server = await new Server().start();
+  const before = await callerOf(server);
+  await before("SET", "large", randomBytes(1 << 20).toString("hex"));
+  await server.stop();
+  server.flags = ["--maxmemory", "1mb"];
+  const call = await callerOf(await server.start());
+  expect(await call("SET", "k", "v")).toMatch("OOM");
+  expect((await server.stop()).output).toMatch("refuses all writes that add data with OOM");
 });

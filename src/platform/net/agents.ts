@@ -120,3 +120,26 @@ export function httpAgent(route?: { url: URL; environment: Environment }): HttpA
   const proxy = route === undefined ? null : proxyFor(route.url, route.environment);
   return new HttpAgent(proxy === null ? pool : { ...pool, proxyEnv: { http_proxy: proxy.href } });
 }
+
+/**
+ * The agents for a cloud SDK that lets its caller choose one for each request. The only unencrypted
+ * requests go to the machine's metadata service or to the loopback, so they are sent directly.
+ */
+export class ServiceAgents {
+  readonly #https: HttpsAgent;
+  readonly #http = httpAgent();
+
+  constructor(options: AgentOptions) {
+    this.#https = httpsAgent(options);
+  }
+
+  forUrl(url: string | URL): HttpAgent {
+    return new URL(url).protocol === "https:" ? this.#https : this.#http;
+  }
+
+  /** Closes all connections. */
+  destroy(): void {
+    this.#https.destroy();
+    this.#http.destroy();
+  }
+}

@@ -8,7 +8,7 @@
 import type { DefaultAzureCredential } from "@azure/identity";
 import type { CryptographyClient, KeyClient, KeyClientOptions } from "@azure/keyvault-keys";
 import { StrongroomError } from "../../../base/errors.ts";
-import { httpAgent, httpsAgent } from "../../../platform/net/agents.ts";
+import { ServiceAgents } from "../../../platform/net/agents.ts";
 import { loadSdk } from "../../../platform/process/sdks.ts";
 import { readVariable, takeVariable } from "../../../platform/process/variables.ts";
 import type { KekDeps } from "../deps.ts";
@@ -40,10 +40,7 @@ export async function loadAzure(spec: AzureSpec, deps: KekDeps): Promise<AzureCl
   const sdk = await loadSdk("@azure/keyvault-keys", missing, () => import("@azure/keyvault-keys"));
   const ids = await loadSdk("@azure/identity", missing, () => import("@azure/identity"));
   const authorities = spec.caFile === null ? {} : { ca: readCertificates(spec.caFile) };
-  const agents = {
-    https: httpsAgent({ environment: deps.environment, ...authorities }),
-    http: httpAgent(),
-  };
+  const agents = new ServiceAgents({ environment: deps.environment, ...authorities });
   const transport = {
     retryOptions: { maxRetries: 0 },
     redirectOptions: { maxRetries: 0 },
@@ -75,10 +72,7 @@ export async function loadAzure(spec: AzureSpec, deps: KekDeps): Promise<AzureCl
       made.set(version, client);
       return client;
     },
-    close() {
-      agents.https.destroy();
-      agents.http.destroy();
-    },
+    close: () => agents.destroy(),
   };
 }
 
@@ -100,15 +94,12 @@ function credentialOf(ids: Identity, transport: object, deps: KekDeps): Credenti
   return new ids.DefaultAzureCredential(options);
 }
 
-/**
- * Replaces the SDK's proxy support, which ignores `ca`. The only unencrypted requests go to the
- * machine's metadata service or to the loopback, so they are sent directly.
- */
-function agentPolicy(agents: Record<"https" | "http", ReturnType<typeof httpAgent>>): Policy {
+/** Replaces the SDK's proxy support, which ignores `ca`. */
+function agentPolicy(agents: ServiceAgents): Policy {
   return {
     name: "strongroomAgentPolicy",
     sendRequest(request, next) {
-      request.agent = request.url.startsWith("https:") ? agents.https : agents.http;
+      request.agent = agents.forUrl(request.url);
       return next(request);
     },
   };

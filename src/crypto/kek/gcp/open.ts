@@ -9,7 +9,7 @@
  */
 import type { KeyManagementServiceClient } from "@google-cloud/kms";
 import { StrongroomError } from "../../../base/errors.ts";
-import { httpAgent, httpsAgent } from "../../../platform/net/agents.ts";
+import { ServiceAgents } from "../../../platform/net/agents.ts";
 import { loadSdk } from "../../../platform/process/sdks.ts";
 import type { KekDeps } from "../deps.ts";
 import { connectionFailure, withoutCause } from "../failures.ts";
@@ -30,7 +30,6 @@ const algorithms: readonly unknown[] = [
 ];
 
 type AuthClient = Awaited<ReturnType<KeyManagementServiceClient["auth"]["getClient"]>>;
-type Agents = Readonly<Record<"https" | "http", ReturnType<typeof httpAgent>>>;
 
 /** @throws KEK_SPEC_INVALID. */
 export function openGcp(rest: string, _scheme: string, deps: KekDeps): KekProvider {
@@ -41,12 +40,12 @@ class GcpKms implements RemoteKms {
   readonly id: string;
   readonly provider = "gcp";
   readonly #spec: GcpSpec;
-  readonly #agents: Agents;
+  readonly #agents: ServiceAgents;
   readonly #client = new Lazy(() => this.#load());
 
   constructor(spec: GcpSpec, { environment }: KekDeps) {
     this.id = spec.id;
-    this.#agents = { https: httpsAgent({ environment }), http: httpAgent() };
+    this.#agents = new ServiceAgents({ environment });
     this.#spec = spec;
   }
 
@@ -104,8 +103,7 @@ class GcpKms implements RemoteKms {
 
   close(): void {
     this.#client.end((client) => client.close());
-    this.#agents.https.destroy();
-    this.#agents.http.destroy();
+    this.#agents.destroy();
   }
 
   async #load(): Promise<KeyManagementServiceClient> {
@@ -142,10 +140,10 @@ class GcpKms implements RemoteKms {
  * The SDK sets its own agent on each request, which ignores the proxy variables, and it has no
  * option to change that. An interceptor runs later, and also sees the requests for access tokens.
  */
-function useAgents(authClient: AuthClient, agents: Agents): void {
+function useAgents(authClient: AuthClient, agents: ServiceAgents): void {
   authClient.transporter.interceptors.request.add({
     resolved: async (request) => {
-      request.agent = new URL(request.url).protocol === "https:" ? agents.https : agents.http;
+      request.agent = agents.forUrl(request.url);
       return request;
     },
   });
