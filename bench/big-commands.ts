@@ -1,6 +1,7 @@
 /**
  * The commands whose cost grows with the data, and the keys with 100,000 elements that they use.
- * In a command, `…name` stands for the arguments of the list with that name.
+ * In a command, `…name` stands for the arguments of the list with that name, and `@key` for the
+ * payload that Valkey's DUMP returns for that key.
  * @module
  */
 const size = 100_000;
@@ -40,7 +41,7 @@ const onCopy = (key: string, ...commands: string[]): string[] =>
   commands.map((command) => `COPY ${key} new; ${command}`);
 const ofAnyType = (key: string): string[] => [
   ...[`COPY ${key} new`, `DUMP ${key}`, `MEMORY USAGE ${key} SAMPLES 0`],
-  ...onCopy(key, "DEL new"),
+  ...onCopy(key, "DEL new", `RESTORE new 0 @${key} REPLACE`),
 ];
 const fields = `FIELDS ${size} …members`;
 const read = "XREADGROUP GROUP readers ada STREAMS new >";
@@ -102,6 +103,7 @@ export const families: Readonly<Record<string, Family>> = {
       ...onCopy("timed", `HPERSIST new ${fields}`, `HGETEX new EX 8000 ${fields}`),
       ...ofAnyType("hash"),
       "COPY timed new",
+      "RESTORE new 0 @timed",
     ],
   },
   streams: {
@@ -119,6 +121,7 @@ export const families: Readonly<Record<string, Family>> = {
       ...onCopy("pending", "XAUTOCLAIM new readers bob 0 0 COUNT 100000"),
       ...onCopy("pending", "XGROUP DELCONSUMER new readers ada", "XGROUP DESTROY new readers"),
       ...ofAnyType("stream"),
+      "RESTORE new 0 @pending",
     ],
   },
   geo: {

@@ -30,12 +30,13 @@ interface Row {
   readonly theirs: Times;
 }
 
-function encode(commands: readonly string[]): Buffer {
+/** @param payload - Replaces the argument `@key`. In latin1. */
+function encode(commands: readonly string[], payload = ""): Buffer {
   const parts = [...commands, `ECHO ${lastWord}`].map((command) => {
-    const words = argumentsOf(command);
+    const words = argumentsOf(command).map((word) => (word[0] === "@" ? payload : word));
     return `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join("")}`;
   });
-  return Buffer.from(parts.join(""));
+  return Buffer.from(parts.join(""), "latin1");
 }
 
 /** Sends a request and drops the replies unparsed. @throws Error if the first one is an error. */
@@ -51,6 +52,16 @@ function exchange(socket: Socket, request: Buffer): Promise<void> {
     });
     socket.write(request);
   });
+}
+
+/** The DUMP payload of a key, in latin1. */
+async function dump(socket: Socket, key: string): Promise<string> {
+  const chunks: Buffer[] = [];
+  socket.on("data", (data: Buffer) => chunks.push(data));
+  await exchange(socket, encode([`DUMP ${key}`]));
+  const replies = Buffer.concat(chunks).toString("latin1");
+  const start = replies.indexOf("\n") + 1;
+  return replies.slice(start, start + Number.parseInt(replies.slice(1, start), 10));
 }
 
 /** Waits up to a second until the main thread has finished the work that earlier commands left. */
@@ -90,7 +101,10 @@ async function measure(servers: readonly Server[], family: Family, rounds: numbe
   const rows: Row[] = [];
   for (const name of family.commands) {
     const commands = name.split("; ");
-    const steps = [commands.slice(0, -1), commands.slice(-1), ["DEL new"]].map(encode);
+    const dumped = /@(\w+)/.exec(name)?.[1];
+    const payload = dumped === undefined ? "" : await dump(sockets[1], dumped);
+    const parts = [commands.slice(0, -1), commands.slice(-1), ["DEL new"]];
+    const steps = parts.map((part) => encode(part, payload));
     const ours = await best(servers[0], sockets[0], steps, rounds);
     rows.push({ name, ours, theirs: await best(servers[1], sockets[1], steps, rounds) });
   }

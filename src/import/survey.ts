@@ -5,6 +5,7 @@
  */
 import type { Word } from "../resp/requests.ts";
 import { decodePayload, type LoadedValue } from "../state/commands/rdb/loading.ts";
+import { entriesIn } from "../state/commands/rdb/stream-nodes.ts";
 import type { Findings } from "./findings.ts";
 import { corrupted, type RdbInput } from "./rdb/input.ts";
 import { RdbLoader } from "./rdb/loader.ts";
@@ -21,8 +22,9 @@ const bytesOf = (words: readonly Word[]): number =>
 
 function elementsOf(value: LoadedValue): Buffer[] {
   if (value.type === "string") return [value.value];
-  if (value.type !== "stream") return value.values;
-  return value.nodes.flatMap(({ entries }) => entries.flatMap(({ id, fields }) => [id, ...fields]));
+  if (value.type === "hash") return [value.members.toBuffers(), value.values.toBuffers()].flat();
+  if (value.type !== "stream") return value.members.toBuffers();
+  return value.nodes.flatMap(entriesIn).flatMap(({ id, fields }) => [id, ...fields]);
 }
 
 /** The size of the data that a loader command adds. */

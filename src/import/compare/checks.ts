@@ -20,7 +20,7 @@ const skewMs = 1000;
 const pendingAtOnce = 500;
 /** Up to this RDB version (Redis 6.2), a source sends relative times, which arrive with a delay. */
 const relativeVersionMax = 9;
-const delayMsMax = 300_000;
+export const delayMsMax = 300_000;
 
 export interface Check {
   /** The aspect of the key that differs if the check fails. */
@@ -181,9 +181,12 @@ async function askGroup(key: Buffer, group: StreamGroup, ask: Ask): Promise<void
 }
 
 async function askStream(input: RdbInput, { key, type }: Entry, ask: Ask): Promise<void> {
-  const { length, lastId, groups } = await readStream(input, type, (node) => {
+  // The length that a file states may be wrong.
+  let length = 0;
+  const { lastId, groups } = await readStream(input, type, (node) => {
     const entries = entriesOf(node).map(({ id, fields }) => [idText(id), fields] as const);
     if (entries.length === 0) return null;
+    length += entries.length;
     const words = ["XRANGE", key, entries[0][0], "+", "COUNT", `${entries.length}`];
     return ask(equal("entries", words, entries));
   });

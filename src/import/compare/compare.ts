@@ -7,15 +7,16 @@
 import { StrongroomError } from "../../base/errors.ts";
 import { ReplyError, type Value } from "../../resp/values.ts";
 import { crc64 } from "../../state/commands/rdb/crc64.ts";
-import { type RedisClient, replyText, sideError } from "../client.ts";
+import { RedisClient, replyText, sideError } from "../client.ts";
 import { Findings, type KeyPlace, keyText, quoted } from "../findings.ts";
 import type { RdbInput } from "../rdb/input.ts";
 import { type Entry, RdbScanner } from "../rdb/scanner.ts";
 import { parseRecord, recordKey } from "../record.ts";
 import { checkStop, type ImportRequest } from "../report.ts";
-import { owns, type Shard } from "../shards.ts";
+import { owns, type Shard, withClient } from "../shards.ts";
 import { keyCounts, Target } from "../target.ts";
 import { askKey, type Check, isDue } from "./checks.ts";
+import { differenceOf, keyPages, Refused, summariesOf } from "./summaries.ts";
 
 const checksAtOnce = 2000;
 /** The checks for this many bytes of source data are sent as one pipeline. */
@@ -194,13 +195,54 @@ class Comparison {
     } while (cursor !== "0");
   }
 
+  /** Checks the keys of a running source again, without the RDB parser. See summaries.ts. */
+  async askSource(source: RedisClient, shard: Shard, databaseCount: number): Promise<void> {
+    const { report } = this.request;
+    try {
+      for (const database of (await keyCounts(source)).keys()) {
+        if (database >= databaseCount) continue;
+        if (database > 0) await source.call("SELECT", `${database}`);
+        for await (const page of keyPages(source, pageKeys)) {
+          const keys = page.filter((key) => owns(shard, key));
+          for (const queue of this.queues) await this.askBoth(source, queue, database, keys);
+          checkStop(report);
+          report.progress(`asking the source about the keys in database ${database}`);
+        }
+      }
+    } catch (error) {
+      if (!(error instanceof Refused)) throw error;
+      report.note(`${error.message} was refused, so only the source's snapshot was compared`);
+    }
+  }
+
+  private async askBoth(source: RedisClient, queue: Queue, database: number, page: Buffer[]) {
+    const keys = page.filter((key) => owns(queue.group, key));
+    await queue.client.call("SELECT", `${database}`);
+    // In this order, a key that expires in between is absent from the source.
+    const found = await summariesOf(queue.client, keys);
+    for (const [n, expected] of (await summariesOf(source, keys)).entries()) {
+      const part = differenceOf(expected, found[n]);
+      const name = keyText({ key: keys[n], database });
+      if (part !== null && found[n].type === "none")
+        this.differ(`missing from the target: ${name}`);
+      else if (part !== null) this.differ(`different: ${name}: ${part}`);
+    }
+  }
+
   private differ(line: string): void {
     if (++this.differences <= linesMax) this.request.report.list(line);
   }
 }
 
-/** @returns the number of keys. @throws IMPORT_DIFFERS, and errors from either side. */
-export async function compare(request: ImportRequest, snapshots: Snapshots): Promise<number> {
+/**
+ * @param masters - The running servers that send the snapshots. Empty for a file.
+ * @returns the number of keys. @throws IMPORT_DIFFERS, and errors from either side.
+ */
+export async function compare(
+  request: ImportRequest,
+  masters: readonly Shard[],
+  snapshots: Snapshots,
+): Promise<number> {
   const target = await Target.open(request);
   const findings = new Findings(request.report, request.skips, true);
   findings.collects = true;
@@ -213,6 +255,10 @@ export async function compare(request: ImportRequest, snapshots: Snapshots): Pro
       comparison.readSource(input, source, findings, target.databaseCount),
     );
     await comparison.readTarget();
+    for (const master of comparison.differences === 0 ? masters : [])
+      await withClient(RedisClient.open(master.endpoint, "source"), (source) =>
+        comparison.askSource(source, master, target.databaseCount),
+      );
     const count = comparison.differences + (request.skips ? 0 : findings.count);
     if (count > 0) throw new StrongroomError("IMPORT_DIFFERS", `differences: ${count}`);
     return comparison.keys.size;

@@ -32,9 +32,14 @@ export interface Contents {
   readonly logs: readonly Log[];
 }
 
-async function bytesAt({ handle, size }: SourceFile, at: number): Promise<Buffer> {
-  const bytes = Buffer.alloc(Math.min(headerBytes, size - at));
-  await handle.read(bytes, 0, bytes.length, at);
+async function bytesAt(file: SourceFile, at: number): Promise<Buffer> {
+  const next = partsOf(file, at);
+  let bytes = Buffer.alloc(0);
+  while (bytes.length < Math.min(headerBytes, file.size - at)) {
+    const part = await next();
+    if (part === null) throw corrupted("the file was truncated");
+    bytes = Buffer.concat([bytes, part.subarray(0, headerBytes - bytes.length)]);
+  }
   return bytes;
 }
 

@@ -3,8 +3,9 @@ import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { gzipSync } from "node:zlib";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { withFiles } from "./files.ts";
+import { partsOf, withFiles } from "./files.ts";
 
 let root = "";
 const at = (name: string): string => join(root, name);
@@ -37,4 +38,18 @@ test("a hard link is refused only if another user may have made it", async () =>
   expect(await sizes("source")).toEqual([6]);
   fs.chmodSync(at("source"), 0o777);
   await expect(sizes("source")).rejects.toThrow(/IMPORT_SOURCE_FAILED.*hard link/);
+});
+
+test("a gzip file is read from any position, and refused if it is truncated", async () => {
+  const content = Buffer.from(Array.from({ length: 100_000 }, (_, n) => n).join(" "));
+  fs.writeFileSync(at("dump.gz"), gzipSync(content));
+  await withFiles(at("dump.gz"), async ([file]) => {
+    const next = partsOf(file, 300_000);
+    const parts: Buffer[] = [];
+    for (let part = await next(); part !== null; part = await next()) parts.push(part);
+    expect(file.size).toBe(content.length);
+    expect(Buffer.concat(parts).equals(content.subarray(300_000))).toBe(true);
+  });
+  fs.truncateSync(at("dump.gz"), 5000);
+  await expect(sizes("dump.gz")).rejects.toThrow(/IMPORT_DATA_DAMAGED.*gzip/);
 });

@@ -8,16 +8,23 @@
 import { constants, readdirSync, type Stats } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { basename, dirname, resolve } from "node:path";
+import { pipeline, Readable } from "node:stream";
+import { createGunzip } from "node:zlib";
 import { StrongroomError } from "../../base/errors.ts";
 import { Pinned, typeOf } from "../../platform/disk/pinned.ts";
 import { corrupted, type ReadPart } from "../rdb/input.ts";
 
 const partBytes = 256 * 1024;
+/** RFC 1952, section 2.3.1. */
+const gzipMagic = Buffer.of(0x1f, 0x8b);
 const manifestBytesMax = 1 << 20;
 
 export interface SourceFile {
   readonly handle: FileHandle;
+  /** The size of the content. Positions also refer to the content, not to compressed bytes. */
   readonly size: number;
+  /** The size of a gzip file on disk. Null if the file is not compressed. */
+  readonly gzipSize: number | null;
   readonly changedMs: number;
   /** True if its name or a manifest identifies it as an append-only file. */
   readonly isLog: boolean;
@@ -33,8 +40,49 @@ async function reading<Result>(path: string, work: () => Result | Promise<Result
   }
 }
 
-/** Reads the file starting at `position`. */
-export function partsOf({ handle, size }: SourceFile, position: number): ReadPart {
+/** Reads the file's content starting at `position`. */
+export function partsOf({ handle, size, gzipSize }: SourceFile, position: number): ReadPart {
+  if (gzipSize === null) return storedParts(handle, size, position);
+  return gunzipped(storedParts(handle, gzipSize, 0), position);
+}
+
+/** Decompresses in memory, because a temporary file would leave plaintext on the disk. */
+function gunzipped(next: ReadPart, position: number): ReadPart {
+  async function* compressed(): AsyncGenerator<Buffer> {
+    for (let part = await next(); part !== null; part = await next()) yield part;
+  }
+  // An error also destroys the last stream, whose reader then gets it.
+  const content = pipeline(
+    Readable.from(compressed()),
+    createGunzip({ chunkSize: partBytes }),
+    () => {},
+  );
+  const parts: AsyncIterator<Buffer> = content[Symbol.asyncIterator]();
+  let skipped = position;
+  return async () => {
+    for (;;) {
+      const { done, value } = await parts.next().catch((error: Error) => {
+        throw error instanceof StrongroomError ? error : corrupted("the gzip data is invalid");
+      });
+      if (done) return null;
+      const rest = value.subarray(skipped);
+      skipped = Math.max(0, skipped - value.length);
+      if (rest.length > 0) return rest;
+    }
+  };
+}
+
+/** The sizes of a file. A gzip file is read once, which also verifies its checksum. */
+async function measure(handle: FileHandle, size: number) {
+  const { buffer } = await handle.read(Buffer.alloc(gzipMagic.length), 0, gzipMagic.length, 0);
+  if (!buffer.equals(gzipMagic)) return { size, gzipSize: null };
+  const next = gunzipped(storedParts(handle, size, 0), 0);
+  let contentSize = 0;
+  for (let part = await next(); part !== null; part = await next()) contentSize += part.length;
+  return { size: contentSize, gzipSize: size };
+}
+
+function storedParts(handle: FileHandle, size: number, position: number): ReadPart {
   let at = position;
   return async () => {
     const buffer = Buffer.allocUnsafe(Math.min(partBytes, size - at));
@@ -105,7 +153,7 @@ function openFile({ folder, name }: Place, isLog: boolean): Promise<SourceFile> 
     if (mayBePlanted(status, folder.statusSync()))
       throw failed(`${path} is a hard link in a directory that another user can write to: copy it`);
     const handle = await open(entry.path, "r");
-    return { handle, size: status.size, changedMs: status.mtimeMs, isLog };
+    return { handle, size: status.size, gzipSize: null, changedMs: status.mtimeMs, isLog };
   });
 }
 
@@ -138,10 +186,12 @@ async function openAll(given: string, files: SourceFile[]): Promise<void> {
   const parent = held.use(Pinned.rootSync(dirname(path)));
   const place = fileAt(held, { folder: parent, name: basename(path) || "." });
   if (!place.name.endsWith(".manifest"))
-    files.push(await openFile(place, place.name.endsWith(".aof")));
+    files.push(await openFile(place, /\.aof(\.gz)?$/.test(place.name)));
   else
     for (const name of await readManifest(place))
       files.push(await openFile({ folder: place.folder, name }, true));
+  for (const [n, file] of files.entries())
+    files[n] = { ...file, ...(await measure(file.handle, file.size)) };
 }
 
 /** Runs `work` with the files in order. @throws IMPORT_SOURCE_FAILED, IMPORT_DATA_DAMAGED. */

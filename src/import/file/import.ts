@@ -193,7 +193,7 @@ export function importFile(request: FileRequest): Promise<number> {
 /** @returns the number of keys. @throws IMPORT_DIFFERS, and other IMPORT_* errors. */
 export function compareFile(request: FileRequest): Promise<number> {
   return withFiles(request.path, (files) =>
-    compare(request, async (read) => {
+    compare(request, [], async (read) => {
       const input = new RdbInput(partsOf(files[0], 0));
       const hasCommands = async () => (await logsOf(files, input.position)).length > 0;
       const isRefused = files.slice(1).some(({ size }) => size > 0);

@@ -297,10 +297,10 @@ export async function importLive(request: LiveRequest): Promise<number> {
 }
 
 /** @returns the number of keys. @throws IMPORT_DIFFERS, and other IMPORT_* errors. */
-export function compareLive(request: LiveRequest): Promise<number> {
-  return compare(request, async (read) => {
+export async function compareLive(request: LiveRequest): Promise<number> {
+  const masters = await mastersOf(request.source);
+  return compare(request, masters, async (read) => {
     request.report.progress("waiting for the source's keys, to compare them");
-    for (const master of await mastersOf(request.source))
-      await withSnapshot(master, (input) => read(input, master));
+    for (const master of masters) await withSnapshot(master, (input) => read(input, master));
   });
 }

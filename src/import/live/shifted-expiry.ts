@@ -5,7 +5,7 @@
  */
 import type { Word } from "../../resp/requests.ts";
 import { expireAtMax } from "../../state/commands/expiry.ts";
-import { decodePayload } from "../../state/commands/rdb/loading.ts";
+import { decodeTimedHash } from "../../state/commands/rdb/loading.ts";
 import { isPayload, versionIn } from "../../state/commands/rdb/payload.ts";
 import { timedHashPayload, timedLayoutOf } from "../../state/commands/rdb/timed-hash.ts";
 import { fieldExpireAtMax } from "../../state/keyspace/pages/field-value.ts";
@@ -77,8 +77,8 @@ function shiftedOption(words: Words, from: number, shifting: Shifting, width = 0
 
 function shiftedPayload(payload: Buffer, shifting: Shifting): Buffer {
   const isTimed = isPayload(payload) && timedLayoutOf(payload[0], versionIn(payload)) !== null;
-  const hash = isTimed ? decodePayload(payload) : null;
-  if (hash === null || !("expiries" in hash)) return payload;
+  const hash = isTimed ? decodeTimedHash(payload) : null;
+  if (hash === null) return payload;
   const expiries = hash.expiries.map((at) => at && shiftedAt(at, fieldExpireAtMax, shifting));
   return timedHashPayload({ ...hash, expiries }, false, "redis");
 }

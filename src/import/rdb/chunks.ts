@@ -6,6 +6,7 @@
 
 import { formatDouble } from "../../resp/numbers.ts";
 import type { Word } from "../../resp/requests.ts";
+import { doubleOf } from "../../state/commands/doubles.ts";
 import { decodeIntset, decodeZiplist, decodeZipmap } from "../../state/commands/rdb/compact.ts";
 import { decodeListpack } from "../../state/commands/rdb/listpack.ts";
 import { textScore } from "../../state/commands/rdb/loading.ts";
@@ -32,7 +33,7 @@ export interface Chunk {
 }
 
 /** The type of a value, and the version of its RDB data. */
-interface Typed {
+export interface Typed {
   readonly type: number;
   readonly version: number;
 }
@@ -60,6 +61,13 @@ const packed =
   (reader) =>
     need(decode(need(reader.string())));
 
+const packedPairs =
+  (decode: Decode): Step =>
+  (reader) => {
+    const rows = packed(decode)(reader);
+    return need(rows.length % 2 === 0 ? rows : null);
+  };
+
 function listNode(reader: PartReader): Word[] {
   const isPlain = reader.length() === 1;
   const bytes = need(reader.string());
@@ -70,8 +78,9 @@ function listNode(reader: PartReader): Word[] {
 const packedScores =
   (decode: Decode): Step =>
   (reader) => {
-    const rows = packed(decode)(reader);
-    if (rows.length % 2 !== 0) throw corrupted("a value is invalid");
+    const rows = packedPairs(decode)(reader);
+    const isInvalid = (row: Word, n: number) => n % 2 === 1 && Number.isNaN(doubleOf(String(row)));
+    if (rows.some(isInvalid)) throw corrupted("a score is invalid");
     return rows.flatMap((_, n) => (n % 2 === 0 ? [rows[n + 1], rows[n]] : []));
   };
 
@@ -85,17 +94,20 @@ const plans: Readonly<Record<number, readonly [Chunk["kind"], isCounted: boolean
   [rdbType.setIntset]: ["set", false, packed(decodeIntset)],
   [rdbType.setListpack]: ["set", false, packed(decodeListpack)],
   [rdbType.hash]: ["hash", true, twoStrings],
-  [rdbType.hashZipmap]: ["hash", false, packed(decodeZipmap)],
-  [rdbType.hashZiplist]: ["hash", false, packed(decodeZiplist)],
-  [rdbType.hashListpack]: ["hash", false, packed(decodeListpack)],
+  [rdbType.hashZipmap]: ["hash", false, packedPairs(decodeZipmap)],
+  [rdbType.hashZiplist]: ["hash", false, packedPairs(decodeZiplist)],
+  [rdbType.hashListpack]: ["hash", false, packedPairs(decodeListpack)],
   [rdbType.zsetText]: ["zset", true, (r) => scored(need(r.string()), textScore(r))],
   [rdbType.zset]: ["zset", true, (r) => scored(need(r.string()), need(r.take(8)).readDoubleLE(0))],
   [rdbType.zsetZiplist]: ["zset", false, packedScores(decodeZiplist)],
   [rdbType.zsetListpack]: ["zset", false, packedScores(decodeListpack)],
 };
 
-export const isCollection = ({ type, version }: Typed): boolean =>
-  type in plans || timedLayoutOf(type, version) !== null;
+/** Null for a string, a stream or a foreign type. */
+export const collectionKind = ({ type, version }: Typed): Chunk["kind"] | null =>
+  timedLayoutOf(type, version) === null ? (plans[type]?.[0] ?? null) : "hash";
+
+export const isCollection = (typed: Typed): boolean => collectionKind(typed) !== null;
 
 async function* timedPieces(input: RdbInput, layout: TimedLayout): AsyncGenerator<Chunk> {
   const { count, step } = await input.read((reader) => beginTimedHash(reader, layout));

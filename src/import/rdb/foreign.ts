@@ -1,13 +1,15 @@
 /**
- * Skips the values in RDB data that Strongroom cannot store: module values (module.c in Redis 7.0)
- * and the arrays of Redis 8.8.
+ * Skips the values in RDB data that Strongroom cannot store: module values (module.c in Redis 7.0),
+ * the arrays of Redis 8.8, and the private types of KeyDB (rdb.cpp) and Dragonfly (rdb_extensions.h).
  * @module
  */
+import { rdbType, streamTypes } from "../../state/commands/rdb/payload.ts";
+import { collectionKind, type Typed } from "./chunks.ts";
 import { countOf } from "./extent.ts";
 import { corrupted, type PartReader, type RdbInput } from "./input.ts";
 
-export const moduleType = 7;
-export const arrayType = 28;
+const moduleType = 7;
+const arrayType = 28;
 
 /** The first byte of a payload whose key has module data attached. */
 const attachedMark = 243;
@@ -63,7 +65,7 @@ export async function readModule(input: RdbInput): Promise<string> {
 }
 
 /** `count | 0, or 1 and the index of the next insert | count × (index | kind | item)` */
-export async function passArray(input: RdbInput): Promise<void> {
+async function passArray(input: RdbInput): Promise<void> {
   let left = await input.read(countOf);
   if ((await input.read(countOf)) !== 0) await input.read(countOf);
   const pass = (reader: PartReader): void => {
@@ -71,4 +73,59 @@ export async function passArray(input: RdbInput): Promise<void> {
     skipItem(reader, arrayItems[countOf(reader)]);
   };
   while (left > 0) left -= (await input.readMany(left, itemBytesMax, pass)).length;
+}
+
+/** Skips a count, and that many groups of `size` strings. */
+async function passStrings(input: RdbInput, size: number): Promise<void> {
+  const pass = (reader: PartReader): void => skipItem(reader, string);
+  for (let left = size * (await input.read(countOf)); left > 0; )
+    left -= (await input.readMany(left, itemBytesMax, pass)).length;
+}
+
+/** `script | start i64 | interval i64 | keys | arguments` */
+async function passCronJob(input: RdbInput): Promise<void> {
+  await input.read((reader) => skipItem(reader, string));
+  await input.read((reader) => reader.take(16));
+  await passStrings(input, 1);
+  await passStrings(input, 1);
+}
+
+/** Without `pass`, the layout is unknown. */
+const foreignTypes: Readonly<
+  Record<number, { readonly name: string; readonly pass?: (input: RdbInput) => Promise<void> }>
+> = {
+  6: { name: "a value of a module from a release candidate of Redis 4.0" },
+  [moduleType]: { name: "a value of a module" },
+  [arrayType]: { name: "an array", pass: passArray },
+  30: {
+    name: "a JSON document of Dragonfly",
+    pass: (input) => input.read((reader) => skipItem(reader, string)),
+  },
+  31: { name: "a hash of Dragonfly with expiring fields", pass: (input) => passStrings(input, 3) },
+  32: { name: "a set of Dragonfly with expiring members", pass: (input) => passStrings(input, 2) },
+  33: { name: "a Bloom filter of Dragonfly" },
+  34: { name: "a Bloom filter of Dragonfly" },
+  64: { name: "a cron job of KeyDB", pass: passCronJob },
+};
+
+/** Skips a value. @returns what it was, or null if its end cannot be found. */
+export async function skipForeign(input: RdbInput, type: number): Promise<string | null> {
+  if (type === moduleType) {
+    const name = await readModule(input);
+    return name === "vectorset" ? "a vector set" : `a value of the module ${name}`;
+  }
+  const foreign = foreignTypes[type];
+  if (foreign?.pass === undefined) return null;
+  await foreign.pass(input);
+  return foreign.name;
+}
+
+/** Names any type for a message, such as "a sorted set". */
+export function typeInWords(typed: Typed): string {
+  const { type } = typed;
+  const kind = collectionKind(typed);
+  if (kind !== null) return kind === "zset" ? "a sorted set" : `a ${kind}`;
+  if (type === rdbType.string) return "a string";
+  if (streamTypes.includes(type)) return "a stream";
+  return foreignTypes[type]?.name ?? `a value of the unknown type ${type}`;
 }

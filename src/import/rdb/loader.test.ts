@@ -153,6 +153,7 @@ test("rdb: values that cannot be stored are named, and skipped on request", asyn
 test.each([
   ["the sizes of a slot", 12, "f4 050101 fc 0050d0278c040000 00 016b 0176"],
   ["a key with data of a module", 13, "fc 0050d0278c040000 f3 01 6b6d6574 0205 00 00 016b 0176"],
+  ["a note of KeyDB", 9, "fc 0050d0278c040000 fa 0178 0131 fa 0179 0132 00 016b 0176"],
   ["slots that Valkey imports", 80, "f3 026964 01 0509 fc 0050d0278c040000 00 016b 0176"],
 ])("rdb: %s does not hide the key or its expiry", async (_, version, row) => {
   const found = await new Database().load(rdbFile([hex(row)], version), 1);
@@ -175,4 +176,50 @@ test("rdb: an empty collection is left out, and a far expiry is shortened", asyn
 test("rdb: endless attributes of a key are refused before they fill the memory", async () => {
   const endless = Buffer.alloc(1000, Buffer.from([249, 5]));
   await expect(new Database().load(rdbFile([endless]), 100)).rejects.toThrow("too many attributes");
+});
+
+async function loadSkipping(...rows: Buffer[]): Promise<Database> {
+  const found = new Database();
+  found.skips = true;
+  return found.load(rdbFile([...rows, source.row("number")], 9), 3);
+}
+
+test("rdb: the private types and notes of forks are named, and the import continues", async () => {
+  const found = await loadSkipping(
+    hex("1e 0161 027b7d  1f 0162 01 0166 0176 c0ff  20 0163 01 016d c0ff"),
+    hex(`40 0164 0173 ${"00".repeat(16)} 01 016b 00  02 0165 01 016d`),
+    Buffer.concat([hex("fa"), ...text("keydb-subexpire-key", "m"), hex("fa"), ...text("x", "1")]),
+  );
+  expect(found.listed.map((line) => line.replace(" in database 0", ""))).toEqual([
+    'skipped: key "a": a JSON document of Dragonfly',
+    'skipped: key "b": a hash of Dragonfly with expiring fields',
+    'skipped: key "c": a set of Dragonfly with expiring members',
+    'skipped: key "d": a cron job of KeyDB',
+    'left out: key "e": the expiries of members (EXPIREMEMBER of KeyDB)',
+    'left out: the auxiliary field "x"',
+  ]);
+  expect(String(found.call("GET", "number"))).toBe("-12345");
+});
+
+test("rdb: a value whose end is unknown is named before the import stops", async () => {
+  const found = new Database();
+  await expect(found.load(rdbFile([hex("21 016b 00")]))).rejects.toThrow("type 33");
+  expect(found.listed).toEqual(['unreadable: key "k" in database 0: a Bloom filter of Dragonfly']);
+});
+
+test.each(["01", "05"])("rdb: a stream that states the length %s is repaired", async (length) => {
+  const own = new Database();
+  for (const id of ["7-1", "7-2", "7-3"]) own.call("XADD", "s", id, "f", "v");
+  const row = own.row("s").toString("hex").replace("0307030701", `${length}07030701`);
+  const found = await loadSkipping(hex(row));
+  expect(found.call("XRANGE", "s", "-", "+")).toEqual(own.call("XRANGE", "s", "-", "+"));
+  expect(found.listed).toEqual([expect.stringMatching(/^repaired: key "s".*a stream/)]);
+});
+
+test("rdb: an invalid small value is named, and skipped on request", async () => {
+  const row = Buffer.concat([hex("10"), ...text("k", "this is not a listpack")]);
+  await expect(new Database().load(rdbFile([row]))).rejects.toThrow("IMPORT_DATA_UNSUPPORTED");
+  const found = await loadSkipping(row);
+  expect(found.listed).toEqual(['skipped: key "k" in database 0: a hash whose data is invalid']);
+  expect([found.call("EXISTS", "k"), found.call("EXISTS", "number")]).toEqual([0, 1]);
 });

@@ -3,16 +3,20 @@
  * RESTORE. A large value is split, as is a hash with expiring fields.
  * @module
  */
+import { isStrongroomError } from "../../base/errors.ts";
 import type { Word } from "../../resp/requests.ts";
 import { expireAtMax } from "../../state/commands/expiry.ts";
+import { decodePayload } from "../../state/commands/rdb/loading.ts";
 import { rdbType, sealPayload, streamTypes } from "../../state/commands/rdb/payload.ts";
 import { timedLayoutOf } from "../../state/commands/rdb/timed-hash.ts";
 import { fieldExpireAtMax } from "../../state/keyspace/pages/field-value.ts";
 import type { Send } from "../client.ts";
+import { keyText } from "../findings.ts";
 import { keptTime, shiftedTime } from "../times.ts";
 import { chunksOf } from "./chunks.ts";
 import { skipValue } from "./extent.ts";
-import { stringOf } from "./input.ts";
+import { typeInWords } from "./foreign.ts";
+import { RdbInput, stringOf } from "./input.ts";
 import { type Entry, RdbScanner, type ScanOptions } from "./scanner.ts";
 import { splitStream } from "./split-stream.ts";
 
@@ -87,15 +91,40 @@ export class RdbLoader {
       timedLayoutOf(type, version) === null
         ? await input.readWhole(emptyBytesMax + 1, wholeBytesMax, (from) => skipValue(from, type))
         : null;
-    if (whole !== null) {
-      const payload = sealPayload(type, [whole.bytes]);
-      await send("RESTORE", key, until ?? "0", payload, "REPLACE", "ABSTTL");
-      this.unconfirmedBytes += whole.size;
-      if (this.unconfirmedBytes < unconfirmedBytesMax) return;
-      this.unconfirmedBytes = 0;
-      await this.options.select(entry.database);
+    if (whole === null) return this.sendInParts(entry, input, until);
+    const payload = sealPayload(type, [whole.bytes]);
+    if (decodePayload(payload) === null) return this.sendIrregular(entry, whole.bytes, until);
+    await send("RESTORE", key, until ?? "0", payload, "REPLACE", "ABSTTL");
+    this.unconfirmedBytes += whole.size;
+    if (this.unconfirmedBytes < unconfirmedBytesMax) return;
+    this.unconfirmedBytes = 0;
+    await this.options.select(entry.database);
+  }
+
+  /**
+   * Handles a value that RESTORE would refuse, although some servers load it from a file. Its end is
+   * known, so the import can continue even if it is unreadable.
+   */
+  private async sendIrregular(entry: Entry, bytes: Buffer, until: string | null): Promise<void> {
+    const { findings, send } = this.options;
+    const parts = [bytes];
+    try {
+      await this.sendInParts(entry, new RdbInput(async () => parts.pop() ?? null), until);
+    } catch (error) {
+      if (!isStrongroomError(error, "IMPORT_DATA_DAMAGED")) throw error;
+      await send("UNLINK", entry.key);
+      findings.unsupported(`${typeInWords(entry)} whose data is invalid`, entry);
       return;
     }
+    const line = `repaired: ${keyText(entry)}: ${typeInWords(entry)} with inconsistent data`;
+    // A stream keeps all its entries, but other types may have lost a repeated member or field.
+    if (streamTypes.includes(entry.type)) findings.mention(line);
+    else findings.alters(line);
+  }
+
+  private async sendInParts(entry: Entry, input: RdbInput, until: string | null): Promise<void> {
+    const { send } = this.options;
+    const { key, type } = entry;
     await send("UNLINK", key);
     if (streamTypes.includes(type)) await splitStream(input, type, key, send);
     else

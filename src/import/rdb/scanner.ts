@@ -3,13 +3,13 @@
  * that the target can store. It reports and skips the others.
  * @module
  */
-import { StrongroomError } from "../../base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { isKnownVersion, rdbType, streamTypes } from "../../state/commands/rdb/payload.ts";
 import { timedHashVersion } from "../../state/commands/rdb/timed-hash.ts";
-import type { Findings } from "../findings.ts";
+import { type Findings, type KeyPlace, keyText, quoted } from "../findings.ts";
 import { chunksOf, isCollection } from "./chunks.ts";
 import { countOf } from "./extent.ts";
-import { arrayType, moduleType, passArray, passModuleData, readModule } from "./foreign.ts";
+import { passModuleData, readModule, skipForeign, typeInWords } from "./foreign.ts";
 import { corrupted, type PartReader, type RdbInput, stringOf } from "./input.ts";
 import { readStream } from "./stream.ts";
 
@@ -41,6 +41,13 @@ export const marker = {
  * frequency.
  */
 const markersMax = 8;
+
+/** Auxiliary fields that describe the server or the file, and hold no user data. */
+const serverNotes = new RegExp(
+  "^((redis|valkey|df)-(ver|bits)|ctime|(used|table)-mem|(aof|repl)-.*|slot-info|" +
+    "shard-(count|id)|mvcc-tstamp|keydb-subexpire-when)$",
+);
+const noteNameBytesMax = 64;
 
 interface Head {
   /** Either a marker or a value type. */
@@ -107,6 +114,7 @@ export class RdbScanner {
   private readonly options: ScanOptions;
   private readonly visitor: Visitor;
   private database: number;
+  private lastKey: KeyPlace | null = null;
 
   constructor(options: ScanOptions, visitor: Visitor) {
     this.options = options;
@@ -120,13 +128,16 @@ export class RdbScanner {
     const { input } = this.options;
     const isWhole = input.position === 0;
     if (isWhole) await this.readHeader();
+    // As in Redis, an expiry applies to the next key, whichever records come in between.
+    let expireAt = 0;
     for (let head = await input.read(headOf); head.code !== marker.end; ) {
+      expireAt = head.expireAt || expireAt;
       if (head.code >= marker.special) await this.readMarker(head.code);
-      else await this.readKey(head);
-      const { code, expireAt } = head;
+      else {
+        await this.readKey({ ...head, expireAt });
+        expireAt = 0;
+      }
       head = await input.read(headOf);
-      // Module data comes between a key and its expiry.
-      if (code === marker.special && expireAt > 0) head = { ...head, expireAt };
     }
     if (this.version < versionSummed) return this;
     const sum = input.checksum();
@@ -148,7 +159,7 @@ export class RdbScanner {
     switch (code) {
       case marker.note: {
         const [name, value] = await input.read((reader) => [stringOf(reader), stringOf(reader)]);
-        if (String(name) === "repl-stream-db") this.streamDatabase = Number(String(value));
+        this.readNote(name, value);
         break;
       }
       case marker.sizes:
@@ -178,6 +189,19 @@ export class RdbScanner {
     }
   }
 
+  private readNote(name: Buffer, value: Buffer): void {
+    const { findings } = this.options;
+    const text = name.toString("latin1", 0, noteNameBytesMax);
+    if (text === "repl-stream-db") this.streamDatabase = Number(String(value));
+    else if (text === "lua") findings.mention("left out: cached scripts, which clients load again");
+    else if (text === "keydb-subexpire-key") {
+      // KeyDB writes these after their key, which a resumed import has not seen.
+      const where = this.lastKey === null ? "" : `${keyText(this.lastKey)}: `;
+      findings.alters(`left out: ${where}the expiries of members (EXPIREMEMBER of KeyDB)`);
+    } else if (!serverNotes.test(text))
+      findings.mention(`left out: the auxiliary field ${quoted(Buffer.from(text, "latin1"))}`);
+  }
+
   private async readSpecial(): Promise<void> {
     const { input, findings } = this.options;
     if (this.version === timedHashVersion.valkey) {
@@ -193,13 +217,27 @@ export class RdbScanner {
   }
 
   private async readKey({ code: type, expireAt, key }: Head): Promise<void> {
-    const { findings, takes, databaseCount } = this.options;
     const { database, version } = this;
     const entry = { key, database, type, version, expireAt };
+    this.lastKey = entry;
+    try {
+      await this.readValue(entry);
+    } catch (error) {
+      // An error must not contain the key's name, so the name goes to the command's output.
+      if (isStrongroomError(error, "IMPORT_DATA_DAMAGED", "IMPORT_FORMAT_UNKNOWN"))
+        this.options.findings.mention(`unreadable: ${keyText(entry)}: ${typeInWords(entry)}`);
+      throw error;
+    }
+  }
+
+  private async readValue(entry: Entry): Promise<void> {
+    const { input, findings, takes, databaseCount } = this.options;
+    const { key, type, database } = entry;
     const isStored = type === rdbType.string || streamTypes.includes(type) || isCollection(entry);
     const isTaken = takes(key);
     if (isTaken && isStored && database < databaseCount) return this.visitor.key(entry);
-    const kind = isStored ? await this.skipStored(entry) : await this.skipForeign(type);
+    const kind = isStored ? await this.skipStored(entry) : await skipForeign(input, type);
+    if (kind === null) throw unreadable(`a value of type ${type}`);
     if (isTaken) findings.unsupported(kind, entry);
   }
 
@@ -210,17 +248,6 @@ export class RdbScanner {
     else if (streamTypes.includes(entry.type)) await readStream(input, entry.type, () => null);
     else for await (const _ of chunksOf(input, entry));
     return missingDatabase(databaseCount);
-  }
-
-  private async skipForeign(type: number): Promise<string> {
-    const { input } = this.options;
-    if (type === moduleType) {
-      const name = await readModule(input);
-      return name === "vectorset" ? "a vector set" : `a value of the module ${name}`;
-    }
-    if (type !== arrayType) throw unreadable(`a value of type ${type}`);
-    await passArray(input);
-    return "an array";
   }
 }
 

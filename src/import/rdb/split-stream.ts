@@ -7,7 +7,7 @@
  */
 import { isUnusedProduction } from "../../state/commands/rdb/stream-extras.ts";
 import type { Send } from "../client.ts";
-import type { RdbInput } from "./input.ts";
+import { corrupted, type RdbInput } from "./input.ts";
 import { entriesOf, type Id, idText, readStream, type StreamState } from "./stream.ts";
 
 /**
@@ -37,7 +37,8 @@ class StreamWriter {
   /** The placeholder ids that were added before and after the first real entry. */
   private readonly leading: Id[] = [];
   private readonly inner: Id[] = [];
-  private hasEntries = false;
+  /** Number of real entries that were sent. */
+  private length = 0;
   private topId: Id = 0n;
 
   constructor(key: Buffer, send: Send) {
@@ -47,10 +48,11 @@ class StreamWriter {
 
   async sendNode(node: Buffer): Promise<void> {
     for (const { id, fields } of entriesOf(node)) {
+      if (id <= this.topId || fields.length === 0) throw corrupted("a stream entry is invalid");
       if (this.referred.length > 0) await this.fillBelow(id);
       await this.send("XADD", this.key, idText(id), ...fields);
       this.topId = id;
-      this.hasEntries = true;
+      this.length++;
     }
   }
 
@@ -58,7 +60,7 @@ class StreamWriter {
     const { key, send } = this;
     const { lastId, entriesAdded, maxDeletedId, groups } = state;
     // The stream may have no entries.
-    if (!this.hasEntries) {
+    if (this.length === 0) {
       await send("XGROUP", "CREATE", key, "import", "0", "MKSTREAM");
       await send("XGROUP", "DESTROY", key, "import");
     }
@@ -73,8 +75,10 @@ class StreamWriter {
     }
     for (const id of this.inner) await send("XDEL", key, idText(id));
     const deleted = idText(maxDeletedId < lastId ? maxDeletedId : lastId);
-    const counters = ["ENTRIESADDED", `${entriesAdded}`, "MAXDELETEDID", deleted];
-    await send("XSETID", key, idText(lastId), ...counters);
+    // Some files state fewer entries than they contain, or a lower last id. XSETID refuses that.
+    const added = entriesAdded < this.length ? this.length : entriesAdded;
+    const counters = ["ENTRIESADDED", `${added}`, "MAXDELETEDID", deleted];
+    await send("XSETID", key, idText(lastId < this.topId ? this.topId : lastId), ...counters);
     for (const { name, lastId: delivered, entriesRead } of groups)
       await send("XGROUP", "SETID", key, name, idText(delivered), "ENTRIESREAD", `${entriesRead}`);
   }
@@ -85,7 +89,7 @@ class StreamWriter {
       if (id <= this.topId) continue;
       await this.send("XADD", this.key, idText(id), "", "");
       this.topId = id;
-      (this.hasEntries ? this.inner : this.leading).push(id);
+      (this.length > 0 ? this.inner : this.leading).push(id);
     }
   }
 

@@ -3,7 +3,7 @@
  * @module
  */
 import { rdbType } from "../../state/commands/rdb/payload.ts";
-import { readNode } from "../../state/commands/rdb/stream-loading.ts";
+import { entriesIn, readNode } from "../../state/commands/rdb/stream-nodes.ts";
 import { Invalid } from "../../state/commands/rdb/stream-reading.ts";
 import { RdbReader } from "../../state/commands/rdb/strings.ts";
 import { idBytes } from "../../state/keyspace/streams/ids.ts";
@@ -78,7 +78,7 @@ export function entriesOf(node: Buffer): StreamEntry[] {
   const pack = reader.string();
   try {
     if (id?.length !== idBytes || pack === null) throw new Invalid();
-    return readNode(id, pack).entries.map((entry) => ({ ...entry, id: idIn(entry.id) }));
+    return entriesIn(readNode(id, pack)).map((entry) => ({ ...entry, id: idIn(entry.id) }));
   } catch (error) {
     throw error instanceof Invalid ? corrupted("a stream node is invalid") : error;
   }

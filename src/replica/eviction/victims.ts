@@ -23,9 +23,11 @@ const victimsMax = 32;
  * pool.
  */
 const samplesFactor = 2;
-/** Number of slots per step of the walk, and number of steps per sample. */
+/** Number of slots per step of the walk if every key is a candidate, and per sample. */
 const stepSlots = 64;
-const stepsMax = 2000;
+const sampleSlotsMax = 512 * 1024;
+/** If few keys have an expiry, the steps are longer, up to this factor. */
+const stepFactorMax = 256;
 
 export interface Victim {
   readonly database: number;
@@ -132,17 +134,26 @@ export class Victims {
     const { databases, store } = this.deps;
     const found = new Map<string, Candidate>();
     const visit = (physical: Buffer, keyspace: number, expiry: number, access: number): void => {
-      if ((isVolatile && expiry === 0) || !databases.ids.includes(keyspace)) return;
+      if (!databases.ids.includes(keyspace)) return;
       const name = physical.toString("latin1");
       const rank = order === "ttl" ? expiry - 1 : databases.accesses.rankOf(access, nowMs);
       if (!this.chosen.has(name)) found.set(name, { name, rank: order === "random" ? 0 : rank });
     };
+    const slots = isVolatile ? stepSlots * this.stepFactor : stepSlots;
+    const stepsMax = sampleSlotsMax / slots;
     for (let steps = 0, ends = 0; steps < stepsMax && found.size < count && ends < 2; steps++) {
-      if (!store.sample(stepSlots, visit)) continue;
+      if (!store.sample(slots, isVolatile, visit)) continue;
       ends++;
       this.fruitlessWalks++;
     }
     return [...found.values()];
+  }
+
+  /** The number of records in the index for each key with an expiry, within limits. */
+  private get stepFactor(): number {
+    const { databases, store } = this.deps;
+    const expiring = databases.ids.reduce((sum, keyspace) => sum + store.expiring(keyspace), 1);
+    return Math.min(Math.ceil((store.indexRecords + 1) / expiring), stepFactorMax);
   }
 
   /** Looks up the key's name and true rank. @returns false if the key must not be evicted. */

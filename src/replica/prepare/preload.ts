@@ -537,11 +537,16 @@ export class WritePreloader implements KeyPreload {
   }
 
   deletes({ number }: Database, key: Buffer): void {
+    const { sizes } = this;
+    const { pagedEntry, needsDryRun } = sizes;
     try {
       this.askKey(number, key, 0, key.length);
     } catch (error) {
       if (!isStrongroomError(error, ...unreadable) || !this.isKnown(number, key)) throw error;
     }
+    // A deleted value's pages are freed in the background, so its size calls for no dry run.
+    sizes.pagedEntry = pagedEntry;
+    sizes.needsDryRun = needsDryRun;
   }
 
   private ask(db: number, buffer: Buffer, start: number, end: number): void {

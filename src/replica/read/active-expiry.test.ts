@@ -8,8 +8,9 @@ import { until } from "../../platform/testing/wait.ts";
 import { RespWriter } from "../../resp/writer.ts";
 import { Args } from "../../state/commands/args.ts";
 import { commandNamed } from "../../state/commands/table.ts";
+import { EntryTable } from "../../state/keyspace/resident/entries.ts";
 import { Maintenance } from "../maintenance.ts";
-import { Lifetimes } from "./active-expiry.ts";
+import { ExpiryCycle, Lifetimes } from "./active-expiry.ts";
 
 /** As in production, because the harness flushes after every few commands. */
 const usual = {
@@ -42,6 +43,30 @@ test("expiry: 100,000 keys that expire at once are deleted without waiting for t
   await until(() => engine.counters().expiredKeys === 100_000);
   expect(engine.databases()).toEqual([]);
   await node.close();
+});
+
+test("expiry: an idle node stops searching, and resumes when a key is due or written", async () => {
+  let aheadMs = 0;
+  const clock = { ...systemClock, nowMs: () => Date.now() + aheadMs };
+  const rig = await openTestNode(new MemoryDisk(), usual, clock);
+  const { engine } = rig.node;
+  const steps = vi.spyOn(ExpiryCycle.prototype, "step");
+  const searched = vi.spyOn(EntryTable.prototype, "expireAt");
+  onTestFinished(() => void vi.restoreAllMocks());
+  const untilQuiet = async (): Promise<void> => {
+    do {
+      steps.mockClear();
+      searched.mockClear();
+      await until(() => steps.mock.calls.length > 0);
+    } while (searched.mock.calls.length > 0);
+  };
+  await rig.run("set", "late", "v", "EX", "1000");
+  await untilQuiet();
+  await rig.run("set", "early", "v", "EX", "100");
+  await untilQuiet();
+  aheadMs = 200_000;
+  await until(() => engine.counters().expiredKeys === 1);
+  await rig.node.close();
 });
 
 test("lifetimes: the average follows the visited keys", () => {

@@ -53,6 +53,7 @@ export class ExpiryCycle {
   /** Physical keys of expired records whose names are not read yet. */
   private readonly unread: Buffer[] = [];
   private hand = 0;
+  private readonly lull = new Lull();
   /** True while `pass` runs. */
   private isPassing = false;
 
@@ -76,9 +77,14 @@ export class ExpiryCycle {
     this.busy = false;
     if (this.isPassing) return 0;
     const found = new Map<number, Buffer[]>();
-    let count = this.sweepResident(nowMs, found);
+    const { resident } = this.databases;
+    const version = resident.index + this.store.durable.appliedIndex;
+    const isQuiet = this.lull.holds(version, resident.entries.top, nowMs);
+    let count = isQuiet ? 0 : this.sweepResident(nowMs, found);
+    // Even then, a short walk keeps the average lifetimes current.
+    const steps = isQuiet ? 1 : storeStepsMax;
     // The store would mostly find the same keys, and has to read each record to get its name.
-    if (count < manyKeys) count += this.sweepStore(nowMs, found);
+    if (count < manyKeys) count += this.sweepStore(nowMs, found, steps);
     this.propose(found);
     const { fields, fieldsFetch, store } = this;
     const isReady = !store.isCold || fieldsFetch.isReady(() => fields.look(nowMs));
@@ -163,8 +169,10 @@ export class ExpiryCycle {
       const id = this.hand;
       const expireAt = entries.expireAt(id);
       const flags = entries.flags(id);
-      if (expireAt === 0 || expireAt > nowMs || flags === 0) continue;
-      if ((flags & flag.deleted) !== 0) continue;
+      this.lull.entriesLeft--;
+      if (expireAt === 0 || flags === 0 || (flags & flag.deleted) !== 0) continue;
+      this.lull.noteExpiry(expireAt);
+      if (expireAt > nowMs) continue;
       const at = entries.keyAt(id);
       const end = at + entries.keyLength(id);
       add(found, entries.keyspace(id), entries.buffer(id), at, end);
@@ -173,9 +181,9 @@ export class ExpiryCycle {
     return count;
   }
 
-  private sweepStore(nowMs: number, found: Map<number, Buffer[]>): number {
+  private sweepStore(nowMs: number, found: Map<number, Buffer[]>, steps: number): number {
     const { entries } = this.databases.resident;
-    if (this.unread.length === 0) this.findExpired(nowMs);
+    if (this.unread.length === 0) this.findExpired(nowMs, steps);
     if (!this.fetch.isReady(() => wantAll(this.store, this.unread))) return 0;
     let count = 0;
     for (const physical of this.unread.splice(0)) {
@@ -192,16 +200,48 @@ export class ExpiryCycle {
   }
 
   /** Fills `unread` from the next part of the index. */
-  private findExpired(nowMs: number): void {
+  private findExpired(nowMs: number, steps: number): void {
     const { unread } = this;
     const visit = (physical: Buffer): void => void unread.push(Buffer.from(physical));
     const alive = (keyspace: number, leftMs: number): void => {
       this.alive++;
       this.lifetimes.add(keyspace, leftMs);
+      this.lull.noteExpiry(nowMs + leftMs);
     };
-    for (let n = 0; n < storeStepsMax && unread.length < storeKeysMax; n++)
-      this.store.expired(nowMs, storeStep, visit, alive);
+    let isAtEnd = false;
+    for (let n = 0; n < steps && !isAtEnd && unread.length < storeKeysMax; n++)
+      isAtEnd = this.store.expired(nowMs, storeStep, visit, alive);
+    if (isAtEnd) this.lull.walkEndsLeft--;
+    if (unread.length > 0) this.lull.noteExpiry(nowMs);
     this.lifetimes.keep(this.databases.ids);
+  }
+}
+
+/** Recognizes when no key can be due, so that an idle node does not keep searching its keys. */
+class Lull {
+  /** What the search must still cover: resident entries, and ends of the walk through the store. */
+  entriesLeft = 0;
+  walkEndsLeft = 0;
+  private version = -1;
+  private firstExpiryMs = 0;
+
+  noteExpiry(expireAt: number): void {
+    if (expireAt < this.firstExpiryMs) this.firstExpiryMs = expireAt;
+  }
+
+  /**
+   * True if the search has seen every key since the data last changed, and none is due yet.
+   * @param version - Increases with each applied entry and each flush.
+   */
+  holds(version: number, entries: number, nowMs: number): boolean {
+    if (version === this.version && nowMs < this.firstExpiryMs)
+      return this.entriesLeft <= 0 && this.walkEndsLeft <= 0;
+    this.version = version;
+    this.firstExpiryMs = Number.POSITIVE_INFINITY;
+    this.entriesLeft = entries;
+    // The first walk starts at an arbitrary position.
+    this.walkEndsLeft = 2;
+    return false;
   }
 }
 

@@ -13,7 +13,7 @@
  * resident.
  * @module
  */
-import type { Members } from "./members.ts";
+import type { ByteStrings } from "./byte-strings.ts";
 
 /** Receives the element `buffer[start, end)`. */
 export type MemberVisitor = (buffer: Buffer, start: number, end: number) => unknown;
@@ -90,7 +90,7 @@ interface Fillable {
    * Creates a key with at least one element, with the same result as adding them one by one. Call
    * `Database.reserve` first. Except in a list, the members must be distinct.
    */
-  fill(members: Members): void;
+  fill(members: ByteStrings): void;
 }
 
 interface Scannable<Visitor> extends Collection<Visitor> {
@@ -125,6 +125,11 @@ export interface HashView extends Scannable<FieldVisitor> {
    * @returns whether the field is new.
    */
   set(field: Uint8Array, value: Uint8Array, expireAt?: number): boolean;
+  /**
+   * Fills an absent key with at least one field. Call `Database.reserve` first.
+   * @param fields - Distinct. Their scores are their expiries; a missing score or 0 means none.
+   */
+  fill(fields: ByteStrings, values: ByteStrings): void;
   /** @returns whether the field existed. */
   delete(field: Uint8Array): boolean;
 }
@@ -151,6 +156,11 @@ export interface ListView extends Collection<MemberVisitor>, Fillable {
   insert(index: number, value: Uint8Array): void;
   /** Removes `count` elements starting at `index`. */
   delete(index: number, count: number): void;
+  /**
+   * Compares `count` elements with `wanted`, starting at the head or at the tail.
+   * @param found - Receives the position of each equal element. Returns false to end the search.
+   */
+  search(wanted: Buffer, backwards: boolean, count: number, found: (at: number) => boolean): void;
   /** @param bytesMax - For a longer element, the visitor may use only its length, `end - start`. */
   visit(from: number, count: number, visitor: MemberVisitor, bytesMax?: number): void;
   /** Visits `count` elements in reverse order, starting at position `from`. */
@@ -199,13 +209,17 @@ export interface StreamView extends Collection<FieldVisitor> {
   get(section: number, key: Uint8Array): Buffer | null;
   /** @returns whether the record is new. */
   set(section: number, key: Uint8Array, value: Uint8Array): boolean;
+  /** Adds records whose keys ascend, and follow those of all existing records. */
+  append(section: number, keys: ByteStrings, values: ByteStrings): void;
+  /** Like `visit`, but passes only the keys, and neither loads nor charges for the values. */
+  visitKeys(from: number, count: number, visitor: MemberVisitor): void;
   /** @returns whether the record existed. */
   delete(section: number, key: Uint8Array): boolean;
   /**
    * Removes existing records, which must not include the stream's last remaining record. Their keys
    * must be in ascending order.
    */
-  deleteAll(section: number, keys: Members): void;
+  deleteAll(section: number, keys: ByteStrings): void;
   /** Number of records before this key. If `orEqual` is set, a record with this key is included. */
   countBelow(section: number, key: Uint8Array, orEqual?: boolean): number;
   /** Removes `count` records starting at position `from`. */

@@ -1,18 +1,16 @@
 /**
  * Copies of members, with scores: the result of a command that combines or sorts collections. All
- * bytes lie in one buffer, because a Buffer or a string for each member costs more than the rest of
- * such a command.
+ * bytes lie in one buffer.
  * @module
  */
 import { makeRoom, noteGarbage } from "../../base/garbage.ts";
-import { type Budget, keptTextUnits, mapUnits, ValueSize } from "./budget.ts";
+import { type Budget, keptTextUnits, mapUnits } from "./budget.ts";
+import { ByteStrings, pick } from "./byte-strings.ts";
 import type { HashSecret } from "./pages/hash.ts";
-import { hashOf, NumberKey } from "./pages/order.ts";
+import { hashOf } from "./pages/order.ts";
 import { compareBytes, copyBytes } from "./pages/page/layout.ts";
-import { sortedIndexes } from "./pages/sorting.ts";
 
 const firstBytes = 128;
-const sortKey = new NumberKey();
 
 /**
  * The memory cost of a member: in a buffer that grows by doubling, in the flush, and in the arrays.
@@ -20,22 +18,20 @@ const sortKey = new NumberKey();
 export const memberBytes = (length: number): number => 4 * length + 32;
 
 /** Member `n` is `bytes[starts[n], ends[n])`. */
-export class Members {
+export class Members extends ByteStrings {
   bytes: Buffer = Buffer.allocUnsafe(firstBytes);
   /** Length of the used part of `bytes`. */
   usedBytes = 0;
-  starts: number[] = [];
-  ends: number[] = [];
-  scores: number[] = [];
   private readonly budget: Budget | null;
 
   /** @param budget - Charged for each member. Null if the caller bounds their size. */
   constructor(budget: Budget | null) {
+    super();
     this.budget = budget;
   }
 
-  get length(): number {
-    return this.starts.length;
+  bufferOf(): Buffer {
+    return this.bytes;
   }
 
   /** Appends a copy of `buffer[start, end)`. Can be used as a view's visitor. @throws OverBudget */
@@ -57,51 +53,12 @@ export class Members {
     this.scores.push(score);
   };
 
-  /** A view of member `n`. */
-  at(n: number): Buffer {
-    return this.bytes.subarray(this.starts[n], this.ends[n]);
-  }
-
-  /** The cost of a collection with these members. @param trees - 2 for a sorted set. */
-  sizeIn(trees: 1 | 2): ValueSize {
-    const size = new ValueSize();
-    for (let n = 0; n < this.length; n++) size.add(this.ends[n] - this.starts[n], trees);
-    return size;
-  }
-
-  /** Compares the bytes of two members. */
-  readonly compare = (one: number, other: number): number => {
-    const { bytes, starts, ends } = this;
-    return compareBytes(bytes, starts[one], ends[one], bytes, starts[other], ends[other]);
-  };
-
   /** Keeps only the members with these indexes, in the given order. */
-  arrange(order: readonly number[]): this {
-    const { starts, ends, scores } = this;
-    this.starts = order.map((n) => starts[n]);
-    this.ends = order.map((n) => ends[n]);
-    this.scores = order.map((n) => scores[n]);
+  arrange(order: ArrayLike<number>): this {
+    this.starts = pick(this.starts, order);
+    this.ends = pick(this.ends, order);
+    this.scores = pick(this.scores, order);
     return this;
-  }
-
-  /** The indexes in sorted set order: by score, then by bytes. */
-  scoreOrder(): number[] {
-    const { scores, compare } = this;
-    const prefixes = scores.map((score) => {
-      sortKey.setScore(score);
-      return sortKey.prefix;
-    });
-    return sortedIndexes(
-      prefixes,
-      (one, other) => scores[one] - scores[other] || compare(one, other),
-    );
-  }
-
-  /** The hash of each member, and the indexes in the order of a tree with these hashes. */
-  hashOrder(secret: HashSecret): { hashes: number[]; order: number[] } {
-    const { bytes, starts, ends } = this;
-    const hashes = starts.map((start, n) => hashOf(secret, bytes, start, ends[n]));
-    return { hashes, order: sortedIndexes(hashes, this.compare) };
   }
 }
 

@@ -60,7 +60,7 @@ test.each([
   "georadius places 1 2 999 km count 1",
   ...["zremrangebyrank sorted 1 -1", "zremrangebyscore sorted 2 +inf", "zpopmin sorted 2000"],
   ...["zmpop 1 sorted max count 2000", "spop set 2000", "lpop list 8000"],
-  ...["lmpop 1 list right count 8000", "lrem list 0 same", "linsert list before none new"],
+  ...["lmpop 1 list right count 8000", "lrem list 0 same"],
   ...["copy sorted to", "move list 1", `bitop xor to ${times("text", 20)}`],
   `bitfield to ${scattered.join(" ")}`,
   ...[`pfmerge to ${times("sketch", 2)}`, `pfcount ${times("sketch", 20)}`],
@@ -75,6 +75,10 @@ test.each([
 ])("budget: a write that is stopped has no effect: %s", (text) => {
   expect(limited(line(text))).toMatch(/^-ERR \[REQUEST_TOO_LONG\]/);
   expect(rig.hash()).toBe(before);
+});
+
+test("budget: a search in a list pays for the elements that it skips", () => {
+  expect(limited(line("linsert list before none new"), 20_000)).toContain("REQUEST_TOO_LONG");
 });
 
 test.each([
@@ -105,7 +109,14 @@ const streams = (...ids: string[]): string => {
   return `streams ${times("s", all.length)} ${all.join(" ")}`;
 };
 const entries = numbers.slice(0, 200).map((n) => `xadd s ${n}-1 f v`);
-const deletedPending = [...entries, "xreadgroup group g c claim 0 streams s >", "xtrim s maxlen 0"];
+const deletedPending = [...entries, "xreadgroup group g c claim 0 streams s >"].concat(
+  // Deleted entries cost a search each only if an older entry remains.
+  "xack s g 1-1",
+  `xdel s ${entries
+    .slice(1)
+    .map((entry) => entry.split(" ")[2])
+    .join(" ")}`,
+);
 const withLongEntry = ["xadd s 1-1 f v", `xadd s 2-1 f ${long}`];
 
 function rigWith(lines: readonly string[]): Rig {

@@ -176,8 +176,11 @@ export interface Store {
   readonly lastAccess: number;
   /** Stores 32 bits of access information for a key in the index, in memory only. */
   setAccess(physical: Uint8Array, at: number, field: number): void;
-  /** Visits the keys on disk among the next `slotsMax` slots. @returns as `expired`. */
-  sample(slotsMax: number, visit: VisitSample): boolean;
+  /**
+   * Visits the keys on disk among the next `slotsMax` slots, or only those with an expiry.
+   * @returns as `expired`.
+   */
+  sample(slotsMax: number, onlyExpiring: boolean, visit: VisitSample): boolean;
   /** Number of keys and pages in the index, including deleted ones that it still holds. O(1). */
   readonly indexRecords: number;
   /** Returns the number of keys whose newest record on disk has an expiry. O(1). */

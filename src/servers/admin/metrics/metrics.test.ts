@@ -3,6 +3,7 @@
 
 import { readFileSync } from "node:fs";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { pause } from "../../../platform/testing/wait.ts";
 import { healthPages } from "../health.ts";
 import { openTestPort, type TestPort } from "../testing/port.ts";
 import { families } from "./page.ts";
@@ -53,6 +54,14 @@ test("metrics: the histogram counts by command and sums up", async () => {
   ]);
   expect(text).toContain(`${name}_count{kind="write"} 15`);
   expect(text).toMatch(new RegExp(`${name}_sum\\{kind="write"\\} 60\\.03`));
+});
+
+test("metrics: the event loop's lag does not include the interval of its timer", async () => {
+  const lag = async (): Promise<number> => {
+    await pause(250);
+    return Number(/^nodejs_eventloop_lag_min_seconds (\S+)/m.exec(await scrape())?.[1]);
+  };
+  await expect.poll(lag, { timeout: 20_000 }).toBeLessThan(0.05);
 });
 
 test("metrics: names are unique, have our prefix and a help text", () => {

@@ -31,6 +31,27 @@ const misnamed = [
   "nodejs_active_resources_total",
 ] as const;
 
+/** Interval of the timer that measures the event loop. At 10 ms, it was most of an idle node's work. */
+const lagIntervalMs = 100;
+const lagStatistics = ["min", "max", "mean", "p50", "p90", "p99"] as const;
+
+/** prom-client reports the time between two runs of its timer as lag, so the interval is deducted. */
+function addProcessMetrics(all: Registry): void {
+  collectDefaultMetrics({ register: all, eventLoopMonitoringPrecision: lagIntervalMs });
+  for (const name of misnamed) all.removeSingleMetric(name);
+  for (const statistic of lagStatistics) {
+    const name = `nodejs_eventloop_lag_${statistic}_seconds`;
+    const gauge = all.getSingleMetric(name) as Metric;
+    const get = async () => {
+      const { values, ...rest } = await gauge.get();
+      const lagOf = (seconds: number): number => Math.max(0, seconds - lagIntervalMs / 1000);
+      return { ...rest, values: values.map((one) => ({ ...one, value: lagOf(one.value) })) };
+    };
+    all.removeSingleMetric(name);
+    all.registerMetric({ name, get } as unknown as Metric);
+  }
+}
+
 interface MetricsSource {
   readonly keys: Pick<KeyOperations, "keyring" | "capability" | "probeKeks">;
   metrics(): NodeMetrics;
@@ -81,8 +102,7 @@ export function metricsPage(
   risks: RiskSource = () => [],
 ): () => Promise<Page> {
   const all = new Registry();
-  collectDefaultMetrics({ register: all });
-  for (const name of misnamed) all.removeSingleMetric(name);
+  addProcessMetrics(all);
   const probes = new Probes(source.keys);
   let snapshot: Snapshot | null = null;
   for (const family of families) {

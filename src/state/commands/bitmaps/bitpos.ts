@@ -30,18 +30,25 @@ function parse(args: Args): Parsed {
   return { key: args.bytes(0), bit, start, end: hasEnd ? args.long(3) : -1, bits, hasEnd };
 }
 
+const blockBytes = 1024;
+const blocks = [Buffer.alloc(blockBytes, 0x00), Buffer.alloc(blockBytes, 0xff)];
+
+/** Offset of the first byte from `start` on that differs from `skipped`, but at most `last`. */
+function skipBytes(value: Buffer, skipped: 0x00 | 0xff, start: number, last: number): number {
+  const block = blocks[skipped & 1];
+  let at = start;
+  while (at + blockBytes <= last && block.compare(value, at, at + blockBytes) === 0)
+    at += blockBytes;
+  while (at < last && value[at] === skipped) at++;
+  return at;
+}
+
 /** Position of the first bit with this value, or -1. */
-function findIn(value: Uint8Array, bit: number, first: number, last: number): number {
+function findIn(value: Buffer, bit: number, first: number, last: number): number {
   const skipped = bit === 1 ? 0x00 : 0xff;
-  let at = first;
-  while (at <= last) {
-    const byte = value[Math.floor(at / 8)];
-    if (at % 8 === 0 && byte === skipped) {
-      at += 8;
-      continue;
-    }
-    if (((byte >> (7 - (at % 8))) & 1) === bit) return at;
-    at++;
+  for (let at = first; at <= last; at++) {
+    if (at % 8 === 0) at = 8 * skipBytes(value, skipped, at / 8, byteOf(last));
+    if (((value[byteOf(at)] >> (7 - (at % 8))) & 1) === bit) return at;
   }
   return -1;
 }

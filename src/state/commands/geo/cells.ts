@@ -74,8 +74,12 @@ export const eastOf = ({ column, step }: Cell): number => edge(column + 1, step,
 export const southOf = ({ row, step }: Cell): number => edge(row, step, latitudeMax);
 export const northOf = ({ row, step }: Cell): number => edge(row + 1, step, latitudeMax);
 
+const finestCells = 2 ** stepMax;
+
 function middle(index: number, max: number): number {
-  const centre = (edge(index, stepMax, max) + edge((index + 1) >>> 0, stepMax, max)) / 2;
+  const low = -max + (index / finestCells) * (2 * max);
+  const high = -max + (((index + 1) >>> 0) / finestCells) * (2 * max);
+  const centre = (low + high) / 2;
   return Math.max(-max, Math.min(max, centre));
 }
 

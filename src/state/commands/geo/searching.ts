@@ -4,16 +4,15 @@
  */
 
 import type { Reply } from "../../../resp/reply.ts";
-import { type Budget, sortingUnits } from "../../keyspace/budget.ts";
+import type { Budget } from "../../keyspace/budget.ts";
 import type { SortedSetView } from "../../keyspace/collections.ts";
 import { Members } from "../../keyspace/members.ts";
-import { sortedIndexes } from "../../keyspace/pages/sorting.ts";
 import type { CommandContext, KeyPreload } from "../command.ts";
 import { countingHits } from "../counted.ts";
 import { storeRows } from "../sortedsets/rows.ts";
 import { decodeScore } from "./cells.ts";
 import { type Grammar, readSearch, type Search, type SearchCall } from "./options.ts";
-import { type Points, pointsWithin } from "./points.ts";
+import { bestPoints, type Points, pointsWithin, sortPoints } from "./points.ts";
 import { distanceText, writePosition } from "./replies.ts";
 
 /** Units of work for writing a point's coordinates, and for writing its other numbers. */
@@ -34,18 +33,13 @@ function findPoints(budget: Budget, elements: SortedSetView, search: Search): Po
   const { centre, size, count, any } = search;
   if (centre === null || size === null || elements.length === 0)
     return { members: new Members(budget), distances: [] };
-  const points = pointsWithin(budget, elements, { centre, ...size }, any ? count : 0);
+  const shape = { centre, ...size };
   // COUNT without ANY returns the nearest points.
   const order = search.order === "none" && count > 0 && !any ? "asc" : search.order;
-  if (order === "none") return points;
-  const { members, distances } = points;
-  budget.pay(sortingUnits(members.length, 0));
   const sign = order === "asc" ? 1 : -1;
-  // No distance on Earth reaches 2^31 centimetres.
-  const prefixes = distances.map((distance) => (sign * distance * 100) | 0);
-  const sorted = sortedIndexes(prefixes, (a, b) => sign * (distances[a] - distances[b]));
-  const chosen = count === 0 ? sorted : sorted.slice(0, count);
-  return { members: members.arrange(chosen), distances: chosen.map((n) => distances[n]) };
+  if (count > 0 && !any) return bestPoints(budget, elements, shape, count, sign);
+  const points = pointsWithin(budget, elements, shape, count);
+  return order === "none" ? points : sortPoints(budget, points, sign);
 }
 
 /** A score as the 64-bit integer to which C converts it. */

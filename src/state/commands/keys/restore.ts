@@ -58,7 +58,7 @@ function run({ db }: CommandContext, parsed: Parsed, reply: Reply): void {
   const payload = args.bytes(2);
   db.budget.pay(payload.length / 2);
   if (!isPayload(payload)) throw new CommandError("ERR DUMP payload version or checksum are wrong");
-  const loaded = decodePaid(db.budget, payload);
+  const loaded = decodePaid(db, payload);
   if (loaded === null) throw new CommandError("ERR Bad data format");
   // The sum wraps at 64 bits, as in Redis. Such a key expires immediately.
   const when = absolute ? ttl : BigInt.asIntN(64, ttl + BigInt(db.nowMs));

@@ -3,8 +3,8 @@
  * @module
  */
 
-import { type Budget, price } from "../../keyspace/budget.ts";
-import type { ListView, MemberVisitor } from "../../keyspace/collections.ts";
+import type { Budget } from "../../keyspace/budget.ts";
+import type { ListView } from "../../keyspace/collections.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import type { Args } from "../args.ts";
 
@@ -22,12 +22,6 @@ interface Search {
   readonly visitsMax?: number;
 }
 
-function equals(element: Buffer, buffer: Buffer, start: number, end: number): boolean {
-  if (end - start !== element.length) return false;
-  for (let i = 0; i < element.length; i++) if (buffer[start + i] !== element[i]) return false;
-  return true;
-}
-
 /** Positions of the matches, in search order. */
 export function matchesOf(
   budget: Budget,
@@ -36,27 +30,13 @@ export function matchesOf(
   { backwards, skipped = 0, countMax, visitsMax = Infinity }: Search,
 ): number[] {
   const found: number[] = [];
-  const step = backwards ? -1 : 1;
-  const first = backwards ? list.length - 1 : 0;
-  let at = first;
   let left = skipped;
-  const visitor: MemberVisitor = (buffer, start, end) => {
-    if (end - start === element.length) budget.pay(element.length * price.examinedByte);
-    if (equals(element, buffer, start, end)) {
-      if (left > 0) left--;
-      else {
-        budget.pay(foundUnits);
-        found.push(at);
-      }
-    }
-    at += step;
-    return found.length < countMax;
+  const add = (position: number): boolean => {
+    if (left-- > 0) return true;
+    budget.pay(foundUnits);
+    return found.push(position) < countMax;
   };
-  const visits = Math.min(visitsMax, list.length);
-  budget.reading(() => {
-    if (backwards) list.visitBackwards(first, visits, visitor, element.length);
-    else list.visit(first, visits, visitor, element.length);
-  });
+  budget.reading(() => list.search(element, backwards, Math.min(visitsMax, list.length), add));
   return found;
 }
 

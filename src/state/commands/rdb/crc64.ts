@@ -5,14 +5,20 @@
  * @module
  */
 const polynomial = 0x95ac9329ac4bc9b5n;
-const low = new Uint32Array(256);
-const high = new Uint32Array(256);
+/** Entry `256 * n + byte` is the CRC of that byte followed by n zero bytes ("slicing-by-4"). */
+const low = new Int32Array(4 * 256);
+const high = new Int32Array(4 * 256);
 
 for (let byte = 0; byte < 256; byte++) {
   let crc = BigInt(byte);
   for (let bit = 0; bit < 8; bit++) crc = (crc & 1n) === 1n ? (crc >> 1n) ^ polynomial : crc >> 1n;
   low[byte] = Number(crc & 0xffffffffn);
   high[byte] = Number(crc >> 32n);
+}
+for (let at = 256; at < low.length; at++) {
+  const index = low[at - 256] & 0xff;
+  low[at] = low[index] ^ ((low[at - 256] >>> 8) | (high[at - 256] << 24));
+  high[at] = high[index] ^ (high[at - 256] >>> 8);
 }
 
 /** Incremental CRC-64. */
@@ -23,7 +29,16 @@ export class Crc64 {
   /** Adds the bytes [start, end). */
   add(bytes: Uint8Array, start = 0, end = bytes.length): void {
     let { lo, hi } = this;
-    for (let at = start; at < end; at++) {
+    let at = start;
+    for (; at + 4 <= end; at += 4) {
+      const first = 768 + ((lo ^ bytes[at]) & 0xff);
+      const second = 512 + (((lo >>> 8) ^ bytes[at + 1]) & 0xff);
+      const third = 256 + (((lo >>> 16) ^ bytes[at + 2]) & 0xff);
+      const fourth = (lo >>> 24) ^ bytes[at + 3];
+      lo = hi ^ low[first] ^ low[second] ^ low[third] ^ low[fourth];
+      hi = high[first] ^ high[second] ^ high[third] ^ high[fourth];
+    }
+    for (; at < end; at++) {
       const index = (lo ^ bytes[at]) & 0xff;
       lo = low[index] ^ ((lo >>> 8) | (hi << 24));
       hi = high[index] ^ (hi >>> 8);

@@ -12,9 +12,11 @@
  * @module
  */
 import { ByteWriter } from "../../../base/bytes.ts";
+import { Slices } from "../../keyspace/byte-strings.ts";
 import { copyBytes } from "../../keyspace/pages/page/layout.ts";
 import { parseInt64 } from "../args.ts";
-import { elementsMax, RdbReader } from "./strings.ts";
+import { addDecimal } from "./decimals.ts";
+import { elementsMax } from "./strings.ts";
 
 const headerBytes = 6;
 const end = 0xff;
@@ -27,6 +29,12 @@ const backLengthBytes = (size: number): number => Math.ceil((32 - Math.clz32(siz
 /** True for an element whose size Redis up to 8.6 encodes differently from later servers. */
 export const hasTwoForms = (length: number): boolean =>
   length >= 4096 && backLengthLimits.includes(5 + length + 1);
+
+function integerBytes(value: number): number {
+  if ((value | 0) !== value) return 8;
+  if (value === (value << 16) >> 16) return 2;
+  return value === (value << 8) >> 8 ? 3 : 4;
+}
 
 /** Builds a sequence of listpacks. */
 export class ListpackWriter {
@@ -53,7 +61,7 @@ export class ListpackWriter {
     const { out } = this;
     const begin = out.at;
     const length = end - start;
-    if (length < 64) out.u8(0x80 | length);
+    if (length < 64) this.put(0x80 | length);
     else if (length < 4096) out.u16(0xe000 | length);
     else {
       out.u8(0xf0).reserve(4);
@@ -68,22 +76,29 @@ export class ListpackWriter {
     const { out } = this;
     const begin = out.at;
     const value = Number(exact);
-    if (value >= 0 && value < 128) out.u8(value);
+    if (value >= 0 && value < 128) this.put(value);
     else if (value >= -4096 && value < 4096) out.u16(0xc000 | (value & 0x1fff));
     else {
-      const bytes = [2, 3, 4].find((n) => value >= -(2 ** (8 * n - 1)) && value < 2 ** (8 * n - 1));
-      const at = out.u8(0xef + (bytes ?? 5)).reserve(bytes ?? 8);
-      if (bytes === undefined) out.buffer.writeBigInt64LE(BigInt(exact), at);
+      const bytes = integerBytes(value);
+      this.put(bytes === 8 ? 0xf4 : 0xef + bytes);
+      const at = out.reserve(bytes);
+      if (bytes === 8) out.buffer.writeBigInt64LE(BigInt(exact), at);
       else out.buffer.writeIntLE(value, at, bytes);
     }
     this.endEntry(begin);
+  }
+
+  /** Faster than `ByteWriter.u8`, which checks the range. */
+  private put(byte: number): void {
+    const at = this.out.reserve(1);
+    this.out.buffer[at] = byte;
   }
 
   /** Writes the size of an entry, 7 bits per byte, the lowest bits last. */
   private endEntry(begin: number): void {
     const size = this.out.at - begin;
     for (let left = backLengthBytes(size), mark = 0; left > 0; left--, mark = 0x80)
-      this.out.u8(((size >>> (7 * (left - 1))) & 0x7f) | mark);
+      this.put(((size >>> (7 * (left - 1))) & 0x7f) | mark);
     this.count++;
   }
 
@@ -114,47 +129,85 @@ export function integerText(bytes: Buffer): Buffer {
   return Buffer.from(String(length === 8 ? bytes.readBigInt64LE(0) : bytes.readIntLE(0, length)));
 }
 
-/** Cached strings for the numbers that take one byte. Elements are never modified. */
-const smallTexts = Array.from({ length: 0x80 }, (_, n) => Buffer.from(String(n)));
+/** Reads the entries of a listpack in order. */
+export class ListpackReader {
+  /** The current entry if it is a number, otherwise null. Only 8-byte numbers are bigints. */
+  number: number | bigint | null = null;
+  /** Number of entries that were read. */
+  count = 0;
+  private readonly bytes: Buffer;
+  /** The current string is bytes[start, end). */
+  private start = 0;
+  private end = 0;
+  /** Offset of the next entry. Beyond the bytes if they are invalid. */
+  private at = headerBytes;
 
-function readEntry(reader: RdbReader, first: number): Buffer | null {
-  if (first < 0x80) return smallTexts[first];
-  if (first < 0xc0) return reader.take(first & 0x3f);
-  if (first < 0xf0) {
-    const second = reader.byte();
-    if (second === undefined) return null;
-    if (first >= 0xe0) return reader.take(((first & 0x0f) << 8) | second);
-    return Buffer.from(String((((first << 8) | second) << 19) >> 19));
+  constructor(bytes: Buffer) {
+    this.bytes = bytes;
+    const hasHeader = bytes.length > headerBytes && bytes.readUInt32LE(0) === bytes.length;
+    if (!hasHeader) this.at = bytes.length;
   }
-  if (first === 0xf0) {
-    const length = reader.take(4);
-    return length && reader.take(length.readUInt32LE(0));
+
+  /** True if all entries were read, and the listpack is valid. */
+  get isComplete(): boolean {
+    const { bytes, at } = this;
+    if (at !== bytes.length - 1 || bytes[at] !== end) return false;
+    const count = bytes.readUInt16LE(4);
+    return count === uncounted || count === this.count;
   }
-  const size = [2, 3, 4, 8][first - 0xf1];
-  const bytes = size === undefined ? null : reader.take(size);
-  return bytes && integerText(bytes);
+
+  /** Moves to the next entry. @returns false at the end, or if the entry is invalid. */
+  next(): boolean {
+    const { bytes, at } = this;
+    if (at >= bytes.length || this.count === elementsMax || !this.readEntry()) return false;
+    const size = this.end - at;
+    // Older servers prefix the largest size of each length with a zero byte.
+    const isPadded = size > 127 && bytes[this.end] === 0 && backLengthLimits.includes(size + 1);
+    this.at = this.end + (size < 128 ? 1 : backLengthBytes(size)) + (isPadded ? 1 : 0);
+    this.count++;
+    return true;
+  }
+
+  /** Appends the current entry as text. */
+  addTo(into: Slices): void {
+    if (this.number === null) into.add(this.bytes, this.start, this.end);
+    else addDecimal(into, this.number);
+  }
+
+  private readEntry(): boolean {
+    const { bytes, at } = this;
+    const first = bytes[at];
+    this.number = first < 0x80 ? first : null;
+    if (first < 0xc0) return this.spans(1, first < 0x80 ? 0 : first & 0x3f);
+    if (first < 0xf0) {
+      const both = (first << 8) | (bytes[at + 1] ?? 0);
+      if (first < 0xe0) this.number = (both << 19) >> 19;
+      return this.spans(2, first < 0xe0 ? 0 : both & 0x0fff);
+    }
+    if (first === 0xf0) return this.spans(5, 0) && this.spans(5, bytes.readUInt32LE(at + 1));
+    const size = first === 0xf4 ? 8 : first - 0xef;
+    if (first > 0xf4 || !this.spans(1, size)) return false;
+    this.number = size === 8 ? bytes.readBigInt64LE(at + 1) : bytes.readIntLE(at + 1, size);
+    return true;
+  }
+
+  /** Sets the range of the entry's data. @returns whether it lies within the listpack. */
+  private spans(prefixBytes: number, length: number): boolean {
+    this.start = this.at + prefixBytes;
+    this.end = this.start + length;
+    return this.end <= this.bytes.length;
+  }
+}
+
+/** Appends all elements. @returns false if the listpack is invalid. */
+export function addListpack(bytes: Buffer, into: Slices): boolean {
+  const reader = new ListpackReader(bytes);
+  while (reader.next()) reader.addTo(into);
+  return reader.isComplete;
 }
 
 /** All elements; null if the listpack is invalid. */
 export function decodeListpack(bytes: Buffer): Buffer[] | null {
-  if (bytes.length <= headerBytes || bytes.readUInt32LE(0) !== bytes.length) return null;
-  const reader = new RdbReader(bytes, headerBytes);
-  const found: Buffer[] = [];
-  for (;;) {
-    const start = reader.at;
-    const first = reader.byte();
-    if (first === undefined) return null;
-    if (first === end) break;
-    const entry = readEntry(reader, first);
-    const size = reader.at - start;
-    // Older servers prefix the largest size of each length with a zero byte.
-    const isPadded = size > 127 && bytes[reader.at] === 0 && backLengthLimits.includes(size + 1);
-    reader.at += backLengthBytes(size) + Number(isPadded);
-    if (entry === null) return null;
-    if (found.push(entry) > elementsMax) return null;
-  }
-  const count = bytes.readUInt16LE(4);
-  return reader.at === bytes.length && (count === uncounted || count === found.length)
-    ? found
-    : null;
+  const found = new Slices();
+  return addListpack(bytes, found) ? found.toBuffers() : null;
 }

@@ -7,11 +7,12 @@
  */
 
 import type { Database } from "../../keyspace/api.ts";
-import { type Budget, ValueSize } from "../../keyspace/budget.ts";
-import { DistinctBytes } from "../distinct.ts";
+import { ValueSize } from "../../keyspace/budget.ts";
+import { Slices } from "../../keyspace/byte-strings.ts";
+import { type HashSecret, hashSecret } from "../../keyspace/pages/hash.ts";
 import { doubleOf } from "../doubles.ts";
 import { decodeIntset, decodeZiplist, decodeZipmap } from "./compact.ts";
-import { decodeListpack } from "./listpack.ts";
+import { addListpack } from "./listpack.ts";
 import { footerBytes, rdbType, streamTypes, versionIn } from "./payload.ts";
 import { type LoadedStream, readStream, storeStream, streamSize } from "./stream-loading.ts";
 import { decodedBytesMax, RdbReader } from "./strings.ts";
@@ -19,35 +20,83 @@ import { readTimedHash, type TimedHash, timedLayoutOf } from "./timed-hash.ts";
 
 export type LoadedValue =
   | { readonly type: "string"; readonly value: Buffer }
-  /**
-   * For a hash: fields and values. For a sorted set: members, with their scores kept separately.
-   */
-  | { readonly type: "list" | "set" | "hash"; readonly values: Buffer[]; readonly isListed?: true }
-  | { readonly type: "zset"; readonly values: Buffer[]; readonly scores: number[] }
-  | TimedHash
+  | { readonly type: "list" | "set" | "zset"; readonly members: Slices; readonly isListed?: true }
+  | LoadedHash
   | LoadedStream;
 
-type LoadedElements = Extract<LoadedValue, { values: Buffer[] }>;
+interface LoadedHash {
+  readonly type: "hash";
+  /** The fields. Their scores are their expiries, if the hash has any. */
+  readonly members: Slices;
+  readonly values: Slices;
+  /** The same in the form that `timedHashPayload` accepts, if the hash has expiries. */
+  readonly timed?: TimedHash;
+}
 
-type Decode = (bytes: Buffer) => Buffer[] | null;
+/** Appends the elements of a compact encoding. @returns false if it is invalid. */
+type Decode = (bytes: Buffer, into: Slices) => boolean;
+
+function decoderOf(decode: (bytes: Buffer) => Buffer[] | null): Decode {
+  return (bytes, into) => {
+    const elements = decode(bytes);
+    for (const element of elements ?? []) into.add(element);
+    return elements !== null;
+  };
+}
+
+const addZiplist = decoderOf(decodeZiplist);
 
 const { NaN: invalid } = Number;
 const plainNode = 1;
 const packedNode = 2;
 
+/** Reads a string in a compact encoding. @returns `into`, or null if the data is invalid. */
+function readPacked(reader: RdbReader, decode: Decode, into = new Slices()): Slices | null {
+  const before = into.length;
+  const bytes = reader.string();
+  return bytes !== null && decode(bytes, into) && reader.admits(into.length - before) ? into : null;
+}
+
 /** The elements of all nodes of a list. */
-function readNodes(reader: RdbReader, decode: Decode, hasKinds: boolean): Buffer[] | null {
-  const count = reader.length();
-  const found: Buffer[][] = [];
-  for (let n = 0; n < count; n++) {
+function readNodes(reader: RdbReader, decode: Decode, hasKinds: boolean): Slices | null {
+  const found = new Slices();
+  for (let left = reader.length(); left > 0; left--) {
     const kind = hasKinds ? reader.length() : packedNode;
-    const bytes = reader.string();
-    if (bytes === null || (kind !== plainNode && kind !== packedNode)) return null;
-    const elements = kind === plainNode ? [bytes] : decode(bytes);
-    if (elements === null || !reader.admits(elements.length)) return null;
-    found.push(elements);
+    if (kind === plainNode && reader.addString(found)) continue;
+    if (kind !== packedNode || readPacked(reader, decode, found) === null) return null;
   }
-  return found.flat();
+  return found;
+}
+
+/** Reads a count and that many strings, each followed by a score if there is a `readScore`. */
+function readStrings(reader: RdbReader, readScore?: (from: RdbReader) => number): Slices | null {
+  const found = new Slices();
+  for (let left = reader.length(); left > 0; left--) {
+    if (!reader.addString(found)) return null;
+    if (readScore !== undefined) found.scores.push(readScore(reader));
+  }
+  return found;
+}
+
+function readHash(reader: RdbReader): LoadedHash | null {
+  const members = new Slices();
+  const values = new Slices();
+  for (let left = reader.length(); left > 0; left--)
+    if (!reader.addString(members) || !reader.addString(values)) return null;
+  return { type: "hash", members, values };
+}
+
+/** Splits a list of alternating fields and values. */
+function pairedValues(rows: Slices | null): LoadedHash | null {
+  if (rows === null || rows.length % 2 !== 0) return null;
+  return { type: "hash", members: rows.everySecond(0), values: rows.everySecond(1) };
+}
+
+function withExpiries(timed: TimedHash | null): LoadedHash | null {
+  const hash = timed && pairedValues(Slices.of(timed.values));
+  if (timed === null || hash === null) return null;
+  hash.members.scores = timed.expiries;
+  return { ...hash, timed };
 }
 
 /**
@@ -62,104 +111,81 @@ export function textScore(reader: RdbReader): number {
   return text === null ? invalid : doubleOf(text.toString("latin1"));
 }
 
-function sortedSet(values: Buffer[], scores: number[]): LoadedValue | null {
-  return scores.some(Number.isNaN) ? null : { type: "zset", values, scores };
-}
-
-function readScored(
-  reader: RdbReader,
-  readScore: (reader: RdbReader) => number,
-): LoadedValue | null {
-  const count = reader.length();
-  const values: Buffer[] = [];
-  const scores: number[] = [];
-  for (let n = 0; n < count; n++) {
-    const value = reader.string();
-    if (value === null) return null;
-    values.push(value);
-    scores.push(readScore(reader));
-  }
-  return sortedSet(values, scores);
-}
+const binaryScore = (reader: RdbReader): number => reader.double();
 
 /** No server writes a longer score, and a much longer one would not fit into a string. */
 const scoreBytesMax = 5120;
 
 /** Splits a list of alternating members and scores. */
-function pairedScores(rows: Buffer[] | null): LoadedValue | null {
+function pairedScores(rows: Slices | null): Slices | null {
   if (rows === null || rows.length % 2 !== 0) return null;
-  const scores = rows.filter((_, n) => n % 2 === 1);
-  return sortedSet(
-    rows.filter((_, n) => n % 2 === 0),
-    scores.map((score) =>
-      score.length > scoreBytesMax ? invalid : doubleOf(score.toString("latin1")),
-    ),
-  );
+  const members = rows.everySecond(0);
+  for (let n = 1; n < rows.length; n += 2) {
+    const isValid = rows.lengthOf(n) <= scoreBytesMax;
+    members.scores.push(isValid ? doubleOf(rows.at(n).toString("latin1")) : invalid);
+  }
+  return members;
 }
 
 function decodeValue(type: number, version: number, reader: RdbReader): LoadedValue | null {
   if (streamTypes.includes(type)) return readStream(reader, type);
   const layout = timedLayoutOf(type, version);
-  if (layout !== null) return readTimedHash(reader, layout);
-  const packed = (decode: Decode): Buffer[] | null => {
-    const bytes = reader.string();
-    const elements = bytes && decode(bytes);
-    return elements !== null && reader.admits(elements.length) ? elements : null;
-  };
-  const as = (kind: "list" | "set" | "hash", values: Buffer[] | null): LoadedValue | null =>
-    values && { type: kind, values };
+  if (layout !== null) return withExpiries(readTimedHash(reader, layout));
+  const packed = (decode: Decode): Slices | null => readPacked(reader, decode);
+  const as = (kind: "list" | "set" | "zset", members: Slices | null): LoadedValue | null =>
+    members && { type: kind, members };
   switch (type) {
     case rdbType.string: {
       const value = reader.string();
       return value && { type: "string", value };
     }
     case rdbType.list:
-      return as("list", reader.strings(1));
+      return as("list", readStrings(reader));
     case rdbType.listZiplist:
-      return as("list", packed(decodeZiplist));
+      return as("list", packed(addZiplist));
     case rdbType.listZiplists:
-      return as("list", readNodes(reader, decodeZiplist, false));
+      return as("list", readNodes(reader, addZiplist, false));
     case rdbType.listNodes:
-      return as("list", readNodes(reader, decodeListpack, true));
+      return as("list", readNodes(reader, addListpack, true));
     case rdbType.set:
-      return as("set", reader.strings(1));
+      return as("set", readStrings(reader));
     case rdbType.setIntset:
-      return as("set", packed(decodeIntset));
+      return as("set", packed(decoderOf(decodeIntset)));
     case rdbType.setListpack: {
-      const values = packed(decodeListpack);
-      return values && { type: "set", values, isListed: true };
+      const members = packed(addListpack);
+      return members && { type: "set", members, isListed: true };
     }
     case rdbType.hash:
-      return as("hash", reader.strings(2));
+      return readHash(reader);
     case rdbType.hashZipmap:
-      return as("hash", packed(decodeZipmap));
+      return pairedValues(packed(decoderOf(decodeZipmap)));
     case rdbType.hashZiplist:
-      return as("hash", packed(decodeZiplist));
+      return pairedValues(packed(addZiplist));
     case rdbType.hashListpack:
-      return as("hash", packed(decodeListpack));
+      return pairedValues(packed(addListpack));
     case rdbType.zsetText:
-      return readScored(reader, textScore);
+      return as("zset", readStrings(reader, textScore));
     case rdbType.zset:
-      return readScored(reader, (from) => from.take(8)?.readDoubleLE(0) ?? invalid);
+      return as("zset", readStrings(reader, binaryScore));
     case rdbType.zsetZiplist:
-      return pairedScores(packed(decodeZiplist));
+      return as("zset", pairedScores(packed(addZiplist)));
     case rdbType.zsetListpack:
-      return pairedScores(packed(decodeListpack));
+      return as("zset", pairedScores(packed(addListpack)));
     default:
       return null;
   }
 }
 
-/** False if a collection is empty, or contains a field or member twice. */
-function isComplete(loaded: LoadedValue): boolean {
+/** False if a collection is empty, has an invalid score, or contains a field or member twice. */
+function isComplete(loaded: LoadedValue, secret: HashSecret): boolean {
   if (loaded.type === "string" || loaded.type === "stream") return true;
-  const { type, values } = loaded;
-  if (values.length === 0) return false;
-  if (type === "list") return true;
-  if (type === "hash" && values.length % 2 !== 0) return false;
-  const names = new DistinctBytes();
-  return values.every((value, n) => (type === "hash" && n % 2 === 1) || names.add(value));
+  const { type, members } = loaded;
+  if (members.length === 0 || members.scores.includes(invalid)) return false;
+  return type === "list" || members.areDistinct(secret);
 }
+
+/** For payloads that no client has chosen. With colliding hashes, the check takes O(N log N). */
+const publicSecret = hashSecret(0);
 
 /**
  * The value of a valid payload (see `isPayload`); null if Redis would refuse it, or if it is
@@ -167,24 +193,30 @@ function isComplete(loaded: LoadedValue): boolean {
  * @param bytesMax - Memory that the value may take.
  */
 export function decodePayload(payload: Buffer, bytesMax?: number): LoadedValue | null {
-  return decodeWith(readerOf(payload, bytesMax), payload);
+  return decodeWith(readerOf(payload, bytesMax), payload, publicSecret);
+}
+
+/** Like `decodePayload`, but null unless the value is a hash with expiring fields. */
+export function decodeTimedHash(payload: Buffer): TimedHash | null {
+  const loaded = decodePayload(payload);
+  return loaded?.type === "hash" ? (loaded.timed ?? null) : null;
 }
 
 function readerOf(payload: Buffer, bytesMax?: number): RdbReader {
   return new RdbReader(payload.subarray(0, Math.max(0, payload.length - footerBytes)), 1, bytesMax);
 }
 
-function decodeWith(reader: RdbReader, payload: Buffer): LoadedValue | null {
+function decodeWith(reader: RdbReader, payload: Buffer, secret: HashSecret): LoadedValue | null {
   if (payload.length - footerBytes < 2) return null;
   const loaded = decodeValue(payload[0], versionIn(payload), reader);
-  return loaded !== null && isComplete(loaded) ? loaded : null;
+  return loaded !== null && isComplete(loaded, secret) ? loaded : null;
 }
 
 /** The same for a request, which is charged one unit for each byte of memory. @throws OverBudget */
-export function decodePaid(budget: Budget, payload: Buffer): LoadedValue | null {
+export function decodePaid({ budget, secret }: Database, payload: Buffer): LoadedValue | null {
   const bytesMax = Math.min(decodedBytesMax, budget.left, budget.memory.temporaryMax);
   const reader = readerOf(payload, bytesMax);
-  const loaded = decodeWith(reader, payload);
+  const loaded = decodeWith(reader, payload, secret);
   const bytes = Math.min(bytesMax - reader.room, bytesMax + 1);
   // A node that is invalid at its end has already created an element for every two bytes, without
   // counting any.
@@ -198,16 +230,15 @@ export function decodePaid(budget: Budget, payload: Buffer): LoadedValue | null 
 export function sizeOf(loaded: LoadedValue, keyBytes: number): ValueSize {
   if (loaded.type === "string") return ValueSize.ofString(loaded.value.length);
   if (loaded.type === "stream") return streamSize(loaded);
-  const { type, values } = loaded;
+  const { members } = loaded;
+  if (loaded.type !== "hash") return members.sizeIn(loaded.type === "zset" ? 2 : 1);
   const size = new ValueSize();
-  if (type !== "hash") for (const { length } of values) size.add(length, type === "zset" ? 2 : 1);
-  else
-    for (let n = 0; n < values.length; n += 2)
-      size.add(values[n].length + values[n + 1].length, "expiries" in loaded ? 2 : 1);
+  for (let n = 0; n < members.length; n++)
+    size.add(members.lengthOf(n) + loaded.values.lengthOf(n), loaded.timed ? 2 : 1);
   // Every field that expires before all earlier ones repositions the key in the index of expiring
   // hashes.
   let first = Number.POSITIVE_INFINITY;
-  for (const expireAt of "expiries" in loaded ? loaded.expiries.toReversed() : []) {
+  for (const expireAt of members.scores.toReversed()) {
     if (expireAt === 0 || expireAt >= first) continue;
     first = expireAt;
     size.add(keyBytes, 2);
@@ -228,28 +259,13 @@ export function storeLoaded(
   }
   db.delete(key);
   if (loaded.type === "stream") storeStream(db, key, loaded);
-  else storeElements(db, key, loaded);
-  if (expireAt !== 0) db.setExpireAt(key, expireAt);
-}
-
-function storeElements(db: Database, key: Buffer, loaded: LoadedElements): void {
-  const { values } = loaded;
-  if (loaded.type === "zset") {
-    const sorted = db.sortedSet(key);
-    for (const [n, value] of values.entries()) sorted.set(value, loaded.scores[n]);
-  } else if (loaded.type === "list") {
-    const list = db.list(key);
-    for (const value of values) list.insert(list.length, value);
-  } else if (loaded.type === "set") {
+  else if (loaded.type === "hash") db.hash(key).fill(loaded.members, loaded.values);
+  else if (loaded.type === "zset") db.sortedSet(key).fill(loaded.members);
+  else if (loaded.type === "list") db.list(key).fill(loaded.members);
+  else {
     const set = db.set(key);
-    set.beginAdds(values.length, loaded.isListed === true);
-    for (const value of values) set.add(value);
-  } else {
-    const hash = db.hash(key);
-    const expiries = "expiries" in loaded ? loaded.expiries : [];
-    const set = (n: number) => hash.set(values[2 * n], values[2 * n + 1], expiries[n]);
-    for (let n = 0; n < values.length / 2; n++) if (!expiries[n]) set(n);
-    // Among fields with the same expiry, a small hash shows the newest first.
-    for (let n = expiries.length - 1; n >= 0; n--) if (expiries[n] > 0) set(n);
+    set.beginAdds(loaded.members.length, loaded.isListed === true);
+    set.fill(loaded.members);
   }
+  if (expireAt !== 0) db.setExpireAt(key, expireAt);
 }

@@ -8,14 +8,8 @@ import { sameBytes } from "../../../base/bytes.ts";
 import type { Database } from "../../keyspace/api.ts";
 import type { Budget } from "../../keyspace/budget.ts";
 import { EntryReader } from "../../keyspace/streams/entry.ts";
-import {
-  type Group,
-  groupsOf,
-  neverActive,
-  noConsumer,
-  type Pending,
-} from "../../keyspace/streams/groups.ts";
-import { idBefore, maxId, zeroId } from "../../keyspace/streams/ids.ts";
+import { type Group, groupsOf, neverActive, noConsumer } from "../../keyspace/streams/groups.ts";
+import { idBefore, idDistance, maxId, zeroId } from "../../keyspace/streams/ids.ts";
 import type { StreamNode } from "../../keyspace/streams/records.ts";
 import { openStream, type Stream } from "../../keyspace/streams/stream.ts";
 import { ListpackWriter } from "./listpack.ts";
@@ -44,11 +38,11 @@ function packEntry(
   pack: ListpackWriter,
   reader: EntryReader,
   names: readonly Buffer[],
-  distances: readonly bigint[],
+  distances: readonly (number | bigint)[],
 ): void {
   const isSame = hasNames(reader, names);
   pack.integer(isSame ? sameNames : 0);
-  for (const distance of distances) pack.integer(BigInt.asIntN(64, distance));
+  for (const distance of distances) pack.integer(distance);
   if (!isSame) pack.integer(reader.count);
   let parts = 0;
   const add = (buffer: Buffer, start: number, end: number): void => {
@@ -70,18 +64,18 @@ function encodeTime(ms: number): Buffer {
 
 function encodeGroup(group: Group, hasActiveTimes: boolean): Buffer[] {
   const released = releasedOf(group);
-  const ids = group.pendingFrom(zeroId, Number.POSITIVE_INFINITY);
+  const pending: Buffer[] = [];
+  group.visitPending(zeroId, (id, { deliveredMs, deliveries }) =>
+    pending.push(id, encodeTime(deliveredMs), encodeLong(BigInt.asUintN(64, deliveries))),
+  );
   const madeUp = { name: Buffer.alloc(0), number: noConsumer, seenMs: 0, activeMs: neverActive };
   const consumers = [...(released.isMadeUp ? [madeUp] : []), ...group.consumers()];
   return [
     encodeString(group.name),
     ...encodeId(group.lastId),
     encodeLong(BigInt.asUintN(64, group.entriesRead)),
-    encodeLength(ids.length),
-    ...ids.flatMap((id) => {
-      const { deliveredMs, deliveries } = group.pending(id) as Pending;
-      return [id, encodeTime(deliveredMs), encodeLong(BigInt.asUintN(64, deliveries))];
-    }),
+    encodeLength(group.pendingCount()),
+    ...pending,
     encodeLength(consumers.length),
     ...consumers.flatMap(({ name, number, seenMs, activeMs }) => {
       const own = number === noConsumer ? [] : group.pendingIds(number);
@@ -130,8 +124,6 @@ export function filledNodes(stream: Stream): NodeSpan[] {
 export function encodeNode(budget: Budget, stream: Stream, span: NodeSpan): Buffer[] {
   const { from, count } = rangeOf(stream, span);
   const [{ id }] = span;
-  const ms = id.readBigUInt64BE(0);
-  const sequence = id.readBigUInt64BE(8);
   const pack = new ListpackWriter(8192);
   let names: Buffer[] | null = null;
   stream.records.visit(from, count, (key, start, _end, value, at, valueEnd) => {
@@ -146,7 +138,7 @@ export function encodeNode(budget: Budget, stream: Stream, span: NodeSpan): Buff
       pack.integer(0);
       names = first;
     }
-    const distances = [key.readBigUInt64BE(start) - ms, key.readBigUInt64BE(start + 8) - sequence];
+    const distances = [idDistance(id, key, start, 0), idDistance(id, key, start, 8)];
     packEntry(pack, reader, names, distances);
   });
   return count === 0 ? [] : [encodeString(id), encodeString(pack.take())];

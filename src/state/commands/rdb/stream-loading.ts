@@ -6,15 +6,22 @@
 
 import type { Database } from "../../keyspace/api.ts";
 import { ValueSize } from "../../keyspace/budget.ts";
-import { namesHashOf, newEntry } from "../../keyspace/streams/entry.ts";
-import { addGroup, neverActive, noConsumer } from "../../keyspace/streams/groups.ts";
-import { idBytes, idOf, zeroId } from "../../keyspace/streams/ids.ts";
+import { Slices } from "../../keyspace/byte-strings.ts";
+import { encodeEntries } from "../../keyspace/streams/entry.ts";
+import {
+  addGroup,
+  appendPending,
+  type Group,
+  neverActive,
+  noConsumer,
+  type PendingRow,
+  unknownReads,
+} from "../../keyspace/streams/groups.ts";
+import { idBytes, zeroId } from "../../keyspace/streams/ids.ts";
 import { ReadCounter } from "../../keyspace/streams/reads.ts";
-import { type StreamNode, section, writeNode } from "../../keyspace/streams/records.ts";
+import { section, writeNode } from "../../keyspace/streams/records.ts";
 import { openOrNew, type Stream } from "../../keyspace/streams/stream.ts";
-import { parseInt64 } from "../args.ts";
 import { DistinctBytes } from "../distinct.ts";
-import { decodeListpack } from "./listpack.ts";
 import { rdbType } from "./payload.ts";
 import {
   type Released,
@@ -23,17 +30,16 @@ import {
   type StreamExtras,
   storeProduction,
 } from "./stream-extras.ts";
+import { idIn, type LoadedNode, readNode, storedNodes } from "./stream-nodes.ts";
 import { check, Invalid, need, readCount, readId, readList, takeId } from "./stream-reading.ts";
 import type { RdbReader } from "./strings.ts";
 
-const deletedFlag = 1;
-const sameNamesFlag = 2;
-/** Entries of a stored node, including deleted ones. */
-const nodeEntriesMax = 0xffff;
-
-interface LoadedNode {
-  readonly node: StreamNode;
-  readonly entries: readonly { readonly id: Buffer; readonly fields: Buffer[] }[];
+interface LoadedPending {
+  readonly id: Buffer;
+  readonly deliveredMs: number;
+  readonly deliveries: bigint;
+  /** Index of its consumer, -1 if it has none, or null until the payload lists it. */
+  owner: number | null;
 }
 
 interface LoadedGroup {
@@ -41,7 +47,8 @@ interface LoadedGroup {
   readonly lastId: Buffer;
   /** Null in payloads from Redis before 7.0. */
   readonly entriesRead: bigint | null;
-  readonly pending: Map<string, { id: Buffer; deliveredMs: number; deliveries: bigint }>;
+  /** By `nameOf` their ids. */
+  readonly pending: Map<string, LoadedPending>;
   readonly consumers: readonly { name: Buffer; seenMs: number; activeMs: number; ids: Buffer[] }[];
   /** Pending entries without a consumer, in the order in which they were released. */
   readonly unowned: readonly Buffer[];
@@ -58,87 +65,13 @@ export interface LoadedStream {
   readonly extras: StreamExtras | null;
 }
 
-/** Reads the elements of a listpack in order. */
-class Elements {
-  private readonly all: Buffer[];
-  private next = 0;
-
-  constructor(all: Buffer[]) {
-    this.all = all;
-  }
-  get isEmpty(): boolean {
-    return this.next === this.all.length;
-  }
-  take(): Buffer {
-    return need(this.all[this.next++]);
-  }
-  integer(): bigint {
-    const bytes = this.take();
-    const short = bytes.length <= 15 ? parseInt64(bytes, 0, bytes.length) : null;
-    if (short !== null) return short;
-    const text = bytes.toString("latin1", 0, 21);
-    check(/^-?\d{1,19}$/.test(text));
-    return BigInt(text);
-  }
-  count(): number {
-    const count = Number(this.integer());
-    check(count >= 0 && count <= this.all.length);
-    return count;
-  }
-  list(count: number): Buffer[] {
-    return Array.from({ length: count }, () => this.take());
-  }
-}
-
-/** A node may have no entries: a trim leaves one whose last entry was deleted. @throws Invalid */
-export function readNode(id: Buffer, pack: Buffer): LoadedNode {
-  const elements = new Elements(need(decodeListpack(pack)));
-  const live = elements.count();
-  const deleted = elements.count();
-  const names = elements.list(elements.count());
-  check(elements.integer() === 0n);
-  const entries: { id: Buffer; fields: Buffer[] }[] = [];
-  let lastId = id;
-  for (let n = 0; n < live + deleted; n++) {
-    const flags = Number(elements.integer());
-    const place = (at: number): bigint =>
-      BigInt.asUintN(64, id.readBigUInt64BE(at) + elements.integer());
-    const own = idOf(place(0), place(8));
-    if (own.compare(lastId) > 0) lastId = own;
-    const isSame = (flags & sameNamesFlag) !== 0;
-    const count = isSame ? names.length : elements.count();
-    const fields = isSame
-      ? names.flatMap((name) => [name, elements.take()])
-      : elements.list(2 * count);
-    check(elements.integer() === BigInt(isSame ? count + 3 : 2 * count + 4));
-    if ((flags & deletedFlag) !== 0) continue;
-    // After XSETID, a deleted entry may have a higher id than the next one.
-    check(entries.length === 0 ? own.compare(id) >= 0 : own.compare(entries.at(-1)!.id) > 0);
-    entries.push({ id: own, fields });
-  }
-  check(elements.isEmpty && entries.length === live);
-  const namesHash = namesHashOf(newEntry(names.flatMap((name) => [name, name])));
-  return { node: { id, lastId, bytes: pack.length, live, deleted, namesHash }, entries };
-}
-
-/** The nodes to store. Empty nodes are dropped, and oversized ones are split. */
-function storedNodes({ node, entries }: LoadedNode): LoadedNode[] {
-  if (node.live + node.deleted <= nodeEntriesMax) return node.live > 0 ? [{ node, entries }] : [];
-  return Array.from({ length: Math.ceil(node.live / nodeEntriesMax) }, (_, n) => {
-    const some = entries.slice(n * nodeEntriesMax, (n + 1) * nodeEntriesMax);
-    const id = some[0].id;
-    const lastId = some.at(-1)!.id;
-    return { node: { ...node, id, lastId, live: some.length, deleted: 0 }, entries: some };
-  });
-}
-
 /** Makes sure that each node ends before the next one, and the last one by `lastId`. */
 function checkOrder(nodes: readonly LoadedNode[], lastId: Buffer): void {
-  for (const [n, { node, entries }] of nodes.entries()) {
+  for (const [n, { node }] of nodes.entries()) {
     const next = nodes[n + 1]?.node.id;
     const fits = (id: Buffer) =>
       next === undefined ? id.compare(lastId) <= 0 : id.compare(next) < 0;
-    if (!fits(node.lastId)) node.lastId = entries.at(-1)!.id;
+    if (!fits(node.lastId)) node.lastId = idIn(nodes[n], node.live - 1);
     check(fits(node.lastId));
   }
 }
@@ -160,10 +93,10 @@ function readGroup(reader: RdbReader, type: number): LoadedGroup {
   const name = need(reader.string());
   const lastId = readId(reader);
   const entriesRead = isNew ? BigInt.asIntN(64, need(reader.long())) : null;
-  const rows = readList(reader, () => {
+  const rows = readList(reader, (): LoadedPending => {
     const id = takeId(reader);
     const deliveredMs = readTime(reader);
-    return { id, deliveredMs, deliveries: BigInt.asIntN(64, need(reader.long())) };
+    return { id, deliveredMs, deliveries: BigInt.asIntN(64, need(reader.long())), owner: null };
   });
   const pending = new Map(rows.map((row) => [nameOf(row.id), row]));
   check(pending.size === rows.length);
@@ -175,9 +108,14 @@ function readGroup(reader: RdbReader, type: number): LoadedGroup {
   });
   const unowned = type === rdbType.releasedStream ? readList(reader, () => takeId(reader)) : [];
   // Each pending entry belongs to exactly one consumer, or is released.
-  const owned = [...consumers.map(({ ids }) => ids), unowned].flat().map(nameOf);
-  check(owned.length === rows.length && new Set(owned).size === owned.length);
-  check(owned.every((id) => pending.has(id)));
+  const assign = (id: Buffer, owner: number): void => {
+    const row = need(pending.get(nameOf(id)));
+    check(row.owner === null);
+    row.owner = owner;
+  };
+  for (const [n, { ids }] of consumers.entries()) for (const id of ids) assign(id, n);
+  for (const id of unowned) assign(id, -1);
+  check(rows.every(({ owner }) => owner !== null));
   check(haveDistinctNames(consumers));
   return { name, lastId, entriesRead, pending, consumers, unowned };
 }
@@ -210,7 +148,7 @@ export function readStream(reader: RdbReader, type: number): LoadedStream | null
       const id = need(reader.string());
       check(id.length === idBytes);
       const found = readNode(Buffer.from(id), need(reader.string()));
-      check(found.entries.every(({ fields }) => reader.admits(fields.length + 1)));
+      check(reader.admits(found.parts.length + found.node.live));
       return storedNodes(found);
     }).flat();
     const length = readCount(reader);
@@ -230,60 +168,71 @@ export function readStream(reader: RdbReader, type: number): LoadedStream | null
   }
 }
 
-function storeGroup(
-  stream: Stream,
-  counter: ReadCounter,
-  loaded: LoadedGroup,
-  released?: Released,
-): void {
-  const { name, lastId, pending, consumers } = loaded;
-  const entriesRead = loaded.entriesRead ?? counter.addedUpTo(lastId);
-  const group = addGroup(stream, name, lastId, entriesRead);
-  const owners = new Map<string, number>();
-  for (const consumer of consumers) {
-    if (consumer.name.length === 0 && released?.isMadeUp) continue;
-    const { number } = group.addConsumer(consumer.name, consumer.seenMs, consumer.activeMs);
-    for (const id of consumer.ids) owners.set(nameOf(id), number);
+/** Adds the consumers of a group. @returns its pending entries, which are not stored yet. */
+function storeConsumers(group: Group, loaded: LoadedGroup, released?: Released): PendingRow[] {
+  const numbers = loaded.consumers.map(({ name, seenMs, activeMs }) =>
+    name.length === 0 && released?.isMadeUp
+      ? noConsumer
+      : group.addConsumer(name, seenMs, activeMs).number,
+  );
+  const releasedNames = new Set(released?.ids.map(nameOf));
+  const rows: PendingRow[] = [];
+  for (const [name, { id, owner, deliveredMs, deliveries }] of loaded.pending) {
+    if (releasedNames.has(name)) continue;
+    const consumer = numbers[owner as number];
+    rows.push({ id, consumer, deliveredMs, deliveries, turn: group.takeTurn() });
   }
-  for (const [name, row] of pending) {
-    const consumer = owners.get(name);
-    if (consumer !== undefined) group.setPending(row.id, { consumer, ...row }, null);
+  for (const name of releasedNames) {
+    const { id, deliveries } = loaded.pending.get(name) as LoadedPending;
+    rows.push({ id, consumer: noConsumer, deliveredMs: 0, deliveries, turn: group.takeTurn() });
   }
-  for (const id of released?.ids ?? []) {
-    const { deliveries } = pending.get(nameOf(id))!;
-    group.setPending(id, { consumer: noConsumer, deliveredMs: 0, deliveries }, group.pending(id));
-  }
-  group.save();
+  return rows;
 }
 
-/** Creates the stream of a key that does not exist. */
+function storeEntries({ records }: Stream, { node, ids, parts, bounds }: LoadedNode): void {
+  const keys = Slices.ofWidth(ids, idBytes, node.live);
+  records.append(section.entries, keys, encodeEntries(parts, bounds));
+}
+
+/** Creates the stream of a key that does not exist. It writes the large sections in their order. */
 export function storeStream(db: Database, key: Buffer, loaded: LoadedStream): void {
   const stream = openOrNew(db.stream(key));
   const { header, records } = stream;
-  for (const { node, entries } of loaded.nodes) {
+  for (const { node } of loaded.nodes) {
     if (header.tail !== null) records.set(section.nodes, header.tail.id, writeNode(header.tail));
     header.tail = node;
-    header.length += entries.length;
-    for (const { id, fields } of entries) records.set(section.entries, id, newEntry(fields).bytes);
+    header.length += node.live;
   }
   header.lastId = loaded.lastId;
   header.maxDeletedId = loaded.maxDeletedId;
   header.entriesAdded = loaded.entriesAdded ?? BigInt(header.length);
   stream.save();
-  const counter = new ReadCounter(stream);
-  for (const [n, group] of loaded.groups.entries())
-    storeGroup(stream, counter, group, loaded.extras?.released[n]);
+  const groups = new Map<Group, PendingRow[]>();
+  for (const [n, each] of loaded.groups.entries()) {
+    const group = addGroup(stream, each.name, each.lastId, unknownReads);
+    groups.set(group, storeConsumers(group, each, loaded.extras?.released[n]));
+  }
+  appendPending(stream, groups);
   if (loaded.extras !== null) storeProduction(stream, loaded.extras);
+  for (const node of loaded.nodes) storeEntries(stream, node);
+  const counter = new ReadCounter(stream);
+  for (const [n, group] of [...groups.keys()].entries()) {
+    group.entriesRead = loaded.groups[n].entriesRead ?? counter.addedUpTo(group.lastId);
+    group.save();
+  }
   stream.save();
 }
 
 /** The cost of `storeStream`. Entries of a payload may share long names, but records do not. */
 export function streamSize({ nodes, groups, extras }: LoadedStream): ValueSize {
   const size = new ValueSize();
-  for (const { entries } of nodes) {
+  for (const { node, parts, bounds } of nodes) {
     size.add(3 * idBytes);
-    for (const { fields } of entries)
-      size.add(fields.reduce((sum, { length }) => sum + length + 1, idBytes));
+    for (let n = 0; n < node.live; n++) {
+      let bytes = idBytes;
+      for (let at = bounds[n]; at < bounds[n + 1]; at++) bytes += parts.lengthOf(at) + 1;
+      size.add(bytes);
+    }
   }
   for (const { name, consumers, unowned } of groups) {
     size.add(name.length + 2 * idBytes);

@@ -32,4 +32,4 @@ export function readList<Item>(reader: RdbReader, read: () => Item): Item[] {
 /** An id as two numbers. */
 export const readId = (reader: RdbReader): Buffer => idOf(need(reader.long()), need(reader.long()));
 
-export const takeId = (reader: RdbReader): Buffer => Buffer.from(need(reader.take(idBytes)));
+export const takeId = (reader: RdbReader): Buffer => need(reader.take(idBytes));

@@ -5,10 +5,12 @@
  * @module
  */
 import { ByteWriter } from "../../../base/bytes.ts";
+import type { Slices } from "../../keyspace/byte-strings.ts";
 import { copyBytes } from "../../keyspace/pages/page/layout.ts";
 import { asBuffer } from "../../keyspace/types/view.ts";
 import { parseInt64 } from "../args.ts";
 import { stringBytesMax } from "../limits.ts";
+import { addDecimal } from "./decimals.ts";
 import { lzfCompress, lzfDecompress } from "./lzf.ts";
 
 /**
@@ -190,16 +192,29 @@ export class RdbReader {
     return packedLength >= 0 && length >= 0 && this.take(packedLength) !== null;
   }
 
-  /** Reads a length and that many groups of `size` strings. */
-  strings(size: number): Buffer[] | null {
-    const count = this.length() * size;
-    const found: Buffer[] = [];
-    for (let n = 0; n < count; n++) {
+  /** Like `string`, but usually without a new Buffer. @returns false if the data is invalid. */
+  addString(into: Slices): boolean {
+    const { bytes, at } = this;
+    const first = bytes[at] ?? 0xff;
+    const isNumber = first >= 0xc0 && first < 0xc3;
+    if (first >= 0x40 && !isNumber) {
       const value = this.string();
-      if (value === null) return null;
-      found.push(value);
+      if (value !== null) into.add(value);
+      return value !== null;
     }
-    return count < 0 ? null : found;
+    const size = isNumber ? 1 << (first - 0xc0) : first;
+    this.at += 1 + size;
+    if (!this.admits(1) || this.at > bytes.length) return false;
+    if (isNumber) addDecimal(into, bytes.readIntLE(at + 1, size));
+    else into.add(bytes, at + 1, this.at);
+    return true;
+  }
+
+  /** Reads a little-endian double. NaN at the end of the data. */
+  double(): number {
+    if (this.at + 8 > this.bytes.length) return Number.NaN;
+    this.at += 8;
+    return this.bytes.readDoubleLE(this.at - 8);
   }
 }
 

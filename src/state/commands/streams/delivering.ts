@@ -57,10 +57,8 @@ export function endDelivery(db: Database, key: Buffer, group: Group, consumer: C
 function idleIds({ group, count, claimMs }: Delivery, nowMs: number): Buffer[] {
   const ids: Buffer[] = [];
   if (claimMs === null) return ids;
-  for (const { id, deliveredMs } of group.byAge()) {
-    if (nowMs - deliveredMs < claimMs) break;
+  for (const { id } of group.byAge(nowMs - claimMs))
     if (group.stream.read(id) && ids.push(id) === count) break;
-  }
   return ids;
 }
 

@@ -48,10 +48,10 @@ export const xtrim = defineCommand<Parsed>({
   run({ db, keyspace }, { key, trim: given }, reply) {
     const trim = withLimit(given, keyspace.limits);
     const stream = openStream(db.stream(key));
-    if (stream !== null) requireTrimBudget(db.budget, stream, trim, 0);
-    const removed = stream === null ? 0 : trimStream(stream, trim);
+    if (stream === null) return reply.integer(0);
+    const removed = trimStream(stream, trim, requireTrimBudget(db.budget, stream, trim, 0));
     if (removed > 0) {
-      stream?.save();
+      stream.save();
       db.notify("t", "xtrim", key);
     }
     reply.integer(removed);

@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { ByteStrings } from "../../keyspace/byte-strings.ts";
 import type {
   FieldVisitor,
   HashView,
@@ -14,7 +15,6 @@ import type {
   SortedSetView,
   StreamView,
 } from "../../keyspace/collections.ts";
-import type { Members } from "../../keyspace/members.ts";
 import { encodingOfList } from "../../keyspace/types/encoding.ts";
 
 /** Latin1 text of the bytes. */
@@ -85,6 +85,12 @@ export class OracleHash extends OracleCollection implements HashView {
     return this.get(field)?.length ?? -1;
   }
   beginSets(): void {}
+  fill(fields: ByteStrings, values: ByteStrings): void {
+    const { length, scores } = fields;
+    for (let n = 0; n < length; n++) if (!scores[n]) this.set(fields.at(n), values.at(n));
+    for (let n = length - 1; n >= 0; n--)
+      if (scores[n] > 0) this.set(fields.at(n), values.at(n), scores[n]);
+  }
   set(field: Uint8Array, value: Uint8Array, wanted = 0): boolean {
     const text = textOf(field);
     const old = this.expireAt(field);
@@ -135,7 +141,7 @@ export class OracleSet extends OracleCollection implements SetView {
   has(member: Uint8Array): boolean {
     return this.members.has(textOf(member));
   }
-  fill(members: Members): void {
+  fill(members: ByteStrings): void {
     for (let n = 0; n < members.length; n++) this.add(members.at(n));
   }
   add(member: Uint8Array): boolean {
@@ -179,8 +185,19 @@ export class OracleList extends OracleCollection implements ListView {
     this.values[index] = Buffer.from(value);
     this.changed();
   }
-  fill(members: Members): void {
+  fill(members: ByteStrings): void {
     for (let n = 0; n < members.length; n++) this.insert(n, members.at(n));
+  }
+  search(wanted: Buffer, backwards: boolean, count: number, found: (at: number) => boolean): void {
+    const first = backwards ? this.length - 1 : 0;
+    const rows = [...this.values.entries()];
+    each(
+      rows,
+      first,
+      count,
+      backwards ? -1 : 1,
+      ([at, value]) => !wanted.equals(value) || found(at),
+    );
   }
   insert(index: number, value: Uint8Array): void {
     this.values.splice(index, 0, Buffer.from(value));
@@ -217,7 +234,7 @@ export class OracleSortedSet extends OracleCollection implements SortedSetView {
   score(member: Uint8Array): number {
     return this.rows[this.rank(member)]?.score ?? Number.NaN;
   }
-  fill(members: Members): void {
+  fill(members: ByteStrings): void {
     for (let n = 0; n < members.length; n++) this.set(members.at(n), members.scores[n] + 0);
   }
   set(member: Uint8Array, score: number): boolean {
@@ -292,7 +309,13 @@ export class OracleStream extends OracleCollection implements StreamView {
     this.changed();
     return isNew;
   }
-  deleteAll(section: number, keys: Members): void {
+  append(section: number, keys: ByteStrings, values: ByteStrings): void {
+    for (let n = 0; n < keys.length; n++) this.set(section, keys.at(n), values.at(n));
+  }
+  visitKeys(from: number, count: number, visitor: MemberVisitor): void {
+    each(this.rows, from, count, 1, ({ key }) => visitor(key, 0, key.length));
+  }
+  deleteAll(section: number, keys: ByteStrings): void {
     for (let n = 0; n < keys.length; n++) this.delete(section, keys.at(n));
   }
   delete(section: number, key: Uint8Array): boolean {

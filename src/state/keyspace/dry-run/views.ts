@@ -5,6 +5,7 @@
  */
 
 import { type Budget, price } from "../budget.ts";
+import type { ByteStrings } from "../byte-strings.ts";
 import type {
   FieldVisitor,
   HashView,
@@ -18,7 +19,6 @@ import type {
   StringView,
   ValueFilter,
 } from "../collections.ts";
-import type { Members } from "../members.ts";
 import { chunkAt, chunkBytes, shortStringBytesMax } from "../pages/chunks.ts";
 import type { StoredHash } from "../types/hash.ts";
 import type { StoredList } from "../types/list.ts";
@@ -238,6 +238,9 @@ export class DryRunList extends DryRunView<StoredList> implements ListView {
   visitBackwards(from: number, count: number, visitor: MemberVisitor, bytesMax?: number): void {
     this.view.visitBackwards(from, count, visitor, bytesMax);
   }
+  search(wanted: Buffer, backwards: boolean, count: number, found: (at: number) => boolean): void {
+    this.view.search(wanted, backwards, count, found);
+  }
   set(index: number, value: Uint8Array): void {
     this.change(value.length);
     this.view.load(index, 1);
@@ -317,7 +320,13 @@ export class DryRunStream extends DryRunView<StoredStream> implements StreamView
   set(section: number, key: Uint8Array, value: Uint8Array): boolean {
     return !this.change(key.length + value.length, true) || !this.view.has(section, key);
   }
-  deleteAll(section: number, keys: Members): void {
+  visitKeys(from: number, count: number, visitor: MemberVisitor): void {
+    this.view.visitKeys(from, count, visitor);
+  }
+  append(section: number, keys: ByteStrings, values: ByteStrings): void {
+    for (let n = 0; n < keys.length; n++) this.set(section, keys.at(n), values.at(n));
+  }
+  deleteAll(section: number, keys: ByteStrings): void {
     for (let n = 0; n < keys.length; n++) this.delete(section, keys.at(n));
   }
   delete(section: number, key: Uint8Array): boolean {

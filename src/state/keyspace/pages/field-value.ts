@@ -7,6 +7,7 @@
  * values are stored as they are.
  * @module
  */
+import { copyBytes } from "./page/layout.ts";
 
 const mark = 255;
 export const fieldHeaderBytes = 7;
@@ -33,12 +34,17 @@ export function expiryIn(buffer: Buffer, start: number, end: number): number {
   return headerBytesOf(buffer, start, end) === 0 ? 0 : buffer.readUIntBE(start + 1, 6);
 }
 
+/** True if the client's value `buffer[start, end)` is stored behind a header. */
+export function needsHeader(buffer: Buffer, start: number, end: number, expireAt: number): boolean {
+  return expireAt !== 0 || headerBytesOf(buffer, start, end) > 0 || end - start >= longBytesMin;
+}
+
 /** Returns `value` itself if it needs no header, otherwise a copy. */
 export function storedValue(value: Buffer, expireAt: number): Buffer {
-  if (expireAt === 0 && value[0] !== mark && value.length < longBytesMin) return value;
+  if (!needsHeader(value, 0, value.length, expireAt)) return value;
   const stored = Buffer.allocUnsafe(fieldHeaderBytes + value.length);
   stored[0] = mark;
   stored.writeUIntBE(expireAt, 1, 6);
-  value.copy(stored, fieldHeaderBytes);
+  copyBytes(stored, fieldHeaderBytes, value, 0, value.length);
   return stored;
 }

@@ -3,6 +3,7 @@
  * length. Counts and lengths below 255 take one byte, others 255 and a u32.
  * @module
  */
+import { type ByteStrings, Slices } from "../byte-strings.ts";
 import { copyBytes } from "../pages/page/layout.ts";
 import { packedBytes } from "./packed.ts";
 
@@ -59,6 +60,31 @@ export function newEntry(parts: readonly Buffer[]): NewEntry {
   const namesEnd = at;
   put(1);
   return { count, bytes, namesEnd, contentBytes, packedNames: packed[0], packedValues: packed[1] };
+}
+
+/**
+ * Encodes many entries into one buffer.
+ * @param parts - Name, value, name, value … Entry `n` has the parts [bounds[n], bounds[n + 1]).
+ */
+export function encodeEntries(parts: ByteStrings, bounds: readonly number[]): Slices {
+  const count = bounds.length - 1;
+  let size = count * lengthBytes(longMark);
+  for (let n = bounds[0]; n < bounds[count]; n++)
+    size += lengthBytes(parts.lengthOf(n)) + parts.lengthOf(n);
+  const bytes = Buffer.allocUnsafe(size);
+  const entries = new Slices();
+  for (let entry = 0, at = 0; entry < count; entry++) {
+    const start = at;
+    at = putLength(bytes, at, (bounds[entry + 1] - bounds[entry]) / 2);
+    for (let first = bounds[entry]; first < bounds[entry] + 2; first++)
+      for (let n = first; n < bounds[entry + 1]; n += 2) {
+        at = putLength(bytes, at, parts.lengthOf(n));
+        copyBytes(bytes, at, parts.bufferOf(n), parts.starts[n], parts.ends[n]);
+        at += parts.lengthOf(n);
+      }
+    entries.add(bytes, start, at);
+  }
+  return entries;
 }
 
 /** The low 16 bits of the 32-bit FNV-1a hash of an entry's field count and names. */

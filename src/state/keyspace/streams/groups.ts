@@ -4,11 +4,12 @@
  * @module
  */
 
-import { getSafe64, putSafe64 } from "../../../base/bytes.ts";
+import { getSafe64, putSafe64, putU32 } from "../../../base/bytes.ts";
+import { Slices } from "../byte-strings.ts";
 import { Members } from "../members.ts";
 import { copyBytes } from "../pages/page/layout.ts";
-import { idBytes, zeroId } from "./ids.ts";
-import { section } from "./records.ts";
+import { compareIds, copyId, idBytes, zeroId } from "./ids.ts";
+import { noKey, section } from "./records.ts";
 import type { Stream } from "./stream.ts";
 
 const numberBytes = 4;
@@ -54,11 +55,13 @@ export interface Part {
 }
 
 /** Builds a key from a group number, a consumer number and a suffix. */
-function keyOf(group: number, consumer: number | null, rest: Buffer = Buffer.alloc(0)): Buffer {
-  const numbers = Buffer.alloc(consumer === null ? numberBytes : 2 * numberBytes);
-  numbers.writeUInt32BE(group, 0);
-  if (consumer !== null) numbers.writeUInt32BE(consumer, numberBytes);
-  return Buffer.concat([numbers, rest]);
+function keyOf(group: number, consumer: number | null, rest: Buffer = noKey): Buffer {
+  const restAt = consumer === null ? numberBytes : 2 * numberBytes;
+  const key = Buffer.allocUnsafe(restAt + rest.length);
+  putU32(key, group, 0);
+  if (consumer !== null) putU32(key, consumer, numberBytes);
+  copyBytes(key, restAt, rest, 0, rest.length);
+  return key;
 }
 
 function readPending(bytes: Buffer, at = 0): Pending {
@@ -71,7 +74,7 @@ function readPending(bytes: Buffer, at = 0): Pending {
 }
 
 function writePending({ consumer, deliveredMs, deliveries, turn }: Pending): Buffer {
-  const bytes = Buffer.alloc(28);
+  const bytes = Buffer.allocUnsafe(28);
   bytes.writeUInt32BE(consumer, 0);
   putSafe64(bytes, deliveredMs, 4);
   bytes.writeBigInt64BE(deliveries, 12);
@@ -87,7 +90,7 @@ function readConsumer(name: Buffer, bytes: Buffer, at = 0): Consumer {
 
 /** Released entries come first. */
 function ageKeyOf(group: number, { consumer, deliveredMs, turn }: Pending): Buffer {
-  const rest = Buffer.alloc(17);
+  const rest = Buffer.allocUnsafe(17);
   rest[0] = consumer === noConsumer ? 0 : 1;
   putSafe64(rest, deliveredMs, 1);
   putSafe64(rest, turn, 9);
@@ -269,8 +272,31 @@ export class Group {
     const from = records.countBelow(section.pending, keyOf(this.number, null, start));
     const end = records.countBelow(section.pending, keyOf(this.number + 1, null));
     records.visit(from, end - from, (key, at, _end, value, valueAt) => {
-      const id = Buffer.from(key.subarray(at + numberBytes, at + numberBytes + idBytes));
-      return visit(id, readPending(value, valueAt));
+      return visit(copyId(key, at + numberBytes), readPending(value, valueAt));
+    });
+  }
+
+  /** The records of the pending entries with ids from `first` to `last`, both included. */
+  pendingBetween(first: Buffer, last: Buffer): Part {
+    const { records } = this.stream;
+    const from = records.countBelow(section.pending, keyOf(this.number, null, first));
+    const end = records.countBelow(section.pending, keyOf(this.number, null, last), true);
+    return { from, count: end - from };
+  }
+
+  /**
+   * Sets `marks[n]` to 1 if the n-th id is pending. Both sequences are in order, so it compares
+   * them in one pass instead of searching for each id.
+   * @param ids - At least `marks.length` ascending ids, one after another.
+   */
+  markPending(ids: Buffer, marks: Uint8Array): void {
+    const last = copyId(ids, (marks.length - 1) * idBytes);
+    const { from, count } = this.pendingBetween(copyId(ids, 0), last);
+    let n = 0;
+    this.stream.records.visitKeys(from, count, (key, at) => {
+      let order = compareIds(ids, key, n * idBytes, at + numberBytes);
+      while (order < 0) order = compareIds(ids, key, ++n * idBytes, at + numberBytes);
+      if (order === 0) marks[n++] = 1;
     });
   }
 
@@ -287,9 +313,9 @@ export class Group {
     const from = records.countBelow(section.owned, keyOf(this.number, consumer, start));
     const end = records.countBelow(section.owned, keyOf(this.number, consumer + 1));
     const ids: Buffer[] = [];
-    records.visit(from, Math.min(countMax, end - from), (key, _at, keyEnd) => {
-      ids.push(Buffer.from(key.subarray(keyEnd - idBytes, keyEnd)));
-    });
+    records.visit(from, Math.min(countMax, end - from), (key, _at, keyEnd) =>
+      ids.push(copyId(key, keyEnd - idBytes)),
+    );
     return ids;
   }
 
@@ -304,17 +330,26 @@ export class Group {
 
   /**
    * Iterates over the pending entries and their last delivery times, in order of delivery. Requires
-   * `hasAges`. The caller may read the stream between iterations.
+   * `hasAges`. The caller may read the stream between iterations. Trimmed entries are omitted: they
+   * stay pending, so there may be many, but they are never delivered again.
+   * @param deliveredMsMax - The sequence ends before the first entry that was delivered later.
    */
-  *byAge(): Generator<{ id: Buffer; deliveredMs: number }> {
+  *byAge(deliveredMsMax = Infinity): Generator<{ id: Buffer; deliveredMs: number }> {
+    const { records, length } = this.stream;
     const { from, count } = this.part(section.ages);
-    for (let at = from; at < from + count; at++) {
-      const found = { id: zeroId, deliveredMs: 0 };
-      this.stream.records.visit(at, 1, (key, start, _end, value, valueAt, valueEnd) => {
-        found.id = Buffer.from(value.subarray(valueAt, valueEnd));
-        found.deliveredMs = getSafe64(key, start + numberBytes + 1);
+    if (count === 0 || length === 0) return;
+    const { firstId } = this.stream;
+    for (let at = from, end = from + count, wanted = 1; at < end; wanted *= 2) {
+      const batch: { id: Buffer; deliveredMs: number }[] = [];
+      records.visit(at, end - at, (key, start, _end, value, valueAt) => {
+        const deliveredMs = getSafe64(key, start + numberBytes + 1);
+        at++;
+        if (deliveredMs > deliveredMsMax) end = at;
+        else if (compareIds(value, firstId, valueAt) >= 0)
+          batch.push({ id: copyId(value, valueAt), deliveredMs });
+        return at < end && batch.length < wanted;
       });
-      yield found;
+      yield* batch;
     }
   }
 
@@ -337,7 +372,12 @@ export class Group {
     }
     if (old?.consumer === consumer) return;
     if (old !== null) records.delete(section.owned, keyOf(this.number, old.consumer, id));
-    records.set(section.owned, keyOf(this.number, consumer, id), Buffer.alloc(0));
+    records.set(section.owned, keyOf(this.number, consumer, id), noKey);
+  }
+
+  /** Orders an entry that `appendPending` will store. Call `save` on the group afterwards. */
+  takeTurn(): number {
+    return ++this.lastTurn;
   }
 
   /** Removes the entry from the pending entries. @returns whether it was pending. */
@@ -359,8 +399,8 @@ export function groupOf(stream: Stream, name: Buffer): Group | null {
 }
 
 export function groupsPart({ records }: Stream): Part {
-  const from = records.countBelow(section.groups, Buffer.alloc(0));
-  return { from, count: records.countBelow(section.consumers, Buffer.alloc(0)) - from };
+  const from = records.countBelow(section.groups, noKey);
+  return { from, count: records.countBelow(section.consumers, noKey) - from };
 }
 
 /** All groups, ordered by name. */
@@ -380,4 +420,27 @@ export function addGroup(stream: Stream, name: Buffer, lastId: Buffer, entriesRe
   const group = new Group(stream, name, ++stream.header.lastGroup, lastId, entriesRead);
   group.save();
   return group;
+}
+
+/** A pending entry of a stream that is being restored. */
+export interface PendingRow extends Pending {
+  readonly id: Buffer;
+}
+
+/**
+ * Stores the pending entries of new groups, a leaf at a time. The stream must have no records after
+ * the consumers yet.
+ * @param groups - In the order of their numbers. The rows of each one are sorted in place.
+ */
+export function appendPending({ records }: Stream, groups: ReadonlyMap<Group, PendingRow[]>): void {
+  for (const [{ number }, rows] of groups) {
+    rows.sort((one, other) => compareIds(one.id, other.id));
+    const keys = Slices.of(rows.map(({ id }) => keyOf(number, null, id)));
+    records.append(section.pending, keys, Slices.of(rows.map(writePending)));
+  }
+  for (const [{ number }, rows] of groups) {
+    rows.sort((one, other) => one.consumer - other.consumer);
+    const keys = Slices.of(rows.map(({ consumer, id }) => keyOf(number, consumer, id)));
+    records.append(section.owned, keys, Slices.of(rows.map(() => noKey)));
+  }
 }

@@ -7,6 +7,38 @@ export const idBytes = 16;
 export const zeroId: Buffer = Buffer.alloc(idBytes);
 export const maxId: Buffer = Buffer.alloc(idBytes, 0xff);
 
+/** A copy of the id at `bytes[start]`. */
+export function copyId(bytes: Buffer, start: number): Buffer {
+  const id = Buffer.allocUnsafe(idBytes);
+  for (let n = 0; n < idBytes; n++) id[n] = bytes[start + n];
+  return id;
+}
+
+/** Compares the ids at two offsets. For so few bytes, a loop is faster than Buffer's method. */
+export function compareIds(one: Buffer, other: Buffer, oneAt = 0, otherAt = 0): number {
+  for (let n = 0; n < idBytes; n++) {
+    const difference = one[oneAt + n] - other[otherAt + n];
+    if (difference !== 0) return difference;
+  }
+  return 0;
+}
+
+/**
+ * The time (`half` 0) or the sequence number (`half` 8) of the id at `bytes[start]`, minus that of
+ * `first`. Like Redis, it computes a signed 64-bit integer, which may overflow.
+ */
+export function idDistance(
+  first: Buffer,
+  bytes: Buffer,
+  start: number,
+  half: 0 | 8,
+): number | bigint {
+  const at = start + half;
+  if (bytes.readUInt32BE(at) === first.readUInt32BE(half))
+    return bytes.readUInt32BE(at + 4) - first.readUInt32BE(half + 4);
+  return BigInt.asIntN(64, bytes.readBigUInt64BE(at) - first.readBigUInt64BE(half));
+}
+
 export const isZero = (id: Buffer): boolean => id.equals(zeroId);
 
 export function idOf(ms: bigint, sequence: bigint): Buffer {

@@ -5,6 +5,7 @@
  */
 import type { EncodingLimits } from "../encoding-limits.ts";
 import { type NewEntry, namesHashOf } from "./entry.ts";
+import { idDistance } from "./ids.ts";
 import { emptyPackBytes, packedInteger } from "./packed.ts";
 import type { StreamNode } from "./records.ts";
 
@@ -55,10 +56,6 @@ function entryBytes(first: Buffer, id: Buffer, entry: NewEntry, hasSameNames: bo
 }
 
 /** The encoded size of the difference between two u64 values. */
-function distanceBytes(first: Buffer, id: Buffer, at: number): number {
-  if (id.readUInt32BE(at) === first.readUInt32BE(at))
-    return packedInteger(id.readUInt32BE(at + 4) - first.readUInt32BE(at + 4));
-  // Redis stores the difference as a signed integer, which may overflow.
-  const difference = BigInt.asIntN(64, id.readBigUInt64BE(at) - first.readBigUInt64BE(at));
-  return packedInteger(Number(difference));
+function distanceBytes(first: Buffer, id: Buffer, half: 0 | 8): number {
+  return packedInteger(Number(idDistance(first, id, 0, half)));
 }

@@ -5,7 +5,7 @@
  */
 import { getSafe64, putSafe64, putU32 } from "../../../base/bytes.ts";
 import { copyBytes } from "../pages/page/layout.ts";
-import { idBytes, zeroId } from "./ids.ts";
+import { copyId, idBytes, zeroId } from "./ids.ts";
 
 export const section = {
   header: 0,
@@ -70,13 +70,13 @@ export class StreamHeader {
       return known;
     }
     const header = new StreamHeader();
-    header.lastId = copyOf(bytes, at.last);
-    header.maxDeletedId = copyOf(bytes, at.deleted);
+    header.lastId = copyId(bytes, at.last);
+    header.maxDeletedId = copyId(bytes, at.deleted);
     header.entriesAdded = bytes.readBigUInt64BE(at.added);
     header.length = getSafe64(bytes, at.length);
     header.lastGroup = bytes.readUInt32BE(at.group);
     if (bytes.length > at.node)
-      header.tail = readNode(copyOf(bytes, at.node), bytes, at.node + idBytes);
+      header.tail = readNode(copyId(bytes, at.node), bytes, at.node + idBytes);
     return header;
   }
 
@@ -123,12 +123,6 @@ export interface StreamNode {
 
 const nodeBytes = 26;
 
-function copyOf(bytes: Buffer, start: number): Buffer {
-  const id = Buffer.allocUnsafe(idBytes);
-  for (let n = 0; n < idBytes; n++) id[n] = bytes[start + n];
-  return id;
-}
-
 /** @returns the offset after the id. */
 function putId(id: Buffer, bytes: Buffer, start: number): number {
   copyBytes(bytes, start, id, 0, idBytes);
@@ -139,7 +133,7 @@ export function readNode(id: Buffer, bytes: Buffer, start = 0): StreamNode {
   const rest = start + idBytes;
   return {
     id,
-    lastId: copyOf(bytes, start),
+    lastId: copyId(bytes, start),
     bytes: bytes.readUInt32BE(rest),
     live: bytes.readUInt16BE(rest + 4),
     deleted: bytes.readUInt16BE(rest + 6),

@@ -40,6 +40,18 @@ export class References {
     return id.compare(this.lastFreeId) > 0 || this.groups.some((group) => group.pending(id));
   }
 
+  /** Sets `marks[n]` to 1 if the rule keeps the n-th id because it is pending. */
+  markPending(ids: Buffer, marks: Uint8Array): void {
+    if (this.rule !== "acked" || marks.length === 0) return;
+    for (const group of this.groups) if (marks.includes(0)) group.markPending(ids, marks);
+  }
+
+  /** True if the rule is ACKED, and a group has exactly `count` pending entries in a range. */
+  hasPending(count: number, first: Buffer, last: Buffer): boolean {
+    if (this.rule !== "acked") return false;
+    return this.groups.some((group) => group.pendingBetween(first, last).count === count);
+  }
+
   /** Call for each entry that is deleted. */
   drop(id: Buffer): void {
     if (this.rule === "delref") for (const group of this.groups) group.acknowledge(id);

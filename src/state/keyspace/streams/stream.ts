@@ -7,9 +7,10 @@
  * Changes of the header reach the keyspace with `save`.
  * @module
  */
+import { Slices } from "../byte-strings.ts";
 import type { FieldVisitor, StreamView } from "../collections.ts";
 import type { NewEntry } from "./entry.ts";
-import { idBytes, maxId, zeroId } from "./ids.ts";
+import { copyId, maxId, zeroId } from "./ids.ts";
 import { appendToNode, type NodeLimits } from "./nodes.ts";
 import { noKey, readNode, StreamHeader, type StreamNode, section, writeNode } from "./records.ts";
 
@@ -21,6 +22,8 @@ export interface EntryRange {
   readonly from: number;
   readonly count: number;
 }
+
+const batchNodesMax = 256;
 
 export class Stream {
   readonly records: StreamView;
@@ -51,8 +54,8 @@ export class Stream {
   private idAt(position: number): Buffer {
     let id = zeroId;
     if (this.length > 0)
-      this.records.visit(position, 1, (key, start, end) => {
-        id = Buffer.from(key.subarray(start, end));
+      this.records.visitKeys(position, 1, (key, start) => {
+        id = copyId(key, start);
       });
     return id;
   }
@@ -109,7 +112,7 @@ export class Stream {
    * @param mayGo - Whether the node is removed along with its last entry.
    */
   trimNode(node: StreamNode, ids: readonly Buffer[], mayGo: boolean): void {
-    for (const id of ids) this.records.delete(section.entries, id);
+    if (ids.length > 0) this.records.deleteAll(section.entries, Slices.of(ids));
     this.header.length -= ids.length;
     node.live -= ids.length;
     node.deleted += ids.length;
@@ -120,17 +123,25 @@ export class Stream {
   /** Returns copies of the ids of a range of entries. */
   idsIn({ from, count }: EntryRange): Buffer[] {
     const ids: Buffer[] = [];
-    this.records.visit(from, count, (key, start, end) => {
-      ids.push(Buffer.from(key.subarray(start, end)));
-    });
+    this.records.visit(from, count, (key, start) => ids.push(copyId(key, start)));
     return ids;
   }
 
-  /** Iterates over the nodes in order. The caller may read the stream between iterations. */
-  *nodes(): Generator<StreamNode> {
-    const { fullNodes, header } = this;
-    for (let position = 1; position <= fullNodes; position++)
-      yield this.nodeAt(position) as StreamNode;
+  /** Iterates over the nodes after the first `skipped`. The caller may read the stream meanwhile. */
+  *nodes(skipped: number): Generator<StreamNode> {
+    const { fullNodes, header, records } = this;
+    for (
+      let done = skipped, count = 1;
+      done < fullNodes;
+      count = Math.min(2 * count, batchNodesMax)
+    ) {
+      const batch: StreamNode[] = [];
+      records.visit(1 + done, Math.min(count, fullNodes - done), (key, start, _end, value, at) =>
+        batch.push(readNode(copyId(key, start), value, at)),
+      );
+      done += count;
+      yield* batch;
+    }
     if (header.tail !== null) yield header.tail;
   }
 
@@ -148,9 +159,8 @@ export class Stream {
     // The header is the first record.
     if (position < 1 || position > this.fullNodes) return null;
     let node: StreamNode | null = null;
-    records.visit(position, 1, (key, start, end, value, valueStart, valueEnd) => {
-      const id = Buffer.from(key.subarray(start, end));
-      node = readNode(id, value.subarray(valueStart, valueEnd));
+    records.visit(position, 1, (key, start, _end, value, at) => {
+      node = readNode(copyId(key, start), value, at);
     });
     return node;
   }
@@ -180,9 +190,8 @@ export class Stream {
   visitNodes(visit: (node: StreamNode) => boolean): void {
     const { header, records } = this;
     let goesOn = true;
-    const each: FieldVisitor = (key, start, _end, value, valueStart, valueEnd) => {
-      const id = Buffer.from(key.subarray(start, start + idBytes));
-      goesOn = visit(readNode(id, value.subarray(valueStart, valueEnd)));
+    const each: FieldVisitor = (key, start, _end, value, at) => {
+      goesOn = visit(readNode(copyId(key, start), value, at));
       return goesOn;
     };
     // Most visits end at the first node, which is full unless the last node holds all entries.

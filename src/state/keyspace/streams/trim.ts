@@ -4,6 +4,8 @@
  * @module
  */
 import { type Budget, price } from "../budget.ts";
+import { FreeEntries } from "./free-entries.ts";
+import { compareIds } from "./ids.ts";
 import { type StreamNode, section } from "./records.ts";
 import { type ReferenceRule, References } from "./references.ts";
 import type { Stream } from "./stream.ts";
@@ -19,11 +21,25 @@ export interface Trim {
   readonly rule: ReferenceRule;
 }
 
-/** @returns the number of removed entries. */
-export function trimStream(stream: Stream, trim: Trim): number {
+/** The first nodes of a stream, from which a trim removes nothing, and their number of entries. */
+export interface Untouched {
+  readonly nodes: number;
+  readonly entries: number;
+}
+
+/** Units to rewrite or remove the record of a node. */
+const nodeUnits = 8 * price.search + 2 * price.change;
+
+const noNodes: Untouched = { nodes: 0, entries: 0 };
+
+/**
+ * @param untouched - The result of `requireTrimBudget`.
+ * @returns the number of removed entries.
+ */
+export function trimStream(stream: Stream, trim: Trim, untouched: Untouched): number {
   const { maxLength, approximate } = trim;
   if (maxLength !== null && stream.length <= maxLength) return 0;
-  if (trim.rule !== "keepref") return trimSingly(stream, trim);
+  if (trim.rule !== "keepref") return trimSingly(stream, trim, untouched);
   let nodes = 0;
   let entries = 0;
   let partial: StreamNode | null = null;
@@ -56,33 +72,49 @@ interface Loss {
   readonly isWhole: boolean;
 }
 
-/** @param length - Number of entries when the trim runs. */
-function lossesOf(stream: Stream, trim: Trim, references: References, length: number): Loss[] {
+/**
+ * @param length - Number of entries when the trim runs.
+ * @returns the nodes that change, and the nodes that another search need not examine.
+ */
+function lossesOf(
+  stream: Stream,
+  trim: Trim,
+  references: References,
+  length: number,
+  skipped: Untouched,
+): { losses: Loss[]; untouched: Untouched } {
   const { maxLength, minId, limit } = trim;
   const losses: Loss[] = [];
+  const untouched = { ...skipped };
+  const free = new FreeEntries(stream, references, skipped.entries);
   let left = length;
   const isDone = (id: Buffer): boolean =>
-    (maxLength === null ? id.compare(minId) >= 0 : left <= maxLength) ||
-    id.compare(references.lastFreeId) > 0;
-  for (const node of stream.nodes()) {
+    (maxLength === null ? compareIds(id, minId) >= 0 : left <= maxLength) ||
+    compareIds(id, references.lastFreeId) > 0;
+  for (const node of stream.nodes(skipped.nodes)) {
     if (isDone(node.id) || (limit > 0 && length - left + node.live > limit)) break;
-    const loss: Loss = { node, ids: [], isWhole: isRemoved(node, trim, left) };
-    losses.push(loss);
-    for (const id of stream.idsIn(stream.range(node.id, node.lastId))) {
+    const isWhole = isRemoved(node, trim, left);
+    const ids: Buffer[] = [];
+    for (const id of free.among(node.live)) {
       if (isDone(id)) break;
-      if (references.keeps(id)) continue;
-      loss.ids.push(id);
+      ids.push(id);
       left--;
     }
-    if (!loss.isWhole) break;
+    if (ids.length > 0 || node.live <= 0) losses.push({ node, ids, isWhole });
+    if (!isWhole) break;
+    // XADD may still add an entry to the last node.
+    if (losses.length > 0 || node === stream.header.tail) continue;
+    untouched.nodes++;
+    untouched.entries += node.live;
   }
-  return losses;
+  return { losses, untouched };
 }
 
-function trimSingly(stream: Stream, trim: Trim): number {
+function trimSingly(stream: Stream, trim: Trim, untouched: Untouched): number {
   const { length } = stream;
   const references = new References(stream, trim.rule);
-  for (const { node, ids, isWhole } of lossesOf(stream, trim, references, length)) {
+  const { losses } = lossesOf(stream, trim, references, length, untouched);
+  for (const { node, ids, isWhole } of losses) {
     for (const id of ids) references.drop(id);
     stream.trimNode(node, ids, isWhole);
   }
@@ -90,7 +122,7 @@ function trimSingly(stream: Stream, trim: Trim): number {
 }
 
 function isRemoved(node: StreamNode, { maxLength, minId }: Trim, left: number): boolean {
-  return maxLength === null ? node.lastId.compare(minId) < 0 : left - node.live >= maxLength;
+  return maxLength === null ? compareIds(node.lastId, minId) < 0 : left - node.live >= maxLength;
 }
 
 /** Number of entries that an exact trim removes. */
@@ -109,21 +141,34 @@ function shrinkNode(stream: Stream, node: StreamNode, entries: number): void {
 /**
  * Call before the first change of a command that trims.
  * @param added - Number of entries that the command adds first.
+ * @returns the nodes that `trimStream` can skip.
  * @throws OverBudget if the request cannot afford the removal.
  */
-export function requireTrimBudget(budget: Budget, stream: Stream, trim: Trim, added: number): void {
-  if (trim.rule !== "keepref") {
-    budget.reading(() => {
+export function requireTrimBudget(
+  budget: Budget,
+  stream: Stream,
+  trim: Trim,
+  added: number,
+): Untouched {
+  if (trim.rule !== "keepref")
+    return budget.reading(() => {
+      const { used } = budget;
       const references = new References(stream, trim.rule);
-      const losses = lossesOf(stream, trim, references, stream.length + added);
+      const { losses, untouched } = lossesOf(
+        stream,
+        trim,
+        references,
+        stream.length + added,
+        noNodes,
+      );
       const count = losses.reduce((sum, { ids }) => sum + ids.length, added);
-      // Finding the entries again will cost as much as it just did.
-      const seen = losses.reduce((sum, { node }) => sum + node.live, added);
-      budget.need(seen * (references.units + 4 * price.search) + count * price.change, 0);
+      // Finding the entries again costs about as much as it just did, at most.
+      const units = count * (references.units + 4 * price.search + price.change);
+      budget.need(budget.used - used + units + losses.length * nodeUnits, 0);
       stream.records.requireChangeBudget(count);
+      return untouched;
     });
-    return;
-  }
   const count = Math.min(wanted(stream, trim), trim.limit > 0 ? trim.limit : stream.length);
   stream.records.requireRemovalBudget(count);
+  return noNodes;
 }

@@ -8,6 +8,7 @@
  * @module
  */
 import { price, sortingUnits } from "../budget.ts";
+import { type ByteStrings, Slices } from "../byte-strings.ts";
 import { type FieldVisitor, type HashView, keptExpiry, type ValueFilter } from "../collections.ts";
 import { toHashOrder } from "../pages/convert.ts";
 import {
@@ -15,6 +16,7 @@ import {
   fieldHeaderBytes,
   headerBytesOf,
   isLongValue,
+  needsHeader,
   storedValue,
 } from "../pages/field-value.ts";
 import { treeKind } from "../pages/kinds.ts";
@@ -30,6 +32,18 @@ const none = Buffer.alloc(0);
 const expiryOf = ({ value }: Element): number => expiryIn(value.buffer, value.start, value.end);
 const offsetOf = ({ value }: Element): number =>
   headerBytesOf(value.buffer, value.start, value.end);
+
+/** Applies `storedValue` to each value. @param expiries - Empty if no field has one. */
+function storedValues(values: ByteStrings, expiries: readonly number[]): Slices {
+  const stored = new Slices();
+  for (let n = 0; n < values.length; n++) {
+    const expireAt = n < expiries.length ? expiries[n] : 0;
+    if (needsHeader(values.bufferOf(n), values.starts[n], values.ends[n], expireAt))
+      stored.add(storedValue(values.at(n), expireAt));
+    else stored.addFrom(values, n);
+  }
+  return stored;
+}
 
 export class StoredHash extends CollectionView implements HashView {
   readonly type = typeHash;
@@ -114,6 +128,44 @@ export class StoredHash extends CollectionView implements HashView {
     if (Math.max(name.length, value.length) > this.limits.hashValue) this.convert();
     if (expireAt > 0 || this.isTimed) return this.setTimed(name, asBuffer(value), expireAt);
     return this.store(name, storedValue(asBuffer(value), 0));
+  }
+
+  fill(fields: ByteStrings, values: ByteStrings): void {
+    const { length, scores: expiries } = fields;
+    if (length <= this.limits.hashEntries) {
+      for (let n = 0; n < length; n++) if (!expiries[n]) this.set(fields.at(n), values.at(n));
+      // Among fields with the same expiry, a small hash shows the newest first.
+      for (let n = expiries.length - 1; n >= 0; n--)
+        if (expiries[n] > 0) this.set(fields.at(n), values.at(n), expiries[n]);
+      return;
+    }
+    this.beginFill(fields, values);
+    this.convert();
+    const { hashes, order } = fields.hashOrder(this.shared.secret);
+    const keys = fields.select(order);
+    const stored = storedValues(values.select(order), keys.scores);
+    this.collection.tree.appendAll({ count: length, prefixes: hashes, keys, values: stored });
+    this.fillExpiries(fields);
+  }
+
+  /** Marks a hash as timed and builds its second tree, if any of the filled fields expires. */
+  private fillExpiries(fields: ByteStrings): void {
+    const timed = new Slices();
+    for (let n = 0; n < fields.scores.length; n++) {
+      if (fields.scores[n] === 0) continue;
+      timed.addFrom(fields, n);
+      timed.scores.push(fields.scores[n]);
+    }
+    if (timed.length === 0) return;
+    const { length, scores } = timed;
+    this.markTimed();
+    this.resident.budget.change(length * fieldHeaderBytes);
+    if (!this.collection.isSinglePage) {
+      for (let n = 0; n < length; n++) this.countElement(memberOffset + timed.lengthOf(n));
+      this.appendByScore(timed);
+    }
+    this.indexedAt = scores.reduce((first, expireAt) => Math.min(first, expireAt));
+    this.shared.owner.timedHashes.lower(this.keyspace, this.key, this.indexedAt);
   }
 
   private store(name: Buffer, stored: Buffer): boolean {

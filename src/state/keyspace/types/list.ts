@@ -3,14 +3,19 @@
  * @module
  */
 import { price } from "../budget.ts";
+import type { ByteStrings } from "../byte-strings.ts";
 import type { ListView, MemberVisitor } from "../collections.ts";
-import type { Members } from "../members.ts";
 import { treeKind } from "../pages/kinds.ts";
 import type { Element } from "../pages/page/element.ts";
+import { compareBytes } from "../pages/page/layout.ts";
+import { countUnlike, endsAlike, screenedBytesMax } from "../pages/page/screening.ts";
+import type { Skipper } from "../pages/tree/tree.ts";
 import { typeList } from "../resident/resident.ts";
 import { asBuffer, bytesOf, CollectionView } from "./view.ts";
 
 const none = Buffer.alloc(0);
+/** Units to compare the length and the last bytes of an element. */
+const screeningUnits = 4;
 
 export class StoredList extends CollectionView implements ListView {
   readonly type = typeList;
@@ -35,10 +40,11 @@ export class StoredList extends CollectionView implements ListView {
     this.keepOpen();
   }
 
-  fill(members: Members): void {
-    const { length, bytes, starts, ends } = members;
+  fill(members: ByteStrings): void {
+    const { length: count } = members;
+    const prefixes = new Int32Array(count);
     this.beginFill(members);
-    this.collection.tree.appendAll(length, (n, item) => item.setItem(bytes, starts[n], ends[n]));
+    this.collection.tree.appendAll({ count, prefixes, keys: null, values: members });
   }
 
   delete(index: number, count: number): void {
@@ -58,7 +64,7 @@ export class StoredList extends CollectionView implements ListView {
     if (from >= this.length) return false;
     const { entries } = this.resident;
     const before = entries.count;
-    this.visiting(({ tree }) => tree.walk(from, count, () => true));
+    this.visiting(({ tree }) => tree.loadLeaves(from, count));
     return entries.count > before;
   }
 
@@ -70,6 +76,36 @@ export class StoredList extends CollectionView implements ListView {
   visitBackwards(from: number, count: number, visitor: MemberVisitor, bytesMax = Infinity): void {
     if (from < this.length)
       this.visiting(({ tree }) => tree.walkBack(from, count, this.visitorOf(visitor, bytesMax)));
+  }
+
+  search(wanted: Buffer, backwards: boolean, count: number, found: (at: number) => boolean): void {
+    if (this.id === 0) return;
+    const { budget } = this.resident;
+    const step = backwards ? -1 : 1;
+    const first = backwards ? this.length - 1 : 0;
+    let position = first - step;
+    // Skipping an element costs the same as rejecting it, so the charge does not depend on pages.
+    const skip: Skipper = (buffer, view, page, slot, slots) => {
+      const skipped = countUnlike(wanted, buffer, view, page, slot, slots, step);
+      budget.charge(skipped * screeningUnits);
+      position += skipped * step;
+      return skipped;
+    };
+    const visit = (element: Element): boolean => {
+      const { value } = element;
+      budget.charge(screeningUnits);
+      position += step;
+      if (value.length !== wanted.length) return true;
+      if (value.length <= screenedBytesMax && !endsAlike(wanted, value.buffer, value.end))
+        return true;
+      this.chargeVisit(element, price.copiedByte + price.examinedByte);
+      const order = compareBytes(wanted, 0, wanted.length, value.buffer, value.start, value.end);
+      return order !== 0 || found(position);
+    };
+    this.visiting(({ tree }) => {
+      if (backwards) tree.walkBack(first, count, visit, skip);
+      else tree.walk(first, count, visit, skip);
+    });
   }
 
   private visitorOf(visitor: MemberVisitor, bytesMax: number): (element: Element) => unknown {

@@ -4,8 +4,9 @@
  * members.
  * @module
  */
+
+import type { ByteStrings } from "../byte-strings.ts";
 import type { MemberVisitor, SetView } from "../collections.ts";
-import type { Members } from "../members.ts";
 import { toHashOrder, toListedSet } from "../pages/convert.ts";
 import { treeKind } from "../pages/kinds.ts";
 import { memberOffset } from "../pages/order.ts";
@@ -60,8 +61,8 @@ export class StoredSet extends CollectionView implements SetView {
     return true;
   }
 
-  fill(members: Members): void {
-    const { length, bytes, starts, ends } = members;
+  fill(members: ByteStrings): void {
+    const { length } = members;
     if (length <= Math.max(this.limits.intsetEntries, this.limits.setEntries)) {
       for (let n = 0; n < length; n++) this.add(members.at(n));
       return;
@@ -69,11 +70,8 @@ export class StoredSet extends CollectionView implements SetView {
     this.beginFill(members);
     this.convert();
     const { hashes, order } = members.hashOrder(this.shared.secret);
-    this.collection.tree.appendAll(length, (index, element) => {
-      const n = order[index];
-      element.prefix = hashes[n];
-      element.key.set(bytes, starts[n], ends[n]);
-    });
+    const keys = members.select(order);
+    this.collection.tree.appendAll({ count: length, prefixes: hashes, keys, values: null });
   }
 
   private fitsListpack(member: Buffer): boolean {

@@ -3,6 +3,8 @@
  * members to scores, and one in score order.
  * @module
  */
+
+import { type ByteStrings, Slices } from "../byte-strings.ts";
 import type { ScoredVisitor, SortedSetView } from "../collections.ts";
 import { Members } from "../members.ts";
 import { toScoreTrees } from "../pages/convert.ts";
@@ -24,6 +26,13 @@ const comparedUnits = 4;
 /** A range is removed in batches, whose members are copied. A batch ends at one of these sizes. */
 const partMembersMax = 1 << 17;
 const partBytesMax = 4 << 20;
+
+function storedScores(scores: readonly number[]): Slices {
+  const bytes = Buffer.allocUnsafe(8 * scores.length);
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  for (let n = 0; n < scores.length; n++) view.setFloat64(8 * n, scores[n] + 0);
+  return Slices.ofWidth(bytes, 8, scores.length);
+}
 
 export class StoredSortedSet extends CollectionView implements SortedSetView {
   readonly type = typeSortedSet;
@@ -88,8 +97,8 @@ export class StoredSortedSet extends CollectionView implements SortedSetView {
     return !exists;
   }
 
-  fill(members: Members): void {
-    const { length, bytes, starts, ends, scores } = members;
+  fill(members: ByteStrings): void {
+    const { length, scores } = members;
     // The addition normalizes -0 to 0.
     if (length <= this.limits.sortedSetEntries) {
       for (let n = 0; n < length; n++) this.set(members.at(n), scores[n] + 0);
@@ -97,23 +106,12 @@ export class StoredSortedSet extends CollectionView implements SortedSetView {
     }
     this.beginFill(members);
     this.convert();
-    const { number: sortKey, secret } = this.shared;
+    const { secret } = this.shared;
     const { hashes, order } = members.hashOrder(secret);
-    this.collection.tree.appendAll(length, (index, element) => {
-      const n = order[index];
-      scoreBytes.writeDoubleBE(scores[n] + 0);
-      element.prefix = hashes[n];
-      element.key.set(bytes, starts[n], ends[n]);
-      element.value.set(scoreBytes, 0, 8);
-    });
-    const ranked = members.scoreOrder();
-    this.collection.scores.appendAll(length, (index, element) => {
-      const n = ranked[index];
-      sortKey.setScore(scores[n], bytes, starts[n], ends[n]);
-      element.prefix = sortKey.prefix;
-      element.key.set(sortKey.bytes, 0, sortKey.end);
-      element.value.set(scoreBytes, 0, 0);
-    });
+    const keys = members.select(order);
+    const values = storedScores(keys.scores);
+    this.collection.tree.appendAll({ count: length, prefixes: hashes, keys, values });
+    this.appendByScore(members);
   }
 
   private insert(member: Buffer, score: number): void {
@@ -176,7 +174,7 @@ export class StoredSortedSet extends CollectionView implements SortedSetView {
     const { hashes, order } = members.hashOrder(this.shared.secret);
     tree.removeAll(order.length, (index, element) => {
       const n = order[index];
-      element.prefix = hashes[n];
+      element.prefix = hashes[index];
       element.key.set(bytes, starts[n], ends[n]);
     });
     return order.length;

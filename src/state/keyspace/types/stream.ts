@@ -3,8 +3,9 @@
  * @module
  */
 
-import type { FieldVisitor, StreamView } from "../collections.ts";
-import type { Members } from "../members.ts";
+import { price } from "../budget.ts";
+import type { ByteStrings } from "../byte-strings.ts";
+import type { FieldVisitor, MemberVisitor, StreamView } from "../collections.ts";
 import { treeKind } from "../pages/kinds.ts";
 import { typeStream } from "../resident/resident.ts";
 import { asBuffer, bytesOf, CollectionView } from "./view.ts";
@@ -43,8 +44,7 @@ export class StoredStream extends CollectionView implements StreamView {
 
   /** Loads the pages of `count` records, except the overflow pages of long values. */
   load(from: number, count: number): void {
-    if (from >= 0 && from < this.length)
-      this.visiting(({ tree }) => tree.walk(from, count, () => true));
+    if (from >= 0 && from < this.length) this.visiting(({ tree }) => tree.loadLeaves(from, count));
   }
 
   set(section: number, key: Uint8Array, value: Uint8Array): boolean {
@@ -61,12 +61,19 @@ export class StoredStream extends CollectionView implements StreamView {
     return true;
   }
 
-  deleteAll(section: number, { length, bytes, starts, ends }: Members): void {
+  deleteAll(section: number, keys: ByteStrings): void {
+    const { length } = keys;
     for (let n = 0; n < length; n++) this.beginChange(-1);
     this.collection.tree.removeAll(length, (n, element) => {
       element.prefix = section;
-      element.key.set(bytes, starts[n], ends[n]);
+      keys.showIn(element.key, n);
     });
+  }
+
+  append(section: number, keys: ByteStrings, values: ByteStrings): void {
+    this.beginFill(keys, values);
+    const prefixes = new Int32Array(keys.length).fill(section);
+    this.collection.tree.appendAll({ count: keys.length, prefixes, keys, values });
   }
 
   countBelow(section: number, key: Uint8Array, orEqual = false): number {
@@ -87,6 +94,17 @@ export class StoredStream extends CollectionView implements StreamView {
   visit(from: number, count: number, visitor: FieldVisitor): void {
     if (from >= 0 && from < this.length)
       this.visiting(({ tree }) => tree.walk(from, count, this.fieldVisitor(visitor, bytePrice)));
+  }
+
+  visitKeys(from: number, count: number, visitor: MemberVisitor): void {
+    if (from < 0 || from >= this.length) return;
+    const { budget } = this.resident;
+    this.visiting(({ tree }) =>
+      tree.walk(from, count, ({ key }) => {
+        budget.charge(price.visit + key.length * price.examinedByte);
+        return visitor(key.buffer, key.start, key.end);
+      }),
+    );
   }
 
   visitBackwards(from: number, count: number, visitor: FieldVisitor): void {

@@ -188,8 +188,8 @@ export class SegmentStore implements Store {
     if (this.storeState.index.find(physical, at)) this.storeState.index.access = field;
   }
 
-  sample(slotsMax: number, visit: VisitSample): boolean {
-    return this.sampling.sample(slotsMax, visit);
+  sample(slotsMax: number, onlyExpiring: boolean, visit: VisitSample): boolean {
+    return this.sampling.sample(slotsMax, onlyExpiring, visit);
   }
 
   get indexRecords(): number {

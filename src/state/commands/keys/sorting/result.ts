@@ -60,7 +60,7 @@ function commonBytes({ length, bytes, starts, ends }: Members): number {
 }
 
 /** Missing strings sort before empty ones. */
-function textOrder(texts: Members, descending: boolean): number[] {
+function textOrder(texts: Members, descending: boolean): Int32Array {
   const { bytes, starts, ends, scores } = texts;
   const common = commonBytes(texts);
   const prefixes = starts.map((start, n) => {
@@ -75,7 +75,7 @@ function textOrder(texts: Members, descending: boolean): number[] {
 }
 
 /** The indexes of the elements in their order. @throws CommandError if a weight is not a number. */
-function orderOf(context: CommandContext, call: SortCall, elements: Members): number[] {
+function orderOf(context: CommandContext, call: SortCall, elements: Members): Int32Array {
   const { by, alpha, descending } = call;
   const { budget } = context.db;
   const texts = by === null ? elements : valuesOf(context, elements, [by]);

@@ -11,6 +11,7 @@ import {
   type Pending,
 } from "../../../keyspace/streams/groups.ts";
 import { idText, zeroId } from "../../../keyspace/streams/ids.ts";
+import { noKey } from "../../../keyspace/streams/records.ts";
 import { writeId, writeName, writeNumber, writeProgress } from "./replies.ts";
 
 /**
@@ -25,22 +26,23 @@ export function writeFullGroup(group: Group, count: number, reply: Reply): void 
   writeNumber("pel-count", group.pendingCount(), reply);
   writeNumber("nacked-count", group.pendingCount(noConsumer), reply);
   reply.bulkText("pending");
-  writePending(group, count, reply);
+  writePending(group, consumers, count, reply);
   reply.bulkText("consumers");
   reply.array(consumers.length);
   for (const consumer of consumers) writeConsumer(group, consumer, count, reply);
 }
 
-function writePending(group: Group, count: number, reply: Reply): void {
-  const ids = group.pendingFrom(zeroId, count);
-  reply.array(ids.length);
-  for (const id of ids) {
-    const pending = group.pending(id) as Pending;
+function writePending(group: Group, consumers: Consumer[], count: number, reply: Reply): void {
+  const names = new Map(consumers.map(({ number, name }) => [number, name]));
+  let left = Math.min(count, group.pendingCount());
+  reply.array(left);
+  group.visitPending(zeroId, (id, pending) => {
     reply.array(4);
     reply.bulkText(idText(id));
-    reply.bulk(group.consumerName(pending.consumer));
+    reply.bulk(names.get(pending.consumer) ?? noKey);
     writeDelivery(pending, reply);
-  }
+    return --left > 0;
+  });
 }
 
 function writeDelivery({ deliveredMs, deliveries }: Pending, reply: Reply): void {

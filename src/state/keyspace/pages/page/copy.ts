@@ -11,6 +11,7 @@ import {
   elementEnd,
   headerBytes,
   heapOffsetAt,
+  holesOffset,
   levelOffset,
   slotBytesOf,
 } from "./layout.ts";
@@ -39,6 +40,12 @@ export class PageCopy {
     this.count = view.getUint16(countOffset);
     this.slotBytes = slotBytesOf(this.kind, this.level);
     this.heap = headerBytes + view.getUint16(capacityOffset) * this.slotBytes;
+  }
+
+  /** True if the page has neither free slots nor holes. */
+  get isPacked(): boolean {
+    const { view, count } = this;
+    return view.getUint16(capacityOffset) === count && view.getUint16(holesOffset) === 0;
   }
 
   slotAt(index: number): number {

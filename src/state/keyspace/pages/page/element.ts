@@ -6,6 +6,7 @@
 import type { PageStore } from "../ports.ts";
 import {
   capacityOffset,
+  fieldEnd,
   getU48,
   headerBytes,
   heapOffsetAt,
@@ -118,4 +119,32 @@ export class Element {
     if ((kind & valued) !== 0) this.value.read(buffer, view, at);
     else this.value.set(none, 0, 0);
   }
+}
+
+/**
+ * The total length of the keys and values in `count` slots of the leaf at buffer[page].
+ * @returns -1 if one of them has a page of its own.
+ */
+export function inlineContentBytes(
+  buffer: Buffer,
+  view: DataView,
+  page: number,
+  from: number,
+  count: number,
+): number {
+  const kind = buffer[page];
+  const slotBytes = slotBytesOf(kind, 0);
+  const fields = (kind & (keyed | valued)) === (keyed | valued) ? 2 : 1;
+  const heap = page + headerBytes + view.getUint16(page + capacityOffset) * slotBytes;
+  let bytes = 0;
+  for (let slot = from; slot < from + count; slot++) {
+    let at = heap + heapOffsetAt(view, page + headerBytes + slot * slotBytes, kind);
+    for (let field = 0; field < fields; field++) {
+      if (isReference(buffer, at)) return -1;
+      const end = fieldEnd(buffer, at);
+      bytes += end - at - (buffer[at] < 128 ? 1 : 2);
+      at = end;
+    }
+  }
+  return bytes;
 }

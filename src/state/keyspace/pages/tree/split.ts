@@ -68,8 +68,11 @@ function splitPage(tree: TreeState, depth: number): void {
   const page = collection.takePage();
   const right = editor.create(page, kind, level);
   editor.write(right, copy, middle, count);
-  store.beforeUpdate(id);
-  editor.write(id, copy, 0, middle);
+  // A packed page that keeps all its elements need not be rewritten.
+  if (middle < count || !copy.isPacked) {
+    store.beforeUpdate(id);
+    editor.write(id, copy, 0, middle);
+  }
   const moved = elementsIn(copy, middle);
   if (level > 0) putFirstSeparator(editor, right, noSeparator);
   const slot = path.slots[depth - 1];

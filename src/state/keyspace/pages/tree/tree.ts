@@ -10,7 +10,7 @@
 import { assert } from "../../../../base/assert.ts";
 import { isStrongroomError } from "../../../../base/errors.ts";
 import { noRoom } from "../page/editor.ts";
-import { Element, type Field } from "../page/element.ts";
+import { Element, type Field, inlineContentBytes } from "../page/element.ts";
 import {
   childCountOffset,
   copyBytes,
@@ -23,10 +23,10 @@ import {
   putLength,
   putReference,
   referenceBytes,
-  slotBytesOf,
   valued,
 } from "../page/layout.ts";
 import { editOverflow } from "../page/overflow.ts";
+import { appendRows, type Rows, readRow } from "../page/rows.ts";
 import { shrink } from "./merge.ts";
 import { renewSeparator } from "./separators.ts";
 import { split } from "./split.ts";
@@ -47,6 +47,21 @@ const isCold = (error: unknown): boolean => isStrongroomError(error, "STORE_RECO
 
 /** Return false to end the walk. Other collections may be used and changed during the call. */
 type Visitor = (element: Element) => unknown;
+
+/**
+ * Lets a walk pass over elements without decoding them. It receives the leaf at `buffer[page]`, the
+ * next slot, and the number of slots that the walk has left in this leaf.
+ * @returns the number of slots to skip.
+ */
+export type Skipper = (
+  buffer: Buffer,
+  view: DataView,
+  page: number,
+  slot: number,
+  slots: number,
+) => number;
+
+const skipAll: Skipper = (_buffer, _view, _page, _slot, slots) => slots;
 
 /**
  * Sets `element` to the element with this index. It may be called for the same index more than
@@ -101,16 +116,27 @@ export class Tree extends TreeState {
    * Visits up to `count` elements in order, starting at a position. Values are loaded when the
    * visitor reads them.
    */
-  walk(position: number, count: number, visit: Visitor): void {
-    this.walkLeaves(position, Math.min(count, this.count - position), 1, visit);
+  walk(position: number, count: number, visit: Visitor, skip?: Skipper): void {
+    this.walkLeaves(position, Math.min(count, this.count - position), 1, visit, skip);
   }
 
   /** Visits up to `count` elements in reverse order, starting at a position. */
-  walkBack(position: number, count: number, visit: Visitor): void {
-    this.walkLeaves(position, Math.min(count, position + 1), -1, visit);
+  walkBack(position: number, count: number, visit: Visitor, skip?: Skipper): void {
+    this.walkLeaves(position, Math.min(count, position + 1), -1, visit, skip);
   }
 
-  private walkLeaves(position: number, count: number, step: 1 | -1, visit: Visitor): void {
+  /** Loads the leaves of up to `count` elements, starting at a position, without reading them. */
+  loadLeaves(position: number, count: number): void {
+    this.walk(position, count, () => true, skipAll);
+  }
+
+  private walkLeaves(
+    position: number,
+    count: number,
+    step: 1 | -1,
+    visit: Visitor,
+    skip?: Skipper,
+  ): void {
     if (count <= 0) return;
     assert(position >= 0 && position < this.count, "no element has this position");
     const { path, found } = this;
@@ -124,6 +150,13 @@ export class Tree extends TreeState {
         const { buffer, view, start } = store;
         const end = step === 1 ? view.getUint16(start + countOffset) : -1;
         for (let slot = path.slot; slot !== end; slot += step) {
+          if (skip !== undefined) {
+            const skipped = skip(buffer, view, start, slot, Math.min(left, (end - slot) * step));
+            left -= skipped;
+            slot += skipped * step;
+            if (left === 0) return;
+            if (slot === end) break;
+          }
           found.read(buffer, view, start, slot);
           if (visit(found) === false || --left === 0) return;
         }
@@ -211,15 +244,15 @@ export class Tree extends TreeState {
     else this.set(prefix, key.buffer, key.start, key.end, buffer, start, end);
   }
 
-  /** Appends `count` elements, a leaf at a time. Their keys must be in ascending order. */
-  appendAll(count: number, source: ElementSource): void {
+  /** Appends elements, a leaf at a time. Their keys must be in ascending order. */
+  appendAll(rows: Rows): void {
     const { collection } = this;
     const element = new Element(collection.store);
-    for (let next = 0; next < count; ) {
-      source(next++, element);
+    for (let next = 0; next < rows.count; ) {
+      readRow(rows, next++, element);
       this.add(element);
       if (!collection.isSinglePage && collection.observerOf(this) === undefined)
-        next = this.fillLeaf(next, count, source);
+        next = this.fillLeaf(rows, next);
     }
   }
 
@@ -227,27 +260,11 @@ export class Tree extends TreeState {
    * Appends elements to the path's leaf until it is full or an element needs an overflow page.
    * @returns the index of the first element that was not appended.
    */
-  private fillLeaf(from: number, count: number, source: ElementSource): number {
-    const { collection, path, wanted } = this;
-    const { editor, store } = collection;
-    const slotBytes = slotBytesOf(this.kind, 0);
-    store.open(path.leaf);
-    const room = editor.limits.leafBytesMax - store.length;
-    let to = from;
-    let bytes = 0;
-    for (; to < count; to++) {
-      source(to, wanted);
-      if (this.isLong(wanted.key) || this.isLong(wanted.value)) break;
-      const needed = bytes + this.wantedBytes;
-      if (needed + (to + 1 - from) * slotBytes > room) break;
-      bytes = needed;
-    }
+  private fillLeaf(rows: Rows, from: number): number {
+    const { collection, path } = this;
+    const { to, contentBytes } = appendRows(collection.editor, path.leaf, rows, from);
     if (to === from) return from;
-    editor.extend(path.leaf, to - from, bytes);
-    for (let index = from; index < to; index++) {
-      source(index, wanted);
-      this.putWanted(editor.appendSlot(wanted.prefix, this.wantedBytes));
-    }
+    collection.addContentBytes(contentBytes);
     this.addToCounts(to - from);
     collection.save(this);
     return to;
@@ -414,6 +431,11 @@ export class Tree extends TreeState {
     const { store } = collection;
     store.open(path.leaf);
     const { buffer, view, start } = store;
+    const inlineBytes = inlineContentBytes(buffer, view, start, from, number);
+    if (inlineBytes >= 0) {
+      collection.addContentBytes(-inlineBytes);
+      return;
+    }
     for (let slot = from; slot < from + number; slot++) {
       found.read(buffer, view, start, slot);
       const { key, value } = found;

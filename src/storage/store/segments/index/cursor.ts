@@ -146,18 +146,19 @@ export class IndexCursor {
   ): boolean {
     if (this.index.expiring === 0) return true;
     const now = Math.floor(nowMs / 1000);
-    return this.walk(budget, (words, at) => {
+    const each = (words: Uint32Array, at: number): boolean => {
       const expiry = words[at + wordExpiry];
-      if (expiry === 0 || !isLiveRoot(words[at + wordFlags])) return false;
+      if (!isLiveRoot(words[at + wordFlags])) return false;
       if (expiry > now) alive(words[at + wordKeyspace], expiry * 1000 - nowMs);
       else visit(keyOf(words, at));
       return false;
-    });
+    };
+    return this.walk(budget, each, true);
   }
 
   /** Visits the keys with a record on disk among the next `budget` slots. See `walk`. */
-  sample(budget: number, visit: VisitSample): boolean {
-    return this.walk(budget, (words, at) => {
+  sample(budget: number, onlyExpiring: boolean, visit: VisitSample): boolean {
+    const each = (words: Uint32Array, at: number): boolean => {
       const flags = words[at + wordFlags];
       if (isLiveRoot(flags) && (flags & (slotPlaced | slotTombstone)) === slotPlaced)
         visit(
@@ -167,24 +168,35 @@ export class IndexCursor {
           words[at + wordAccess],
         );
       return false;
-    });
+    };
+    return this.walk(budget, each, onlyExpiring);
   }
 
   /**
    * Visits the next slots. `each` must return true if it removed the slot.
+   * @param onlyExpiring - Passes over slots without an expiry, which is several times as fast.
    * @returns True at the end; the next call starts over.
    */
-  walk(budget: number, each: (words: Uint32Array, at: number, shard: number) => boolean): boolean {
+  walk(
+    budget: number,
+    each: (words: Uint32Array, at: number, shard: number) => boolean,
+    onlyExpiring = false,
+  ): boolean {
     const shards = this.index.shards;
+    const { stride } = shards;
     for (let left = budget; left > 0; ) {
       const words = shards.words[this.shard];
       for (let at = this.start(); at < words.length; left--) {
+        if (onlyExpiring && left > 0 && words[at + wordExpiry] === 0) {
+          at += stride;
+          continue;
+        }
         const used = (words[at + wordFlags] & slotUsed) !== 0;
         if (used && left <= 0) {
           this.next = words.slice(at, at + 4);
           return false;
         }
-        if (!used || !each(words, at, this.shard)) at += shards.stride;
+        if (!used || !each(words, at, this.shard)) at += stride;
       }
       assert(words === shards.words[this.shard], "the index grew during a walk");
       this.next = null;

@@ -14,7 +14,7 @@ import type { CommandSpec } from "../../../../../state/commands/command.ts";
 import { del } from "../../../../../state/commands/keys/del.ts";
 import { dump } from "../../../../../state/commands/keys/dump.ts";
 import { pexpiretime } from "../../../../../state/commands/keys/pexpiretime.ts";
-import { decodePayload } from "../../../../../state/commands/rdb/loading.ts";
+import { decodeTimedHash } from "../../../../../state/commands/rdb/loading.ts";
 import { olderPayload } from "../../../../../state/commands/rdb/older.ts";
 import { timedHashPayload } from "../../../../../state/commands/rdb/timed-hash.ts";
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
@@ -49,8 +49,8 @@ function inOtherForm(command: readonly Word[]): Word[] | null {
   if (command[0] !== "RESTORE") return null;
   const older = olderPayload(command[3] as Buffer);
   if (older !== null) return command.with(3, older);
-  const hash = decodePayload(command[3] as Buffer);
-  if (hash === null || !("expiries" in hash)) return null;
+  const hash = decodeTimedHash(command[3] as Buffer);
+  if (hash === null) return null;
   return command.with(3, timedHashPayload(hash, false, "valkey"));
 }
 
