@@ -42,7 +42,7 @@ const onlyInLongRun = [
   "test/install/{package,bundle}.test.ts",
   "test/poison/cluster.test.ts",
   "test/etcd/recovery.test.ts",
-  "test/operations/import-sources.test.ts",
+  "test/operations/import-{sources,hosted-faults}.test.ts",
   "test/clients/examples.test.ts",
   "test/queues/clients.test.ts",
   "test/durability/pages.test.ts",

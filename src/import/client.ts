@@ -33,6 +33,8 @@ const pendingBytesMax = 4 * 1024 * 1024;
 /** A source pings its replicas at least every ten seconds (`repl-ping-replica-period`). */
 const sourceIdleMsMax = 120_000;
 
+const keepAliveMs = 10_000;
+
 /** Command names are discarded in batches of this size. */
 const namesAtOnce = 10_000;
 
@@ -85,6 +87,9 @@ export class RedisClient {
   confirmed = 0;
   /** True if the connection has failed, in which case reconnecting may help. */
   isLost = false;
+  /** On a subscribed connection, receives each value. Returns true if that was not a reply. */
+  takeMessage: ((value: Value) => boolean) | null = null;
+  private pings: NodeJS.Timeout | undefined;
   private readonly side: Side;
   private readonly connection: Outgoing;
   private readonly requests = new RequestWriter();
@@ -132,9 +137,15 @@ export class RedisClient {
 
   /** Sends a command and returns its reply. Throws if the reply is an error. */
   async call(...words: Word[]): Promise<Value> {
-    const value = (await this.exchange([words]))[0];
-    if (value instanceof ReplyError) throw sideError(this.side, `${words[0]}: ${replyText(value)}`);
-    return value;
+    return (await this.callAll([words]))[0];
+  }
+
+  /** Sends commands as one pipeline. Throws if a reply is an error. */
+  async callAll(commands: readonly (readonly Word[])[]): Promise<Value[]> {
+    const replies = await this.exchange(commands);
+    const at = replies.findIndex((reply) => reply instanceof ReplyError);
+    if (at < 0) return replies;
+    throw sideError(this.side, `${commands[at][0]}: ${replyText(replies[at] as ReplyError)}`);
   }
 
   /** Sends commands as one pipeline. Error replies are returned as values. */
@@ -148,6 +159,12 @@ export class RedisClient {
       for (const words of commands) this.add(words);
       this.flush();
     });
+  }
+
+  /** Sends PING regularly, so that neither side considers the connection dead. */
+  keepAlive(): void {
+    // The next command reports a failure.
+    this.pings = setInterval(() => this.exchange([["PING"]]).catch(() => {}), keepAliveMs);
   }
 
   close(): void {
@@ -180,10 +197,10 @@ export class RedisClient {
       for (let part = await this.connection.read(); part !== null; ) {
         replies.feed(part);
         for (let value = replies.take(); value !== undefined; value = replies.take())
-          this.replied(value);
+          if (!this.takeMessage?.(value)) this.replied(value);
         part = await this.connection.read();
       }
-      this.isLost = true;
+      this.isLost ||= this.failure === null;
       this.fail(sideError(this.side, "the server closed the connection"));
     } catch (error) {
       this.lost(error);
@@ -193,7 +210,8 @@ export class RedisClient {
   private replied(value: Value): void {
     this.confirmed++;
     // Another node may be the group's leader now.
-    if (value instanceof ReplyError && /^(MOVED|CLUSTERDOWN)$/.test(value.code)) this.isLost = true;
+    if (value instanceof ReplyError && /^(MOVED|ASK|CLUSTERDOWN)$/.test(value.code))
+      this.isLost = true;
     const waiting = this.waiting[0];
     if (waiting !== undefined && this.confirmed >= waiting.from) {
       waiting.replies.push(value);
@@ -218,12 +236,13 @@ export class RedisClient {
   }
 
   private lost(error: unknown): void {
-    this.isLost = true;
+    this.isLost ||= this.failure === null;
     this.fail(sideError(this.side, `the connection was lost: ${causeText(error)}`, error));
   }
 
   private fail(error: StrongroomError): void {
     this.failure ??= error;
+    clearInterval(this.pings);
     this.connection.close();
     for (const { reject } of this.waiting.splice(0)) reject(this.failure);
     this.capacity?.reject(this.failure);

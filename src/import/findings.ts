@@ -35,6 +35,8 @@ export class Findings {
   count = 0;
   /** True while the source is only being checked, during which `unsupported` does not throw. */
   collects = false;
+  /** True once `alters` has been called. */
+  isInexact = false;
   private readonly report: Report;
   private readonly listsAll: boolean;
   private readonly known = new Set<string>();
@@ -75,6 +77,7 @@ export class Findings {
    */
   alters(line: string): void {
     this.mention(line);
+    this.isInexact = true;
     this.report.differs?.();
   }
 

@@ -9,11 +9,21 @@ import type { RedisClient } from "./client.ts";
 import { Findings } from "./findings.ts";
 import { type ImportRecord, readRecord } from "./record.ts";
 import { type ImportRequest, mebibytes } from "./report.ts";
+import type { Shard } from "./shards.ts";
 import type { Survey } from "./survey.ts";
 import { keyCounts, type Route, type Target, takenOver } from "./target.ts";
+import { listMissingCommands } from "./usage.ts";
 
 /** An import that is loading keys updates its record about once per second. */
 const quietMs = 2500;
+
+/** The memory of an empty node with a small cache, and of a key in the index. */
+const processBytes = 256 << 20;
+const indexBytes = 64;
+const cacheFactor = 1.5;
+/** The disk holds the write-ahead log, and up to twice the data until compaction has run. */
+const diskBytes = 256 << 20;
+const diskFactor = 2.5;
 
 /** One per route, or null for a route without a record. */
 export type Records = readonly (ImportRecord | null)[];
@@ -23,6 +33,8 @@ export interface Plan {
   readonly target: Target;
   readonly routes: readonly Route[];
   readonly findings: Findings;
+  /** The servers of a running source. */
+  readonly masters?: readonly Shard[];
   /** True if the import can resume from these records, at least one of which exists. */
   continues(records: Records): boolean;
   /** Reads the whole source, or returns the result of an earlier pass. */
@@ -134,6 +146,17 @@ export async function prepareTarget(plan: Plan): Promise<Records> {
   return records.map(() => null);
 }
 
+/** A generous estimate of the resources of each node. */
+function needsOf({ bytes, keys }: Survey): string {
+  const largest = Math.max(...bytes);
+  const groupKeys = (keys * largest) / bytes.reduce((sum, each) => sum + each, 1);
+  const leastBytes = processBytes + groupKeys * indexBytes;
+  const memory = `${mebibytes(leastBytes)} of memory`;
+  const cached = `${mebibytes(leastBytes + cacheFactor * largest)} to cache all data`;
+  const disk = `${mebibytes(diskBytes + diskFactor * largest)} of disk`;
+  return `each node needs about ${disk} and at least ${memory}, or ${cached}`;
+}
+
 /**
  * Lists everything that would prevent an import, without changing anything. @throws
  * IMPORT_CHECK_FAILED
@@ -144,8 +167,10 @@ export async function checkImport(plan: Plan): Promise<void> {
   const records = await recordsOf(plan);
   const states = await target.each(stateOf);
   const continues = records.some(Boolean) && plan.continues(records);
+  const missing = await listMissingCommands(plan.masters ?? [], target, request.report);
   const obstacles = present([
     findings.refusal(),
+    missing === 0 || request.skips ? null : new StrongroomError("IMPORT_COMMANDS_MISSING"),
     continues ? null : filledError(plan, states, records),
     evictionError(states),
     sizeError(plan, states, survey),
@@ -154,6 +179,7 @@ export async function checkImport(plan: Plan): Promise<void> {
   const commands = survey.commands === 0 ? "" : `, then ${survey.commands} commands`;
   const highest = `the highest database is ${survey.highestDatabase}`;
   request.report.note(`the source has ${survey.keys} keys of about ${size}${commands}; ${highest}`);
+  request.report.note(needsOf(survey));
   for (const obstacle of obstacles) request.report.list(`obstacle: ${obstacle.explain()}`);
   if (obstacles.length > 0)
     throw new StrongroomError("IMPORT_CHECK_FAILED", obstacles.map(({ code }) => code).join(", "));

@@ -45,6 +45,12 @@ export interface ImportRecord {
    * never read.
    */
   readonly unconfirmed?: readonly string[];
+  /** Without PSYNC: the process that has asked the owner to finish. See scan/ownership.ts. */
+  readonly finisher?: string | undefined;
+  /** Without PSYNC: the owner's latest progress line. */
+  readonly status?: string;
+  /** Without PSYNC: true if the owner has reported data that it could not import unchanged. */
+  readonly isInexact?: boolean;
 }
 
 /** The stored JSON keeps the suspect keys in the field "doubts". */

@@ -22,6 +22,10 @@ export interface Report {
 /** What to do if the target already contains data. */
 export type Filled = "refuse" | "flush" | "merge";
 
+/** The ways to read a running server. */
+export const methods = ["auto", "psync", "scan"] as const;
+export type Method = (typeof methods)[number];
+
 export interface ImportRequest {
   readonly target: Endpoint;
   readonly filled: Filled;

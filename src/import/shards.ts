@@ -86,7 +86,9 @@ export const slotsMoved = (detail: string) => new StrongroomError("IMPORT_SLOTS_
  */
 export async function mastersOf(source: Endpoint): Promise<Shard[]> {
   const masters = await withClient(RedisClient.open(source, "source"), async (client) => {
-    const isCluster = /^cluster_enabled:1/m.test(String(await client.call("INFO", "cluster")));
+    // A hosted service may refuse this section.
+    const [info] = await client.exchange([["INFO", "cluster"]]);
+    const isCluster = /^cluster_enabled:1/m.test(String(info));
     return isCluster ? clusterShards(client, source) : [];
   });
   if (masters.length === 0) return [wholeShard(source)];

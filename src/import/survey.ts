@@ -82,7 +82,8 @@ export class Survey {
         bytes = 0;
         if ((++this.keys & 8191) !== 0) return null;
         checkStop(report);
-        report.progress(`checking the source: ${this.keys} keys, ${mebibytes(input.position)}`);
+        const size = mebibytes(this.bytes.reduce((sum, each) => sum + each));
+        report.progress(`checking the source: ${this.keys} keys, ${size}`);
         return null;
       },
     });

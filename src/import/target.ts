@@ -47,7 +47,11 @@ export async function requireDatabase(target: RedisClient, database: number): Pr
 
 /** The number of keys in each non-empty database. */
 export async function keyCounts(target: RedisClient): Promise<Map<number, number>> {
-  const info = String(await target.call("INFO", "keyspace"));
+  return keyCountsIn(String(await target.call("INFO", "keyspace")));
+}
+
+/** The same from the text of `INFO keyspace`. */
+export function keyCountsIn(info: string): Map<number, number> {
   const rows = [...info.matchAll(/^db(\d+):keys=(\d+)/gm)];
   return new Map(rows.map(([, database, keys]) => [Number(database), Number(keys)]));
 }

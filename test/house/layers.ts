@@ -35,6 +35,7 @@ const orders: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["deletions.ts", "errors.ts", "memory-limits.ts"],
     ["pages"],
     ["budget.ts", "encoding-limits.ts"],
+    ["byte-strings.ts"],
     ["members.ts"],
     ["collections.ts"],
     ["stored-rows.ts"],

@@ -8,81 +8,21 @@ import { once } from "node:events";
 import { appendFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { join } from "node:path";
-import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
-import { until } from "../../src/platform/testing/wait.ts";
-import { RawClient } from "../differential/client.ts";
-import { randomCommand } from "../differential/generator.ts";
-import { Choices } from "../differential/random.ts";
-import { type Peer, startPeer } from "../support/peers.ts";
-import { program } from "../support/program.ts";
-import { freePort, Process, Server, temporaryFolder } from "../support/server.ts";
-
-let node: Server;
-let target: RawClient;
-let follower: Process | undefined;
-const closers: (() => unknown)[] = [];
-
-beforeAll(async () => {
-  node = await new Server().start();
-  target = await RawClient.open(node.port);
-});
-afterEach(async () => {
-  for (const close of closers.splice(0).reverse()) await close();
-});
-afterAll(async () => {
-  target?.close();
-  await node?.kill();
-});
-
-const say = async (client: RawClient, line: string): Promise<string> =>
-  String(await client.call(...line.split(" "))).trim();
-
-async function startSource(peer: Peer, ...flags: string[]) {
-  const folder = temporaryFolder();
-  const always = ["--dir", folder, "--repl-diskless-sync-delay", "0", "--databases", "32"];
-  const running = await startPeer(peer, [...always, ...flags]);
-  const client = await RawClient.open(running.port);
-  closers.push(running.stop, () => client.close());
-  const run = (...lines: string[]) => Promise.all(lines.map((line) => say(client, line)));
-  return { ...running, folder, client, run, url: `redis://127.0.0.1:${running.port}` };
-}
-
-type Source = Awaited<ReturnType<typeof startSource>>;
-
-function importer(...words: string[]): Process {
-  const to = ["--to", `redis://127.0.0.1:${node.port}`];
-  const child = new Process([process.execPath, program, "import", ...to, ...words]);
-  closers.push(() => child.alive && child.signal("SIGKILL"));
-  return child;
-}
-
-async function ends(status: number, ...words: string[]): Promise<string> {
-  const ended = await importer(...words).ended;
-  expect(ended.status, `${ended.output}\n${follower?.output}`).toBe(status);
-  return ended.output;
-}
-
-async function following(...words: string[]): Promise<Process> {
-  const child = importer(...words);
-  follower = child;
-  await until(() => !child.alive || child.output.includes("follows the source"));
-  expect(child.alive, child.output).toBe(true);
-  return child;
-}
-
-async function write({ client }: Source, seed: number): Promise<void> {
-  const choices = new Choices(seed);
-  for (const database of ["20", "0"]) {
-    await client.call("SELECT", database);
-    // Redis 8.8 replicates some approximate trims with ACKED incorrectly.
-    const commands = choices
-      .list(1000, () => randomCommand(choices))
-      .filter((words) => !/^(?=.* ~ )(?=.* acked)/is.test(words.join(" ")));
-    await Promise.all(commands.map((words) => client.send(words)));
-  }
-}
-
-const library = "#!lua name=one\nredis.register_function('f', function() return 1 end)";
+import { expect, test } from "vitest";
+import {
+  closers,
+  ends,
+  following,
+  importer,
+  library,
+  node,
+  type Source,
+  say,
+  startSource,
+  target,
+  write,
+} from "../support/import.ts";
+import { freePort } from "../support/server.ts";
 
 test.each(["redis8", "valkey"] as const)("import: %s moves with its changes", async (peer) => {
   const source = await startSource(peer);
@@ -312,4 +252,14 @@ test("import: all masters of a cluster move, and each empties only its own slots
   await ends(0, high.url, "--finish", "--compare");
   expect((await say(target, "MGET a b {b}2")).split("\r\n").join(" ")).toBe("*3 $1 2 $-1 $1 1");
   expect(await say(target, "DBSIZE")).toBe(":2");
+});
+
+test("import: a delivery count that Redis does not replicate is only a warning", async () => {
+  const source = await startSource("redis8");
+  await source.run("XADD s 1-1 a b", "XGROUP CREATE s g 0", "XREADGROUP GROUP g c STREAMS s >");
+  await following(source.url, "--flush");
+  await source.run("XREADGROUP GROUP g c STREAMS s 0");
+  await ends(0, source.url, "--finish");
+  await say(target, "XCLAIM s g c 0 1-1 RETRYCOUNT 7");
+  expect(await ends(0, source.url, "--compare")).toContain('warning: key "s"');
 });

@@ -44,10 +44,15 @@ async function answers(port: number): Promise<boolean> {
 
 /**
  * @param flags - Further arguments of the server. They override those of this function.
+ * @param givenPort - Replaces a server that was stopped.
  * @throws with the output of the server if it does not start.
  */
-export async function startPeer(peer: Peer, flags: readonly string[] = []): Promise<Running> {
-  const port = await freePort();
+export async function startPeer(
+  peer: Peer,
+  flags: readonly string[] = [],
+  givenPort?: number,
+): Promise<Running> {
+  const port = givenPort ?? (await freePort());
   const place = ["--port", `${port}`, "--bind", "127.0.0.1", "--dir", temporaryFolder()];
   const quiet = ["--save", "", "--appendonly", "no", "--enable-debug-command", "local"];
   // SORT ALPHA compares text in the order of the locale.

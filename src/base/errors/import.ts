@@ -68,6 +68,31 @@ export const importErrors = {
       "check the address, and that the source still has its data after a restart. Then restart " +
       "the import with --flush",
   },
+  IMPORT_PSYNC_REFUSED: {
+    retryable: false,
+    what: "the source does not let the import act as a replica",
+    kept: "nothing was changed",
+    todo: "repeat the command without --method psync, so that it reads the keys with SCAN",
+  },
+  IMPORT_NO_CHANGE_FEED: {
+    retryable: false,
+    what:
+      "the source allows neither PSYNC nor CLIENT TRACKING and sends no keyspace notifications, " +
+      "so the import cannot follow its writes",
+    kept: "the source was not changed, and the target keeps what was already imported",
+    todo:
+      "set `notify-keyspace-events` to EA in the service's settings, and let the import's user " +
+      "subscribe to all channels and write keys that begin with strongroom:import. Or stop all " +
+      "writes for the whole copy, and repeat the command with --finish",
+  },
+  IMPORT_COMMANDS_MISSING: {
+    retryable: false,
+    what: "clients of the source have used commands that the target does not have",
+    kept: "nothing was changed, and the data can still be imported",
+    todo:
+      "change the programs that send the listed commands. If only tools or the hosting service " +
+      "send them, repeat the check with --skip-unsupported",
+  },
   IMPORT_DUMP_REFUSED: {
     retryable: true,
     what: "the import needs to reread some keys, but the source denies access to them",

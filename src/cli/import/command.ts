@@ -3,10 +3,16 @@
  * cluster that it follows until the application has switched over.
  * @module
  */
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Endpoint } from "../../import/client.ts";
-import type { Filled, ImportRequest, Report } from "../../import/report.ts";
+import {
+  type Filled,
+  type ImportRequest,
+  type Method,
+  methods,
+  type Report,
+} from "../../import/report.ts";
 import type { CliContext } from "../context.ts";
 import type { StopRequest } from "../serve/stop.ts";
 import { settingsOf } from "../settings/read.ts";
@@ -125,7 +131,8 @@ async function stepsOf(
     return { move: () => importFile(request), compare: () => compareFile(request) };
   }
   const from = endpointOf(context, options, source, sourceOptions);
-  const request = { ...common, source: from, finishes: options.finish === true };
+  const method = options.method as Method;
+  const request = { ...common, source: from, method, finishes: options.finish === true };
   const { importLive, compareLive } = await import("../../import/live/import.ts");
   return { move: () => importLive(request), compare: () => compareLive(request) };
 }
@@ -169,8 +176,9 @@ export function addImport(program: Command, context: CliContext, stop: StopReque
     .description(
       "Copies all databases from Redis (up to 8.8) or Valkey (up to 9.1): from an RDB file, " +
         "from append-only files, or from a running server or cluster. It follows a running " +
-        "server like a replica, until you repeat the command with --finish. Ctrl-C interrupts " +
-        "an import, and the same command resumes it.",
+        "server until you repeat the command with --finish: as a replica, or with SCAN if the " +
+        "server refuses PSYNC, as hosted services do. Ctrl-C interrupts an import, and the " +
+        "same command resumes it.",
     )
     .argument("<source>", "an RDB file, an append-only file or directory, or redis[s]://HOST:PORT")
     .option("--to <url>", "the target (default: the node on this machine)")
@@ -180,6 +188,11 @@ export function addImport(program: Command, context: CliContext, stop: StopReque
     .option(
       "--compare",
       "only compare both sides; with --finish, --flush or --merge, compare afterwards",
+    )
+    .addOption(
+      new Option("--method <name>", "how to read a running server")
+        .choices(methods)
+        .default("auto"),
     )
     .option("--skip-unsupported", "accept and list data that is skipped or altered")
     .option("--flush", "delete all data in the target once the source has been accepted")

@@ -26,6 +26,8 @@ export interface Check {
   /** The aspect of the key that differs if the check fails. */
   readonly part: string;
   readonly words: readonly Word[];
+  /** True for state that a master does not always send to its replicas. */
+  readonly isUnreplicated?: boolean;
   /** Never called with an error reply. */
   accepts(reply: Value): boolean;
 }
@@ -166,17 +168,17 @@ async function askGroup(key: Buffer, group: StreamGroup, ask: Ask): Promise<void
   const pending = pendingOf(group);
   for (let at = 0; at < pending.length; at += pendingAtOnce) {
     const some = pending.slice(at, at + pendingAtOnce);
-    const rows = some.map(({ id, name, deliveries }) => [idText(id), name, deliveries]);
-    await ask({
-      part: "pending entries",
-      words: ["XPENDING", key, group.name, idText(some[0].id), "+", `${some.length}`],
-      // The third item is the time since delivery.
-      accepts: (reply) =>
-        isSame(
-          (reply as Value[][]).map((row) => row.toSpliced(2, 1)),
-          rows,
-        ),
-    });
+    const words = ["XPENDING", key, group.name, idText(some[0].id), "+", `${some.length}`];
+    // A row has the id, the consumer, the time since the last delivery, and the delivery count.
+    const owners = some.map(({ id, name }) => [idText(id), name]);
+    const hasOwners = (reply: Value): boolean =>
+      isSame(
+        (reply as Value[][]).map((row) => row.slice(0, 2)),
+        owners,
+      );
+    await ask({ part: "pending entries", words, accepts: hasOwners });
+    const hasCount = (row: Value, n: number) => isSame((row as Value[])[3], some[n]?.deliveries);
+    await ask({ ...each("delivery counts", words, hasCount), isUnreplicated: true });
   }
 }
 
@@ -204,16 +206,28 @@ async function askStream(input: RdbInput, { key, type }: Entry, ask: Ask): Promi
   for (const group of groups) await askGroup(key, group, ask);
 }
 
+/** Bytes 8 to 15 of a HyperLogLog cache its cardinality, which PFCOUNT on either side changes. */
+function stringCheck(key: Buffer, value: Buffer): Check {
+  if (value.toString("latin1", 0, 4) !== "HYLL") return equal("value", ["GET", key], value);
+  const withoutCache = (bytes: Buffer) => Buffer.concat([bytes.subarray(0, 8), bytes.subarray(16)]);
+  const accepts = (reply: Value): boolean =>
+    Buffer.isBuffer(reply) && withoutCache(reply).equals(withoutCache(value));
+  return { part: "value", words: ["GET", key], accepts };
+}
+
 /** Reads the value at the input's position, and emits all checks for its key. */
-export async function askKey(input: RdbInput, entry: Entry, ask: Ask): Promise<void> {
+export async function askKey(input: RdbInput, entry: Entry, driftMs: number, ask: Ask) {
   const { key, type, expireAt } = entry;
   let emptyAt = 0;
-  if (type === rdbType.string) await ask(equal("value", ["GET", key], await input.read(stringOf)));
+  if (type === rdbType.string) await ask(stringCheck(key, await input.read(stringOf)));
   else if (streamTypes.includes(type)) await askStream(input, entry, ask);
   else emptyAt = await askCollection(input, entry, ask);
+  const isNear = (at: number) => expireAt > 0 && Math.abs(at - expireAt) < driftMs;
   const accepts = (at: Value) =>
     at === -2
       ? isDue(emptyAt)
-      : isSameTime(at, expireAt, expireAtMax) || isDelayedTime(Number(at), entry);
+      : isSameTime(at, expireAt, expireAtMax) ||
+        isDelayedTime(Number(at), entry) ||
+        isNear(Number(at));
   await ask({ part: "expiry", words: ["PEXPIRETIME", key], accepts });
 }

@@ -4,31 +4,32 @@
  * meantime.
  * @module
  */
-import { StrongroomError } from "../../base/errors.ts";
-import { ReplyError, type Value } from "../../resp/values.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { ReplyError } from "../../resp/values.ts";
 import { crc64 } from "../../state/commands/rdb/crc64.ts";
-import { RedisClient, replyText, sideError } from "../client.ts";
+import { type RedisClient, replyText, sideError } from "../client.ts";
 import { Findings, type KeyPlace, keyText, quoted } from "../findings.ts";
 import type { RdbInput } from "../rdb/input.ts";
 import { type Entry, RdbScanner } from "../rdb/scanner.ts";
 import { parseRecord, recordKey } from "../record.ts";
 import { checkStop, type ImportRequest } from "../report.ts";
-import { owns, type Shard, withClient } from "../shards.ts";
+import { keyPagesOf, ScanSource, scanKeys } from "../scan/source.ts";
+import { owns, type Shard } from "../shards.ts";
 import { keyCounts, Target } from "../target.ts";
 import { askKey, type Check, isDue } from "./checks.ts";
-import { differenceOf, keyPages, Refused, summariesOf } from "./summaries.ts";
+import { differenceOf, summariesOf } from "./summaries.ts";
 
 const checksAtOnce = 2000;
 /** The checks for this many bytes of source data are sent as one pipeline. */
 const bytesAtOnce = 1 << 20;
-const pageKeys = 4000;
 const linesMax = 1000;
 /** Errors that indicate different data in the target. Any other error aborts the comparison. */
 const otherData = /^(WRONGTYPE|NOGROUP|ERR no such key|ERR DB index)/;
 
 /** Calls `read` with the data of each source in turn. */
-type Snapshots = (
+export type Snapshots = (
   read: (input: RdbInput, source: Pick<Shard, "slots">) => Promise<void>,
+  findings: Findings,
 ) => Promise<void>;
 
 /** The set of source keys, stored in 8 bytes each. */
@@ -80,10 +81,18 @@ class Comparison {
   private readonly request: ImportRequest;
   private readonly queues: readonly Queue[];
   private readonly libraries = new Set<string>();
+  /** True if the source is a running server. */
+  private readonly isLive: boolean;
+  private readonly driftMs: number;
+  /** The last key that caused a warning, so that each key causes only one. */
+  private warned: Entry | null = null;
+  private warnings = 0;
   private waiting = 0;
   private sentAt = 0;
 
-  constructor(request: ImportRequest, queues: readonly Queue[]) {
+  constructor(request: ImportRequest, queues: readonly Queue[], isLive: boolean, driftMs: number) {
+    this.driftMs = driftMs;
+    this.isLive = isLive;
     this.request = request;
     this.queues = queues;
   }
@@ -112,7 +121,7 @@ class Comparison {
         database = entry.database;
         this.keys.add(entry);
         const { checks } = this.queues.find(({ group }) => owns(group, entry.key)) as Queue;
-        await askKey(input, entry, (check) => {
+        await askKey(input, entry, this.driftMs, (check) => {
           checks.push({ entry, check });
           if (++this.waiting < checksAtOnce && input.position < this.sentAt + bytesAtOnce)
             return null;
@@ -148,6 +157,10 @@ class Comparison {
         throw sideError("target", `${check.words[0]}: ${replyText(reply)}`);
       if (entry === queue.reported || (!isError && check.accepts(reply))) continue;
       if (isDue(entry.expireAt)) continue;
+      if (check.isUnreplicated && this.isLive && !isError) {
+        this.warn(entry, check.part);
+        continue;
+      }
       queue.reported = entry;
       const type = hasDatabase ? await queue.client.call("TYPE", entry.key) : "none";
       const part = isError && reply.code === "WRONGTYPE" ? "type" : check.part;
@@ -177,10 +190,8 @@ class Comparison {
   private async scan(client: RedisClient, database: number): Promise<void> {
     const { report } = this.request;
     await client.call("SELECT", `${database}`);
-    let cursor = "0";
-    do {
-      const [next, keys] = (await client.call("SCAN", cursor, "COUNT", `${pageKeys}`)) as Value[];
-      for (const key of keys as Buffer[]) {
+    for await (const keys of scanKeys(client)) {
+      for (const key of keys) {
         if (this.keys.has({ key, database })) continue;
         const mayBeRecord = String(key).startsWith(recordKey);
         if (mayBeRecord && parseRecord((await client.exchange([["GET", key]]))[0])) continue;
@@ -191,27 +202,26 @@ class Comparison {
       }
       checkStop(report);
       report.progress(`looking for extra keys in database ${database} of the target`);
-      cursor = String(next);
-    } while (cursor !== "0");
+    }
   }
 
   /** Checks the keys of a running source again, without the RDB parser. See summaries.ts. */
-  async askSource(source: RedisClient, shard: Shard, databaseCount: number): Promise<void> {
+  async askSource(master: Shard, databaseCount: number): Promise<void> {
     const { report } = this.request;
+    const source = await ScanSource.open(master.endpoint);
     try {
-      for (const database of (await keyCounts(source)).keys()) {
+      for await (const { database, keys } of keyPagesOf(source, master)) {
         if (database >= databaseCount) continue;
-        if (database > 0) await source.call("SELECT", `${database}`);
-        for await (const page of keyPages(source, pageKeys)) {
-          const keys = page.filter((key) => owns(shard, key));
-          for (const queue of this.queues) await this.askBoth(source, queue, database, keys);
-          checkStop(report);
-          report.progress(`asking the source about the keys in database ${database}`);
-        }
+        for (const queue of this.queues) await this.askBoth(source.client, queue, database, keys);
+        checkStop(report);
+        report.progress(`asking the source about the keys in database ${database}`);
       }
     } catch (error) {
-      if (!(error instanceof Refused)) throw error;
-      report.note(`${error.message} was refused, so only the source's snapshot was compared`);
+      // The source's user may have only the rights of a replica.
+      if (!isStrongroomError(error, "IMPORT_SOURCE_FAILED") || source.client.isLost) throw error;
+      report.note(`only the source's snapshot was compared (${error.detail})`);
+    } finally {
+      source.client.close();
     }
   }
 
@@ -229,6 +239,12 @@ class Comparison {
     }
   }
 
+  private warn(entry: Entry, part: string): void {
+    const line = `warning: ${keyText(entry)}: ${part} differ; Redis may not replicate them`;
+    if (entry !== this.warned && ++this.warnings <= linesMax) this.request.report.list(line);
+    this.warned = entry;
+  }
+
   private differ(line: string): void {
     if (++this.differences <= linesMax) this.request.report.list(line);
   }
@@ -236,12 +252,14 @@ class Comparison {
 
 /**
  * @param masters - The running servers that send the snapshots. Empty for a file.
+ * @param driftMs - The tolerance for the expiries of keys.
  * @returns the number of keys. @throws IMPORT_DIFFERS, and errors from either side.
  */
 export async function compare(
   request: ImportRequest,
   masters: readonly Shard[],
   snapshots: Snapshots,
+  driftMs = 0,
 ): Promise<number> {
   const target = await Target.open(request);
   const findings = new Findings(request.report, request.skips, true);
@@ -250,15 +268,14 @@ export async function compare(
   try {
     for (const group of target.groups)
       queues.push({ group, client: await target.connect(group), checks: [], reported: null });
-    const comparison = new Comparison(request, queues);
-    await snapshots((input, source) =>
-      comparison.readSource(input, source, findings, target.databaseCount),
+    const comparison = new Comparison(request, queues, masters.length > 0, driftMs);
+    await snapshots(
+      (input, source) => comparison.readSource(input, source, findings, target.databaseCount),
+      findings,
     );
     await comparison.readTarget();
     for (const master of comparison.differences === 0 ? masters : [])
-      await withClient(RedisClient.open(master.endpoint, "source"), (source) =>
-        comparison.askSource(source, master, target.databaseCount),
-      );
+      await comparison.askSource(master, target.databaseCount);
     const count = comparison.differences + (request.skips ? 0 : findings.count);
     if (count > 0) throw new StrongroomError("IMPORT_DIFFERS", `differences: ${count}`);
     return comparison.keys.size;

@@ -1,4 +1,4 @@
-// Goal: asking both servers finds what a mistake of the RDB parser would hide, without false alarms.
+// Goal: asking both servers finds what a bug in the RDB parser would hide, without false alarms.
 import { expect, test } from "vitest";
 import { shiftedTime } from "../times.ts";
 import { differenceOf, type Summary } from "./summaries.ts";

@@ -4,8 +4,7 @@
  * parser's mistakes. This check uses ordinary commands instead.
  * @module
  */
-import type { Word } from "../../resp/requests.ts";
-import { ReplyError, type Value } from "../../resp/values.ts";
+import type { Value } from "../../resp/values.ts";
 import { expireAtMax } from "../../state/commands/expiry.ts";
 import type { RedisClient } from "../client.ts";
 import { expiryShiftMs, isShifted, keptTime } from "../times.ts";
@@ -31,34 +30,10 @@ export interface Summary {
   readonly size: number;
 }
 
-/** The source has refused a command, for example because its user may only replicate. */
-export class Refused extends Error {}
-
-async function askAll(client: RedisClient, commands: Word[][]): Promise<Value[]> {
-  const replies = await client.exchange(commands);
-  const at = replies.findIndex((reply) => reply instanceof ReplyError);
-  if (at >= 0) throw new Refused(String(commands[at][0]));
-  return replies;
-}
-
-/** The names of all keys in the selected database, a page at a time. @throws Refused */
-export async function* keyPages(client: RedisClient, count: number): AsyncGenerator<Buffer[]> {
-  let cursor = "0";
-  do {
-    const [page] = await askAll(client, [["SCAN", cursor, "COUNT", `${count}`]]);
-    const [next, keys] = page as [Buffer, Buffer[]];
-    yield keys;
-    cursor = String(next);
-  } while (cursor !== "0");
-}
-
-/** @throws Refused */
+/** @throws the client's errors, also if a command is refused. */
 export async function summariesOf(client: RedisClient, keys: Buffer[]): Promise<Summary[]> {
   const ask = (command: (n: number) => string): Promise<Value[]> =>
-    askAll(
-      client,
-      keys.map((key, n) => [command(n), key]),
-    );
+    client.callAll(keys.map((key, n) => [command(n), key]));
   const types = (await ask(() => "TYPE")).map(String);
   const sizes = await ask((n) => sizeCommands.get(types[n]) ?? "EXISTS");
   const lifetimes = (await ask(() => "PTTL")).map(Number);

@@ -22,7 +22,7 @@ test("follower: it closes each connection on which the source refuses INFO", asy
   let looks = 0;
   const follower = new SourceFollower({
     master: wholeShard({ host: "127.0.0.1", port, tls: null, login: [] }),
-    target: { record: { position: 0 }, checkOwner: async () => {} } as ChangesTarget,
+    target: { record: { position: 0, stream: "" }, checkOwner: async () => {} } as ChangesTarget,
     findings: new Findings(silent, false),
     looked: () => looks++,
     finishes: false,

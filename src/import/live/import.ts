@@ -5,16 +5,19 @@
  */
 
 import { setTimeout as delay } from "node:timers/promises";
-import { StrongroomError } from "../../base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { type RetryPolicy, retry } from "../../base/retry.ts";
 import { keepAliveTime } from "../../platform/process/scheduler.ts";
-import { type Endpoint, RedisClient } from "../client.ts";
-import { compare } from "../compare/compare.ts";
+import { RedisClient } from "../client.ts";
+import { compare, type Snapshots } from "../compare/compare.ts";
 import { loadKeys } from "../load.ts";
 import { checkImport, findingsOf, type Plan, prepareTarget, type Records } from "../prepare.ts";
 import { RdbInput } from "../rdb/input.ts";
 import { type ImportRecord, readRecord, recordText } from "../record.ts";
-import { checkStop, type ImportRequest, mebibytes, SharedReport } from "../report.ts";
+import { checkStop, type Method, mebibytes, SharedReport } from "../report.ts";
+import { importByScan, scanRecordIn } from "../scan/import.ts";
+import type { ScanRequest } from "../scan/session.ts";
+import { expiryDriftMs, readByScan } from "../scan/values.ts";
 import { layoutOf, locate, mastersOf, type Shard, slotsMoved, withClient } from "../shards.ts";
 import { Survey } from "../survey.ts";
 import { type Route, retryDeadlineMs, Target, takenOver, together } from "../target.ts";
@@ -27,9 +30,9 @@ const retryMs = 1000;
 /** If a record does not change for this long, no process is applying changes. */
 const stallMsMax = 10_000;
 
-interface LiveRequest extends ImportRequest {
-  readonly source: Endpoint;
-  readonly finishes: boolean;
+interface LiveRequest extends ScanRequest {
+  /** How to read the source. "auto" uses SCAN only if the source refuses PSYNC. */
+  readonly method: Method;
 }
 
 /** A route, together with its progress. */
@@ -60,7 +63,7 @@ class LiveImport implements Plan {
   readonly target: Target;
   readonly routes: readonly Route[];
   readonly findings: Plan["findings"];
-  private readonly masters: readonly Shard[];
+  readonly masters: readonly Shard[];
   private readonly flows: readonly Flow[];
   private readonly report: SharedReport;
   /** Identifies the slot layout of both sides in the records. */
@@ -285,22 +288,55 @@ class LiveImport implements Plan {
   }
 }
 
+/**
+ * Runs `withPsync`, and `withScan` instead if the source refuses to replicate. That refusal
+ * precedes any change to the target.
+ */
+async function byMethod<Result>(
+  { method, report }: LiveRequest,
+  withPsync: () => Promise<Result>,
+  withScan: () => Promise<Result>,
+): Promise<Result> {
+  if (method === "scan") return withScan();
+  try {
+    return await withPsync();
+  } catch (error) {
+    if (method === "psync" || !isStrongroomError(error, "IMPORT_PSYNC_REFUSED")) throw error;
+    report.note("the source does not allow PSYNC");
+    return withScan();
+  }
+}
+
 /** @returns the number of keys, or 0 if it is unknown. @throws IMPORT_*. */
 export async function importLive(request: LiveRequest): Promise<number> {
   const target = await Target.open(request);
   const masters = await mastersOf(request.source);
   if (masters.length > 1) request.report.note(`the source has ${masters.length} masters`);
-  const task = new LiveImport(request, masters, target);
-  if (!request.checks) return task.run();
-  await checkImport(task);
-  return 0;
+  const withScan = () => importByScan(request, masters, target);
+  const withPsync = async (): Promise<number> => {
+    const task = new LiveImport(request, masters, target);
+    if (!request.checks) return task.run();
+    await checkImport(task);
+    return 0;
+  };
+  const continuesScan = request.filled !== "flush" && (await scanRecordIn(target)) !== null;
+  return continuesScan ? withScan() : byMethod(request, withPsync, withScan);
 }
 
 /** @returns the number of keys. @throws IMPORT_DIFFERS, and other IMPORT_* errors. */
 export async function compareLive(request: LiveRequest): Promise<number> {
   const masters = await mastersOf(request.source);
-  return compare(request, masters, async (read) => {
-    request.report.progress("waiting for the source's keys, to compare them");
-    for (const master of masters) await withSnapshot(master, (input) => read(input, master));
-  });
+  const snapshots =
+    (readMaster: typeof readByScan): Snapshots =>
+    async (read, findings) => {
+      request.report.progress("waiting for the source's keys, to compare them");
+      for (const master of masters)
+        await readMaster(master, findings, (input) => read(input, master));
+    };
+  const replicated = snapshots((master, _, read) => withSnapshot(master, read));
+  return byMethod(
+    request,
+    () => compare(request, masters, replicated),
+    () => compare(request, masters, snapshots(readByScan), expiryDriftMs),
+  );
 }

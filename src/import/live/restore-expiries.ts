@@ -7,6 +7,7 @@ import type { Word } from "../../resp/requests.ts";
 import { ReplyError, type Value } from "../../resp/values.ts";
 import { type RedisClient, replyText, sideError } from "../client.ts";
 import { checkStop, type Report } from "../report.ts";
+import { scanKeys } from "../scan/source.ts";
 import { keyCounts } from "../target.ts";
 import { expiryShiftMs, isShifted } from "../times.ts";
 
@@ -110,16 +111,12 @@ export async function restoreExpiries(target: RedisClient, report: Report): Prom
   let seen = 0;
   for (const database of (await keyCounts(target)).keys()) {
     await target.call("SELECT", String(database));
-    let cursor = "0";
-    do {
+    for await (const keys of scanKeys(target)) {
       checkStop(report);
-      const page = await target.call("SCAN", cursor, "COUNT", String(pageKeys));
-      const [next, keys] = page as [Buffer, Buffer[]];
       await restorePage(target, keys);
       seen += keys.length;
       report.progress(`restoring expiries: ${seen} keys checked`);
-      cursor = String(next);
-    } while (cursor !== "0");
+    }
   }
   await target.call("SELECT", "0");
 }

@@ -7,14 +7,13 @@
 import { StrongroomError } from "../../base/errors.ts";
 import type { Word } from "../../resp/requests.ts";
 import { ReplyError, type Value } from "../../resp/values.ts";
-import { footerBytes, isPayload, versionIn } from "../../state/commands/rdb/payload.ts";
-import { encodeString } from "../../state/commands/rdb/strings.ts";
+import { isPayload } from "../../state/commands/rdb/payload.ts";
 import { type RedisClient, replyText } from "../client.ts";
 import type { Findings } from "../findings.ts";
 import { isForeignPayload } from "../rdb/foreign.ts";
-import { corrupted, RdbInput } from "../rdb/input.ts";
+import { corrupted } from "../rdb/input.ts";
 import { RdbLoader } from "../rdb/loader.ts";
-import { marker } from "../rdb/scanner.ts";
+import { inputOf, keyRecord, valueIn } from "../rdb/records.ts";
 import { type StreamPosition, streamPositionIn } from "./source.ts";
 import { placeOf, type SuspectKeys } from "./suspect-keys.ts";
 
@@ -70,15 +69,9 @@ export async function commandsFor(original: SourceValue, findings: Findings): Pr
     findings.unsupported("an array or a module value", { database, key });
     return commands;
   }
-  const expiry = Buffer.alloc(9, marker.expiryMs);
-  expiry.writeBigInt64LE(BigInt.asIntN(64, expireAt), 1);
-  const end = Buffer.alloc(9).fill(marker.end, 0, 1);
-  const value = payload.subarray(1, -footerBytes);
-  const parts = [expiry, payload.subarray(0, 1), encodeString(key), value, end];
+  const value = valueIn(payload);
   await new RdbLoader({
-    // Only data that starts at position 0 has a header and a checksum.
-    input: new RdbInput(async () => parts.shift() ?? null, 1),
-    from: { database, version: versionIn(payload) },
+    input: inputOf(value.version, database, keyRecord(key, value, expireAt)),
     findings,
     databaseCount: database + 1,
     shiftsExpiries: true,

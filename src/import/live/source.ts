@@ -4,6 +4,7 @@
  * must acknowledge its offset, or the server closes the connection after `repl-timeout`.
  * @module
  */
+import { StrongroomError } from "../../base/errors.ts";
 import type { Outgoing } from "../../platform/net/outgoing.ts";
 import { encodeRequest, type Word } from "../../resp/requests.ts";
 import { connectTo, type Endpoint, replyText, sideError } from "../client.ts";
@@ -13,6 +14,8 @@ const reportMs = 1000;
 const lineBytesMax = 64 * 1024;
 const markBytes = 40;
 const valkeyVersion = "9.1.0";
+/** A proxy may also refuse PSYNC by closing the connection, so every other failure counts. */
+const temporaryRefusal = /PSYNC: (LOADING|BUSY|NOMASTERLINK|MASTERDOWN|NOAUTH)\b/;
 
 /** A position in the source's replication stream. */
 export interface StreamPosition {
@@ -52,7 +55,8 @@ export class ReplicationSource {
     try {
       if (endpoint.login.length > 0) await source.ask("AUTH", ...endpoint.login);
       await source.ask("PING");
-      await source.ask("REPLCONF", "capa", "eof", "capa", "psync2");
+      // As in Redis, a refusal is left to PSYNC.
+      await source.ask("REPLCONF", "capa", "eof", "capa", "psync2").catch(() => {});
       // Valkey sends a replica only the types that its version supports. Redis rejects this option.
       await source.ask("REPLCONF", "version", valkeyVersion).catch(() => {});
       return source;
@@ -65,10 +69,15 @@ export class ReplicationSource {
   /**
    * @param since - Null requests all keys. Otherwise the server checks that it still has the
    *   changes.
+   * @throws IMPORT_PSYNC_REFUSED if the server does not send all keys to this client.
    */
   async sync(since: StreamPosition | null): Promise<Sync> {
     const place = since === null ? ["?", "-1"] : [since.stream, String(since.position + 1)];
-    const [word, stream = "", position = ""] = (await this.ask("PSYNC", ...place)).split(" ");
+    const reply = await this.ask("PSYNC", ...place).catch((error: StrongroomError) => {
+      if (since !== null || temporaryRefusal.test(error.message)) throw error;
+      throw new StrongroomError("IMPORT_PSYNC_REFUSED", error.detail);
+    });
+    const [word, stream = "", position = ""] = reply.split(" ");
     this.timer = setInterval(() => this.acknowledge(), reportMs);
     if (word === "FULLRESYNC" && /^\d{1,15}$/.test(position))
       return { isFull: true, stream, position: Number(position) };

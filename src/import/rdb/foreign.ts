@@ -1,10 +1,11 @@
 /**
  * Skips the values in RDB data that Strongroom cannot store: module values (module.c in Redis 7.0),
- * the arrays of Redis 8.8, and the private types of KeyDB (rdb.cpp) and Dragonfly (rdb_extensions.h).
+ * the arrays of Redis 8.8, and the private types of KeyDB (rdb.cpp) and Dragonfly
+ * (rdb_extensions.h).
  * @module
  */
 import { rdbType, streamTypes } from "../../state/commands/rdb/payload.ts";
-import { collectionKind, type Typed } from "./chunks.ts";
+import { collectionKind, isCollection, type Typed } from "./chunks.ts";
 import { countOf } from "./extent.ts";
 import { corrupted, type PartReader, type RdbInput } from "./input.ts";
 
@@ -107,6 +108,13 @@ const foreignTypes: Readonly<
   34: { name: "a Bloom filter of Dragonfly" },
   64: { name: "a cron job of KeyDB", pass: passCronJob },
 };
+
+/** True if the scanner can at least find the end of such a value. */
+export function isSkippable(typed: Typed): boolean {
+  const { type } = typed;
+  const isStored = type === rdbType.string || streamTypes.includes(type) || isCollection(typed);
+  return isStored || type === moduleType || type === arrayType;
+}
 
 /** Skips a value. @returns what it was, or null if its end cannot be found. */
 export async function skipForeign(input: RdbInput, type: number): Promise<string | null> {

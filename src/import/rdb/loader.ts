@@ -102,8 +102,8 @@ export class RdbLoader {
   }
 
   /**
-   * Handles a value that RESTORE would refuse, although some servers load it from a file. Its end is
-   * known, so the import can continue even if it is unreadable.
+   * Handles a value that RESTORE would refuse, although some servers load it from a file. Its end
+   * is known, so the import can continue even if it is unreadable.
    */
   private async sendIrregular(entry: Entry, bytes: Buffer, until: string | null): Promise<void> {
     const { findings, send } = this.options;

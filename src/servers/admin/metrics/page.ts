@@ -31,11 +31,11 @@ const misnamed = [
   "nodejs_active_resources_total",
 ] as const;
 
-/** Interval of the timer that measures the event loop. At 10 ms, it was most of an idle node's work. */
+/** Sampling interval of the event loop lag. The default, 10 ms, keeps an idle node busy. */
 const lagIntervalMs = 100;
 const lagStatistics = ["min", "max", "mean", "p50", "p90", "p99"] as const;
 
-/** prom-client reports the time between two runs of its timer as lag, so the interval is deducted. */
+/** prom-client counts its whole sampling interval as lag, so the interval is deducted. */
 function addProcessMetrics(all: Registry): void {
   collectDefaultMetrics({ register: all, eventLoopMonitoringPrecision: lagIntervalMs });
   for (const name of misnamed) all.removeSingleMetric(name);

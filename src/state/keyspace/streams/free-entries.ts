@@ -73,7 +73,7 @@ export class FreeEntries {
 
   /**
    * Decides by counting, which is exact unless a deleted entry in the range is still pending. Only
-   * XSETID or RESTORE can hide such a deletion, and the trim would then keep too much, not too little.
+   * XSETID or RESTORE can hide such a deletion, and the trim then only keeps too much.
    */
   private areAllPending(count: number): boolean {
     const first = this.idsAt(this.position, 1);

@@ -127,7 +127,7 @@ export class Stream {
     return ids;
   }
 
-  /** Iterates over the nodes after the first `skipped`. The caller may read the stream meanwhile. */
+  /** Iterates over the nodes after `skipped`. The caller may read the stream meanwhile. */
   *nodes(skipped: number): Generator<StreamNode> {
     const { fullNodes, header, records } = this;
     for (

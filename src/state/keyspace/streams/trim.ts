@@ -22,7 +22,7 @@ export interface Trim {
 }
 
 /** The first nodes of a stream, from which a trim removes nothing, and their number of entries. */
-export interface Untouched {
+interface Untouched {
   readonly nodes: number;
   readonly entries: number;
 }

@@ -8,7 +8,7 @@ import type { Element, Field } from "./element.ts";
 import { copyBytes, fieldBytes, putLength, slotBytesOf } from "./layout.ts";
 
 /** The keys or the values of the rows. Row `n` has `bufferOf(n)[starts[n], ends[n])`. */
-export interface Column {
+interface Column {
   readonly starts: readonly number[];
   readonly ends: readonly number[];
   bufferOf(n: number): Buffer;

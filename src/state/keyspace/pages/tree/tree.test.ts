@@ -5,6 +5,7 @@
 import fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { sized } from "../../../../platform/testing/sized.ts";
+import { Slices } from "../../byte-strings.ts";
 import { pageLimits } from "../collection.ts";
 import { hashSecret } from "../hash.ts";
 import { treeKind } from "../kinds.ts";
@@ -62,7 +63,9 @@ test("tree: appending and removing a leaf at a time give the same elements", () 
         element.key.set(key, 0, key.length);
         element.value.set(value, 0, value.length);
       };
-    stored.open().tree.appendAll(rows.length, sourceOf(rows));
+    const [keys, values] = [0, 1].map((n) => Slices.of(rows.map((row) => Buffer.from(row[n]))));
+    const prefixes = Int32Array.from(rows, ([key]) => Number(key.slice(0, 2)));
+    stored.open().tree.appendAll({ count: rows.length, prefixes, keys, values });
     let left = rows;
     for (const percent of [0, 3, 50, 90, 100]) {
       // Some of these keys are gone already.

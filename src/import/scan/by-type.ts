@@ -1,0 +1,118 @@
+/**
+ * Reads a value in pages with the commands of its type, and encodes it in RDB format. This replaces
+ * DUMP where a service hides it, or where the value is so large that DUMP would block the source.
+ * The pages are not a snapshot, but a key that changes meanwhile is read again.
+ * @module
+ */
+import type { Word } from "../../resp/requests.ts";
+import { ReplyError, type Value } from "../../resp/values.ts";
+import { doubleOf } from "../../state/commands/doubles.ts";
+import { rdbType } from "../../state/commands/rdb/payload.ts";
+import { encodeLength, encodeString } from "../../state/commands/rdb/strings.ts";
+import { timedHashVersion, timedTable } from "../../state/commands/rdb/timed-hash.ts";
+import type { RdbValue } from "../rdb/records.ts";
+import type { ScanSource } from "./source.ts";
+
+export const pageElements = 1000;
+/** Valkey's hash with expiring fields has no lower bound to compute, so it suits paged reading. */
+export const version = timedHashVersion.valkey;
+/** SCAN repeats elements only while a table shrinks. Repeating one of a huge value is harmless. */
+const rememberedMax = 1_000_000;
+
+/** The key was deleted or replaced while it was being read. */
+export class KeyChanged extends Error {}
+
+/** Runs a read of the key. @throws KeyChanged, IMPORT_SOURCE_FAILED. */
+export async function ask(source: ScanSource, ...words: Word[]): Promise<Value> {
+  const [reply] = await source.client.exchange([words]);
+  if (reply instanceof ReplyError && /^(WRONGTYPE|NOGROUP|ERR no such key)/.test(reply.message))
+    throw new KeyChanged();
+  return source.checked(words[0], reply);
+}
+
+/** The pages of a SCAN command, as rows of `width` words, without repeated elements. */
+async function* scanRows(source: ScanSource, command: string, key: Buffer, width: number) {
+  const seen = new Set<string>();
+  let cursor = "0";
+  do {
+    const page = await ask(source, command, key, cursor, "COUNT", `${pageElements}`);
+    const [next, words] = page as [Buffer, Buffer[]];
+    const rows: Buffer[][] = [];
+    for (let at = 0; at < words.length; at += width) {
+      const name = words[at].toString("latin1");
+      if (seen.has(name)) continue;
+      if (seen.size < rememberedMax) seen.add(name);
+      rows.push(words.slice(at, at + width));
+    }
+    yield rows;
+    cursor = String(next);
+  } while (cursor !== "0");
+}
+
+/** A count, followed by the elements of all pages. @throws KeyChanged if there are none. */
+async function collect<Row>(
+  type: number,
+  pages: AsyncIterable<Row[]>,
+  encode: (rows: Row[]) => Buffer[] | Promise<Buffer[]>,
+): Promise<RdbValue> {
+  const parts: Buffer[] = [];
+  let count = 0;
+  for await (const rows of pages) {
+    if (rows.length > 0) parts.push(Buffer.concat(await encode(rows)));
+    count += rows.length;
+  }
+  if (count === 0) throw new KeyChanged();
+  return { type, version, parts: [encodeLength(count)].concat(parts) };
+}
+
+async function readString(source: ScanSource, key: Buffer): Promise<RdbValue> {
+  const value = (await ask(source, "GET", key)) as Buffer | null;
+  if (value === null) throw new KeyChanged();
+  return { type: rdbType.string, version, parts: [encodeLength(value.length), value] };
+}
+
+function readList(source: ScanSource, key: Buffer): Promise<RdbValue> {
+  async function* pages() {
+    // A list that keeps growing must not keep the import busy.
+    const length = Number(await ask(source, "LLEN", key));
+    for (let at = 0; at < length; at += pageElements)
+      yield (await ask(source, "LRANGE", key, `${at}`, `${at + pageElements - 1}`)) as Buffer[];
+  }
+  return collect(rdbType.list, pages(), (elements) => elements.map(encodeString));
+}
+
+const readSet = (source: ScanSource, key: Buffer): Promise<RdbValue> =>
+  collect(rdbType.set, scanRows(source, "SSCAN", key, 1), (rows) => rows.flat().map(encodeString));
+
+function readSortedSet(source: ScanSource, key: Buffer): Promise<RdbValue> {
+  const encode = ([member, text]: Buffer[]): Buffer[] => {
+    const score = Buffer.alloc(8);
+    score.writeDoubleLE(doubleOf(String(text)));
+    return [encodeString(member), score];
+  };
+  return collect(rdbType.zset, scanRows(source, "ZSCAN", key, 2), (rows) => rows.flatMap(encode));
+}
+
+function readHash(source: ScanSource, key: Buffer): Promise<RdbValue> {
+  const table = timedTable("valkey", 0, 0);
+  return collect(table.type, scanRows(source, "HSCAN", key, 2), async (rows) => {
+    const fields = rows.map(([field]) => field);
+    const reply = await source.fieldExpiries(key, fields);
+    if (reply instanceof ReplyError && reply.code === "WRONGTYPE") throw new KeyChanged();
+    const times = source.checked("HPEXPIRETIME", reply) as number[];
+    // -2 marks a field that has just expired or was deleted.
+    const timeOf = (n: number): number => (times[n] === -2 ? 1 : Math.max(0, times[n] ?? 0));
+    return rows.flatMap(([field, value], n) => table.row(field, value, timeOf(n)));
+  });
+}
+
+type ValueReader = (source: ScanSource, key: Buffer) => Promise<RdbValue>;
+
+/** By the reply to TYPE. */
+export const valueReaders: Readonly<Record<string, ValueReader>> = {
+  string: readString,
+  list: readList,
+  set: readSet,
+  zset: readSortedSet,
+  hash: readHash,
+};

@@ -1,0 +1,300 @@
+/**
+ * Keeps the target's copy of one master up to date. It subscribes to the master's change feed, then
+ * copies all keys, and from then on copies those that the feed reports. Keys keep their real
+ * expiries, because a key whose expiry is extended is copied again.
+ *
+ * Hazard: no feed reports everything. Consumer groups and functions change silently, so `settle`
+ * copies them again. Any other gap is a `FeedGap`, after which the import copies everything again.
+ * @module
+ */
+import { streamTypes } from "../../state/commands/rdb/payload.ts";
+import type { RedisClient } from "../client.ts";
+import type { Findings } from "../findings.ts";
+import type { RdbInput } from "../rdb/input.ts";
+import { type LoaderOptions, RdbLoader } from "../rdb/loader.ts";
+import { checkStop, type Report, stoppable } from "../report.ts";
+import { owns, type Shard } from "../shards.ts";
+import { keyCounts, requireDatabase, type Target } from "../target.ts";
+import { isImportKey } from "./canary.ts";
+import type { ChangeFeed } from "./feed.ts";
+import { keyPagesOf, ScanSource, scanKeys } from "./source.ts";
+import { gapBetween, type SourceStatus, statusOf } from "./status.ts";
+import { type Batch, ValueSource } from "./values.ts";
+
+const pageKeys = 2000;
+/** During a full copy, changed keys wait until there are this many. */
+const waitingKeysMax = 200_000;
+/** A key that takes longer to copy is large. It then rests for a multiple of that time. */
+const largeKeyMs = 20;
+const restFactor = 10;
+
+/** The feed may have missed changes. The message says why, and contains no user data. */
+export class FeedGap extends Error {}
+
+interface FollowerParts {
+  readonly master: Shard;
+  readonly source: ScanSource;
+  readonly feed: ChangeFeed | null;
+  readonly target: Target;
+  /** One connection for each group of the target. */
+  readonly clients: readonly RedisClient[];
+  readonly findings: Findings;
+  readonly report: Report;
+  /** Called after each batch. */
+  progressed(): void;
+}
+
+const keyNamed = (name: string): Buffer => Buffer.from(name, "latin1");
+
+export class ScanFollower {
+  /** The number of keys that were copied, including repetitions. */
+  copied = 0;
+  readonly parts: FollowerParts;
+  /** The source's status before the copy. */
+  readonly first: SourceStatus;
+  private readonly values: ValueSource;
+  private readonly hasSeveralDatabases: boolean;
+  /** The databases that either side has used. */
+  private readonly databases = new Set<number>();
+  /** By database and name, with the milliseconds that the last copy of each took. */
+  private readonly streams = new Map<number, Map<string, number>>();
+  private readonly largeKeys = new Map<string, { copyMs: number; restsUntilMs: number }>();
+  private writes: number;
+  /** 0 until all keys have been copied once. */
+  private fullCopyMs = 0;
+  private pruneMs = 0;
+  private keyMs = 0;
+
+  private constructor(parts: FollowerParts, first: SourceStatus, hasSeveralDatabases: boolean) {
+    this.parts = parts;
+    this.first = first;
+    this.hasSeveralDatabases = hasSeveralDatabases;
+    this.writes = first.calls?.writes ?? 0;
+    this.values = new ValueSource(parts.source, parts.findings);
+  }
+
+  /** @throws IMPORT_* errors and FeedGap, as do all methods. */
+  static async start(parts: FollowerParts): Promise<ScanFollower> {
+    const first = await statusOf(parts.source, parts.master.slots !== null);
+    return new ScanFollower(parts, first, await parts.source.hasDatabase(1));
+  }
+
+  /** The number of changed keys that are waiting to be copied. */
+  get waiting(): number {
+    return this.parts.feed?.dirty.size ?? 0;
+  }
+
+  /** True if the feed and the statistics together do not reveal every change. */
+  get needsFullCopy(): boolean {
+    const { feed } = this.parts;
+    const { calls } = this.first;
+    if (feed === null || this.fullCopyMs === 0) return true;
+    // Only the statistics reveal SWAPDB.
+    if (calls === null) return this.hasSeveralDatabases;
+    // A proxy may accept CLIENT TRACKING without delivering anything.
+    return this.isTracking && !feed.hasReported && this.writes !== calls.writes;
+  }
+
+  /** The estimated duration of `settle`. */
+  get settleMs(): number {
+    if (this.needsFullCopy) return this.fullCopyMs + this.pruneMs;
+    let ms = this.waiting * this.keyMs + (this.missesFlushes ? this.pruneMs : 0);
+    for (const streams of this.streams.values())
+      for (const copyMs of streams.values()) ms += copyMs;
+    for (const [name, { copyMs }] of this.largeKeys)
+      if (this.parts.feed?.dirty.has(name)) ms += copyMs;
+    return ms;
+  }
+
+  private get isTracking(): boolean {
+    return this.parts.feed?.kind === "client tracking";
+  }
+
+  private get missesFlushes(): boolean {
+    return this.first.calls === null && !this.isTracking;
+  }
+
+  /**
+   * Checks that the feed has missed nothing so far. It uses a new connection, because the address
+   * may lead to another server by now.
+   * @returns the number of writes that the source has executed, or 0 if it does not tell.
+   */
+  async check(): Promise<number> {
+    const { master, feed } = this.parts;
+    const source = await ScanSource.open(master.endpoint);
+    const status = await statusOf(source, master.slots !== null).finally(() =>
+      source.client.close(),
+    );
+    await feed?.catchUp();
+    const gap = gapBetween(this.first, status, feed !== null && !this.isTracking);
+    if (gap !== null) throw new FeedGap(gap);
+    if (feed?.isFlushed) throw new FeedGap("the source has flushed a database");
+    this.writes = status.calls?.writes ?? 0;
+    return this.writes;
+  }
+
+  /** Checks that the source still sends notifications. This changes its number of writes. */
+  async testFeed(): Promise<void> {
+    if (this.isTracking || (await this.parts.feed?.testNotifications()) !== false) return;
+    throw new FeedGap("the source has stopped sending keyspace notifications");
+  }
+
+  /** Deletes the keys that only the target has, and copies all others. */
+  async copyAll(): Promise<void> {
+    const { source, master } = this.parts;
+    await this.prune();
+    const startMs = performance.now();
+    const before = this.copied;
+    for await (const { database, keys } of keyPagesOf(source, master)) {
+      await this.copy(database, keys);
+      if (this.waiting > waitingKeysMax) await this.copyChanges(false);
+    }
+    await this.confirm();
+    this.fullCopyMs = performance.now() - startMs;
+    this.keyMs = this.fullCopyMs / Math.max(pageKeys, this.copied - before);
+    // Listing names takes a fraction of that time.
+    this.pruneMs = this.fullCopyMs / 4;
+  }
+
+  /** Copies the keys that the feed has reported so far. @param all - Includes resting keys. */
+  async copyChanges(all: boolean): Promise<void> {
+    const { feed, source } = this.parts;
+    if (feed === null || feed.dirty.size === 0) return;
+    const nowMs = performance.now();
+    const isDue = (name: string) => all || (this.largeKeys.get(name)?.restsUntilMs ?? 0) <= nowMs;
+    const names = [...feed.dirty].filter(isDue);
+    // A change during the copy reports its key again.
+    for (const name of names) feed.dirty.delete(name);
+    for (const database of await source.databases()) this.databases.add(database);
+    for (const database of this.databases) await this.copy(database, names.map(keyNamed));
+    await this.confirm();
+  }
+
+  /** Makes the target's keys equal to the source's, provided that nobody writes meanwhile. */
+  async settle(): Promise<void> {
+    if (this.needsFullCopy) return this.copyAll();
+    if (this.missesFlushes) await this.prune();
+    await this.copyChanges(true);
+    for (const [database, streams] of this.streams)
+      await this.copy(database, [...streams.keys()].map(keyNamed));
+    await this.confirm();
+  }
+
+  /** Reads all keys again that a late writer may have changed since `settle` began. */
+  async *reread(): AsyncGenerator<RdbInput> {
+    const { source, master, feed } = this.parts;
+    const read = (database: number, keys: readonly Buffer[]) => this.values.read(database, keys);
+    await feed?.catchUp();
+    const changed = [...(feed?.dirty ?? [])];
+    const suspects = (await source.databases()).map((database) => {
+      const names = [...changed, ...(this.streams.get(database)?.keys() ?? [])];
+      return { database, keys: names.map(keyNamed) };
+    });
+    yield await this.values.libraries();
+    for await (const { database, keys } of this.needsFullCopy
+      ? keyPagesOf(source, master)
+      : suspects)
+      for await (const { inputs } of read(database, keys)) yield* inputs;
+  }
+
+  /** Adds the master's function libraries to all groups. */
+  async copyLibraries(): Promise<void> {
+    for (const client of this.parts.clients)
+      await this.load(await this.values.libraries(), client, () => null);
+    await this.confirm();
+  }
+
+  /** Waits until the target has applied everything that was sent. */
+  private async confirm(): Promise<void> {
+    await Promise.all(this.parts.clients.map((client) => client.call("PING")));
+  }
+
+  private async prune(): Promise<void> {
+    const { source, master, clients, report } = this.parts;
+    for (const client of clients)
+      for (const database of (await keyCounts(client)).keys()) {
+        const exists = database === 0 || (await source.hasDatabase(database));
+        if (exists) await source.select(database);
+        await client.call("SELECT", `${database}`);
+        for await (const page of scanKeys(client)) {
+          checkStop(report);
+          const keys = page.filter((key) => owns(master, key) && !isImportKey(key));
+          const asking = exists ? keys.map((key) => ["EXISTS", key]) : [];
+          const replies = await source.client.callAll(asking);
+          for (const [n, key] of keys.entries()) if (!replies[n]) await client.send("UNLINK", key);
+        }
+        if (exists) this.databases.add(database);
+      }
+  }
+
+  private async copy(database: number, keys: readonly Buffer[]): Promise<void> {
+    const { target, clients } = this.parts;
+    this.databases.add(database);
+    for (const [n, group] of target.groups.entries())
+      for (let at = 0; at < keys.length; at += pageKeys) {
+        const page = keys.slice(at, at + pageKeys).filter((key) => owns(group, key));
+        let startMs = performance.now();
+        for await (const batch of this.values.read(database, page)) {
+          const streams = await this.store(database, batch, clients[n]);
+          this.noteCosts(database, batch, streams, performance.now() - startMs);
+          this.parts.progressed();
+          startMs = performance.now();
+        }
+      }
+  }
+
+  /** Replaces the batch's keys in the target. @returns the names of the streams among them. */
+  private async store(database: number, batch: Batch, client: RedisClient): Promise<Set<string>> {
+    const streams = new Set<string>();
+    const loaded = new Set<string>();
+    for (const input of batch.inputs)
+      await this.load(input, client, ({ key, type }) => {
+        const name = key.toString("latin1");
+        loaded.add(name);
+        if (streamTypes.includes(type)) streams.add(name);
+        return null;
+      });
+    this.copied += loaded.size;
+    const absent = batch.keys.filter(({ key }) => !loaded.has(key.toString("latin1")));
+    if (absent.length === 0 || database >= this.parts.target.databaseCount) return streams;
+    await selectIn(client, database);
+    for (const { key } of absent) await client.send("UNLINK", key);
+    return streams;
+  }
+
+  private load(input: RdbInput, client: RedisClient, loaded: LoaderOptions["loaded"]) {
+    const { findings, target, report } = this.parts;
+    checkStop(report);
+    return new RdbLoader({
+      input,
+      findings,
+      databaseCount: target.databaseCount,
+      shiftsExpiries: false,
+      takes: () => true,
+      send: stoppable(client.send, report),
+      select: (database) => selectIn(client, database),
+      loaded,
+    }).run();
+  }
+
+  /** Divides the duration of a batch among its keys by size. */
+  private noteCosts(database: number, { keys }: Batch, found: Set<string>, batchMs: number): void {
+    const streams = this.streams.get(database) ?? new Map<string, number>();
+    this.streams.set(database, streams);
+    const allBytes = keys.reduce((sum, { bytes }) => sum + bytes, 1);
+    for (const { key, bytes } of keys) {
+      const name = key.toString("latin1");
+      const copyMs = (batchMs * bytes) / allBytes;
+      if (found.has(name)) streams.set(name, copyMs);
+      else streams.delete(name);
+      if (copyMs >= largeKeyMs)
+        this.largeKeys.set(name, { copyMs, restsUntilMs: performance.now() + restFactor * copyMs });
+    }
+  }
+}
+
+/** Also waits for all earlier replies. */
+async function selectIn(client: RedisClient, database: number): Promise<void> {
+  if (database > 0) await requireDatabase(client, database);
+  await client.call("SELECT", `${database}`);
+}

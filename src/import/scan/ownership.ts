@@ -1,0 +1,109 @@
+/**
+ * Coordinates the processes of an import without PSYNC through its progress record. Only the
+ * process that follows the source knows which keys have changed, so `--finish` in another terminal
+ * asks that process to finish instead of taking over. The record's position is its heartbeat.
+ * @module
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import { StrongroomError } from "../../base/errors.ts";
+import type { RedisClient } from "../client.ts";
+import { type ImportRecord, parseRecord, readRecord, recordText } from "../record.ts";
+import { checkStop, type ImportRequest } from "../report.ts";
+import { type Route, type Target, takenOver } from "../target.ts";
+
+export const heartbeatMs = 200;
+/** If a record does not change for this long, its process has ended. */
+const stallMsMax = 5000;
+
+const connectionPrefix = "strongroom-import-";
+
+/** Replaces the record atomically. `change` may be called several times. */
+export async function updateRecord(
+  client: RedisClient,
+  { recordKey }: Route,
+  change: (present: ImportRecord | null) => ImportRecord,
+): Promise<ImportRecord> {
+  for (;;) {
+    const text = (await client.call("GET", recordKey)) as Buffer | null;
+    const record = change(parseRecord(text));
+    const condition = text === null ? ["NX"] : ["IFEQ", text];
+    if (await client.call("SET", recordKey, recordText(record), ...condition)) return record;
+  }
+}
+
+/** Marks a connection to the target, so that a process that takes over can close it. */
+export async function nameConnection(client: RedisClient, owner: string): Promise<void> {
+  await client.exchange([["CLIENT", "SETNAME", connectionPrefix + owner]]);
+}
+
+/**
+ * Closes the connections of earlier processes. Hazard: one that was suspended could otherwise write
+ * old values later. Without the right to do so, it stops at its next heartbeat.
+ */
+export async function fenceOthers(client: RedisClient, owner: string): Promise<void> {
+  const [list] = await client.exchange([["CLIENT", "LIST"]]);
+  const rows = String(list).matchAll(
+    new RegExp(`^id=(\\d+) .* name=${connectionPrefix}(\\S+)`, "gm"),
+  );
+  const others = [...rows].filter(([, , name]) => name !== owner);
+  await client.exchange(others.map(([, id]) => ["CLIENT", "KILL", "ID", id]));
+}
+
+/** Polls the record. Returns it once `isDone` accepts it, or once its process has ended. */
+async function watchRecord(
+  client: RedisClient,
+  route: Route,
+  { report }: ImportRequest,
+  isDone: (record: ImportRecord) => boolean,
+): Promise<ImportRecord> {
+  for (let last = -1, stalledMs = 0; ; stalledMs += heartbeatMs / 2) {
+    const record = await readRecord(client, route.recordKey);
+    if (record === null) throw takenOver();
+    if (record.position !== last) stalledMs = 0;
+    last = record.position;
+    if (record.phase === "finishing" || isDone(record) || stalledMs >= stallMsMax) return record;
+    checkStop(report);
+    await delay(heartbeatMs / 2);
+  }
+}
+
+/**
+ * Leaves the work to the process that owns the record, if that process is still running.
+ * @returns the latest record. Unless its phase is "finishing", the caller must take over.
+ * @throws IMPORT_SOURCE_CHANGES if the owner cannot finish; IMPORT_TAKEN_OVER if the request is
+ *   only to follow the source.
+ */
+export async function deferToOwner(
+  target: Target,
+  route: Route,
+  request: ImportRequest & { readonly finishes: boolean },
+  found: ImportRecord,
+): Promise<ImportRecord> {
+  const { owner, report, finishes } = request;
+  let record = found;
+  const ask = (client: RedisClient, finisher: string | undefined) =>
+    updateRecord(client, route, (present) => {
+      if (present === null) throw takenOver();
+      return { ...present, finisher };
+    });
+  const isAnswered = ({ finisher, status = "" }: ImportRecord): boolean => {
+    report.progress(`waiting for the running import: ${status}`);
+    return finisher === undefined;
+  };
+  await target.resuming(route.group, report, async (client) => {
+    if (!finishes) {
+      record = await watchRecord(client, route, request, (now) => now.position !== found.position);
+      if (record.position !== found.position) throw takenOver();
+      return;
+    }
+    await ask(client, owner);
+    record = await watchRecord(client, route, request, isAnswered).catch(async (error) => {
+      // Nobody would learn the result, and the application may resume its writes.
+      if (report.stopping) await ask(client, undefined);
+      throw error;
+    });
+    if (record.phase !== "finishing" && record.finisher === undefined)
+      throw new StrongroomError("IMPORT_SOURCE_CHANGES", record.status);
+  });
+  return record;
+}

@@ -1,0 +1,224 @@
+/**
+ * One uninterrupted run of an import without PSYNC: it connects to all masters, copies their keys,
+ * and follows them until the cut-over. After any lost connection, a new session starts over.
+ * @module
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import { StrongroomError } from "../../base/errors.ts";
+import type { Endpoint, RedisClient } from "../client.ts";
+import type { Findings } from "../findings.ts";
+import type { ImportRecord } from "../record.ts";
+import { checkStop, type ImportRequest, SharedReport } from "../report.ts";
+import { mastersOf, type Shard } from "../shards.ts";
+import { keyCounts, type Route, type Target, takenOver, together } from "../target.ts";
+import { checkMasters, cutOver, forAll, quietMs, replaceLibraries } from "./cut-over.ts";
+import { ChangeFeed } from "./feed.ts";
+import { ScanFollower } from "./follower.ts";
+import { fenceOthers, heartbeatMs, nameConnection, updateRecord } from "./ownership.ts";
+import { ScanSource, scanKeys } from "./source.ts";
+
+const copyIntervalMs = 100;
+const checkIntervalMs = 1000;
+
+export interface ScanRequest extends ImportRequest {
+  readonly source: Endpoint;
+  /** True to finish as soon as the target has all keys. */
+  readonly finishes: boolean;
+}
+
+/** What all sessions of a process share. */
+export interface ScanTask {
+  readonly request: ScanRequest;
+  readonly target: Target;
+  /** Holds the import's only record. */
+  readonly route: Route;
+  readonly findings: Findings;
+  /** Identifies the source in the record. */
+  readonly source: string;
+  /** True once this process has written the record. */
+  isOwner: boolean;
+}
+
+export class ScanSession {
+  /** True if a connection has failed, in which case another session may succeed. */
+  isLost = false;
+  private readonly task: ScanTask;
+  private readonly report: SharedReport;
+  private readonly clients: RedisClient[] = [];
+  private readonly followers: ScanFollower[] = [];
+  private phase: ImportRecord["phase"] = "loading";
+  private status = "connecting to the source";
+  /** The other process that has asked this one to finish. */
+  private finisher: string | undefined;
+
+  constructor(task: ScanTask) {
+    this.task = task;
+    this.report = new SharedReport(task.request.report);
+  }
+
+  /**
+   * Returns when the target equals the source and the record's phase is "finishing".
+   * @param copied - Called when all keys have been copied once.
+   * @throws FeedGap, IMPORT_* errors.
+   */
+  async run(copied: () => void): Promise<void> {
+    const { report, task } = this;
+    try {
+      const keeper = await this.connect(task.route.group);
+      for (const master of await mastersOf(task.request.source)) await this.addFollower(master);
+      await this.claim(keeper);
+      await together([this.work(keeper, copied), this.beat(keeper)], () => report.stop());
+    } finally {
+      this.isLost = this.clients.some(({ isLost }) => isLost);
+      for (const client of this.clients) client.close();
+    }
+  }
+
+  private async connect(group: Shard): Promise<RedisClient> {
+    const client = await this.task.target.connect(group);
+    this.clients.push(client);
+    await nameConnection(client, this.task.request.owner);
+    return client;
+  }
+
+  private async addFollower(master: Shard): Promise<void> {
+    const { target, findings, request } = this.task;
+    const feed = await ChangeFeed.open(master, request.owner);
+    if (feed !== null) this.clients.push(feed.client);
+    const source = await ScanSource.open(master.endpoint);
+    this.clients.push(source.client);
+    const clients: RedisClient[] = [];
+    for (const group of target.groups) clients.push(await this.connect(group));
+    const progressed = () => this.showProgress();
+    const parts = { master, source, feed, target, clients, findings, progressed };
+    this.followers.push(await ScanFollower.start({ ...parts, report: this.report }));
+  }
+
+  private async claim(keeper: RedisClient): Promise<void> {
+    const { task, followers } = this;
+    const { owner, finishes } = task.request;
+    const stream = followers.map(({ first }) => first.runId).join();
+    const isEmptied = await this.isSourceEmptied();
+    await updateRecord(keeper, task.route, (present) => {
+      if (task.isOwner && present?.owner !== owner) throw takenOver();
+      // The target may now have the only copy of the data.
+      if (isEmptied && present !== null && present.stream !== stream)
+        throw new StrongroomError("IMPORT_CHANGES_MISSING", "it has restarted without its keys");
+      this.finisher = task.isOwner ? present?.finisher : undefined;
+      if (!finishes && !this.finisher && followers.some(({ parts }) => parts.feed === null))
+        throw new StrongroomError("IMPORT_NO_CHANGE_FEED");
+      const position = (present?.position ?? 0) + 1;
+      const { phase, finisher } = this;
+      return { source: task.source, phase, owner, position, database: 0, stream, finisher };
+    });
+    task.isOwner = true;
+    for (const client of followers[0].parts.clients) await fenceOthers(client, owner);
+  }
+
+  /** True if the source has no keys, but the target has some besides the record. */
+  private async isSourceEmptied(): Promise<boolean> {
+    for (const { parts } of this.followers) {
+      if ((await parts.source.databases()).length > 1) return false;
+      await parts.source.select(0);
+      for await (const keys of scanKeys(parts.source.client)) if (keys.length > 0) return false;
+    }
+    const counts = await Promise.all(this.followers[0].parts.clients.map(keyCounts));
+    return counts.flatMap((each) => [...each.values()]).reduce((sum, keys) => sum + keys, 0) > 1;
+  }
+
+  /** Updates the record. @throws IMPORT_TAKEN_OVER if it belongs to another process. */
+  private update(keeper: RedisClient, change: (present: ImportRecord) => Partial<ImportRecord>) {
+    return updateRecord(keeper, this.task.route, (present) => {
+      if (present?.owner !== this.task.request.owner) throw takenOver();
+      const { status } = this;
+      return { ...present, position: present.position + 1, status, ...change(present) };
+    });
+  }
+
+  private async beat(keeper: RedisClient): Promise<void> {
+    while (this.phase !== "finishing") {
+      checkStop(this.report);
+      const record = await this.update(keeper, ({ phase }) =>
+        phase === "finishing" ? {} : { phase: this.phase },
+      ).catch((error) => {
+        // The process that asked for the cut-over may have deleted the record already.
+        if (this.phase !== "finishing") throw error;
+      });
+      this.finisher = record?.finisher;
+      await delay(heartbeatMs);
+    }
+  }
+
+  private async work(keeper: RedisClient, copied: () => void): Promise<void> {
+    const { followers, report } = this;
+    // Without a feed, only a copy during the cut-over counts.
+    if (followers.every(({ parts }) => parts.feed !== null)) {
+      await this.load();
+      copied();
+    }
+    for (let checkedMs = performance.now(); !(await this.finishOnRequest(keeper)); ) {
+      checkStop(report);
+      await Promise.all([
+        delay(copyIntervalMs),
+        forAll(followers, (one) => one.copyChanges(false)),
+      ]);
+      if (performance.now() - checkedMs < checkIntervalMs) continue;
+      await forAll(followers, (follower) => follower.check().then(() => follower.testFeed()));
+      await checkMasters(followers);
+      checkedMs = performance.now();
+      this.showProgress(true);
+    }
+  }
+
+  private async load(): Promise<void> {
+    const { followers, report } = this;
+    await replaceLibraries(followers);
+    await forAll(followers, (follower) => follower.copyAll());
+    this.phase = "following";
+    report.note(`loaded ${this.sum("copied")} keys; the target follows the source`);
+    report.note(`--finish will need the writes to pause for ${this.pauseText()}`);
+  }
+
+  /** @returns true if the import has finished. */
+  private async finishOnRequest(keeper: RedisClient): Promise<boolean> {
+    const { request, findings } = this.task;
+    if (!request.finishes && this.finisher === undefined) return false;
+    this.status = "checking that the writes have stopped, and copying the last changes";
+    this.report.note(this.status);
+    const isQuiet = await cutOver(this.followers, { ...request, report: this.report });
+    if (!isQuiet && request.finishes) throw new StrongroomError("IMPORT_SOURCE_CHANGES");
+    const { isInexact } = findings;
+    const record = await this.update(keeper, ({ finisher }) =>
+      isQuiet && (request.finishes || finisher !== undefined)
+        ? { phase: "finishing", isInexact }
+        : { finisher: undefined },
+    );
+    this.finisher = record.finisher;
+    if (record.phase === "finishing") this.phase = record.phase;
+    else if (this.followers.some(({ parts }) => parts.feed === null))
+      throw new StrongroomError("IMPORT_NO_CHANGE_FEED");
+    else this.report.note("the import was not finished, and still follows the source");
+    return record.phase === "finishing";
+  }
+
+  private sum(count: "copied" | "waiting"): number {
+    return this.followers.reduce((sum, follower) => sum + follower[count], 0);
+  }
+
+  private pauseText(): string {
+    const settleMs = Math.max(...this.followers.map((follower) => follower.settleMs));
+    const passes = this.followers.some(({ first }) => first.calls === null) ? 2 : 1;
+    return `about ${Math.ceil((passes * (quietMs + settleMs) + 2 * heartbeatMs) / 1000)} s`;
+  }
+
+  /** @param withPause - The estimate visits all streams, so it is not made for every batch. */
+  private showProgress(withPause = false): void {
+    const copied = `${this.sum("copied")} keys`;
+    if (this.phase === "loading") this.status = `loading: ${copied}`;
+    else if (withPause) {
+      const state = `${copied} copied, ${this.sum("waiting")} waiting`;
+      this.status = `following the source: ${state}; expected pause ${this.pauseText()}`;
+    } else return;
+    this.report.progress(this.status);
+  }
+}

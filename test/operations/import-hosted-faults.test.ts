@@ -1,0 +1,174 @@
+// Goal: an import without PSYNC never reports success if it may have missed a change, whatever the
+// service hides and whatever happens to the source or to the import's process.
+// Method: real servers whose ACL hides commands.
+// @module-tag redis8
+// @module-tag valkey
+
+import { expect, test } from "vitest";
+import {
+  closers,
+  ends,
+  following,
+  noStatistics,
+  noTracking,
+  notifying,
+  type Source,
+  say,
+  startHosted,
+  target,
+} from "../support/import.ts";
+import { startPeer } from "../support/peers.ts";
+import { freePort } from "../support/server.ts";
+
+test.each([
+  ["disabled", ""],
+  ["enabled only for strings", "E$g"],
+])("hosted import: notifications that are %s are no feed", async (_, events) => {
+  const source = await startHosted("redis8", noTracking, "--notify-keyspace-events", events);
+  await source.run("HSET a b c");
+  await say(target, "SET own 1");
+  expect(await ends(1, source.url, "--flush")).toContain("IMPORT_NO_CHANGE_FEED");
+  expect(await say(target, "EXISTS own")).toBe(":1");
+  expect(await ends(0, source.url, "--flush", "--finish", "--compare")).toContain("whole copy");
+  expect(await say(source.client, "DBSIZE")).toBe(":1");
+});
+
+test("hosted import: notifications that end are noticed", async () => {
+  const source = await startHosted("redis8", `${noTracking} ${noStatistics}`, ...notifying);
+  const first = await following(source.url, "--flush");
+  await source.client.call("CONFIG", "SET", "notify-keyspace-events", "");
+  expect((await first.ended).output).toContain("IMPORT_NO_CHANGE_FEED");
+});
+
+test.each([
+  ["a flush", ["--databases", "1"], "FLUSHALL"],
+  ["a swap", [], "SWAPDB 0 1"],
+])("hosted import: without statistics, %s is not missed", async (_, flags, command) => {
+  const source = await startHosted(
+    "redis8",
+    `${noTracking} ${noStatistics}`,
+    ...notifying,
+    ...flags,
+  );
+  await source.run("SET a 0", "SELECT 1", "SET a 1", "SELECT 0");
+  await following(source.url, "--flush");
+  await source.run(command);
+  await ends(0, source.url, "--finish", "--compare");
+});
+
+test("hosted import: without a feed or statistics, a writer is noticed", async () => {
+  const source = await startHosted(
+    "redis8",
+    `${noTracking} ${noStatistics} -psubscribe -pexpiretime`,
+  );
+  await source.run("SET timed 1 EX 9000");
+  const timer = setInterval(() => source.run("INCR a"), 20);
+  closers.push(() => clearInterval(timer));
+  expect(await ends(1, source.url, "--flush", "--finish")).toContain("IMPORT_SOURCE_CHANGES");
+  clearInterval(timer);
+  await ends(0, source.url, "--finish", "--compare");
+});
+
+test("hosted import: a process that takes over deletes what the source has deleted", async () => {
+  const source = await startHosted("valkey");
+  await source.run("SET gone 1", "SET kept 1");
+  const first = await following(source.url, "--flush");
+  expect(await ends(1, source.url)).toContain("IMPORT_TAKEN_OVER");
+  first.signal("SIGSTOP");
+  await source.run("DEL gone", "SET kept 2");
+  await ends(0, source.url, "--finish", "--compare");
+  await say(target, "SET kept new");
+  first.signal("SIGCONT");
+  expect((await first.ended).output).toContain("IMPORT_TAKEN_OVER");
+  expect(await say(target, "GET kept")).toBe("$3\r\nnew");
+});
+
+test("hosted import: large values are read in pages, also during a write pause", async () => {
+  const source = await startHosted("redis8");
+  const fill = (command: string) =>
+    source.client.call(
+      "EVAL",
+      `for n = 1, 70000 do local v = string.rep('x', 130) .. n; redis.call(${command}) end`,
+      "0",
+    );
+  for (const command of [
+    "'rpush', 'l', v",
+    "'sadd', 's', v",
+    "'zadd', 'z', n / 3, v",
+    "'hset', 'h', n, v",
+  ])
+    await fill(command);
+  await source.run("HPEXPIREAT h 4000000000000 FIELDS 1 7");
+  await following(source.url, "--flush");
+  await source.run("LPOP l", "CLIENT PAUSE 300000 WRITE");
+  await ends(0, source.url, "--finish");
+  expect(await say(source.client, "INFO commandstats")).not.toContain("cmdstat_dump");
+  await source.run("CLIENT UNPAUSE", "ACL SETUSER default +@all");
+  await ends(0, source.url, "--compare", "--method", "psync");
+});
+
+test("hosted import: a source that becomes a replica ends in no success", async () => {
+  const source = await startHosted("redis8");
+  await source.run("SET a 1");
+  const first = await following(source.url, "--flush");
+  await source.run(`REPLICAOF 127.0.0.1 ${await freePort()}`);
+  expect(await ends(1, source.url, "--finish")).toContain("it is a replica");
+  first.signal("SIGKILL");
+  await source.run("REPLICAOF NO ONE", "INCR a");
+  await ends(0, source.url, "--finish", "--compare");
+});
+
+test("hosted import: a source that restarts empty does not empty the target", async () => {
+  const source = await startHosted("redis8");
+  await source.run("SET a 1");
+  const first = await following(source.url, "--flush");
+  await source.stop();
+  const hiding = ["--rename-command", "PSYNC", ""];
+  closers.push((await startPeer("redis8", hiding, source.port)).stop);
+  expect((await first.ended).output).toContain("IMPORT_CHANGES_MISSING");
+  expect(await say(target, "EXISTS a")).toBe(":1");
+});
+
+test("hosted import: a cluster moves through a failover and a slot migration", async () => {
+  const nodes: Source[] = [];
+  const ids: string[] = [];
+  for (const range of ["0 8000", "8001 16383", ""]) {
+    const bus = `${await freePort()}`;
+    const one = await startHosted(
+      "redis8",
+      "",
+      "--cluster-enabled",
+      "yes",
+      "--cluster-port",
+      bus,
+      "--masteruser",
+      "admin",
+      "--masterauth",
+      "any",
+    );
+    if (range !== "") await one.run(`CLUSTER ADDSLOTSRANGE ${range}`);
+    await nodes[0]?.run(`CLUSTER MEET 127.0.0.1 ${one.port} ${bus}`);
+    nodes.push(one);
+    ids.push((await say(one.client, "CLUSTER MYID")).slice(-40));
+  }
+  const [low, high, spare] = nodes;
+  await expect.poll(() => say(spare.client, `CLUSTER REPLICATE ${ids[1]}`)).toBe("+OK");
+  for (const { client } of nodes)
+    await expect.poll(() => say(client, "CLUSTER INFO")).toContain("state:ok");
+  await low.run("SET b 1");
+  await high.run("SET a 1");
+  await expect.poll(() => say(spare.client, "INFO replication")).toContain("link_status:up");
+  const first = await following(high.url, "--flush");
+  await spare.run("CLUSTER FAILOVER");
+  await expect.poll(() => say(spare.client, "INCR a")).toBe(":2");
+  // The key "b" is in slot 3300.
+  await expect.poll(() => say(low.client, `CLUSTER SETSLOT 3300 MIGRATING ${ids[2]}`)).toBe("+OK");
+  await spare.run(`CLUSTER SETSLOT 3300 IMPORTING ${ids[0]}`);
+  await low.run(`MIGRATE 127.0.0.1 ${spare.port} b 0 60000`);
+  for (const one of [spare, low]) await one.run(`CLUSTER SETSLOT 3300 NODE ${ids[2]}`);
+  await spare.run("INCR b");
+  await expect.poll(() => say(target, "GET b")).toBe("$1\r\n2");
+  await ends(0, high.url, "--finish", "--compare");
+  expect(await say(target, "GET a")).toBe("$1\r\n2");
+  expect((await first.ended).status).toBe(0);
+});
