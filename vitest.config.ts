@@ -43,6 +43,7 @@ const onlyInLongRun = [
   "test/poison/cluster.test.ts",
   "test/etcd/recovery.test.ts",
   "test/operations/import-{sources,hosted-faults}.test.ts",
+  "test/operations/json.test.ts",
   "test/clients/examples.test.ts",
   "test/queues/clients.test.ts",
   "test/durability/pages.test.ts",

@@ -35,5 +35,6 @@ export const differentCommands: ReadonlySet<string> = new Set([
     bgrewriteaof bgsave client|capa client|no-evict cluster|links config|get config|rewrite
     config|set debug dump failover function|kill info lolwut memory|doctor memory|malloc-stats
     memory|purge memory|stats memory|usage module|load module|loadex module|unload psync replconf
-    replicaof restore restore-asking save script|debug script|kill slaveof sync wait waitaof`),
+    replicaof restore restore-asking save script|debug script|kill slaveof sync wait waitaof
+    json.debug|memory`),
 ]);

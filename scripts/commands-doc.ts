@@ -24,8 +24,8 @@ Redis](redis-differences.md) has the details, and the limits that apply to all c
 [missing](#missing) ones get the error for an unknown command.
 `;
 
-const modules = `Modules cannot be loaded. So all commands of JSON, Search, time series and
-probabilistic types (\`JSON.*\`, \`FT.*\`, \`TS.*\`, \`BF.*\`, \`CF.*\`, \`CMS.*\`,
+const modules = `Modules cannot be loaded, so all commands of Search, time series and
+probabilistic types (\`FT.*\`, \`TS.*\`, \`BF.*\`, \`CF.*\`, \`CMS.*\`,
 \`TOPK.*\`, \`TDIGEST.*\`) are missing, too.
 `;
 
@@ -40,6 +40,7 @@ const titles: Readonly<Record<Group, string>> = {
   geo: "Places",
   stream: "Streams",
   hyperloglog: "HyperLogLog",
+  json: "JSON",
   scripting: "Scripts and functions",
   transactions: "Transactions",
   pubsub: "Publish and subscribe",

@@ -21,7 +21,7 @@ const bytesOf = (words: readonly Word[]): number =>
   words.reduce((sum, { length }) => sum + length + elementBytes, 0);
 
 function elementsOf(value: LoadedValue): Buffer[] {
-  if (value.type === "string") return [value.value];
+  if ("value" in value) return [value.value];
   if (value.type === "hash") return [value.members.toBuffers(), value.values.toBuffers()].flat();
   if (value.type !== "stream") return value.members.toBuffers();
   return value.nodes.flatMap(entriesIn).flatMap(({ id, fields }) => [id, ...fields]);

@@ -229,6 +229,47 @@ interface StreamReplies<A extends Words>
   XREADGROUP: Map<string, (PendingEntry | ClaimedEntry)[]> | null;
 }
 
+/** True for a path that begins with `$`, and false for a legacy path or none. */
+type IsJsonPath<A extends Words> = If<
+  Given<A, 1>,
+  A[1] extends "$" | `$.${string}` | `$[${string}`
+    ? true
+    : A[1] extends string
+      ? string extends A[1]
+        ? boolean
+        : `$.${string}` extends A[1]
+          ? boolean
+          : false
+      : boolean,
+  false
+>;
+/** A `$` path gives a result for each match, which is null for a value of another kind. */
+type PerMatch<A extends Words, Result, Legacy = Result> = If<
+  IsJsonPath<A>,
+  (Result | null)[],
+  Legacy
+>;
+
+interface JsonReplies<A extends Words>
+  extends All<"JSON.CLEAR" | "JSON.DEL" | "JSON.FORGET", number>,
+    All<"JSON.MERGE" | "JSON.SET", Done | null>,
+    All<"JSON.NUMINCRBY" | "JSON.NUMMULTBY" | "JSON.NUMPOWBY", (Integer | null)[]>,
+    All<"JSON.ARRAPPEND" | "JSON.ARRINDEX" | "JSON.ARRINSERT", PerMatch<A, number>>,
+    All<"JSON.ARRLEN" | "JSON.OBJLEN" | "JSON.STRLEN", PerMatch<A, number, number | null>> {
+  "JSON.ARRPOP": PerMatch<A, string, Text>;
+  "JSON.ARRTRIM": PerMatch<A, number>;
+  "JSON.DEBUG": Sub<A, { MEMORY: number | number[] }>;
+  /** JSON text. With a `$` path, it is an array of the matches. */
+  "JSON.GET": Text;
+  "JSON.MGET": Text[];
+  "JSON.MSET": Done;
+  "JSON.OBJKEYS": PerMatch<A, string[], string[] | null>;
+  "JSON.RESP": Reply;
+  "JSON.STRAPPEND": If<Given<A, 2>, PerMatch<A, number>, number>;
+  "JSON.TOGGLE": PerMatch<A, number, string>;
+  "JSON.TYPE": [If<IsJsonPath<A>, string[], string> | null];
+}
+
 interface ScriptReplies<A extends Words>
   extends All<"EVAL" | "EVAL_RO" | "EVALSHA" | "EVALSHA_RO" | "FCALL" | "FCALL_RO", Reply> {
   FUNCTION: Sub<
@@ -262,6 +303,7 @@ export interface Replies<A extends Words = Argument[]>
     SetReplies<A>,
     SortedSetReplies<A>,
     StreamReplies<A>,
+    JsonReplies<A>,
     ScriptReplies<A>,
     ServerReplies<A> {}
 

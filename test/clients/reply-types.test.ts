@@ -32,7 +32,7 @@ script load return_1;script exists ${sha};evalsha ${sha} 0;evalsha_ro ${sha} 0;s
 eval return_{1,'a'} 0;eval_ro return_1 0;fcall f 0;fcall_ro f 0;function list;function stats
 function dump;function delete l;function flush;publish c m;spublish c m;pubsub channels
 pubsub numsub c;pubsub numpat;pubsub shardchannels;pubsub shardnumsub c;config get maxmemory
-config resetstat;info server;ping;echo a;time`
+config resetstat;info server;ping;echo a;time;json.forget j`
   .split(/[;\n]/)
   .map((line) => line.split(" ").map((word) => word.replace("return_", "return ")));
 
@@ -78,9 +78,10 @@ test("reply types: each command has one, and real replies fit it", async () => {
     const name = `${first}`.toLowerCase();
     const reply = await db.execute(name, ...args).catch(() => undefined);
     if (reply === undefined) return;
-    const words = args.map((word, at) =>
-      options.test(`${word}`) || (at === 0 && hasSubcommands(name)) ? `"${word}"` : "0",
-    );
+    const words = args.map((word, at) => {
+      if (at === 1 && name.startsWith("json.")) return JSON.stringify(`${word}`.slice(0, 2));
+      return options.test(`${word}`) || (at === 0 && hasSubcommands(name)) ? `"${word}"` : "0";
+    });
     answered.add(name);
     // The types of times have no bigint: see replies.ts.
     const literal = literalOf(reply).replace(/(ttl|time)$/.test(name) ? /0n/g : /^$/, "0");

@@ -188,6 +188,40 @@ test("data: the elements of each type can be changed", async () => {
   expect(await redis.xpending("events", "billing")).toContain(1);
 });
 
+test("data: a JSON document is a tree whose values can be changed one by one", async () => {
+  const { visitor, page } = root;
+  const numbers = Array.from({ length: 60 }, (_, n) => n);
+  const stored = () => redis.call("JSON.GET", "doc");
+  const text = `{"id":12345678901234567890,"a\\"b":${JSON.stringify(markup)},"list":[${numbers}]}`;
+  await redis.call("JSON.SET", "doc", "$", text);
+  await root.open("doc");
+  await visitor.sees("12345678901234567890");
+  await visitor.press("list");
+  await visitor.press("Next");
+  await visitor.press("Delete 59");
+  await root.confirm("59");
+  await visitor.press("Add to list");
+  await root.submit({ "Value as JSON": '{"new": 1.0}' }, "Add");
+  await visitor.press("59");
+  await visitor.sees(/^1\.0$/);
+  await visitor.inspect("data-json");
+  await visitor.press('Edit a"b');
+  await root.submit({ "Value as JSON": "null" }, "Save");
+  await visitor.press("Add to $");
+  await root.submit({ Name: "x.y", "Value as JSON": "true" }, "Add");
+  const list = `${numbers.slice(0, -1)},{"new":1.0}`;
+  expect(await stored()).toBe(
+    `{"id":12345678901234567890,"a\\"b":null,"list":[${list}],"x.y":true}`,
+  );
+  await visitor.press("Edit id");
+  await visitor.dialog.waitFor();
+  await redis.call("JSON.SET", "doc", "$", '{"id":2}');
+  await visitor.press("Save", visitor.dialog);
+  await visitor.sees("another client has changed the data");
+  await page.keyboard.press("Escape");
+  expect([await stored(), await page.evaluate("window.hacked")]).toEqual(['{"id":2}', undefined]);
+});
+
 test("data: large keys come in pages", async () => {
   const { visitor, page } = root;
   await root.open("scores");

@@ -14,6 +14,7 @@ import { randomCommand } from "./generator.ts";
 import { notInRedis } from "./known.ts";
 import { Choices } from "./random.ts";
 import { redisOfTests } from "./redis.ts";
+import { withoutModuleCategories } from "./wire.ts";
 
 const redis = redisOfTests();
 let listening: Listening;
@@ -45,7 +46,8 @@ class Pair {
   async same(line: string): Promise<string> {
     const words = line.split(" ").map((word) => Buffer.from(word.replaceAll("_", " ")));
     const [expected, found] = await this.send(words);
-    expect(String(found), line).toBe(String(expected));
+    const [own, theirs] = [found, expected].map((reply) => withoutModuleCategories(String(reply)));
+    expect(own, line).toBe(theirs);
     return String(found);
   }
 
@@ -105,7 +107,8 @@ const inBoth = listedCommands.filter(
 function randomRule(choices: Choices): string {
   if (choices.once(3)) return choices.of(fixed.split(" "));
   const sign = choices.of(["+", "-"]);
-  if (choices.once(2)) return `${sign}@${choices.of(categories)}`;
+  if (choices.once(2))
+    return `${sign}@${choices.of(categories.slice(0, categories.indexOf("json")))}`;
   return sign + choices.of(inBoth).name;
 }
 

@@ -41,7 +41,7 @@ const random = new Set(["randomkey", "hrandfield", "srandmember", "zrandmember"]
 const described = new RegExp(
   "^(time|lastsave|role|info|lolwut|hello|module list|slowlog|debug( help)?$|" +
     "memory (stats|usage|doctor|malloc-stats)|latency|client (id|info|list)|" +
-    "acl (genpass|log|list)|command( count| docs| list)?$|function (stats|dump)|\\w+ help$)",
+    "acl (genpass|log|list|cat$)|command( count| docs| list)?$|function (stats|dump)|\\w+ help$)",
 );
 
 function near(one: Tree, other: Tree, drift: number): boolean {

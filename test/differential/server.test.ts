@@ -11,7 +11,7 @@ import { QuickEngine } from "../../src/servers/net/testing/quick.ts";
 import { commands } from "../../src/state/commands/table.ts";
 import type { Running } from "../support/peers.ts";
 import { caughtUp, startRedis } from "./redis.ts";
-import { withoutModules } from "./wire.ts";
+import { withoutModuleCategories, withoutModules } from "./wire.ts";
 
 const quietMs = 250;
 let redis: Running;
@@ -63,7 +63,7 @@ function exchange(port: number, bytes: Buffer, expected?: string): Promise<strin
 }
 
 function mask(text: string): string {
-  return withoutModules(text)
+  return withoutModuleCategories(withoutModules(text))
     .replace(/\$2\r\nid\r\n:\d+/g, "$2\r\nid\r\n:N")
     .replace(/\+\d+\.\d{6} \[0 127\.0\.0\.1:\d+\]/g, "+TIME [0 ADDRESS]");
 }

@@ -54,9 +54,16 @@ export function readTree(bytes: Buffer): Tree {
   return read();
 }
 
-/** Removes the module that is built into Redis from replies of HELLO and MODULE LIST. */
+/** Removes the built-in modules of either server from replies of HELLO and MODULE LIST. */
 export const withoutModules = (replies: string): string =>
   replies.replace(
-    /\*1\r\n[%*]\d\r\n\$4\r\nname\r\n\$9\r\nvectorset\r\n.*?args\r\n\*0\r\n/gs,
+    /\*\d\r\n([%*]\d\r\n\$4\r\nname\r\n\$\d\r\n\w+\r\n\$3\r\nver\r\n.*?args\r\n\*0\r\n)+/gs,
     "*0\r\n",
+  );
+
+/** Removes the categories of modules from the reply of ACL CAT. */
+export const withoutModuleCategories = (replies: string): string =>
+  replies.replace(
+    /\*\d+\r\n(\$8\r\nkeyspace\r\n.*?scripting\r\n)(\$\d\r\n(json|search)\r\n)*/gs,
+    "*N\r\n$1",
   );

@@ -30,7 +30,7 @@ const orders: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["files", "codec"],
     ["sealed", "backup"],
   ],
-  "src/state": [["keyspace", "lua"], ["commands"], ["acl"], ["machine"]],
+  "src/state": [["keyspace", "lua"], ["json"], ["commands"], ["acl"], ["machine"]],
   "src/state/keyspace": [
     ["deletions.ts", "errors.ts", "memory-limits.ts"],
     ["pages"],

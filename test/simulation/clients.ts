@@ -9,6 +9,7 @@ import { ReplyError, type Value } from "../../src/resp/values.ts";
 import { Args } from "../../src/state/commands/args.ts";
 import { type CommandSpec, isWrite } from "../../src/state/commands/command.ts";
 import { commandNamed } from "../../src/state/commands/table.ts";
+import { RandomJson } from "../../src/state/json/testing/random.ts";
 import type { Group } from "./cluster.ts";
 import { checkList, type Operation } from "./history.ts";
 import type { Machine, NodeProcess } from "./machine.ts";
@@ -23,6 +24,9 @@ const replyTimeoutMs = 4000;
 export class Clients {
   private readonly group: Group;
   private readonly prefix: string;
+  private readonly list: string;
+  private readonly json: RandomJson;
+  /** The operations on the list, and on a JSON array that is used in the same way. */
   private readonly lists: Map<string, Operation[]>;
   /** The process that has acknowledged a write, and the last entry that it had applied then. */
   private readonly witnesses = new Map<Operation, { process: NodeProcess; index: number }>();
@@ -31,7 +35,9 @@ export class Clients {
   constructor(group: Group) {
     this.group = group;
     this.prefix = `${tags[group.number]}${secret}`;
-    this.lists = new Map([0, 1].map((n) => [`${this.prefix}list${n}`, []]));
+    this.list = `${this.prefix}list`;
+    this.lists = new Map([this.list, `${this.prefix}document`].map((key) => [key, []]));
+    this.json = new RandomJson(() => group.cluster.world.chance());
   }
 
   /** @returns undefined if the outcome is open. */
@@ -67,15 +73,14 @@ export class Clients {
     const { cluster } = this.group;
     const { world } = cluster;
     const { process } = to;
-    const [key, operations] = world.pick([...this.lists]);
+    const key = prepare === undefined ? world.pick([...this.lists.keys()]) : this.list;
+    const operations = this.lists.get(key) as Operation[];
     const token = kind === "push" ? `${secret}${this.group.number}.${++this.tokens}` : "";
     const beganMs = world.nowMs;
     const operation: Operation = { kind, token, beganMs, endedMs: 0, fate: "open", length: 0 };
     operations.push(operation);
     prepare?.(token);
-    const reply = await (kind === "push"
-      ? this.send(to, "rpush", key, token)
-      : this.send(to, "lindex", key, "-1"));
+    const reply = await (kind === "push" ? this.push(to, key, token) : this.last(to, key));
     operation.endedMs = world.nowMs;
     if (reply instanceof ReplyError) operation.fate = "refused";
     else if (reply !== undefined && process !== null) {
@@ -88,6 +93,27 @@ export class Clients {
     world.detail(`${to.name}: ${kind} ${operation.token} ${outcome}`);
     cluster.count(`${kind} ${operation.fate}`);
     return operation.fate === "done";
+  }
+
+  private async push(to: Machine, key: string, token: string): Promise<Value | undefined> {
+    if (key === this.list) return this.send(to, "rpush", key, token);
+    const append = () => this.send(to, "json.arrappend", key, ".", `"${token}"`);
+    const reply = await append();
+    if (!(reply instanceof ReplyError && reply.message.includes("doesn't exist"))) return reply;
+    const created = await this.send(to, "json.set", key, "$", `["${token}"]`, "nx");
+    return created === "OK" ? 1 : created === null ? append() : created;
+  }
+
+  /** Reads the tokens from an index on. A negative index counts from the end. */
+  private async tokensOf(to: Machine, key: string, from: number): Promise<Value | undefined> {
+    if (key === this.list) return this.send(to, "lrange", key, `${from}`, "-1");
+    const reply = await this.send(to, "json.get", key, `$[${from}:]`);
+    return reply === null || Buffer.isBuffer(reply) ? JSON.parse(String(reply ?? "[]")) : reply;
+  }
+
+  private async last(to: Machine, key: string): Promise<Value | undefined> {
+    const reply = await this.tokensOf(to, key, -1);
+    return Array.isArray(reply) ? (reply[0] ?? null) : reply;
   }
 
   /** Writes a large value. @returns true if that has succeeded. */
@@ -103,6 +129,10 @@ export class Clients {
     const choice = world.chance();
     if (choice < (plan.mode === "space" ? 0.45 : 0.15)) return this.fill(to);
     if (choice > 0.95) return this.send(to, "append", `${this.prefix}text`, secret);
+    if (choice > 0.88) {
+      const [name, ...words] = this.json.command(() => `${this.prefix}json`);
+      return this.send(to, name, ...words);
+    }
     return this.perform(world.pick(["push", "read"]), to);
   }
 
@@ -145,7 +175,7 @@ export class Clients {
     if (leader === undefined) throw new Finding("no progress", "the leader has gone");
     const allowances = { mayBeLost: this.mayBeLost, isOrdered: !this.group.mayFork };
     for (const [key, operations] of this.lists) {
-      const list = await this.send(leader, "lrange", key, "0", "-1");
+      const list = await this.tokensOf(leader, key, 0);
       if (!Array.isArray(list)) throw new Finding("no progress", `the last read gave ${list}`);
       checkList(operations, list.map(String), allowances);
     }

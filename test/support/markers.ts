@@ -59,6 +59,11 @@ const kinds: readonly Kind[] = [
     (k, _, n) => ["XDEL", k, `1-${n}`],
     (k) => ["XRANGE", k, "-", "+"],
   ],
+  [
+    (k, t) => ["JSON.MERGE", k, "$", JSON.stringify({ [t]: t.padEnd(9000) })],
+    (k, t) => ["JSON.DEL", k, `$["${t}"]`],
+    (k) => ["JSON.GET", k],
+  ],
 ];
 
 export class Markers {

@@ -51,7 +51,7 @@ export interface KeyType {
   /** The form inputs for a new key, and the commands that create it. */
   readonly inputs: readonly Input[];
   create(key: Bytes, values: readonly Bytes[]): Words[];
-  /** Absent for a string. */
+  /** Empty for a string or a JSON document. */
   collections(redis: Redis, key: Bytes): readonly Collection[];
 }
 

@@ -20,6 +20,7 @@ import {
   secondsOf,
   timeToLive,
 } from "./forms.tsx";
+import { JsonDocument, json } from "./json.tsx";
 import { useReload } from "./parts.tsx";
 import { type Change, checked, isCut, type Redis } from "./redis.ts";
 import { StringValue } from "./string.tsx";
@@ -40,8 +41,8 @@ async function describe(redis: Redis, name: Bytes) {
   const reads = [["TYPE"], ["PTTL"], ["MEMORY", "USAGE"]].map((words) => [...words, name]);
   const [found, ttl, memory] = await redis.all(reads);
   const type = checked(found).text;
-  const counter = keyTypes[type]?.length[0];
-  const length = counter === undefined ? 0 : Number((await redis.one([counter, name])).text);
+  const counter = keyTypes[type]?.length[0].split(" ");
+  const length = counter === undefined ? 0 : Number((await redis.one([...counter, name])).text);
   return { type, length, ttlMs: Number(ttl.text), memoryBytes: Number(memory.text) };
 }
 
@@ -93,8 +94,8 @@ function factsOf({ type, length, ttlMs, memoryBytes }: Awaited<ReturnType<typeof
   const noun = keyTypes[type]?.length[1] ?? "element";
   const elements = noun === "entry" && length !== 1 ? `${count(length)} entries` : "";
   return [
-    type === "string" ? bytes(length) : elements || plural(length, noun),
-    type !== "string" && memoryBytes > 0 && `about ${bytes(memoryBytes)}`,
+    noun === "byte" ? bytes(length) : elements || plural(length, noun),
+    noun !== "byte" && memoryBytes > 0 && `about ${bytes(memoryBytes)}`,
     ttlMs === -1 ? "does not expire" : ttlMs >= 0 && `expires in ${duration(ttlMs)}`,
   ].filter((fact) => fact !== false);
 }
@@ -153,6 +154,7 @@ export function KeyView({ redis, name, version, onChange: onDone, onMoved }: Key
       <Loaded poll={poll}>
         {({ length }) => {
           if (type === "string") return <StringValue {...editing} name={name} length={length} />;
+          if (keyTypes[type] === json) return <JsonDocument {...editing} name={name} />;
           if (collections.length > 0)
             return <Elements key={type} {...editing} collections={collections} />;
           return <Empty title="This key no longer exists." />;

@@ -17,6 +17,7 @@ import {
   scanPage,
 } from "./collection.ts";
 import { type Action, type Form, type Input, removal, secondsOf, timeToLive } from "./forms.tsx";
+import { json } from "./json.tsx";
 import { type Change, isCut, pairsOf, type Redis, type Reply, type Words } from "./redis.ts";
 import { stream } from "./stream.ts";
 
@@ -255,4 +256,5 @@ export const keyTypes: Readonly<Record<string, KeyType | undefined>> = {
     collections: (redis, key) => [scoredMembers(redis, key)],
   },
   stream,
+  "ReJSON-RL": json,
 };

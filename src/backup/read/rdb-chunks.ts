@@ -81,7 +81,7 @@ function largeStream({ db, key }: LargeKey): RdbValue {
 /** @returns null for a hash whose fields have all expired. */
 export function largeValue(
   large: LargeKey,
-  type: Exclude<ValueType, "string">,
+  type: Exclude<ValueType, "string" | "json">,
   dialect: Dialect,
 ): RdbValue | null {
   if (type === "hash") return largeHash(large, dialect);

@@ -111,7 +111,7 @@ export class RdbEncoder {
     const bytes = paged?.collection.contentBytes ?? 0;
     // Redis 7.0 cannot load the payloads of streams and small sets.
     const isOwnForm = type === "stream" || type === "set" || bytes > chunkBytes;
-    if (type !== null && type !== "string" && isOwnForm)
+    if (type !== null && type !== "string" && type !== "json" && isOwnForm)
       return largeValue({ db, key, bytes }, type, this.dialect);
     const payload = payloadOf(db, key, type, this.dialect);
     if (payload === null) return null;

@@ -193,6 +193,18 @@ export const nodeErrors = {
     kept: "the command was not executed",
     todo: "split the string across several keys, or start the node with a larger --value-bytes-max",
   },
+  JSON_TOO_LARGE: {
+    retryable: false,
+    what: "a JSON document would exceed 64 MiB, or a reply with JSON would exceed 512 MiB",
+    kept: "the command was not executed",
+    todo: "split the document across several keys, or use a path that matches fewer values",
+  },
+  JSON_TOO_MANY_MATCHES: {
+    retryable: false,
+    what: "the path matches more than 1,048,576 values in one JSON document",
+    kept: "the command was not executed",
+    todo: "use a narrower path, such as a slice of the array",
+  },
   NODE_ENTRY_REFUSED: {
     retryable: true,
     what: "the write was logged out of order",

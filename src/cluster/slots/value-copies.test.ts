@@ -163,6 +163,25 @@ test("large values: a changing string arrives in pieces, with its expiry", async
   await closeAll([source, target]);
 });
 
+test("large values: a changing document arrives in pieces, and is never incomplete", async () => {
+  const source = await openNode();
+  const target = await openNode();
+  for (const key of ["k", "lasting"]) await run(source, `json.set ${key} $ ["${"x".repeat(1e6)}"]`);
+  await run(source, "json.set small $ [1.0]");
+  await run(source, "pexpireat k 9000000000000");
+  let writes = 0;
+  const { row, bytesMax } = await move(source, target, async () => {
+    expect(await run(target, "type k")).not.toContain("JSON");
+    if (++writes < 4) await run(source, `json.arrappend k $ ${writes}`);
+  });
+  expect([row, bytesMax < 600 << 10]).toEqual([`1 ended 1 ${allSlots}`, true]);
+  expect(await run(target, "json.get k $[1:]")).toContain("[1,2,3]");
+  expect(await run(target, "json.strlen lasting [0]")).toBe(":1000000\r\n");
+  expect(await run(target, "json.get small")).toContain("[1.0]");
+  expect(await run(target, "pexpiretime k")).toBe(":9000000000000\r\n");
+  await closeAll([source, target]);
+});
+
 test.for([
   [-500, /^1 ended 1 0-16383$/],
   [-60_000, /the clock of group 1 is \d+ ms behind/],

@@ -30,9 +30,13 @@ const nothing = Buffer.alloc(0);
 
 interface LargeKey {
   readonly key: Buffer;
+  readonly type: ValueType;
   readonly copy: CollectionCopy;
   expireAt: number;
 }
+
+/** The chunks of a document are copied like those of a string. See `applyEdits`. */
+const isText = (type: ValueType): boolean => type === "string" || type === "json";
 
 const isLarge = ({ collection }: PagedCollection): boolean =>
   collection.tree.count > wholeElementsMax || collection.contentBytes > wholeBytesMax;
@@ -76,7 +80,7 @@ export class ValueCopies {
       return;
     }
     if (known !== undefined) this.forget(known);
-    if (type !== null && paged !== null && (type === "string" || isLarge(paged)))
+    if (type !== null && paged !== null && (isText(type) || isLarge(paged)))
       this.begin(key, type, paged, expireAt);
     else this.queue.push({ key, expireAt, payload: payloadOf(db, key, type) ?? nothing });
   }
@@ -89,11 +93,12 @@ export class ValueCopies {
   private begin(key: Buffer, type: ValueType, paged: PagedCollection, expireAt: number): void {
     const { queue, databases } = this;
     this.delete(key);
-    const copy = new CollectionCopy(databases.resident, paged, type, (edit) => {
+    const copiedType = isText(type) ? "string" : type;
+    const copy = new CollectionCopy(databases.resident, paged, copiedType, (edit) => {
       if (queue.bytes > queuedBytesMax) copy.stop();
-      else queue.push({ key, type, edit });
+      else queue.push({ key, type: copiedType, edit });
     });
-    const large = { key, copy, expireAt };
+    const large = { key, type, copy, expireAt };
     this.large.set(key.toString("latin1"), large);
     this.unfinished.add(large);
   }
@@ -110,16 +115,17 @@ export class ValueCopies {
     return true;
   }
 
-  /** Finishes copying large collections, and adds their expiries to the queue. */
+  /** Finishes copying large collections, and queues their expiries and final types. */
   end(): void {
     for (const large of this.large.values()) {
-      this.setExpiry(large.key, large.copy.type, large.expireAt);
+      this.complete(large);
       this.forget(large);
     }
   }
 
-  private setExpiry(key: Buffer, type: ValueType, expireAt: number): void {
-    if (expireAt > 0) this.queue.push({ key, expireAt, payload: encodeEdits({ type, edits: [] }) });
+  private complete({ key, type, expireAt }: LargeKey): void {
+    if (expireAt === 0 && type !== "json") return;
+    this.queue.push({ key, expireAt, payload: encodeEdits({ type, edits: [] }) });
   }
 
   private forget(large: LargeKey): void {

@@ -8,9 +8,13 @@ import type { Value } from "../../resp/values.ts";
 import { doubleOf } from "../../state/commands/doubles.ts";
 import { expireAtMax } from "../../state/commands/expiry.ts";
 import { rdbType, streamTypes } from "../../state/commands/rdb/payload.ts";
+import { areEqual } from "../../state/json/compare.ts";
+import { wholeOf } from "../../state/json/text.ts";
+import { Budget } from "../../state/keyspace/budget.ts";
 import { fieldExpireAtMax } from "../../state/keyspace/pages/field-value.ts";
 import { type Chunk, chunksOf } from "../rdb/chunks.ts";
 import { type RdbInput, stringOf } from "../rdb/input.ts";
+import { readDocument } from "../rdb/json.ts";
 import type { Entry } from "../rdb/scanner.ts";
 import { entriesOf, idText, readStream, type StreamGroup } from "../rdb/stream.ts";
 import { expiryShiftMs, isShifted, keptTime, shiftedTime } from "../times.ts";
@@ -129,6 +133,16 @@ async function askCollection(input: RdbInput, entry: Entry, ask: Ask): Promise<n
   return times.length < count ? 0 : times.reduce((last, at) => Math.max(last, at), 1);
 }
 
+/** Redis reorders the members of an object when it deletes one, so their order is ignored. */
+async function askDocument(input: RdbInput, { key }: Entry, ask: Ask): Promise<void> {
+  const { text } = await readDocument(input);
+  const accepts = (found: Value): boolean =>
+    text !== null &&
+    Buffer.isBuffer(found) &&
+    areEqual(text, wholeOf(text), found, wholeOf(found), new Budget());
+  await ask({ part: "value", words: ["JSON.GET", key], accepts });
+}
+
 /** The values of the given fields in an XINFO reply. */
 function picked(reply: Value, ...names: string[]): Value[] {
   const items = Array.isArray(reply) ? reply : [];
@@ -220,6 +234,7 @@ export async function askKey(input: RdbInput, entry: Entry, driftMs: number, ask
   const { key, type, expireAt } = entry;
   let emptyAt = 0;
   if (type === rdbType.string) await ask(stringCheck(key, await input.read(stringOf)));
+  else if (type === rdbType.module) await askDocument(input, entry, ask);
   else if (streamTypes.includes(type)) await askStream(input, entry, ask);
   else emptyAt = await askCollection(input, entry, ask);
   const isNear = (at: number) => expireAt > 0 && Math.abs(at - expireAt) < driftMs;

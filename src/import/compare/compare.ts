@@ -24,7 +24,8 @@ const checksAtOnce = 2000;
 const bytesAtOnce = 1 << 20;
 const linesMax = 1000;
 /** Errors that indicate different data in the target. Any other error aborts the comparison. */
-const otherData = /^(WRONGTYPE|NOGROUP|ERR no such key|ERR DB index)/;
+const otherData = /^(WRONGTYPE|Existing key has wrong|NOGROUP|ERR no such key|ERR DB index)/;
+const otherType = /^(WRONGTYPE|Existing key has wrong)/;
 
 /** Calls `read` with the data of each source in turn. */
 export type Snapshots = (
@@ -163,7 +164,7 @@ class Comparison {
       }
       queue.reported = entry;
       const type = hasDatabase ? await queue.client.call("TYPE", entry.key) : "none";
-      const part = isError && reply.code === "WRONGTYPE" ? "type" : check.part;
+      const part = isError && otherType.test(reply.message) ? "type" : check.part;
       if (type === "none") this.differ(`missing from the target: ${keyText(entry)}`);
       else this.differ(`different: ${keyText(entry)}: ${part}`);
     }

@@ -21,6 +21,7 @@ const sizeCommands: ReadonlyMap<string, string> = new Map([
   ["zset", "ZCARD"],
   ["stream", "EXISTS"],
   ["hash", "EXISTS"],
+  ["ReJSON-RL", "EXISTS"],
 ]);
 
 export interface Summary {

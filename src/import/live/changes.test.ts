@@ -91,6 +91,7 @@ test("changes: a group gets its own keys, and a master must keep its slots", () 
   const divided = { ...whole, group: { ...group, slots }, databaseCount: 1 };
   const lines = ["INCR a", "INCR b", "MSETNX b 1 a 2", "DEL a b", "XGROUP DESTROY b a", "FLUSHALL"];
   expect(changesIn(divided, ...lines)).toEqual(["INCR a", "SET a 2", "DEL a", "FLUSHALL"]);
+  expect(changesIn(divided, "JSON.MSET b $ 1 a $ 2")).toEqual(["JSON.MSET a $ 2"]);
   expect(() => changesIn(divided, "RENAME a b")).toThrow("different hash slots");
   expect(() => changesIn(divided, "MSET b 1 a")).toThrow("IMPORT_DATA_DAMAGED");
   expect(() => changesIn(divided, "SELECT 1", "INCR a")).toThrow("database other than 0");
@@ -108,7 +109,7 @@ test("changes: a skipped value leaves no older one behind", () => {
 test("changes: the source cannot change settings, users or anything else beside data", () => {
   const forbidden = ["CONFIG SET requirepass x", "ACL SETUSER x on", "DEBUG RELOAD", "SHUTDOWN"];
   forbidden.push("MIGRATE host 1 k 0 9 COPY");
-  for (const line of [...forbidden, "CLIENT KILL TYPE normal", "JSON.SET k . 1", "GET k", "ACL"])
+  for (const line of [...forbidden, "CLIENT KILL TYPE normal", "BF.ADD k 1", "GET k", "ACL"])
     expect(() => changesOf(line), line).toThrow("IMPORT_DATA_UNSUPPORTED");
   for (const line of [
     "XGROUP CREATE k g 0",

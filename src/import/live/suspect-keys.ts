@@ -43,6 +43,10 @@ export const mayFail = (words: Words): boolean => !alwaysAccepted.has(nameOf(wor
 export function mayDiffer(words: Words): boolean {
   const name = nameOf(words);
   if (name === "sort") return words.slice(2).some((word) => /^by$/i.test(String(word)));
+  // Before Redis 8, a document that has lost its last member is not deleted.
+  if (name === "json.del" || name === "json.forget") return !/^[$.]$/.test(String(words[2] ?? "$"));
+  // The last digits of a power depend on the platform.
+  if (name === "json.numpowby") return true;
   return name.startsWith("georadius") || name === "geosearchstore";
 }
 

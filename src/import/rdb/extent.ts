@@ -2,6 +2,7 @@
  * Finds the end of a value in RDB data without decoding it (rdb.c in Redis 8.8).
  * @module
  */
+import { skipJson } from "../../state/commands/rdb/json.ts";
 import { rdbType } from "../../state/commands/rdb/payload.ts";
 import type { RdbReader } from "../../state/commands/rdb/strings.ts";
 import { idBytes } from "../../state/keyspace/streams/ids.ts";
@@ -98,6 +99,9 @@ export function skipValue(reader: RdbReader, type: number): void {
     case rdbType.producedStream:
     case rdbType.releasedStream:
       skipStream(reader, type);
+      break;
+    case rdbType.module:
+      need(skipJson(reader));
       break;
     default:
       string();

@@ -1,22 +1,26 @@
 /**
- * Skips the values in RDB data that Strongroom cannot store: module values (module.c in Redis 7.0),
- * the arrays of Redis 8.8, and the private types of KeyDB (rdb.cpp) and Dragonfly
- * (rdb_extensions.h).
+ * Skips the values in RDB data that Strongroom cannot store: module values other than JSON
+ * (module.c in Redis 7.0), the arrays of Redis 8.8, and the private types of KeyDB (rdb.cpp) and
+ * Dragonfly (rdb_extensions.h).
  * @module
  */
+import { isJsonNext } from "../../state/commands/rdb/json.ts";
 import { rdbType, streamTypes } from "../../state/commands/rdb/payload.ts";
+import { RdbReader } from "../../state/commands/rdb/strings.ts";
 import { collectionKind, isCollection, type Typed } from "./chunks.ts";
 import { countOf } from "./extent.ts";
 import { corrupted, type PartReader, type RdbInput } from "./input.ts";
 
-const moduleType = 7;
+const moduleType = rdbType.module;
 const arrayType = 28;
 
 /** The first byte of a payload whose key has module data attached. */
 const attachedMark = 243;
 
-export const isForeignPayload = (payload: Buffer | undefined): boolean =>
-  [moduleType, arrayType, attachedMark].includes(payload?.[0] ?? 0);
+export function isForeignPayload(payload: Buffer | undefined): boolean {
+  if (payload?.[0] === moduleType) return !isJsonNext(new RdbReader(payload, 1));
+  return [arrayType, attachedMark].includes(payload?.[0] ?? 0);
+}
 
 const characters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 const length = 9;

@@ -33,12 +33,13 @@ function sample(): Database {
   database.call("HPEXPIREAT", "timed", "5000000000000", "FIELDS", "2", "n1", "n599");
   database.call("XADD", "empty stream", "5-5", "a", "b");
   database.call("XDEL", "empty stream", "5-5");
+  database.call("JSON.SET", "document", "$", `{"id":18446744073709551615,"a":[1.0]}`);
   return database;
 }
 
 const keys = [
   ...["string", "number", "list", "integers", "set", "small hash", "hash", "small sorted set"],
-  ...["sorted set", "stream", "empty stream", "timed"],
+  ...["sorted set", "stream", "empty stream", "timed", "document"],
 ];
 const source = sample();
 const expirySoon = Buffer.concat([Buffer.from([253]), Buffer.alloc(4, 0x7f)]);
@@ -82,7 +83,10 @@ test("rdb: keys of every type arrive, in parts of any size", async () => {
 
 test("rdb: large values arrive through several commands", async () => {
   const found = await new Database().load(file, 1000, 0);
-  expect(found.sent).not.toContain("restore");
+  expect(
+    found.sent.filter((name) => name === "restore"),
+    "only the document",
+  ).toHaveLength(1);
   compare(found);
 });
 
@@ -125,8 +129,8 @@ test("rdb: every truncation and every changed byte is refused", async () => {
 });
 
 const hex = (digits: string): Buffer => Buffer.from(digits.replaceAll(" ", ""), "hex");
-/** The id of the module type "ReJSON-RL", version 3, then a number, a double and a string. */
-const moduleData = "81 45e25238df912c03 0207 040000000000000000 05026162 00";
+/** The id of "ReJSON-RL" with an unknown version, then a number, a double and a string. */
+const moduleData = "81 45e25238df912c09 0207 040000000000000000 05026162 00";
 const foreign = [
   hex(`f7 ${moduleData}`),
   hex(`07 016a ${moduleData}`),
@@ -221,5 +225,37 @@ test("rdb: an invalid small value is named, and skipped on request", async () =>
   await expect(new Database().load(rdbFile([row]))).rejects.toThrow("IMPORT_DATA_UNSUPPORTED");
   const found = await loadSkipping(row);
   expect(found.listed).toEqual(['skipped: key "k" in database 0: a hash whose data is invalid']);
+  expect([found.call("EXISTS", "k"), found.call("EXISTS", "number")]).toEqual([0, 1]);
+});
+
+const documentRow = (version: string, data: Buffer): Buffer =>
+  Buffer.concat([hex(`07 016b 81 45e25238df912c${version} 05`), encodeString(data), hex("00")]);
+
+test.each([
+  // From RFC 8949, appendix A.
+  ["a2 6161 01 6162 82 02 03", '{"a":1,"b":[2,3]}'],
+  [
+    "84 1bffffffffffffffff 3903e7 f93c00 fb3ff199999999999a",
+    "[18446744073709551615,-1000,1.0,1.1]",
+  ],
+  ["86 f4 f5 f6 62225c 62c3bc fa47c35000", '[false,true,null,"\\"\\\\","ü",100000.0]'],
+  // Typed arrays of signed bytes, and of FP16, FP32 and BF16.
+  ["84 d848 42ff01 d854 42cd34 d855 44cdcccc3d da00010000 42c03f", "[[-1,1],[0.3],[0.1],[1.5]]"],
+])("rdb: a document in CBOR arrives as JSON: %s", async (cbor, text) => {
+  const found = await new Database().load(rdbFile([documentRow("04", hex(cbor))], 14), 1);
+  expect(String(found.call("JSON.GET", "k"))).toBe(text);
+});
+
+test.each([
+  ["03", Buffer.from("[".repeat(129) + "]".repeat(129))],
+  ["03", Buffer.from("{")],
+  ...["9bffffffffffffffff", "8201", "0101", "a10101", "f97c00", "61ff", "d8554100"].map(
+    (cbor) => ["04", hex(cbor)] as [string, Buffer],
+  ),
+])("rdb: a document that cannot be stored is named, and hides no other key: %#", async (...row) => {
+  const found = new Database();
+  found.skips = true;
+  await found.load(rdbFile([documentRow(...row), source.row("number")], 14));
+  expect(found.listed).toEqual([expect.stringMatching(/^skipped: key "k" .*a JSON document/)]);
   expect([found.call("EXISTS", "k"), found.call("EXISTS", "number")]).toEqual([0, 1]);
 });

@@ -17,6 +17,7 @@ import { chunksOf } from "./chunks.ts";
 import { skipValue } from "./extent.ts";
 import { typeInWords } from "./foreign.ts";
 import { RdbInput, stringOf } from "./input.ts";
+import { readDocument } from "./json.ts";
 import { type Entry, RdbScanner, type ScanOptions } from "./scanner.ts";
 import { splitStream } from "./split-stream.ts";
 
@@ -72,7 +73,8 @@ export class RdbLoader {
     if (entry.type === rdbType.string) {
       const value = await input.read(stringOf);
       await (until === null ? send("SET", key, value) : send("SET", key, value, "PXAT", until));
-    } else await this.sendCollection(entry, until);
+    } else if (entry.type === rdbType.module) await this.sendDocument(entry, until);
+    else await this.sendCollection(entry, until);
     const pause = loaded(entry);
     if (pause !== null) await pause;
   }
@@ -85,8 +87,8 @@ export class RdbLoader {
   }
 
   private async sendCollection(entry: Entry, until: string | null): Promise<void> {
-    const { input, send, wholeBytesMax = wholeBytes } = this.options;
-    const { key, type, version } = entry;
+    const { input, wholeBytesMax = wholeBytes } = this.options;
+    const { type, version } = entry;
     const whole =
       timedLayoutOf(type, version) === null
         ? await input.readWhole(emptyBytesMax + 1, wholeBytesMax, (from) => skipValue(from, type))
@@ -94,8 +96,20 @@ export class RdbLoader {
     if (whole === null) return this.sendInParts(entry, input, until);
     const payload = sealPayload(type, [whole.bytes]);
     if (decodePayload(payload) === null) return this.sendIrregular(entry, whole.bytes, until);
-    await send("RESTORE", key, until ?? "0", payload, "REPLACE", "ABSTTL");
-    this.unconfirmedBytes += whole.size;
+    await this.restore(entry, payload, whole.size, until);
+  }
+
+  private async sendDocument(entry: Entry, until: string | null): Promise<void> {
+    const { input, findings } = this.options;
+    const { payload, text } = await readDocument(input);
+    if (text !== null) await this.restore(entry, payload, text.length, until);
+    else findings.unsupported("a JSON document that is invalid, too large or too deep", entry);
+  }
+
+  /** @param bytes - The uncompressed size of the value. */
+  private async restore(entry: Entry, payload: Buffer, bytes: number, until: string | null) {
+    await this.options.send("RESTORE", entry.key, until ?? "0", payload, "REPLACE", "ABSTTL");
+    this.unconfirmedBytes += bytes;
     if (this.unconfirmedBytes < unconfirmedBytesMax) return;
     this.unconfirmedBytes = 0;
     await this.options.select(entry.database);

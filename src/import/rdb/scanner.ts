@@ -4,6 +4,7 @@
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { isJsonNext } from "../../state/commands/rdb/json.ts";
 import { isKnownVersion, rdbType, streamTypes } from "../../state/commands/rdb/payload.ts";
 import { timedHashVersion } from "../../state/commands/rdb/timed-hash.ts";
 import { type Findings, type KeyPlace, keyText, quoted } from "../findings.ts";
@@ -233,7 +234,10 @@ export class RdbScanner {
   private async readValue(entry: Entry): Promise<void> {
     const { input, findings, takes, databaseCount } = this.options;
     const { key, type, database } = entry;
-    const isStored = type === rdbType.string || streamTypes.includes(type) || isCollection(entry);
+    const isStored =
+      type === rdbType.module
+        ? await input.read(isJsonNext)
+        : type === rdbType.string || streamTypes.includes(type) || isCollection(entry);
     const isTaken = takes(key);
     if (isTaken && isStored && database < databaseCount) return this.visitor.key(entry);
     const kind = isStored ? await this.skipStored(entry) : await skipForeign(input, type);
@@ -245,6 +249,7 @@ export class RdbScanner {
   private async skipStored(entry: Entry): Promise<string> {
     const { input, databaseCount } = this.options;
     if (entry.type === rdbType.string) await input.read(stringOf);
+    else if (entry.type === rdbType.module) await readModule(input);
     else if (streamTypes.includes(entry.type)) await readStream(input, entry.type, () => null);
     else for await (const _ of chunksOf(input, entry));
     return missingDatabase(databaseCount);

@@ -7,6 +7,7 @@
 import type { Word } from "../../resp/requests.ts";
 import { ReplyError, type Value } from "../../resp/values.ts";
 import { doubleOf } from "../../state/commands/doubles.ts";
+import { jsonParts } from "../../state/commands/rdb/json.ts";
 import { rdbType } from "../../state/commands/rdb/payload.ts";
 import { encodeLength, encodeString } from "../../state/commands/rdb/strings.ts";
 import { timedHashVersion, timedTable } from "../../state/commands/rdb/timed-hash.ts";
@@ -19,14 +20,15 @@ export const version = timedHashVersion.valkey;
 /** SCAN repeats elements only while a table shrinks. Repeating one of a huge value is harmless. */
 const rememberedMax = 1_000_000;
 
+const otherValue = /^(WRONGTYPE|Existing key has wrong|NOGROUP|ERR no such key)/;
+
 /** The key was deleted or replaced while it was being read. */
 export class KeyChanged extends Error {}
 
 /** Runs a read of the key. @throws KeyChanged, IMPORT_SOURCE_FAILED. */
 export async function ask(source: ScanSource, ...words: Word[]): Promise<Value> {
   const [reply] = await source.client.exchange([words]);
-  if (reply instanceof ReplyError && /^(WRONGTYPE|NOGROUP|ERR no such key)/.test(reply.message))
-    throw new KeyChanged();
+  if (reply instanceof ReplyError && otherValue.test(reply.message)) throw new KeyChanged();
   return source.checked(words[0], reply);
 }
 
@@ -69,6 +71,12 @@ async function readString(source: ScanSource, key: Buffer): Promise<RdbValue> {
   const value = (await ask(source, "GET", key)) as Buffer | null;
   if (value === null) throw new KeyChanged();
   return { type: rdbType.string, version, parts: [encodeLength(value.length), value] };
+}
+
+async function readDocument(source: ScanSource, key: Buffer): Promise<RdbValue> {
+  const text = (await ask(source, "JSON.GET", key)) as Buffer | null;
+  if (text === null) throw new KeyChanged();
+  return { type: rdbType.module, version, parts: jsonParts(text) };
 }
 
 function readList(source: ScanSource, key: Buffer): Promise<RdbValue> {
@@ -115,4 +123,5 @@ export const valueReaders: Readonly<Record<string, ValueReader>> = {
   set: readSet,
   zset: readSortedSet,
   hash: readHash,
+  "ReJSON-RL": readDocument,
 };

@@ -57,6 +57,7 @@ import { type RequestLimits, widestLimits } from "../../state/keyspace/memory-li
 import { existsByIndex, unreadable } from "../../state/keyspace/removal.ts";
 import { flag } from "../../state/keyspace/resident/entries.ts";
 import {
+  hasChunks,
   hasPages,
   type ResidentSet,
   typeLongString,
@@ -620,9 +621,11 @@ export class WritePreloader implements KeyPreload {
     this.sizes.namedBytes += resident.entries.valueLength(id) + pagesBytes;
     // Copying a hash with expiring fields needs pages from the index of such hashes.
     const isTimed = (resident.entries.flags(id) & flag.timed) !== 0;
-    // The gaps of a long string have no pages, but BITOP fills them.
-    const isLong = (resident.entries.flags(id) & flag.type) === typeLongString;
-    if ((isTimed || isLong) && this.isWide) this.sizes.needsDryRun = true;
+    const type = resident.entries.flags(id) & flag.type;
+    const isLong = type === typeLongString;
+    // The gaps of a long string have no pages, but BITOP fills them. An edit of a long document
+    // replaces all of its chunks.
+    if ((isTimed || hasChunks(type)) && this.isWide) this.sizes.needsDryRun = true;
     if (!hasPages(resident.entries, id)) {
       if (this.sizes.namedBytes > keptBytesMin) resident.release(id, count);
       return;

@@ -34,20 +34,23 @@ export type CommandFlag =
 export const categories = [
   ...["keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "array", "bitmap"],
   ...["hyperloglog", "geo", "stream", "pubsub", "admin", "fast", "slow", "blocking", "dangerous"],
-  ...["connection", "transaction", "scripting"],
+  ...["connection", "transaction", "scripting", "json"],
 ] as const;
 export type Category = (typeof categories)[number];
 
 export type Group =
   | ("string" | "bitmap" | "hash" | "list" | "set" | "sorted-set" | "geo" | "stream")
-  | ("hyperloglog" | "generic" | "scripting")
+  | ("hyperloglog" | "generic" | "scripting" | "json")
   | ("connection" | "transactions" | "pubsub" | "cluster" | "server");
 
 /** Describes a command in COMMAND, in HELP and in docs/commands.md. */
 export interface CommandDocs {
   /** "generic" stands for keys of any type. */
   readonly group: Group;
-  /** The Redis version that introduced the command. Omitted if Redis does not have it. */
+  /**
+   * The version of Redis, or of its module, that introduced the command. Omitted if Redis does not
+   * have it.
+   */
   readonly since?: string;
   /** One short line in our own words, without a full stop. */
   readonly summary: string;

@@ -6,7 +6,7 @@ import { codeToSpec, commandNamed, commands } from "./table.ts";
 
 const page = readFileSync(new URL("../../../docs/formats/log-entry.md", import.meta.url), "utf8");
 /** Permanent, because log entries contain these codes. The page names a command in capitals. */
-const listed = [...page.matchAll(/`([0-9a-f]{4})` ([A-Z][A-Z_ -]*?)(?=,| \|)/g)].map(
+const listed = [...page.matchAll(/`([0-9a-f]{4})` ([A-Z][A-Z_. -]*?)(?=,| \|)/g)].map(
   ([, code, name]) => [name.toLowerCase().replace(" ", "|"), Number.parseInt(code, 16)] as const,
 );
 const codes = Object.fromEntries(listed);

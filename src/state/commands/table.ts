@@ -2,7 +2,7 @@
  * The table of all data commands. Log entries contain their codes permanently: never change or
  * reuse a code. The high byte is the family: 0x01 keys, 0x02 strings, 0x03 bitmaps, 0x04 databases,
  * 0x05 hashes, 0x06 lists, 0x07 sets, 0x08 sorted sets, 0x09 geo, 0x0a streams, 0x0b HyperLogLog,
- * 0x0c scripting, 0x0d queues.
+ * 0x0c scripting, 0x0d queues, 0x0e JSON.
  * @module
  */
 
@@ -14,6 +14,7 @@ import { arityFits } from "./errors.ts";
 import { geoCommands } from "./geo/index.ts";
 import { hashCommands } from "./hashes/index.ts";
 import { hyperLogLogCommands } from "./hyperloglog/index.ts";
+import { jsonCommands } from "./json/index.ts";
 import { keyCommands } from "./keys/index.ts";
 import { listCommands } from "./lists/index.ts";
 import { queueCommands } from "./queues/index.ts";
@@ -44,6 +45,7 @@ export const commands: readonly CommandSpec[] = [
   ...streamCommands,
   ...scriptingCommands,
   ...hyperLogLogCommands,
+  ...jsonCommands,
 ];
 
 /** Writes that only the node itself proposes. */

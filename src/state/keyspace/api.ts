@@ -23,7 +23,10 @@ import type { EncodingLimits } from "./encoding-limits.ts";
 import type { HashSecret } from "./pages/hash.ts";
 import type { TextRows } from "./stored-rows.ts";
 
-export type ValueType = "string" | "list" | "hash" | "set" | "zset" | "stream";
+export type ValueType = "string" | "list" | "hash" | "set" | "zset" | "stream" | "json";
+
+/** The name of a type in TYPE and SCAN. In Redis, JSON is a type that a module defines. */
+export const typeName = (type: ValueType): string => (type === "json" ? "ReJSON-RL" : type);
 
 /**
  * Log position of a key's last change: log index, and position in that entry. WATCH compares it.
@@ -146,6 +149,18 @@ export interface Database {
   setPlain(buffer: Buffer, key: number, keyEnd: number, value: number, valueEnd: number): void;
   /** Replaces the existing value, whatever its type. The new value is copied. */
   setString(key: Uint8Array, value: Uint8Array, options?: SetOptions): void;
+
+  /**
+   * Returns a view or a copy of a JSON document's canonical text, or null. The caller charges for
+   * the bytes that it uses.
+   * @throws CommandError for other types; OverBudget.
+   */
+  getJson(key: Uint8Array): Buffer | null;
+  /**
+   * Stores a document, and keeps the key's expiry. The key must not have another type.
+   * @param text - Canonical text (see state/json/canonical.ts). It must not be a view of the key.
+   */
+  setJson(key: Uint8Array, text: Buffer): void;
 
   /**
    * Views of strings and collections. See src/state/keyspace/collections.ts.

@@ -22,3 +22,7 @@ export class CommandError extends Error {
 
 export const wrongType = (): CommandError =>
   new CommandError("WRONGTYPE Operation against a key holding the wrong kind of value");
+
+/** The JSON commands of Redis reply with this instead of WRONGTYPE. */
+export const notADocument = (): CommandError =>
+  new CommandError("Existing key has wrong Redis type");

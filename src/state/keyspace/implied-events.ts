@@ -68,20 +68,27 @@ export class ImpliedEvents {
   }
 
   /**
-   * Called when a key's value is about to be replaced by a string. @param isUpdate - See
-   * `SetOptions`.
+   * Called when a key's value is about to be replaced by a string or a document.
+   * @param isUpdate - See `SetOptions`.
    */
-  replacing(database: number, buffer: Buffer, start: number, end: number, isUpdate: boolean): void {
+  replacing(
+    database: number,
+    buffer: Buffer,
+    start: number,
+    end: number,
+    isUpdate: boolean,
+    type = typeString,
+  ): void {
     if (database < 0 || !(this.wants("n") || this.wants("x") || this.wantsReplacements)) return;
     const key = buffer.subarray(start, end);
     if (this.isLive(database, buffer, start, end)) {
-      if (!isUpdate) this.replaces(database, key, this.typeBefore(database, key), typeString);
+      if (!isUpdate) this.replaces(database, key, this.typeBefore(database, key), type);
       return;
     }
     this.findExpired(database, buffer, start, end);
     this.created(database, key);
     if (this.wasRemoved(this.owner.ids[database], key))
-      this.replaces(database, key, this.removedType, typeString);
+      this.replaces(database, key, this.removedType, type);
   }
 
   /** Called when a command deletes a key, if it exists, and recreates it with this type. */

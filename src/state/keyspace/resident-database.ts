@@ -16,7 +16,7 @@ import type {
   StringView,
 } from "./collections.ts";
 import type { EncodingLimits } from "./encoding-limits.ts";
-import { wrongType } from "./errors.ts";
+import { notADocument, wrongType } from "./errors.ts";
 import type { ImpliedEvents, KeyEventListener } from "./implied-events.ts";
 import { shortStringBytesMax } from "./pages/chunks.ts";
 import type { HashSecret } from "./pages/hash.ts";
@@ -25,8 +25,10 @@ import type { AccessRecorder } from "./resident/access.ts";
 import { flag } from "./resident/entries.ts";
 import type { KeyPrefetch } from "./resident/key-prefetch.ts";
 import {
+  hasChunks,
   hasPages,
   type ResidentSet,
+  typeJson,
   typeList,
   typeLongString,
   typeString,
@@ -40,7 +42,11 @@ import type { FieldExpiryIndex } from "./types/open-collections.ts";
 import type { StoredString } from "./types/string.ts";
 import { asBuffer, type CollectionView } from "./types/view.ts";
 
-const typeNames = [null, "string", "list", "set", "zset", "hash", "stream"] as const;
+/** By the visible type of an entry. */
+const typeNames: readonly (ValueType | null)[] = [
+  ...([null, "string", "list", "set", "zset", "hash", "stream"] as const),
+  ...([null, null, "json"] as const),
+];
 
 const noKey = Buffer.alloc(0);
 
@@ -189,6 +195,12 @@ export class ResidentDatabase implements Database {
     return id;
   }
 
+  private findJson(key: Uint8Array): number {
+    const id = this.findKey(key);
+    if (id !== 0 && this.typeAt(id) !== typeJson) throw notADocument();
+    return id;
+  }
+
   /** @throws CommandError WRONGTYPE. */
   mustBeString(id: number): void {
     if (this.typeAt(id) !== typeString) throw wrongType();
@@ -199,7 +211,7 @@ export class ResidentDatabase implements Database {
   }
 
   private isLong(id: number): boolean {
-    return (this.resident.entries.flags(id) & flag.type) === typeLongString;
+    return hasChunks(this.resident.entries.flags(id) & flag.type);
   }
 
   exists(key: Uint8Array): boolean {
@@ -343,10 +355,19 @@ export class ResidentDatabase implements Database {
   }
 
   getString(key: Uint8Array, bytesMax = Number.POSITIVE_INFINITY): Buffer | null {
+    const { count } = this.resident.entries;
+    return this.bytesOf(this.findString(key), count, bytesMax);
+  }
+
+  getJson(key: Uint8Array): Buffer | null {
+    const { count } = this.resident.entries;
+    return this.bytesOf(this.findJson(key), count, Number.POSITIVE_INFINITY);
+  }
+
+  /** @param count - The number of resident entries before the key was looked up. */
+  private bytesOf(id: number, count: number, bytesMax: number): Buffer | null {
     const { resident } = this;
     const { entries } = resident;
-    const { count } = entries;
-    const id = this.findString(key);
     if (id === 0) return null;
     if (this.isLong(id)) return this.stringAt(id, noKey).read(0, bytesMax + 1);
     const at = entries.valueAt(id);
@@ -384,6 +405,14 @@ export class ResidentDatabase implements Database {
     if (options?.isRaw === true) entries.setFlags(id, entries.flags(id) | flag.raw);
   }
 
+  setJson(key: Uint8Array, text: Buffer): void {
+    const { implied, listener } = this.owner;
+    const name = asBuffer(key);
+    const expireAt = Math.max(0, this.expireAt(key));
+    if (listener !== null) implied.replacing(this.number, name, 0, key.length, true, typeJson);
+    this.setRange(name, 0, key.length, text, 0, text.length, expireAt, typeJson);
+  }
+
   setPlain(buffer: Buffer, key: number, keyEnd: number, value: number, valueEnd: number): void {
     const { owner } = this;
     if (owner.listener !== null) owner.implied.replacing(this.number, buffer, key, keyEnd, false);
@@ -399,18 +428,12 @@ export class ResidentDatabase implements Database {
     from: number,
     to: number,
     expireAt: number,
+    type = typeString,
   ): number {
     const { resident } = this;
     this.countString(key, start, end, to - from);
     const isLong = to - from > shortStringBytesMax;
-    const id = resident.replace(
-      this.keyspaceId,
-      key,
-      start,
-      end,
-      typeString,
-      isLong ? 0 : to - from,
-    );
+    const id = resident.replace(this.keyspaceId, key, start, end, type, isLong ? 0 : to - from);
     const entries = resident.entries;
     resident.setExpiry(id, expireAt);
     this.owner.accesses.note(id, this.nowMs);
@@ -436,6 +459,11 @@ export class ResidentDatabase implements Database {
 
   string(key: Uint8Array): StringView {
     return this.stringAt(this.findString(key), asBuffer(key));
+  }
+
+  /** The text of a document, for a dry run that loads its chunks. It must not be changed. */
+  jsonText(key: Uint8Array): StringView {
+    return this.stringAt(this.findJson(key), noKey);
   }
 
   /** @param key - Needed only to create the key. */

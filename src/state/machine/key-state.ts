@@ -47,9 +47,9 @@ export function keyState(
 }
 
 /**
- * Writes a string as it is. A collection becomes `elements u32 | elements`, each of them
- * `length u32, bytes`. The value of a field follows in the same form, with its expiry as u64 if it
- * has one, and a score as an IEEE 754 double.
+ * Writes a string or a document as it is. A collection becomes `elements u32 | elements`, each of
+ * them `length u32, bytes`. The value of a field follows in the same form, with its expiry as u64
+ * if it has one, and a score as an IEEE 754 double.
  */
 function writeValue(db: Database, key: Uint8Array, writer: ByteWriter, before: () => void): void {
   const element = (buffer: Buffer, start: number, end: number): void => {
@@ -88,5 +88,5 @@ function writeValue(db: Database, key: Uint8Array, writer: ByteWriter, before: (
       element(name, start, end);
       element(value, valueStart, valueEnd);
     });
-  } else writer.bytes(db.getString(key) as Buffer);
+  } else writer.bytes((type === "json" ? db.getJson(key) : db.getString(key)) as Buffer);
 }

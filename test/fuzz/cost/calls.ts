@@ -42,6 +42,9 @@ const valuesByName: readonly (readonly [RegExp, readonly string[]])[] = [
   [/^(longitude|latitude|bit|db|destination-db|index1|index2)$/, ["1", "0"]],
   [/^script$/, ["return {KEYS, ARGV}"]],
   [/^serialized-value$/, [dumped]],
+  [/^path$/, ["$", "$..*", "$.*[*]", "$..*..*..*", "$..[?(@..*==$.value)]", ".value", "$.new"]],
+  [/^json$/, ["1", '"text"', '{"value":{"a":[1.5]}}']],
+  [/^number$/, ["1", "0.5"]],
   [/^encoding$/, ["u8"]],
   [/^subcommand$/, ["getreg", "decode", "todense"]],
 ];
@@ -59,6 +62,12 @@ function valuesOf({ name, type }: Argument): readonly string[] | null {
   if (type === "unix-time") return [String(2 ** 36), "1"];
   if (type === "pattern") return ["*", "*1*2", "key*->element1"];
   return type === "integer" || type === "double" ? ["1", large, "0", `-${large}`] : null;
+}
+
+/** A long value of the same kind. */
+function longJson(value: string, digits: Buffer): string {
+  if (value.startsWith("{")) return `{"${digits.subarray(0, 1000)}":[${"1.5,".repeat(200_000)}1]}`;
+  return value.startsWith('"') ? `"${digits}"` : `0.${digits}`;
 }
 
 class Builder {
@@ -112,6 +121,7 @@ class Builder {
     // Both ends of a range have the same syntax.
     const isEnd = /^(start|stop|end|min|max)$/.test(name);
     const value = this.choose(isEnd ? "range" : place, values);
+    if (name === "json" && this.isLong(name)) return longJson(value, this.longBytes);
     if (this.isLong(name)) return Buffer.concat([Buffer.from(value), this.longBytes]);
     if (value === large) return String(Number(large) + (this.sizes.client ?? 0));
     return value === "1-1" && this.sizes.differ ? `${this.repeat + 1}-1` : value;

@@ -133,6 +133,18 @@ const streams: State[] = [
   crowded("groups", ({ key }, n) => ["xgroup|create", key, n, "$"]),
   crowded("producers", ({ key }, n) => ["xidmprecord", key, n, n, "1-1"]),
 ];
+
+/** A document with the long value, and with many values of every kind at this depth. */
+function document(name: string, depth: number): State {
+  const build = ({ count, names }: Shape): Line[] => {
+    const items = each(count, (n) => [[n, `${n}`, true, [n], { a: n }][n % 5]]);
+    const list = "[".repeat(depth) + JSON.stringify(items) + "]".repeat(depth);
+    return [["json.set", names.key, "$", `{"value":"${names.value}","list":${list}}`]];
+  };
+  return { name, build };
+}
+
+const documents = [document("a flat document", 0), document("a deep document", 100)];
 const absent: State = { name: "no key", build: () => [] };
 
 const byGroup: Partial<Record<Group, State[]>> = {
@@ -145,12 +157,13 @@ const byGroup: Partial<Record<Group, State[]>> = {
   "sorted-set": sortedSets,
   geo: places,
   stream: streams,
+  json: documents,
   scripting: [],
   server: strings,
 };
 
 /** The states for the commands of a group. A group without a type of its own gets all types. */
 export function statesOf(group: Group): readonly State[] {
-  const all = [lists[0], strings[0], hashes[1], sets[0], sortedSets[0], streams[1]];
+  const all = [lists[0], strings[0], hashes[1], sets[0], sortedSets[0], streams[1], documents[0]];
   return [...(byGroup[group] ?? all), absent];
 }

@@ -7,7 +7,16 @@ import { sadd } from "../../../src/state/commands/sets/sadd.ts";
 import { subjects, sweep } from "./sweep.ts";
 import { judge } from "./trial.ts";
 
-const sample = ["xreadgroup", "hsetex", "zadd", "rpush", "blmove", "sinterstore", "lua"];
+const sample = [
+  "xreadgroup",
+  "hsetex",
+  "zadd",
+  "rpush",
+  "blmove",
+  "sinterstore",
+  "json.merge",
+  "lua",
+];
 
 test.each(sized(sample, [...subjects.keys()]))("costs: %s pays for its work", (subject) => {
   const all = [...(subjects.get(subject)?.() ?? [])];

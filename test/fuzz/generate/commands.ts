@@ -14,6 +14,7 @@ import { type CollectionType, Words } from "../../differential/generate/words.ts
 import { type Maker, randomCommand } from "../../differential/generator.ts";
 import type { Choices } from "../../differential/random.ts";
 import { type Command, sinkPort } from "../steps.ts";
+import { JsonInputs } from "./json.ts";
 import { double, edge, integer, longText, mutate, pattern, textOf } from "./values.ts";
 
 interface Grammar {
@@ -72,7 +73,7 @@ const named: readonly (readonly [RegExp, (c: Choices) => string])[] = [
   [/^[pi]id$/, (c) => c.of(["p", "q", "r"])],
   [/^(lower|upper)bound$/, (c) => c.of([integer, double])(c)],
   [/^subcommand$/, (c) => c.of(["getreg", "decode", "encoding", "todense"])],
-  [/^type$/, (c) => c.of(["string", "hash", "zset", "stream"])],
+  [/^type$/, (c) => c.of(["string", "hash", "zset", "stream", "ReJSON-RL"])],
   [/^username$/, (c) => c.of(["ann", "ann", "bob", "default"])],
   [/^rule$/, (c) => (c.once(8) ? `~${pattern(c)}` : c.of(rules))],
   [/^parameter$/, (c) => c.of(parameters)],
@@ -81,6 +82,7 @@ const named: readonly (readonly [RegExp, (c: Choices) => string])[] = [
 ];
 
 export class Commands {
+  readonly json: JsonInputs;
   private readonly c: Choices;
   private readonly words: Words;
   private readonly isLarge: boolean;
@@ -90,6 +92,7 @@ export class Commands {
   constructor(choices: Choices, isLarge: boolean) {
     this.c = choices;
     this.words = new Words(choices);
+    this.json = new JsonInputs(choices);
     this.isLarge = isLarge;
     this.valid = serverCommands(() => randomCommand(choices));
   }
@@ -98,6 +101,7 @@ export class Commands {
   data(): Command {
     const { c } = this;
     if (c.once(12)) return c.of(largeCommands)(this.words).map(textOf);
+    if (c.once(12)) return this.json.command();
     if (c.once(2)) return this.tamed(this.expand(c.of(ofData)));
     const command = randomCommand(c).map(textOf);
     return this.tamed(c.once(3) ? this.changed(command) : command);
@@ -137,6 +141,7 @@ export class Commands {
   key(group: string | null): string {
     const { c, words } = this;
     if (c.once(60)) return longText(c);
+    if (c.once(group === "json" ? 1 : 30)) return this.json.key();
     const type = typeOfGroup[group ?? ""];
     if (type !== undefined) return textOf(words.keyOf(type));
     const isAny = group === null || group === "generic";
@@ -156,6 +161,8 @@ export class Commands {
     if (type === "pattern") return pattern(c);
     if (type === "unix-time" && c.once(2)) return this.words.unixMilliseconds();
     if (type !== "string") return name === "offset" && c.once(8) ? `#${integer(c)}` : integer(c);
+    if (name === "json") return this.json.text();
+    if (name === "path") return this.json.path();
     const make = named.find(([names]) => names.test(name))?.[1];
     return make === undefined || c.once(20) ? this.text() : make(c);
   }

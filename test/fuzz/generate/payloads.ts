@@ -185,9 +185,17 @@ export class Payloads {
       () => ["sorted-set", rdbType.zsetText, scored(() => sized(score()))],
       () => ["sorted-set", rdbType.zsetZiplist, this.ziplist(paired(score))],
       () => ["geo", rdbType.zsetListpack, this.listpack(paired(score))],
+      () => ["json", rdbType.module, this.document(3, this.commands.json.text())],
+      () => ["json", rdbType.module, this.document(4, this.commands.json.cbor())],
       () => ["stream", rdbType.oldStream, this.stream(false)],
       ...c.list(4, () => (): Value => ["stream", rdbType.stream, this.stream(true)]),
     ])();
+  }
+
+  /** A value of the module type "ReJSON-RL". */
+  private document(version: number, data: string): string {
+    const id = this.length(0x45e2_5238_df91_2c00n + BigInt(version));
+    return `${id}\x05${this.string(this.changed(data))}\0`;
   }
 
   /** A HyperLogLog: dense, or sparse with runs that add up to its 16,384 registers. */

@@ -14,6 +14,7 @@ import { Queues } from "./queues.ts";
 export const inputs = [
   "commands",
   "short",
+  "json",
   "server",
   "lua",
   "payloads",
@@ -96,6 +97,11 @@ class Steps {
         return this.session(data(1 + c.below(30)));
       case "short":
         return this.shortCommands();
+      case "json": {
+        const { json } = commands;
+        const any = (): Command => commands.on(json.key(), c.once(8) ? "generic" : "json");
+        return this.session(c.list(1 + c.below(30), () => (c.once(2) ? json.command() : any())));
+      }
       case "server": {
         const mixed = (): Command => (c.once(3) ? commands.data() : commands.server());
         return this.session(c.list(1 + c.below(12), mixed), c.once(10));
@@ -119,6 +125,7 @@ class Steps {
 const weights: Readonly<Record<Input, number>> = {
   commands: 5,
   short: 2,
+  json: 2,
   server: 3,
   lua: 7,
   payloads: 4,

@@ -33,7 +33,9 @@ const scripts = named("eval eval_ro evalsha evalsha_ro fcall fcall_ro");
 /** Their replies can contain other users' keys. */
 const quotingKeys = named("acl|log debug slowlog|get");
 /** These are in addition to the data commands that only delete. */
-const destroying = named("acl|deluser acl|load client|kill debug migrate shutdown swapdb");
+const destroying = named(`
+  acl|deluser acl|load client|kill debug json.arrpop json.arrtrim json.clear json.del json.forget
+  migrate shutdown swapdb`);
 /** Administrative commands that change nothing. */
 const inspecting = named(`
   acl|dryrun acl|getuser acl|list acl|users client|list cluster|replicas cluster|slaves config|get

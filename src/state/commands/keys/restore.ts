@@ -69,7 +69,7 @@ function run({ db }: CommandContext, parsed: Parsed, reply: Reply): void {
   } else {
     storeLoaded(db, key, loaded, ttl === 0n ? 0 : Math.min(Number(when), expireAtMax));
     // Redis treats the key as new here, unlike in other commands that replace a collection.
-    if (replaced && loaded.type !== "string") db.notify("n", "new", key);
+    if (replaced && !("value" in loaded)) db.notify("n", "new", key);
     db.setAccesses(key, { ...accessesOfNew, ...accesses });
     db.notify("g", "restore", key);
   }

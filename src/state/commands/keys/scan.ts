@@ -6,6 +6,7 @@
  * https://redis.io/docs/latest/commands/scan/
  * @module
  */
+import { typeName } from "../../keyspace/api.ts";
 import { defineCommand } from "../command.ts";
 import { type ScanOptions, scanCursor, scanMatches, scanOptions } from "../scanning.ts";
 
@@ -32,8 +33,12 @@ export const scan = defineCommand<Parsed>({
     const { count, type } = options;
     const page = keyspace.directory.scan(db.number, cursor, count);
     keyspace.counting = false;
+    const hasType = (key: Buffer): boolean => {
+      const actual = db.typeOf(key);
+      return actual !== null && typeName(actual).toLowerCase() === type;
+    };
     const found = page.keys.filter(
-      (key) => scanMatches(db.budget, options, key) && (type === null || db.typeOf(key) === type),
+      (key) => scanMatches(db.budget, options, key) && (type === null || hasType(key)),
     );
     reply.array(2);
     reply.bulkText(page.cursor.toString());

@@ -1,10 +1,11 @@
 /**
  * TYPE key
  *
- * Reply: a status line: string, list, hash, set, zset, stream, or none.
+ * Reply: a status line: string, list, hash, set, zset, stream, ReJSON-RL, or none.
  * https://redis.io/docs/latest/commands/type/
  * @module
  */
+import { typeName } from "../../keyspace/api.ts";
 import { defineCommand } from "../command.ts";
 
 export const type = defineCommand<Buffer>({
@@ -22,6 +23,7 @@ export const type = defineCommand<Buffer>({
   touches: false,
   parse: (args) => args.bytes(0),
   run({ db }, key, reply) {
-    reply.simple(db.typeOf(key) ?? "none");
+    const found = db.typeOf(key);
+    reply.simple(found === null ? "none" : typeName(found));
   },
 });

@@ -10,6 +10,7 @@ import type { Budget } from "../../keyspace/budget.ts";
 import type { MemberVisitor } from "../../keyspace/collections.ts";
 import { checkStringLength } from "../limits.ts";
 import { encodeIntset } from "./compact.ts";
+import { jsonPayload } from "./json.ts";
 import { hasTwoForms, ListpackWriter, listpackOf } from "./listpack.ts";
 import { rdbType, sealPayload, stringPayload } from "./payload.ts";
 import { streamPayload } from "./stream-dumping.ts";
@@ -123,11 +124,11 @@ export function payloadOf(
   dialect: Dialect = "redis",
 ): Buffer | null {
   if (type === null) return null;
-  if (type === "string") {
-    const value = db.getString(key) ?? Buffer.alloc(0);
+  if (type === "string" || type === "json") {
+    const value = (type === "json" ? db.getJson(key) : db.getString(key)) ?? Buffer.alloc(0);
     db.budget.pay(encodingUnits(value.length));
     db.budget.hold(value.length);
-    return stringPayload(value);
+    return type === "json" ? jsonPayload(value) : stringPayload(value);
   }
   if (type === "stream") return streamPayload(db, key);
   if (type === "list") return listPayload(db, key);

@@ -7,11 +7,12 @@
  */
 
 import type { Database } from "../../keyspace/api.ts";
-import { ValueSize } from "../../keyspace/budget.ts";
+import { Budget, ValueSize } from "../../keyspace/budget.ts";
 import { Slices } from "../../keyspace/byte-strings.ts";
 import { type HashSecret, hashSecret } from "../../keyspace/pages/hash.ts";
 import { doubleOf } from "../doubles.ts";
 import { decodeIntset, decodeZiplist, decodeZipmap } from "./compact.ts";
+import { type LoadedJson, readJson } from "./json.ts";
 import { addListpack } from "./listpack.ts";
 import { footerBytes, rdbType, streamTypes, versionIn } from "./payload.ts";
 import { type LoadedStream, readStream, storeStream, streamSize } from "./stream-loading.ts";
@@ -22,6 +23,7 @@ export type LoadedValue =
   | { readonly type: "string"; readonly value: Buffer }
   | { readonly type: "list" | "set" | "zset"; readonly members: Slices; readonly isListed?: true }
   | LoadedHash
+  | LoadedJson
   | LoadedStream;
 
 interface LoadedHash {
@@ -178,7 +180,7 @@ function decodeValue(type: number, version: number, reader: RdbReader): LoadedVa
 
 /** False if a collection is empty, has an invalid score, or contains a field or member twice. */
 function isComplete(loaded: LoadedValue, secret: HashSecret): boolean {
-  if (loaded.type === "string" || loaded.type === "stream") return true;
+  if ("value" in loaded || loaded.type === "stream") return true;
   const { type, members } = loaded;
   if (members.length === 0 || members.scores.includes(invalid)) return false;
   return type === "list" || members.areDistinct(secret);
@@ -193,7 +195,10 @@ const publicSecret = hashSecret(0);
  * @param bytesMax - Memory that the value may take.
  */
 export function decodePayload(payload: Buffer, bytesMax?: number): LoadedValue | null {
-  return decodeWith(readerOf(payload, bytesMax), payload, publicSecret);
+  return decodeWith(readerOf(payload, bytesMax), payload, {
+    budget: new Budget(),
+    secret: publicSecret,
+  });
 }
 
 /** Like `decodePayload`, but null unless the value is a hash with expiring fields. */
@@ -206,8 +211,13 @@ function readerOf(payload: Buffer, bytesMax?: number): RdbReader {
   return new RdbReader(payload.subarray(0, Math.max(0, payload.length - footerBytes)), 1, bytesMax);
 }
 
-function decodeWith(reader: RdbReader, payload: Buffer, secret: HashSecret): LoadedValue | null {
+function decodeWith(
+  reader: RdbReader,
+  payload: Buffer,
+  { budget, secret }: Pick<Database, "budget" | "secret">,
+): LoadedValue | null {
   if (payload.length - footerBytes < 2) return null;
+  if (payload[0] === rdbType.module) return readJson(reader, budget);
   const loaded = decodeValue(payload[0], versionIn(payload), reader);
   return loaded !== null && isComplete(loaded, secret) ? loaded : null;
 }
@@ -216,7 +226,7 @@ function decodeWith(reader: RdbReader, payload: Buffer, secret: HashSecret): Loa
 export function decodePaid({ budget, secret }: Database, payload: Buffer): LoadedValue | null {
   const bytesMax = Math.min(decodedBytesMax, budget.left, budget.memory.temporaryMax);
   const reader = readerOf(payload, bytesMax);
-  const loaded = decodeWith(reader, payload, secret);
+  const loaded = decodeWith(reader, payload, { budget, secret });
   const bytes = Math.min(bytesMax - reader.room, bytesMax + 1);
   // A node that is invalid at its end has already created an element for every two bytes, without
   // counting any.
@@ -228,7 +238,7 @@ export function decodePaid({ budget, secret }: Database, payload: Buffer): Loade
 
 /** The cost of `storeLoaded` for a key of this length. */
 export function sizeOf(loaded: LoadedValue, keyBytes: number): ValueSize {
-  if (loaded.type === "string") return ValueSize.ofString(loaded.value.length);
+  if ("value" in loaded) return ValueSize.ofString(loaded.value.length);
   if (loaded.type === "stream") return streamSize(loaded);
   const { members } = loaded;
   if (loaded.type !== "hash") return members.sizeIn(loaded.type === "zset" ? 2 : 1);
@@ -258,7 +268,8 @@ export function storeLoaded(
     return;
   }
   db.delete(key);
-  if (loaded.type === "stream") storeStream(db, key, loaded);
+  if (loaded.type === "json") db.setJson(key, loaded.value);
+  else if (loaded.type === "stream") storeStream(db, key, loaded);
   else if (loaded.type === "hash") db.hash(key).fill(loaded.members, loaded.values);
   else if (loaded.type === "zset") db.sortedSet(key).fill(loaded.members);
   else if (loaded.type === "list") db.list(key).fill(loaded.members);

@@ -19,6 +19,7 @@ export const rdbType = {
   zsetText: 3,
   hash: 4,
   zset: 5,
+  module: 7,
   hashZipmap: 9,
   listZiplist: 10,
   setIntset: 11,

@@ -19,6 +19,7 @@ export function elementsOf(db: Database, key: Uint8Array): string[] {
 
   const type = db.typeOf(key);
   if (type === "string") found.push((db.getString(key) as Buffer).toString("latin1"));
+  else if (type === "json") found.push((db.getJson(key) as Buffer).toString("latin1"));
   else if (type === "hash") db.hash(key).visit(0, db.hash(key).length, addField);
   else if (type === "list") db.list(key).visit(0, db.list(key).length, add);
   else if (type === "set") db.set(key).visit(0, db.set(key).length, add);

@@ -17,7 +17,7 @@ import type {
 import { Budget } from "../../keyspace/budget.ts";
 import type { EventClass, StringView } from "../../keyspace/collections.ts";
 import { EncodingLimits } from "../../keyspace/encoding-limits.ts";
-import { wrongType } from "../../keyspace/errors.ts";
+import { notADocument, wrongType } from "../../keyspace/errors.ts";
 import { hashSecret } from "../../keyspace/pages/hash.ts";
 import { parseInt64 } from "../args.ts";
 import {
@@ -33,7 +33,7 @@ import {
 interface Entry {
   type: ValueType;
   value: Buffer;
-  /** The elements; null for a string. */
+  /** The elements; null for a string or a document. */
   elements: OracleValue | null;
   raw: boolean;
   expireAt: number;
@@ -75,10 +75,10 @@ class OracleDatabase implements Database {
     if (entry && entry.type !== "string") throw wrongType();
     return entry;
   }
-  put(key: Uint8Array, value: Uint8Array, raw: boolean, expireAt: number): void {
+  put(key: Uint8Array, value: Uint8Array, raw: boolean, expireAt: number, type: ValueType): void {
     const modified = { index: ++this.owner.index, ordinal: 0 };
     const text = Buffer.from(value);
-    const entry: Entry = { type: "string", value: text, elements: null, raw, expireAt, modified };
+    const entry: Entry = { type, value: text, elements: null, raw, expireAt, modified };
     this.entries.set(keyText(key), entry);
   }
   private putElements(key: Uint8Array, type: ValueType, elements: OracleValue, at: number): Entry {
@@ -162,7 +162,7 @@ class OracleDatabase implements Database {
     if (!entry) return false;
     const into = this.owner.database(target.number);
     const { elements, expireAt } = entry;
-    if (elements === null) into.put(to, entry.value, entry.raw, expireAt);
+    if (elements === null) into.put(to, entry.value, entry.raw, expireAt, entry.type);
     else into.putElements(to, entry.type, copyOf(elements), expireAt);
     return true;
   }
@@ -186,7 +186,15 @@ class OracleDatabase implements Database {
   }
   setString(key: Uint8Array, value: Uint8Array, options: SetOptions = {}): void {
     const kept = options.keepTtl ? (this.find(key)?.expireAt ?? 0) : 0;
-    this.put(key, value, options.isRaw === true, options.expireAt ?? kept);
+    this.put(key, value, options.isRaw === true, options.expireAt ?? kept, "string");
+  }
+  getJson(key: Uint8Array): Buffer | null {
+    const entry = this.find(key);
+    if (entry && entry.type !== "json") throw notADocument();
+    return entry?.value ?? null;
+  }
+  setJson(key: Uint8Array, text: Buffer): void {
+    this.put(key, text, true, this.find(key)?.expireAt ?? 0, "json");
   }
   string(key: Uint8Array): StringView {
     const present = (): Buffer => this.getString(key) ?? Buffer.alloc(0);

@@ -4,5 +4,9 @@
  */
 import type { CommandDocs } from "../command.ts";
 
-/** False for a command that only Valkey or this server has. */
-export const isInRedis = ({ since }: CommandDocs): boolean => since !== undefined;
+/** The Redis of the tests is built without modules. */
+const moduleGroups: readonly string[] = ["json"];
+
+/** False for a command that only Valkey, a module or this server has. */
+export const isInRedis = ({ since, group }: CommandDocs): boolean =>
+  since !== undefined && !moduleGroups.includes(group);

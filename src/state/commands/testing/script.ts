@@ -36,6 +36,7 @@ export const families = [
   "geo",
   "streams",
   "hyperloglog",
+  "json",
   "sort",
   "types",
   "wrongtype",

@@ -63,12 +63,14 @@ const viewNames = {
   string: "string",
   stream: "stream",
   zset: "sortedSet",
+  json: "jsonText",
 } as const;
 
 /** A database that also reports the size of a record. */
 type RealDatabase = Database & {
   residentLength(buffer: Buffer, start: number, end: number): number;
   loadTimed(source: Database, from: Uint8Array, to: Uint8Array): void;
+  jsonText(key: Uint8Array): StringView;
 };
 
 interface RealKeyspace extends Keyspace {
@@ -137,6 +139,9 @@ class DryRunDatabase implements Database {
   getString(key: Uint8Array, bytesMax?: number): Buffer | null {
     return this.real.getString(this.named(key), bytesMax);
   }
+  getJson(key: Uint8Array): Buffer | null {
+    return this.real.getJson(this.named(key));
+  }
   stringLength(key: Uint8Array): number {
     return this.real.stringLength(this.named(key));
   }
@@ -169,7 +174,7 @@ class DryRunDatabase implements Database {
    * A key that the command has replaced is treated as empty. Its current value may even be
    * corrupted.
    */
-  private open(type: (typeof viewNames)[keyof typeof viewNames], key: Uint8Array): unknown {
+  private open(type: (typeof viewNames)[Exclude<ValueType, "json">], key: Uint8Array): unknown {
     return this.changes.replaces ? this.internal[type](noKey) : this.real[type](this.named(key));
   }
 
@@ -258,6 +263,9 @@ class DryRunDatabase implements Database {
   setString(key: Uint8Array, value: Uint8Array): void {
     this.writeString(key, value.length);
   }
+  setJson(key: Uint8Array, text: Buffer): void {
+    this.writeString(key, text.length);
+  }
   private writeString(key: Uint8Array, length: number): void {
     if (this.changes.replaces) return;
     this.budget.charge(keyUnits(key.length));
@@ -279,8 +287,8 @@ class DryRunDatabase implements Database {
     const pagesBytes = (elements as CollectionView | null)?.pagesBytes ?? 0;
     const present = carried?.isReplaced === true ? 0 : this.recordBytes(key) + pagesBytes;
     const size = ValueSize.ofString(present + (carried?.bytes ?? 0));
-    // Only short strings are free of charge.
-    const isShort = type === null || (type === "string" && pagesBytes === 0);
+    // Only short strings and documents are free of charge.
+    const isShort = type === null || ((type === "string" || type === "json") && pagesBytes === 0);
     if (!isShort || (carried?.units ?? 0) > 0) size.units = size.bytes * price.examinedByte;
     (target as DryRunDatabase).store(to, size);
     if (elements === null || carried?.isReplaced === true) return true;

@@ -15,6 +15,15 @@ export const typePage = 7;
  * A string that is stored in chunks (see pages/chunks.ts). Commands see it as an ordinary string.
  */
 export const typeLongString = 8;
+/** The canonical text of a JSON document. Like a string, it is stored in chunks if it is long. */
+export const typeJson = 9;
+export const typeLongJson = 10;
+
+export const hasChunks = (type: number): boolean =>
+  type === typeLongString || type === typeLongJson;
 
 /** The type as commands see it. */
-export const visibleType = (type: number): number => (type === typeLongString ? typeString : type);
+export function visibleType(type: number): number {
+  if (type === typeLongString) return typeString;
+  return type === typeLongJson ? typeJson : type;
+}

@@ -36,7 +36,7 @@ export interface ValueEdits {
 }
 
 const mark = 255;
-const types: readonly ValueType[] = ["string", "list", "hash", "set", "zset", "stream"];
+const types: readonly ValueType[] = ["string", "list", "hash", "set", "zset", "stream", "json"];
 const changes: readonly ElementChange[] = ["insert", "replace", "remove"];
 
 export const areEdits = (payload: Buffer): boolean => payload[0] === mark;
@@ -71,11 +71,30 @@ export function decodeEdits(payload: Buffer): ValueEdits {
 
 /** @throws CommandError if the key has a different type, or if a list is too short. */
 export function applyEdits(db: Database, key: Buffer, { type, edits }: ValueEdits): void {
+  if (type === "json") {
+    completeDocument(db, key);
+    return;
+  }
   const apply = editorOf(db, key, type);
   for (const edit of edits) apply(edit);
 }
 
-function editorOf(db: Database, key: Buffer, type: ValueType): (edit: Edit) => unknown {
+/**
+ * A long document arrives as a string, because a document must always be valid JSON. A list of no
+ * edits with the type "json" then turns the string into the document.
+ */
+function completeDocument(db: Database, key: Buffer): void {
+  if (db.typeOf(key) !== "string") return;
+  const text = Buffer.from(db.getString(key) as Buffer);
+  db.delete(key);
+  db.setJson(key, text);
+}
+
+function editorOf(
+  db: Database,
+  key: Buffer,
+  type: Exclude<ValueType, "json">,
+): (edit: Edit) => unknown {
   switch (type) {
     case "string": {
       const string = db.string(key);

@@ -7,7 +7,7 @@
 import { type Budget, type CountedPages, elementBytes } from "../budget.ts";
 import { contentBytesOffset, elementsOffset, treeBytes, treesOffset } from "../pages/root.ts";
 import { type EntryTable, flag } from "../resident/entries.ts";
-import { hasPages, typeLongString } from "../resident/resident.ts";
+import { hasChunks, hasPages } from "../resident/resident.ts";
 
 /** A change at an arbitrary position dirties a leaf and an inner page. */
 const scatteredBytes = 3072;
@@ -34,7 +34,7 @@ export function allPagesBytes(entries: EntryTable, root: number): number {
   for (let at = start + treesOffset; at < end; at += treeBytes)
     bytes += elementBytes * buffer.readUInt32BE(at + elementsOffset);
   // Chunks fill their pages.
-  return (entries.flags(root) & flag.type) === typeLongString ? bytes : slack * bytes;
+  return hasChunks(entries.flags(root) & flag.type) ? bytes : slack * bytes;
 }
 
 /**

@@ -7,7 +7,8 @@ import type { ListView, MemberVisitor } from "../collections.ts";
 import { treeKind } from "../pages/kinds.ts";
 import { type EntryTable, flag } from "../resident/entries.ts";
 import {
-  typeLongString,
+  hasChunks,
+  typeJson,
   typeSet,
   typeSortedSet,
   typeStream,
@@ -26,7 +27,7 @@ export function encodingOf(entries: EntryTable, id: number): string {
   const type = flags & flag.type;
   const raw = (flags & flag.raw) !== 0;
   if (type === typeString) return raw ? "raw" : encodingOfString(entries, id);
-  if (type === typeLongString) return "raw";
+  if (type === typeJson || hasChunks(type)) return "raw";
   if (type === typeStream) return "stream";
   if (type === typeSet && !raw && entries.buffer(id)[entries.valueAt(id)] === treeKind.compactSet)
     return "intset";

@@ -1,6 +1,7 @@
 /**
  * Strings. A short one is the value of its key's record. A long one has chunks (pages/chunks.ts),
- * so a command loads, and a flush writes, only the part that the command uses.
+ * so a command loads, and a flush writes, only the part that the command uses. The text of a JSON
+ * document is stored in the same way, but is only read and replaced as a whole.
  * @module
  */
 import { keyOverheadBytes, OverBudget, price } from "../budget.ts";
@@ -10,7 +11,13 @@ import { treeKind } from "../pages/kinds.ts";
 import { overflow } from "../pages/page/layout.ts";
 import { collectionOffset, nextPageOffset } from "../pages/root.ts";
 import { flag } from "../resident/entries.ts";
-import { typeLongString, typeString } from "../resident/resident.ts";
+import {
+  hasChunks,
+  typeJson,
+  typeLongJson,
+  typeLongString,
+  typeString,
+} from "../resident/resident.ts";
 import { asBuffer, CollectionView } from "./view.ts";
 
 const none = Buffer.alloc(0);
@@ -34,7 +41,7 @@ export class StoredString extends CollectionView implements StringView {
   }
 
   get isLong(): boolean {
-    return this.id !== 0 && (this.resident.entries.flags(this.id) & flag.type) === typeLongString;
+    return this.id !== 0 && hasChunks(this.resident.entries.flags(this.id) & flag.type);
   }
 
   override get length(): number {
@@ -171,8 +178,8 @@ export class StoredString extends CollectionView implements StringView {
   }
 
   /**
-   * Turns an entry without pages into a long string that begins with `bytes`. Does not charge the
-   * budget.
+   * Turns an entry without pages into a long string or document that begins with `bytes`. Does not
+   * charge the budget.
    * @param bytes - Must not be a view of that entry.
    */
   fill(id: number, bytes: Buffer): void {
@@ -182,7 +189,8 @@ export class StoredString extends CollectionView implements StringView {
     const { collection } = this;
     this.id = id;
     collection.createTrees(this.keyspace, id, [this.newKind]);
-    entries.setFlags(id, (entries.flags(id) & ~flag.type) | typeLongString);
+    const type = (entries.flags(id) & flag.type) === typeJson ? typeLongJson : typeLongString;
+    entries.setFlags(id, (entries.flags(id) & ~flag.type) | type);
     for (let at = 0; at < bytes.length; at += chunkBytes)
       collection.tree.set(at, none, 0, 0, bytes, at, Math.min(at + chunkBytes, bytes.length));
     pages.setWhole(id);

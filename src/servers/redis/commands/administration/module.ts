@@ -1,9 +1,10 @@
 /**
- * MODULE LIST | LOAD | LOADEX | UNLOAD. There are no modules: the list is empty, and the
- * other subcommands are refused as by a Redis with `enable-module-command no`.
+ * MODULE LIST | LOAD | LOADEX | UNLOAD. The list shows the built-in modules. The other subcommands
+ * are refused as by a Redis with `enable-module-command no`.
  * @module
  */
 import type { ServerCommand } from "../../context.ts";
+import { writeModules } from "../../modules.ts";
 import { adminFlags, command, container } from "../define.ts";
 
 const refusal =
@@ -13,7 +14,7 @@ const refusal =
 
 function refused(name: string, arity: number, since: string, syntax: string): ServerCommand {
   const flags = ["admin", "noscript", "no_async_loading"];
-  const summary = "Always fails, because modules are not supported";
+  const summary = "Always fails, because modules cannot be loaded or unloaded";
   return command({ name, arity, flags, since, summary, arguments: syntax, refusal });
 }
 
@@ -22,16 +23,16 @@ export const module = container({
   arity: -2,
   since: "4.0.0",
   helpSince: "5.0.0",
-  summary: "Responds like a server without modules",
+  summary: "Describes the built-in modules",
   subcommands: [
     command({
       name: "list",
       arity: 2,
       flags: adminFlags.slice(0, 2),
       since: "4.0.0",
-      summary: "Replies with an empty list",
+      summary: "Lists the built-in modules",
       tips: ["nondeterministic_output_order"],
-      run: ({ reply }) => reply.array(0),
+      run: ({ reply }) => writeModules(reply),
     }),
     refused("load", -3, "4.0.0", "path arg?*"),
     refused("loadex", -3, "7.0.0", "path configs=CONFIG?*+{name value} args:string=?*"),

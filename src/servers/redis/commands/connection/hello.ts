@@ -8,6 +8,7 @@ import { redisVersion } from "../../../../resp/version.ts";
 import { CommandError } from "../../../../state/keyspace/errors.ts";
 import { needsPassword } from "../../connection/session.ts";
 import type { Call } from "../../context.ts";
+import { writeModules } from "../../modules.ts";
 import { command, entryFlags } from "../define.ts";
 import { authenticate } from "./auth.ts";
 import { checkName } from "./client/setname.ts";
@@ -64,7 +65,8 @@ function about({ reply, client, server }: Call): void {
     reply.bulkText(server.cluster?.view.isMaster === false ? "replica" : "master");
   }
   reply.bulkText("modules");
-  reply.array(0);
+  if (isSentinel) reply.array(0);
+  else writeModules(reply);
 }
 
 export const hello = command({

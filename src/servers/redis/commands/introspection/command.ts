@@ -9,6 +9,7 @@ import { globMatches } from "../../../../state/commands/glob.ts";
 import { lowerName } from "../../../../state/commands/renames.ts";
 import { CommandError } from "../../../../state/keyspace/errors.ts";
 import type { Call, ServerCommand, TableEntry } from "../../context.ts";
+import { moduleOf } from "../../modules.ts";
 import { always, container, command as define } from "../define.ts";
 import { writeDocs } from "./command/docs.ts";
 import { getKeys, getKeysAndFlags } from "./command/getkeys.ts";
@@ -58,7 +59,7 @@ function filtered(call: Call): TableEntry[] {
     const ids = idsIn(args.text(2)) ?? [];
     return all.filter(({ access }) => ids.includes(access.id));
   }
-  if (args.is(1, "module")) return [];
+  if (args.is(1, "module")) return all.filter(({ spec }) => moduleOf(spec?.group) === args.text(2));
   throw syntaxError();
 }
 

@@ -144,6 +144,8 @@ export class ShortCommands {
       ["xadd", key, `${10_000 + this.below(1_000_000)}-${this.number()}`, "name", member],
       ["xgroup|create", key, "group", "0"],
       ["swapdb", "0", "1"],
+      ["json.set", "document", "$", this.of(["12", `"${"v".repeat(70_000)}"`])],
+      ["rename", "document", key],
     ]);
   }
 

@@ -18,6 +18,7 @@ const typeNumbers: Readonly<Record<ValueType, number>> = {
   set: 2,
   zset: 3,
   hash: 4,
+  json: 5,
   stream: 6,
 };
 
@@ -49,6 +50,7 @@ export class Digest {
     if (type === null) return;
     this.mix(Buffer.from([0, 0, 0, typeNumbers[type]]));
     if (type === "string") this.mix(db.getString(key) ?? Buffer.alloc(0));
+    else if (type === "json") this.mix(db.getJson(key) ?? Buffer.alloc(0));
     else if (type === "stream") this.mixStream(db, key);
     else this.mixCollection(db, key, type);
     if (db.expireAt(key) > 0) this.join(Buffer.from("!!expire!!"));

@@ -5,6 +5,7 @@
 import type { Reply } from "../../../../../resp/reply.ts";
 import { type Argument, parseArguments } from "../../../../../state/commands/syntax.ts";
 import type { TableEntry } from "../../../context.ts";
+import { moduleOf } from "../../../modules.ts";
 
 type Write = (reply: Reply) => void;
 type Field = readonly [name: string, value: Write];
@@ -62,12 +63,14 @@ export function writeDocs(reply: Reply, entries: readonly TableEntry[]): void {
     const about = entry.spec ?? entry.server!;
     const subcommands = [...(entry.subcommands?.values() ?? [])];
     const { deprecated } = about;
+    const module = moduleOf(about.group);
     reply.bulkText(entry.name);
     writeFields(reply, [
       ...text("summary", about.summary),
       ...text("since", about.since),
-      ...text("group", about.group),
+      ...text("group", module === undefined ? about.group : "module"),
       ...text("complexity", about.complexity),
+      ...text("module", module),
       ...flags("doc_flags", [
         ...(deprecated ? ["deprecated"] : []),
         ...(about.isSystem ? ["syscmd"] : []),

@@ -7,6 +7,7 @@
 import { redisVersion } from "../../../../../resp/version.ts";
 import { typeOf } from "../../../client-info.ts";
 import type { ServerContext, TableEntry } from "../../../context.ts";
+import { moduleFields } from "../../../modules.ts";
 import { backupFields } from "./backup.ts";
 import { erasureFields } from "./erasure.ts";
 import { type Field, memorySection } from "./memory.ts";
@@ -255,7 +256,7 @@ export const sections: readonly { name: string; extra?: true; fields: Section }[
   { name: "Stats", fields: statsSection },
   { name: "Replication", fields: replicationSection },
   { name: "CPU", fields: cpuSection },
-  { name: "Modules", fields: () => [] },
+  { name: "Modules", fields: moduleFields },
   { name: "Commandstats", extra: true, fields: commandStatsSection },
   { name: "Errorstats", fields: errorStatsSection },
   { name: "Latencystats", extra: true, fields: latencyStatsSection },
