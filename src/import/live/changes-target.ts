@@ -136,7 +136,7 @@ export class ChangesTarget {
   /**
    * Repairs a suspect key.
    * @param commands - Idempotent commands that give the key its value at the current position.
-   * @throws as `apply`.
+   * @throws the same errors as `apply`.
    */
   async settle(suspectKey: string, commands: Commands): Promise<void> {
     const select = this.selecting(placeOf(suspectKey).database);

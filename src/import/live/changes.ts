@@ -109,7 +109,7 @@ export class ChangeReader {
     if (name === "multi" || name === "exec") this.isOpen = name === "multi";
     else if (name === "select") {
       if (!/^(0|[1-9]\d*)$/.test(words.slice(1).join(" ")))
-        throw corrupted("SELECT has no valid database number");
+        throw corrupted("SELECT has an invalid database number");
       this.database = Number(String(words[1]));
       if (this.database < this.route.databaseCount) this.commands.push(words);
     } else if (!connectionCommands.has(name)) {

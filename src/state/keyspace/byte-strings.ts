@@ -4,27 +4,45 @@
  * rest of such a command.
  * @module
  */
-import { ValueSize } from "./budget.ts";
+import { price, storedBytes, ValueSize } from "./budget.ts";
 import type { HashSecret } from "./pages/hash.ts";
-import { hashOf, NumberKey } from "./pages/order.ts";
+import { hashOf, scoreKeys } from "./pages/order.ts";
 import type { Field } from "./pages/page/element.ts";
 import { compareBytes } from "./pages/page/layout.ts";
-import { sortedIndexes } from "./pages/sorting.ts";
+import { nextTie, sortedIndexes } from "./pages/sorting.ts";
 
-const sortKey = new NumberKey();
+const noBytes: Buffer = Buffer.alloc(0);
 
-/** The numbers with these indexes. */
-export function pick(numbers: readonly number[], indexes: ArrayLike<number>): number[] {
-  const picked = numbers.slice(0, indexes.length);
-  for (let n = 0; n < indexes.length; n++) picked[n] = numbers[indexes[n]];
-  return picked;
+/**
+ * An empty array that already has V8's representation for such items. A change of representation
+ * would discard the compiled loops that fill and read it.
+ */
+const emptyLike = <Item>(sample: Item): Item[] => Array.of(sample).slice(1);
+
+interface HashOrder {
+  readonly hashes: Int32Array;
+  readonly order: Int32Array;
+}
+
+function sumOf({ starts, ends }: ByteStrings): number {
+  let bytes = 0;
+  for (let n = 0; n < starts.length; n++) bytes += ends[n] - starts[n];
+  return bytes;
+}
+
+function hashesOf(strings: ByteStrings, secret: HashSecret): Int32Array {
+  const { starts, ends } = strings;
+  const hashes = new Int32Array(starts.length);
+  for (let n = 0; n < starts.length; n++)
+    hashes[n] = hashOf(secret, strings.bufferOf(n), starts[n], ends[n]);
+  return hashes;
 }
 
 /** Element `n` is `bufferOf(n)[starts[n], ends[n])`. */
 export abstract class ByteStrings {
   starts: number[] = [];
   ends: number[] = [];
-  scores: number[] = [];
+  scores: number[] = emptyLike(0.5);
 
   abstract bufferOf(n: number): Buffer;
 
@@ -46,29 +64,24 @@ export abstract class ByteStrings {
     return Array.from({ length: to - from }, (_, n) => this.at(from + n));
   }
 
-  /**
-   * Views of the elements with these indexes. Collecting them in loops of their own is faster than
-   * following the indexes later, because the CPU then overlaps its cache misses.
-   */
-  select(indexes: Int32Array): Slices {
-    const buffers = new Array<Buffer>(indexes.length);
-    for (let n = 0; n < indexes.length; n++) buffers[n] = this.bufferOf(indexes[n]);
-    const selected = new Slices(buffers);
-    selected.starts = pick(this.starts, indexes);
-    selected.ends = pick(this.ends, indexes);
-    if (this.scores.length > 0) selected.scores = pick(this.scores, indexes);
-    return selected;
-  }
-
   /** Makes `field` a view of element `n`. */
   showIn(field: Field, n: number): void {
     field.set(this.bufferOf(n), this.starts[n], this.ends[n]);
   }
 
+  /** The sum of `storedBytes` of all elements. @param values - Belong to the elements. */
+  storedBytes(values: ByteStrings | null = null): number {
+    let bytes = 0;
+    for (let n = 0; n < this.length; n++)
+      bytes += storedBytes(this.lengthOf(n) + (values === null ? 0 : values.lengthOf(n)));
+    return bytes;
+  }
+
   /** The cost of a collection with these elements. @param trees - 2 for a sorted set. */
   sizeIn(trees: 1 | 2): ValueSize {
     const size = new ValueSize();
-    for (let n = 0; n < this.length; n++) size.add(this.lengthOf(n), trees);
+    size.units = trees * (this.length * price.change + sumOf(this) * price.examinedByte);
+    size.bytes = trees * this.storedBytes();
     return size;
   }
 
@@ -81,48 +94,26 @@ export abstract class ByteStrings {
   };
 
   /** The indexes in sorted set order: by score, then by bytes. */
-  scoreOrder(): Int32Array {
+  scoreOrder(prefixes = scoreKeys(this.scores).prefixes): Int32Array {
     const { scores, compare } = this;
-    const prefixes = new Int32Array(scores.length);
-    for (let n = 0; n < scores.length; n++) {
-      sortKey.setScore(scores[n]);
-      prefixes[n] = sortKey.prefix;
-    }
     return sortedIndexes(
       prefixes,
       (one, other) => scores[one] - scores[other] || compare(one, other),
     );
   }
 
-  /** The indexes in the order of a tree with hashes, and the hashes in that order. */
-  hashOrder(secret: HashSecret): { hashes: Int32Array; order: Int32Array } {
-    const { starts, ends } = this;
-    const hashes = new Int32Array(starts.length);
-    for (let n = 0; n < starts.length; n++)
-      hashes[n] = hashOf(secret, this.bufferOf(n), starts[n], ends[n]);
-    const order = sortedIndexes(hashes, this.compare);
-    return { hashes: order.map((n) => hashes[n]), order };
-  }
-
-  /** @param secret - Does not affect the result. It keeps clients from making the check slow. */
-  areDistinct(secret: HashSecret): boolean {
-    const { hashes, order } = this.hashOrder(secret);
-    for (let at = 1; at < order.length; at++)
-      if (hashes[at - 1] === hashes[at] && this.compare(order[at - 1], order[at]) === 0)
-        return false;
-    return true;
+  /** The hash of each element, and the indexes in the order of a tree with these hashes. */
+  hashOrder(secret: HashSecret): HashOrder {
+    const hashes = hashesOf(this, secret);
+    return { hashes, order: sortedIndexes(hashes, this.compare) };
   }
 }
 
 /** Byte strings that stay in their buffers, which must not change afterwards. */
 export class Slices extends ByteStrings {
-  private readonly buffers: Buffer[];
-
-  /** @param buffers - If there are any, the caller sets `starts` and `ends`. */
-  constructor(buffers: Buffer[] = []) {
-    super();
-    this.buffers = buffers;
-  }
+  private readonly buffers: Buffer[] = emptyLike(noBytes);
+  /** Kept by `areDistinct`, because `fill` needs the same order. */
+  private checked: { readonly secret: HashSecret; readonly result: HashOrder } | null = null;
 
   static of(buffers: readonly Buffer[]): Slices {
     const slices = new Slices();
@@ -130,11 +121,25 @@ export class Slices extends ByteStrings {
     return slices;
   }
 
-  /** The first `count` pieces of a buffer, each `width` bytes long. */
-  static ofWidth(buffer: Buffer, width: number, count: number): Slices {
-    const slices = new Slices();
-    for (let n = 0; n < count; n++) slices.add(buffer, n * width, (n + 1) * width);
-    return slices;
+  /**
+   * No element may be added afterwards.
+   * @param secret - Does not affect the result. It keeps clients from making the check slow.
+   */
+  areDistinct(secret: HashSecret): boolean {
+    const result = super.hashOrder(secret);
+    const { hashes, order } = result;
+    this.checked = { secret, result };
+    for (
+      let at = nextTie(hashes, order, 0);
+      at + 1 < order.length;
+      at = nextTie(hashes, order, at + 1)
+    )
+      if (this.compare(order[at], order[at + 1]) === 0) return false;
+    return true;
+  }
+
+  override hashOrder(secret: HashSecret): HashOrder {
+    return this.checked?.secret === secret ? this.checked.result : super.hashOrder(secret);
   }
 
   bufferOf(n: number): Buffer {

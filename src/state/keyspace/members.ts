@@ -5,7 +5,7 @@
  */
 import { makeRoom, noteGarbage } from "../../base/garbage.ts";
 import { type Budget, keptTextUnits, mapUnits } from "./budget.ts";
-import { ByteStrings, pick } from "./byte-strings.ts";
+import { ByteStrings } from "./byte-strings.ts";
 import type { HashSecret } from "./pages/hash.ts";
 import { hashOf } from "./pages/order.ts";
 import { compareBytes, copyBytes } from "./pages/page/layout.ts";
@@ -16,6 +16,19 @@ const firstBytes = 128;
  * The memory cost of a member: in a buffer that grows by doubling, in the flush, and in the arrays.
  */
 export const memberBytes = (length: number): number => 4 * length + 32;
+
+function pickOffsets(offsets: readonly number[], indexes: ArrayLike<number>): number[] {
+  const picked = offsets.slice(0, indexes.length);
+  for (let n = 0; n < indexes.length; n++) picked[n] = offsets[indexes[n]];
+  return picked;
+}
+
+/**
+ * The scores with these indexes. If offsets shared this function, V8 would store them as doubles
+ * too, and then deoptimize all page code that they reach.
+ */
+export const pickScores = (scores: readonly number[], indexes: ArrayLike<number>): number[] =>
+  Array.from(indexes, (n) => scores[n]);
 
 /** Member `n` is `bytes[starts[n], ends[n])`. */
 export class Members extends ByteStrings {
@@ -55,9 +68,9 @@ export class Members extends ByteStrings {
 
   /** Keeps only the members with these indexes, in the given order. */
   arrange(order: ArrayLike<number>): this {
-    this.starts = pick(this.starts, order);
-    this.ends = pick(this.ends, order);
-    this.scores = pick(this.scores, order);
+    this.starts = pickOffsets(this.starts, order);
+    this.ends = pickOffsets(this.ends, order);
+    this.scores = pickScores(this.scores, order);
     return this;
   }
 }

@@ -3,9 +3,8 @@
  * @module
  */
 import { type Budget, sortingUnits } from "../../keyspace/budget.ts";
-import { pick } from "../../keyspace/byte-strings.ts";
 import type { ScoredVisitor, SortedSetView } from "../../keyspace/collections.ts";
-import { Members } from "../../keyspace/members.ts";
+import { Members, pickScores } from "../../keyspace/members.ts";
 import { sortedIndexes } from "../../keyspace/pages/sorting.ts";
 import { type Shape, searchedCells } from "./areas.ts";
 import { decodeScore, firstScore, type Position } from "./cells.ts";
@@ -90,7 +89,7 @@ export function sortPoints(
   const prefixes = distances.map((distance) => (sign * distance * 100) | 0);
   const sorted = sortedIndexes(prefixes, (a, b) => sign * (distances[a] - distances[b]));
   const chosen = sorted.subarray(0, Math.min(countMax, sorted.length));
-  return { members: members.arrange(chosen), distances: pick(distances, chosen) };
+  return { members: members.arrange(chosen), distances: pickScores(distances, chosen) };
 }
 
 /**

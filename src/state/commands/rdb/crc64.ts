@@ -28,23 +28,25 @@ export class Crc64 {
 
   /** Adds the bytes [start, end). */
   add(bytes: Uint8Array, start = 0, end = bytes.length): void {
-    let { lo, hi } = this;
-    let at = start;
-    for (; at + 4 <= end; at += 4) {
+    const wordsEnd = end - ((end - start) % 4);
+    this.addWords(bytes, start, wordsEnd);
+    for (let at = wordsEnd; at < end; at++) {
+      const index = (this.lo ^ bytes[at]) & 0xff;
+      this.lo = low[index] ^ ((this.lo >>> 8) | (this.hi << 24));
+      this.hi = high[index] ^ (this.hi >>> 8);
+    }
+  }
+
+  private addWords(bytes: Uint8Array, start: number, end: number): void {
+    for (let at = start; at < end; at += 4) {
+      const { lo } = this;
       const first = 768 + ((lo ^ bytes[at]) & 0xff);
       const second = 512 + (((lo >>> 8) ^ bytes[at + 1]) & 0xff);
       const third = 256 + (((lo >>> 16) ^ bytes[at + 2]) & 0xff);
       const fourth = (lo >>> 24) ^ bytes[at + 3];
-      lo = hi ^ low[first] ^ low[second] ^ low[third] ^ low[fourth];
-      hi = high[first] ^ high[second] ^ high[third] ^ high[fourth];
+      this.lo = this.hi ^ low[first] ^ low[second] ^ low[third] ^ low[fourth];
+      this.hi = high[first] ^ high[second] ^ high[third] ^ high[fourth];
     }
-    for (; at < end; at++) {
-      const index = (lo ^ bytes[at]) & 0xff;
-      lo = low[index] ^ ((lo >>> 8) | (hi << 24));
-      hi = high[index] ^ (hi >>> 8);
-    }
-    this.lo = lo;
-    this.hi = hi;
   }
 
   get value(): bigint {

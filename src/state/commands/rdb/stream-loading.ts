@@ -190,7 +190,8 @@ function storeConsumers(group: Group, loaded: LoadedGroup, released?: Released):
 }
 
 function storeEntries({ records }: Stream, { node, ids, parts, bounds }: LoadedNode): void {
-  const keys = Slices.ofWidth(ids, idBytes, node.live);
+  const keys = new Slices();
+  for (let n = 0; n < node.live; n++) keys.add(ids, n * idBytes, (n + 1) * idBytes);
   records.append(section.entries, keys, encodeEntries(parts, bounds));
 }
 

@@ -24,6 +24,24 @@ const shortBytes = 64;
 const keptBytesMax = 4096;
 const float = new DataView(new ArrayBuffer(8));
 
+/** What `NumberKey.setScore` computes, for many scores: prefixes, and `memberOffset` bytes each. */
+export function scoreKeys(scores: readonly number[]): { prefixes: Int32Array; heads: Buffer } {
+  const keys = {
+    prefixes: new Int32Array(scores.length),
+    heads: Buffer.allocUnsafe(memberOffset * scores.length),
+  };
+  const { prefixes, heads } = keys;
+  const view = new DataView(heads.buffer, heads.byteOffset, heads.length);
+  for (let n = 0; n < scores.length; n++) {
+    float.setFloat64(0, scores[n] + 0);
+    const high = float.getInt32(0);
+    const sign = high >> 31;
+    prefixes[n] = high ^ (sign >>> 1);
+    view.setInt32(memberOffset * n, float.getInt32(4) ^ sign);
+  }
+  return keys;
+}
+
 /** A reusable sort key that consists of a 64-bit number and a member. */
 export class NumberKey {
   prefix = 0;

@@ -2,11 +2,12 @@
  * Hashes. A small one keeps its fields in insertion order, like a Redis listpack. A larger one is
  * ordered by the hashes of its fields.
  *
- * A hash is timed once a field has had an expiry. A timed hash with pages lists such fields in a
- * second tree, by time. Hazard: a due field is absent for commands, but only a log entry may remove
- * it. See docs/decisions/0109-field-expiry.md.
+ * A hash is called "timed" once any of its fields has had an expiry. If it has several pages, a
+ * second tree orders those fields by expiry. Hazard: commands treat an expired field as absent, but
+ * only a log entry may remove it. See docs/decisions/0109-field-expiry.md.
  * @module
  */
+
 import { price, sortingUnits } from "../budget.ts";
 import { type ByteStrings, Slices } from "../byte-strings.ts";
 import { type FieldVisitor, type HashView, keptExpiry, type ValueFilter } from "../collections.ts";
@@ -22,6 +23,7 @@ import {
 import { treeKind } from "../pages/kinds.ts";
 import { memberOffset, scoreOf } from "../pages/order.ts";
 import type { Element } from "../pages/page/element.ts";
+import { Column } from "../pages/page/rows.ts";
 import { scan } from "../pages/scan.ts";
 import { flag } from "../resident/entries.ts";
 import { typeHash } from "../resident/resident.ts";
@@ -142,9 +144,9 @@ export class StoredHash extends CollectionView implements HashView {
     this.beginFill(fields, values);
     this.convert();
     const { hashes, order } = fields.hashOrder(this.shared.secret);
-    const keys = fields.select(order);
-    const stored = storedValues(values.select(order), keys.scores);
-    this.collection.tree.appendAll({ count: length, prefixes: hashes, keys, values: stored });
+    const keys = new Column(fields);
+    const stored = new Column(storedValues(values, expiries));
+    this.collection.tree.appendAll({ order, prefixes: hashes, keys, values: stored });
     this.fillExpiries(fields);
   }
 

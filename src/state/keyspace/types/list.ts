@@ -2,12 +2,14 @@
  * Lists.
  * @module
  */
+
 import { price } from "../budget.ts";
 import type { ByteStrings } from "../byte-strings.ts";
 import type { ListView, MemberVisitor } from "../collections.ts";
 import { treeKind } from "../pages/kinds.ts";
 import type { Element } from "../pages/page/element.ts";
 import { compareBytes } from "../pages/page/layout.ts";
+import { Column } from "../pages/page/rows.ts";
 import { countUnlike, endsAlike, screenedBytesMax } from "../pages/page/screening.ts";
 import type { Skipper } from "../pages/tree/tree.ts";
 import { typeList } from "../resident/resident.ts";
@@ -41,10 +43,10 @@ export class StoredList extends CollectionView implements ListView {
   }
 
   fill(members: ByteStrings): void {
-    const { length: count } = members;
-    const prefixes = new Int32Array(count);
+    const prefixes = new Int32Array(members.length);
+    const values = new Column(members);
     this.beginFill(members);
-    this.collection.tree.appendAll({ count, prefixes, keys: null, values: members });
+    this.collection.tree.appendAll({ order: null, prefixes, keys: null, values });
   }
 
   delete(index: number, count: number): void {

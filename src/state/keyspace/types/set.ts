@@ -11,6 +11,7 @@ import { toHashOrder, toListedSet } from "../pages/convert.ts";
 import { treeKind } from "../pages/kinds.ts";
 import { memberOffset } from "../pages/order.ts";
 import type { Element } from "../pages/page/element.ts";
+import { Column } from "../pages/page/rows.ts";
 import { scan } from "../pages/scan.ts";
 import { typeSet } from "../resident/resident.ts";
 import { asBuffer, CollectionView } from "./view.ts";
@@ -70,8 +71,8 @@ export class StoredSet extends CollectionView implements SetView {
     this.beginFill(members);
     this.convert();
     const { hashes, order } = members.hashOrder(this.shared.secret);
-    const keys = members.select(order);
-    this.collection.tree.appendAll({ count: length, prefixes: hashes, keys, values: null });
+    const keys = new Column(members);
+    this.collection.tree.appendAll({ order, prefixes: hashes, keys, values: null });
   }
 
   private fitsListpack(member: Buffer): boolean {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type ByteStrings, Slices } from "../byte-strings.ts";
+import type { ByteStrings } from "../byte-strings.ts";
 import type { ScoredVisitor, SortedSetView } from "../collections.ts";
 import { Members } from "../members.ts";
 import { toScoreTrees } from "../pages/convert.ts";
@@ -12,6 +12,7 @@ import { treeKind } from "../pages/kinds.ts";
 import { memberOffset, type NumberKey, scoreOf } from "../pages/order.ts";
 import type { Element } from "../pages/page/element.ts";
 import { compareBytes } from "../pages/page/layout.ts";
+import { Column } from "../pages/page/rows.ts";
 import { scan } from "../pages/scan.ts";
 import type { Tree } from "../pages/tree/tree.ts";
 import { typeSortedSet } from "../resident/resident.ts";
@@ -27,11 +28,11 @@ const comparedUnits = 4;
 const partMembersMax = 1 << 17;
 const partBytesMax = 4 << 20;
 
-function storedScores(scores: readonly number[]): Slices {
+function storedScores(scores: readonly number[]): Buffer {
   const bytes = Buffer.allocUnsafe(8 * scores.length);
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   for (let n = 0; n < scores.length; n++) view.setFloat64(8 * n, scores[n] + 0);
-  return Slices.ofWidth(bytes, 8, scores.length);
+  return bytes;
 }
 
 export class StoredSortedSet extends CollectionView implements SortedSetView {
@@ -108,9 +109,9 @@ export class StoredSortedSet extends CollectionView implements SortedSetView {
     this.convert();
     const { secret } = this.shared;
     const { hashes, order } = members.hashOrder(secret);
-    const keys = members.select(order);
-    const values = storedScores(keys.scores);
-    this.collection.tree.appendAll({ count: length, prefixes: hashes, keys, values });
+    const keys = new Column(members);
+    const values = new Column(null, storedScores(scores), 8);
+    this.collection.tree.appendAll({ order, prefixes: hashes, keys, values });
     this.appendByScore(members);
   }
 
@@ -174,7 +175,7 @@ export class StoredSortedSet extends CollectionView implements SortedSetView {
     const { hashes, order } = members.hashOrder(this.shared.secret);
     tree.removeAll(order.length, (index, element) => {
       const n = order[index];
-      element.prefix = hashes[index];
+      element.prefix = hashes[n];
       element.key.set(bytes, starts[n], ends[n]);
     });
     return order.length;

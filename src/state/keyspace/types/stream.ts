@@ -7,6 +7,7 @@ import { price } from "../budget.ts";
 import type { ByteStrings } from "../byte-strings.ts";
 import type { FieldVisitor, MemberVisitor, StreamView } from "../collections.ts";
 import { treeKind } from "../pages/kinds.ts";
+import { Column } from "../pages/page/rows.ts";
 import { typeStream } from "../resident/resident.ts";
 import { asBuffer, bytesOf, CollectionView } from "./view.ts";
 
@@ -73,7 +74,12 @@ export class StoredStream extends CollectionView implements StreamView {
   append(section: number, keys: ByteStrings, values: ByteStrings): void {
     this.beginFill(keys, values);
     const prefixes = new Int32Array(keys.length).fill(section);
-    this.collection.tree.appendAll({ count: keys.length, prefixes, keys, values });
+    this.collection.tree.appendAll({
+      order: null,
+      prefixes,
+      keys: new Column(keys),
+      values: new Column(values),
+    });
   }
 
   countBelow(section: number, key: Uint8Array, orEqual = false): number {

@@ -5,14 +5,13 @@
  */
 
 import { type CountedPages, keyOverheadBytes, price, storedBytes } from "../budget.ts";
-import { type ByteStrings, Slices } from "../byte-strings.ts";
+import type { ByteStrings } from "../byte-strings.ts";
 import type { FieldVisitor } from "../collections.ts";
 import { compactBytesMax, type EncodingLimits } from "../encoding-limits.ts";
 import type { Collection } from "../pages/collection.ts";
-import { hashOf, memberOffset, NumberKey } from "../pages/order.ts";
+import { hashOf, memberOffset, scoreKeys } from "../pages/order.ts";
 import type { Element, Field } from "../pages/page/element.ts";
-import { copyBytes } from "../pages/page/layout.ts";
-import type { Rows } from "../pages/page/rows.ts";
+import { Column } from "../pages/page/rows.ts";
 import { flag } from "../resident/entries.ts";
 import type { ResidentSet } from "../resident/resident.ts";
 import {
@@ -31,30 +30,6 @@ const neighbourUnits = 4;
  * key.
  */
 const removedSinglyMax = 10_000;
-const keyChunkBytes = 16 * 1024;
-
-/** The elements of a tree in score order. @param ranked - Members in that order. */
-function scoreRows(ranked: Slices): Rows {
-  const { length: count, starts, ends, scores } = ranked;
-  const sortKey = new NumberKey();
-  const prefixes = new Int32Array(count);
-  const keys = new Slices();
-  let chunk = Buffer.alloc(0);
-  for (let n = 0, at = 0; n < count; n++) {
-    const length = memberOffset + ends[n] - starts[n];
-    if (at + length > chunk.length) {
-      chunk = Buffer.allocUnsafe(Math.max(length, keyChunkBytes));
-      at = 0;
-    }
-    sortKey.setScore(scores[n]);
-    prefixes[n] = sortKey.prefix;
-    copyBytes(chunk, at, sortKey.bytes, 0, memberOffset);
-    copyBytes(chunk, at + memberOffset, ranked.bufferOf(n), starts[n], ends[n]);
-    keys.add(chunk, at, at + length);
-    at += length;
-  }
-  return { count, prefixes, keys, values: null };
-}
 
 export abstract class CollectionView {
   protected readonly resident: ResidentSet;
@@ -278,14 +253,18 @@ export abstract class CollectionView {
 
   /** Must be called before a new key is populated with its elements. */
   protected beginFill(elements: ByteStrings, values?: ByteStrings): void {
-    for (let n = 0; n < elements.length; n++)
-      this.countElement(elements.lengthOf(n) + (values?.lengthOf(n) ?? 0));
+    const { budget } = this.resident;
+    budget.charge(this.trees * elements.length * price.change);
+    budget.change(this.trees * elements.storedBytes(values));
     this.beginUpdate();
   }
 
   /** Fills the empty second tree with members in the order of their scores. */
   protected appendByScore(members: ByteStrings): void {
-    this.collection.scores.appendAll(scoreRows(members.select(members.scoreOrder())));
+    const { prefixes, heads } = scoreKeys(members.scores);
+    const order = members.scoreOrder(prefixes);
+    const keys = new Column(members, heads, memberOffset);
+    this.collection.scores.appendAll({ order, prefixes, keys, values: null });
   }
 
   /** Marks the key as changed. Creates it if it does not exist. */

@@ -196,15 +196,21 @@ export class PageEditor {
     if (unused >= unusedBytesMin && (unused * 4 >= length || holes > holesMax)) this.pack(id);
   }
 
+  /** The size of a page's holes and free slots. The page is left open. */
+  unusedBytes(id: number): number {
+    const { store } = this;
+    store.open(id);
+    const { buffer, view, start } = store;
+    const slotBytes = slotBytesOf(buffer[start], buffer[start + levelOffset]);
+    const free = view.getUint16(start + capacityOffset) - view.getUint16(start + countOffset);
+    return view.getUint16(start + holesOffset) + free * slotBytes;
+  }
+
   /** Compacts a page if at least an eighth of it is unused. @returns true if it was compacted. */
   packForInsert(id: number): boolean {
     const { store } = this;
-    store.open(id);
-    const { buffer, view, start, length } = store;
-    const slotBytes = slotBytesOf(buffer[start], buffer[start + levelOffset]);
-    const free = view.getUint16(start + capacityOffset) - view.getUint16(start + countOffset);
-    const unused = view.getUint16(start + holesOffset) + free * slotBytes;
-    if (unused === 0 || unused * 8 < length) return false;
+    const unused = this.unusedBytes(id);
+    if (unused === 0 || unused * 8 < store.length) return false;
     store.beforeUpdate(id);
     this.pack(id);
     return true;

@@ -12,6 +12,7 @@ import { treeKind } from "../kinds.ts";
 import { hashOf, memberOffset, NumberKey, scoreOf } from "../order.ts";
 import type { Field } from "../page/element.ts";
 import { putU48 } from "../page/layout.ts";
+import { Column } from "../page/rows.ts";
 import { nextPageOffset } from "../root.ts";
 import { limitsOf, randomNumbers, StoredCollection } from "../testing/fixture.ts";
 import type { ElementSource, Tree } from "./tree.ts";
@@ -63,9 +64,11 @@ test("tree: appending and removing a leaf at a time give the same elements", () 
         element.key.set(key, 0, key.length);
         element.value.set(value, 0, value.length);
       };
-    const [keys, values] = [0, 1].map((n) => Slices.of(rows.map((row) => Buffer.from(row[n]))));
+    const [keys, values] = [0, 1].map(
+      (n) => new Column(Slices.of(rows.map((row) => Buffer.from(row[n])))),
+    );
     const prefixes = Int32Array.from(rows, ([key]) => Number(key.slice(0, 2)));
-    stored.open().tree.appendAll({ count: rows.length, prefixes, keys, values });
+    stored.open().tree.appendAll({ order: null, prefixes, keys, values });
     let left = rows;
     for (const percent of [0, 3, 50, 90, 100]) {
       // Some of these keys are gone already.

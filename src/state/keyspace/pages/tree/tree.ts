@@ -248,7 +248,7 @@ export class Tree extends TreeState {
   appendAll(rows: Rows): void {
     const { collection } = this;
     const element = new Element(collection.store);
-    for (let next = 0; next < rows.count; ) {
+    for (let next = 0; next < rows.prefixes.length; ) {
       readRow(rows, next++, element);
       this.add(element);
       if (!collection.isSinglePage && collection.observerOf(this) === undefined)
