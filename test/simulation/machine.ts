@@ -133,6 +133,8 @@ export class Machine {
       openKek: kekOf(world),
       alarm: (event, detail) => this.alarm(process, event, detail),
       watchdog: cluster.poison.watchdogOf(this, process),
+      // The addon would run some poisoned pushes itself, and a replay would then differ.
+      ...(plan.hasPoison && { nativeEntries: null }),
       stopping: () => process.isStopping,
       shutdown: async () => void world.after(0, () => void this.stop()),
     });
