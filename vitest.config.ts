@@ -47,6 +47,8 @@ const onlyInLongRun = [
   "test/clients/examples.test.ts",
   "test/queues/clients.test.ts",
   "test/durability/pages.test.ts",
+  "test/differential/replicas.test.ts",
+  "test/cluster/redis-replicas.test.ts",
 ];
 
 const timeoutMs = sized(300_000, 3_600_000);

@@ -10,6 +10,7 @@ await build({
   input: [
     "src/bin/strongroom.ts",
     "src/replica/flush/store-worker.ts",
+    "src/redis-replicas/snapshot-worker.ts",
     "src/cluster/busy/busy-worker.ts",
     "src/platform/process/watchdog-worker.ts",
   ],

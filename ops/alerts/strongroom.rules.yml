@@ -198,6 +198,14 @@ groups:
         annotations:
           summary: 'The backup cannot restore the time of a failure of its destination'
           description: 'Repair the destination, and consider a larger --backup-hold. See docs/operations/backup.md'
+      - alert: StrongroomRedisReplicaDropped
+        expr: 'increase(strongroom_alarms_total{event="redis-replica-dropped"}[10m]) > 0'
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'A Redis replica was disconnected, and may be missing recent writes'
+          description: 'The log of the node names the reason. See docs/moving-back-to-redis.md'
       - alert: StrongroomBackupDisturbed
         expr: 'increase(strongroom_alarms_total{event=~"backup-new-timeline|backup-damaged|backup-missing"}[10m]) > 0'
         for: 0m

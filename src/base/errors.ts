@@ -4,6 +4,7 @@
  * keys, key names or user data.
  * @module
  */
+
 import { adminErrors } from "./errors/admin.ts";
 import { backupErrors } from "./errors/backup.ts";
 import { controlErrors } from "./errors/control.ts";
@@ -16,6 +17,7 @@ import { nodeErrors } from "./errors/node.ts";
 import { peerErrors } from "./errors/peers.ts";
 import { platformErrors } from "./errors/platform.ts";
 import { queueErrors } from "./errors/queues.ts";
+import { redisReplicaErrors } from "./errors/redis-replicas.ts";
 import { restoreErrors } from "./errors/restore.ts";
 import { toolErrors } from "./errors/tools.ts";
 
@@ -34,6 +36,7 @@ export const errorTable = {
   ...importErrors,
   ...erasureErrors,
   ...queueErrors,
+  ...redisReplicaErrors,
   ...restoreErrors,
 } as const;
 
@@ -82,10 +85,11 @@ export function isErrorCode(code: string): code is ErrorCode {
 /**
  * Parses an error that has arrived as text: in an error reply, or in a field of a status. The code
  * counts only at the start, because the rest of a reply may quote the request.
- * @param text - `[CODE] detail`, alone or after ERR or EXECABORT.
+ * @param text - `[CODE] detail`, alone or after ERR, NOMASTERLINK or EXECABORT.
  * @returns null for any other text, and for an unknown code.
  */
 export function parseError(text: string): StrongroomError | null {
-  const [, code = "", detail] = /^(?:ERR |EXECABORT [^[']*)?\[(\w+)\] (.*)$/s.exec(text) ?? [];
+  const [, code = "", detail] =
+    /^(?:ERR |NOMASTERLINK |EXECABORT [^[']*)?\[(\w+)\] (.*)$/s.exec(text) ?? [];
   return isErrorCode(code) ? new StrongroomError(code, detail) : null;
 }

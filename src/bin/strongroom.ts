@@ -88,6 +88,8 @@ function nodeOptions(settings: Settings): NodeOptions {
     encryption: settings.encryption,
     cacheBytes: settings["cache-bytes"],
     cacheWarmup: settings["cache-warmup"],
+    redisReplicas: settings["redis-replicas"],
+    redisReplicasJson: settings["redis-replicas-json"],
     compress: settings.compress,
     appendfsync: settings.appendfsync,
     valueBytesMax: settings["value-bytes-max"],

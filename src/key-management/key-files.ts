@@ -15,5 +15,6 @@ export type KeyFiles = Pick<
   | "log"
   | "flusher"
   | "backup"
+  | "redisReplicas"
   | "logClearing"
 >;

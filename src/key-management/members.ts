@@ -33,11 +33,20 @@ function others({ cluster }: KeyFiles): Member[] {
 
 const statusAt = ({ node }: KeyFiles, member: Member) => node.peers.atNode(member, statusCall);
 
-/** Counts what a node's files still contain under a key. */
+/**
+ * Counts what a node's files still contain under a key that is about to be retired. If only linked
+ * files are left, a snapshot for a Redis replica gives way, so that the next attempt succeeds.
+ */
 export const proofCall = definePeerCall(
   "proof",
   { idempotent: true, timeoutMs: longCallMsMax },
-  (replica: KeyFiles, keyId: number) => proofOf(replica, keyId, "files"),
+  async (replica: KeyFiles, keyId: number) => {
+    const proof = await proofOf(replica, keyId, "files");
+    const places = proof.counted.filter(({ count }) => count > 0).map(({ surface }) => surface);
+    const isOnlyLinked = places.includes("linked file") && !places.includes("store segment");
+    if (isOnlyLinked) await replica.redisReplicas?.abortSnapshot();
+    return proof;
+  },
 );
 
 /** The first other node for which `problem` returns a string, or null if there is none. */

@@ -95,6 +95,7 @@ async function requireNothingLeft(replica: KeyFiles, keyId: number): Promise<voi
   let left = await find();
   if (left.length === 1 && left[0].surface === "linked file") {
     await replica.backup?.releaseLinks();
+    await replica.redisReplicas?.abortSnapshot();
     left = await find();
   }
   if (left.length === 0) {

@@ -10,6 +10,7 @@ import { BackupWriter } from "../backup/write/writer.ts";
 import type { Membership } from "../cluster/membership.ts";
 import { listedErasures } from "../key-management/erasure/backups.ts";
 import { startKeyMaintenance } from "../key-management/maintenance.ts";
+import { RedisReplicaService } from "../redis-replicas/service.ts";
 import type { Replica } from "../replica/replica.ts";
 import { prepareScripts } from "../replica/scripts.ts";
 import type { Close } from "./checks.ts";
@@ -33,6 +34,8 @@ export function beginServing(replica: Replica, membership: Membership | null): C
   if (backup !== null) replica.attachBackup(backup);
   if (backup === null && typeof readTimelineRow(replica) === "object")
     replica.node.alarm("backup-missing", "the old backup is unchanged; --backup continues it");
+  const redisReplicas = new RedisReplicaService(replica);
+  replica.attachRedisReplicas(redisReplicas);
   void prepareScripts(replica);
   startKeyMaintenance(replica);
   const timer = setInterval(() => {
@@ -48,6 +51,7 @@ export function beginServing(replica: Replica, membership: Membership | null): C
     watchdog?.limitTurns(Number.POSITIVE_INFINITY);
     // The final uploads need the timer, even if nothing else keeps the process alive.
     timer.ref();
+    await redisReplicas.close();
     await backup?.stop();
     clearInterval(timer);
   };

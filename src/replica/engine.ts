@@ -46,6 +46,7 @@ import type {
   WatchToken,
 } from "./api/engine-api.ts";
 import type { Observers } from "./api/observers.ts";
+import type { RedisReplicas } from "./api/redis-replicas-api.ts";
 import type { CommandProbe } from "./counters/latency-probe.ts";
 import type { MemoryLimit } from "./eviction/memory-limit.ts";
 import { FastRequests } from "./fast-requests.ts";
@@ -114,6 +115,7 @@ interface EngineDeps extends AdmissionDeps {
   readonly observers: Observers;
   readonly primitives: Hasher;
   readonly status: () => NodeStatus;
+  readonly redisReplicas: () => RedisReplicas | null;
   readonly shutdown: () => Promise<void>;
 }
 
@@ -690,6 +692,10 @@ export class GroupEngine implements Engine {
 
   status(): NodeStatus {
     return this.deps.status();
+  }
+
+  get redisReplicas(): RedisReplicas | null {
+    return this.deps.redisReplicas();
   }
 
   counters(): EngineCounters {

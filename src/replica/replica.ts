@@ -29,6 +29,7 @@ import { leaderHasApplied } from "./api/ask-positions.ts";
 import type { GroupBackup } from "./api/backup-api.ts";
 import { type ClusterRole, noClusterRole } from "./api/cluster-role.ts";
 import { folders, markIncoming } from "./api/data-directory.ts";
+import type { RedisReplicas } from "./api/redis-replicas-api.ts";
 import { refusalText } from "./api/refusal-text.ts";
 import { StateHolder, type StateView } from "./api/replica-state.ts";
 import { ApplyLoop } from "./apply/apply-loop.ts";
@@ -112,6 +113,7 @@ export class Replica implements ReplicaParts {
   private readonly memory: MemoryLimit;
   private attachedRole = noClusterRole;
   private attachedBackup: GroupBackup | null = null;
+  private attachedRedis: RedisReplicas | null = null;
   /** True if the command exists at the feature level of the last applied entry. */
   private readonly hasCommand = ({ name }: CommandSpec): boolean =>
     hasCommand(this.node.build, this.control.featureLevel, name);
@@ -187,6 +189,16 @@ export class Replica implements ReplicaParts {
   attachBackup(backup: GroupBackup): void {
     assert(this.attachedBackup === null, "the replica already has a backup");
     this.attachedBackup = backup;
+  }
+
+  /** Null until the node starts serving. */
+  get redisReplicas(): RedisReplicas | null {
+    return this.attachedRedis;
+  }
+
+  attachRedisReplicas(service: RedisReplicas): void {
+    assert(this.attachedRedis === null, "the replica already serves Redis replicas");
+    this.attachedRedis = service;
   }
 
   /**
@@ -363,6 +375,7 @@ export class Replica implements ReplicaParts {
       observers,
       primitives,
       status: () => statusOf(this),
+      redisReplicas: () => this.redisReplicas,
       shutdown,
     });
   }
@@ -378,6 +391,8 @@ export class Replica implements ReplicaParts {
    */
   private checkRetired(keyId: number): void {
     const { disk, options } = this.node;
+    // Its files still contain wrapped copies of the key, and its thread may hold the key itself.
+    void this.redisReplicas?.abortSnapshot();
     const usage = this.store.stats().keys.find((key) => key.keyId === keyId);
     const isUsed = usage !== undefined && usage.records + usage.bytes > 0;
     if (this.state.notLeader === null || !isUsed) return;

@@ -17,6 +17,7 @@ import type { ClusterRole } from "./api/cluster-role.ts";
 import type { SaveStatus } from "./api/engine-api.ts";
 import type { ErasureSummary } from "./api/erasure-api.ts";
 import { definePeerCall } from "./api/peer-call.ts";
+import type { RedisReplicas } from "./api/redis-replicas-api.ts";
 import type { StateView } from "./api/replica-state.ts";
 import type { ApplyLoop } from "./apply/apply-loop.ts";
 import type { DiskSpace } from "./flush/disk-space.ts";
@@ -45,6 +46,7 @@ interface StatusSource {
   readonly clusterRole: ClusterRole;
   readonly erasures?: { readonly summary: ErasureSummary | null };
   readonly backup: Pick<GroupBackup, "status"> | null;
+  readonly redisReplicas?: RedisReplicas | null;
 }
 
 /** Clock error messages already include the remedy. */
@@ -77,6 +79,7 @@ export function statusOf(group: StatusSource): NodeStatus {
   const active = (purpose: KeyStatus["purpose"]): number => control.active(purpose)?.id ?? 0;
   const state = stateOf(group.state);
   const erasure = group.erasures?.summary ?? null;
+  const redisReplicas = group.redisReplicas?.status() ?? null;
   const failingJobs = group.jobs.failing;
   return {
     nodeId: document.nodeId,
@@ -106,6 +109,7 @@ export function statusOf(group: StatusSource): NodeStatus {
     featureLevel: control.featureLevel,
     featureLevelMax: node.build.levelMax,
     ...(failingJobs.length === 0 ? {} : { failingJobs }),
+    ...(redisReplicas === null ? {} : { redisReplicas }),
     ...(erasure === null ? {} : { erasure }),
     ...(cluster === null ? {} : { cluster: roleOf(group, cluster) }),
     ...(group.backup === null ? {} : { backup: group.backup.status() }),

@@ -19,6 +19,7 @@ const orders: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["key-management"],
     ["cluster"],
     ["backup"],
+    ["redis-replicas"],
     ["node"],
     ["servers"],
     ["cli", "library"],
@@ -105,7 +106,7 @@ function isIn(path: string, places: readonly string[]): boolean {
   return places.some((place) => `${path}/`.startsWith(`src/${place}/`));
 }
 
-const nodeFolders = ["replica", "key-management", "cluster", "backup", "node"];
+const nodeFolders = ["replica", "key-management", "cluster", "backup", "redis-replicas", "node"];
 const programFolders = ["index.ts", "cli", "bin"];
 
 /** Folders that may use Node's sockets, processes and timers directly. */

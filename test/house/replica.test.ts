@@ -23,7 +23,7 @@ test("replica: no other folder assigns to a replica or to one of its parts", () 
   const names = ["replica", ...distinct].join("|");
   const assignment = new RegExp(`\\b(${names})(\\.\\w+)+(\\[.*\\])?( [-+?|&]*= |\\+\\+|--).*`, "g");
   const found = files
-    .filter(({ path }) => /^src\/(key-management|cluster|backup|node)\//.test(path))
+    .filter(({ path }) => /^src\/(key-management|cluster|backup|redis-replicas|node)\//.test(path))
     .flatMap(({ path, text }) =>
       (withoutText(text).match(assignment) ?? []).map((line) => `${path}: ${line}`),
     );

@@ -26,7 +26,7 @@ test("timing: delays that grow use exponentialBackoff", () => {
 });
 
 test("timing: background work of a replica runs as a job, without a timer of its own", () => {
-  const folders = /^src\/(replica|key-management|cluster|backup)\//;
+  const folders = /^src\/(replica|key-management|cluster|backup|redis-replicas)\//;
   const above = modules.filter(({ path }) => folders.test(path));
   // These two must also work while the main thread is blocked.
   expect(pathsWith(/\bsetInterval\(/, above).sort()).toEqual([

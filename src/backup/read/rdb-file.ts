@@ -10,11 +10,11 @@ import { timedHashVersion } from "../../state/commands/rdb/timed-hash.ts";
 import { type RdbSink, rdbOpcode } from "./rdb.ts";
 
 /** The version of Redis 7.0, which is the first to support functions. */
-const versionMin = 10;
+export const versionMin = 10;
 const bufferBytes = 1 << 20;
 
 /** Valkey has used its own magic string since it introduced its own types. */
-function headerOf(version: number): Buffer {
+export function headerOf(version: number): Buffer {
   const word = version >= timedHashVersion.valkey ? "VALKEY" : "REDIS";
   return Buffer.from(word + `${version}`.padStart(9 - word.length, "0"));
 }

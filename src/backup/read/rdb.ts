@@ -8,13 +8,14 @@
 import { Args } from "../../state/commands/args.ts";
 import { look } from "../../state/commands/look.ts";
 import { payloadOf } from "../../state/commands/rdb/dumping.ts";
-import { footerBytes } from "../../state/commands/rdb/payload.ts";
+import { footerBytes, rdbType } from "../../state/commands/rdb/payload.ts";
 import { encodeLength, encodeString } from "../../state/commands/rdb/strings.ts";
 import type { Dialect } from "../../state/commands/rdb/timed-hash.ts";
 import { libraryOpcode } from "../../state/commands/scripting/function/dump.ts";
-import { allLibraries } from "../../state/commands/scripting/libraries.ts";
+import { librarySources } from "../../state/commands/scripting/libraries.ts";
 import { slotOf } from "../../state/commands/slot.ts";
 import type { Database } from "../../state/keyspace/api.ts";
+import type { Databases } from "../../state/keyspace/databases.ts";
 import { openPaged } from "../../state/keyspace/slots/collection-copy.ts";
 import type { SlotTable } from "../../state/keyspace/slots/state.ts";
 import { discardReply } from "../../state/machine/discard.ts";
@@ -28,12 +29,14 @@ export interface RdbSink {
   write(bytes: Uint8Array): void;
   /** Records that the file contains a value that requires this RDB version. */
   requireVersion(version: number): void;
+  /** Called before each JSON document, which only a server with a JSON module can load. */
+  requireJson?(): void;
 }
 
 interface ExportedState {
-  readonly replica: BackupReplica;
-  /** Keys that have expired by this time are omitted. */
-  readonly timeMs: number;
+  readonly databases: Databases;
+  /** Runs a read of `databases`. Keys that have expired by its time are omitted. */
+  readonly read: <T>(work: () => T) => T;
   /** A group may also hold keys in slots that are being migrated, or have been. */
   readonly slots: SlotTable;
   /** True for a key that was erased later. */
@@ -53,15 +56,20 @@ export class RdbEncoder {
     this.dialect = dialect;
   }
 
-  /** Writes a group, and yields the completed fraction after each step. @throws STORE_*. */
-  *group(state: ExportedState): Generator<number> {
-    const { databases, node } = state.replica;
-    const { directory, databaseCount } = databases;
-    for (const { name, source } of read(state, () => allLibraries(databases, node.scripts))) {
+  /** Writes the function libraries that have not been written yet. */
+  functions({ databases, read }: ExportedState): void {
+    for (const { name, source } of read(() => librarySources(databases))) {
       if (!this.libraries.has(name)) this.put([Buffer.of(libraryOpcode), encodeString(source)]);
       this.libraries.add(name);
     }
-    const counts = read(state, () =>
+  }
+
+  /** Writes a group, and yields the completed fraction after each step. @throws STORE_*. */
+  *group(state: ExportedState): Generator<number> {
+    const { databases } = state;
+    const { directory, databaseCount } = databases;
+    this.functions(state);
+    const counts = state.read(() =>
       Array.from({ length: databaseCount }, (_, number) => directory.count(number)),
     );
     const total = counts.reduce((sum, count) => sum + count);
@@ -71,7 +79,7 @@ export class RdbEncoder {
       this.put([Buffer.of(rdbOpcode.database), encodeLength(number)]);
       let cursor = 0n;
       do {
-        const page = read(state, () => directory.scan(number, cursor, scanKeys, true));
+        const page = state.read(() => directory.scan(number, cursor, scanKeys, true));
         for (const key of page.keys)
           if (state.slots[slotOf(key)] === 1 && !state.isErased(key))
             for (const _ of this.key(state, databases.database(number), key)) yield done / total;
@@ -87,11 +95,12 @@ export class RdbEncoder {
   }
 
   private *key(state: ExportedState, db: Database, key: Buffer): Generator<void> {
-    const value = read(state, () => this.valueOf(state, db, key));
+    const value = state.read(() => this.valueOf(state, db, key));
     if (value === null) return;
     this.keys++;
     this.sink.requireVersion(value.version);
-    const expireAt = read(state, () => db.expireAt(key));
+    if (value.type === rdbType.module) this.sink.requireJson?.();
+    const expireAt = state.read(() => db.expireAt(key));
     if (expireAt > 0) {
       const expiry = Buffer.alloc(9, rdbOpcode.expiryMs);
       expiry.writeBigInt64LE(BigInt(expireAt), 1);
@@ -99,19 +108,24 @@ export class RdbEncoder {
     }
     this.put([Buffer.of(value.type), encodeString(key), ...value.head]);
     for (const chunk of value.chunks) {
-      this.put(read(state, chunk));
+      this.put(state.read(chunk));
       yield;
     }
   }
 
   /** Null if the key is absent, or if all its fields have expired. */
-  private valueOf({ replica: { databases } }: ExportedState, db: Database, key: Buffer) {
+  private valueOf({ databases }: ExportedState, db: Database, key: Buffer) {
     const type = db.typeOf(key);
+    // This avoids the checksum of a payload, which is a large part of the cost of a short string.
+    if (type === "string") {
+      const head = [encodeString(db.getString(key) as Buffer)];
+      return { type: rdbType.string, version: 0, head, chunks: [] };
+    }
     const paged = openPaged(databases.resident, databases.ids[db.number], key, db.nowMs);
     const bytes = paged?.collection.contentBytes ?? 0;
     // Redis 7.0 cannot load the payloads of streams and small sets.
     const isOwnForm = type === "stream" || type === "set" || bytes > chunkBytes;
-    if (type !== null && type !== "string" && type !== "json" && isOwnForm)
+    if (type !== null && type !== "json" && isOwnForm)
       return largeValue({ db, key, bytes }, type, this.dialect);
     const payload = payloadOf(db, key, type, this.dialect);
     if (payload === null) return null;
@@ -122,8 +136,8 @@ export class RdbEncoder {
 
 const noArgs = new Args();
 
-/** Reads at the time of the restored state. The engine then evicts whatever was loaded. */
-function read<T>({ replica, timeMs }: ExportedState, work: () => T): T {
+/** Reads a replica's data at the given time. The engine then evicts whatever was loaded. */
+export function readAt<T>(replica: BackupReplica, timeMs: number, work: () => T): T {
   let outcome = null as { value: T } | { error: unknown } | null;
   // The engine would turn an exception into an error reply.
   const spec = look(() => {

@@ -56,6 +56,7 @@ export const alarmMessages: Readonly<Record<string, string>> = {
   "record-damaged": "a stored record is corrupted",
   "recovery-needed":
     "the cluster's log is lost or closed; the node is waiting for `cluster recover`",
+  "redis-replica-dropped": "a Redis replica was disconnected, and is not receiving changes",
   "registration-waits":
     "the node cannot register with the leader, and will not write to its disk until it can",
   "rejoin-failed": "the node could not copy the data from another node; it will retry",

@@ -20,7 +20,8 @@ const otherSecrets = ["PKCS11_PIN", "SOURCE_PASSWORD", "TO_PASSWORD"].map((name)
 const others = [`${prefix}CONFIG`, `${prefix}NATIVE`, ...otherSecrets];
 const ofTests = [
   ...["BENCH_DIR", "FAULT_SECONDS", "MUTATOR", "OTHER_KEK", "SEED", "SEEDS"],
-  ...["TEST_DIR", "TEST_KEK", "TEST_KEK_2", "TEST_LONG", "TEST_MINUTES", "TEST_STEPS"],
+  ...["TEST_DIR", "TEST_KEK", "TEST_KEK_2", "TEST_KEYS", "TEST_LONG", "TEST_MINUTES"],
+  "TEST_STEPS",
 ];
 
 const secrets = settingNames.filter((name) => findSetting(name)?.secret).map(environmentName);

@@ -4,6 +4,7 @@
  */
 
 import { kekForms } from "../../crypto/kek/spec.ts";
+import { redisReplicaModes } from "../../replica/api/redis-replicas-api.ts";
 import { evictionPolicies } from "../../state/keyspace/resident/access.ts";
 import { backupSettings } from "./backup-table.ts";
 import { clusterSettings } from "./cluster-table.ts";
@@ -104,6 +105,17 @@ export const settingTable = {
     choices: ["on", "off", "migrate"],
     default: "on",
     help: "migrate: also serve data that is not fully encrypted yet; off: for development only",
+  },
+  "redis-replicas": {
+    kind: "choice",
+    choices: redisReplicaModes,
+    default: "off",
+    help: "let this kind of server, and redis-cli --rdb, copy all data in plaintext",
+  },
+  "redis-replicas-json": {
+    kind: "switch",
+    default: false,
+    help: "the Redis replicas have a JSON module; otherwise a JSON document disconnects them",
   },
   "cache-warmup": {
     kind: "choice",

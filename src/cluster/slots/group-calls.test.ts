@@ -45,7 +45,10 @@ async function connected() {
   const source = await open(0);
   const target = await open(1);
   const begin = async (group: number, slots: Uint8Array) => group * 100 + slots.indexOf(1);
-  target.peers.serve({ own: side, begin, environment: async () => [] }, slotCalls);
+  target.peers.serve(
+    { own: side, begin, environment: async () => [], hasRedisReplicas: async () => false },
+    slotCalls,
+  );
   return {
     side,
     remote: new RemoteSide(groupCallsOf(source.peers, source.groups, systemScheduler), 1),

@@ -26,6 +26,8 @@ export interface LocalGroup {
   begin(target: number, slots: SlotTable): Promise<number>;
   /** See `environmentOf`. */
   environment(): Promise<string[]>;
+  /** True if a Redis replica follows a node of this group. */
+  hasRedisReplicas(): Promise<boolean>;
 }
 
 function requireValid(isValid: boolean): void {
@@ -50,6 +52,10 @@ const timeCall = definePeerCall("slots.time", reads, ({ own }: LocalGroup) => ow
 
 const environmentCall = definePeerCall("slots.environment", reads, (group: LocalGroup) =>
   group.environment(),
+);
+
+const redisReplicasCall = definePeerCall("slots.redis-replicas", reads, (group: LocalGroup) =>
+  group.hasRedisReplicas(),
 );
 
 const beginCall = definePeerCall(
@@ -79,7 +85,15 @@ const writeCall = definePeerCall(
   },
 );
 
-export const slotCalls = [stateCall, timeCall, environmentCall, beginCall, changeCall, writeCall];
+export const slotCalls = [
+  stateCall,
+  timeCall,
+  environmentCall,
+  redisReplicasCall,
+  beginCall,
+  changeCall,
+  writeCall,
+];
 
 /** Sends calls to the leader of any group. */
 export interface GroupCalls {
@@ -150,6 +164,10 @@ export class RemoteSide implements GroupSide {
 
   environment(): Promise<string[]> {
     return this.groups.call(this.group, environmentCall, null);
+  }
+
+  hasRedisReplicas(): Promise<boolean> {
+    return this.groups.call(this.group, redisReplicasCall, null);
   }
 
   begin(target: number, slots: SlotTable): Promise<number> {

@@ -6,8 +6,10 @@
  */
 
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { withTimeout } from "../../base/timeout.ts";
 import type { ReplicaJobs } from "../../replica/jobs.ts";
 import type { Replica } from "../../replica/replica.ts";
+import { statusCall } from "../../replica/status.ts";
 import { leftoverRow, SlotState, type SlotTable } from "../../state/keyspace/slots/state.ts";
 import { type CopiesDeps, SlotCopies } from "./copies.ts";
 import { environmentOf } from "./environment.ts";
@@ -18,6 +20,8 @@ import { beginMigration, finishMigration, type MigrationDeps, runMigration } fro
 /** The pause between parts of a deletion, during which clients are served. */
 const pauseMs = 1;
 const retryMs = 100;
+/** How long a migration waits to learn whether a group has Redis replicas. */
+const askMsMax = 2000;
 
 export class SlotMigrations implements LocalGroup {
   /** Resolves when the current migration ends. */
@@ -26,6 +30,7 @@ export class SlotMigrations implements LocalGroup {
   copies: SlotCopies | null = null;
   private readonly replica: Replica;
   readonly own: OwnSide;
+  private readonly groups: GroupCalls;
   private readonly deps: MigrationDeps;
   private readonly source: CopiesDeps;
   private isMigrating = false;
@@ -38,6 +43,7 @@ export class SlotMigrations implements LocalGroup {
     const { changeObservers } = databases.resident;
     const monotonicMs = (): number => clock.monotonicMs();
     this.replica = replica;
+    this.groups = groups;
     this.own = new OwnSide(replica);
     this.source = { engine, databases, monotonicMs, requireLeader: () => this.own.requireLeader() };
     this.deps = {
@@ -74,11 +80,31 @@ export class SlotMigrations implements LocalGroup {
     return environmentOf(this.replica);
   }
 
+  async hasRedisReplicas(): Promise<boolean> {
+    const { peers } = this.replica.node;
+    const statuses = await peers.atEveryNode(statusCall, null, () => null);
+    return statuses.some((status) => (status?.redisReplicas?.replicas.length ?? 0) > 0);
+  }
+
+  /**
+   * A Redis replica receives only the slots that its group owned when it connected. A node that
+   * does not answer here disconnects its replicas when it applies the start of the migration.
+   */
+  private async requireNoRedisReplicas(target: number): Promise<void> {
+    const { groups, deps } = this;
+    const ask = async (group: number, side: Pick<LocalGroup, "hasRedisReplicas">) => {
+      const answer = side.hasRedisReplicas().catch(later);
+      if ((await withTimeout(deps.scheduler, askMsMax, answer)) === true)
+        throw new StrongroomError("SLOTS_REDIS_REPLICAS", `group ${group}`);
+    };
+    await Promise.all([ask(groups.own, this), ask(target, new RemoteSide(groups, target))]);
+  }
+
   /**
    * Starts migrating slots.
    * @returns the migration's number. Its result appears in the replicated state.
-   * @throws SLOTS_MOVE_FAILED if a database other than 0 has keys, and the errors of
-   *   `beginMigration`.
+   * @throws SLOTS_MOVE_FAILED if a database other than 0 has keys, SLOTS_REDIS_REPLICAS, and the
+   *   errors of `beginMigration`.
    */
   async begin(target: number, slots: SlotTable): Promise<number> {
     if (this.isMigrating) throw new StrongroomError("SLOTS_MOVE_RUNNING");
@@ -88,6 +114,7 @@ export class SlotMigrations implements LocalGroup {
         throw new StrongroomError("SLOTS_MOVE_FAILED", `database ${number} has keys`);
     this.isMigrating = true;
     try {
+      await this.requireNoRedisReplicas(target);
       const migration = await beginMigration(this.deps, target, slots);
       void this.run(() => runMigration(this.deps, migration));
       return migration.number;

@@ -5,12 +5,14 @@
  * under the new key to those under the old one.
  * @module
  */
+
 import { assert } from "../../base/assert.ts";
 import { Signer } from "../../crypto/signature.ts";
 import type { CycleRow } from "../../replica/shared/erasure-rows.ts";
 import { hasUnknownBackup } from "../backup-keys.ts";
 import type { OldBackups } from "./backups.ts";
 import { type Statement, signedBytes, signStatement } from "./certificate.ts";
+import { plaintextCopies } from "./copies.ts";
 import type { ErasureReplica } from "./erasure-replica.ts";
 import { allGroups, ownGroup } from "./peers.ts";
 import { joinSlots, servedSlots } from "./slots.ts";
@@ -47,6 +49,7 @@ function uncheckedOf(replica: ErasureReplica): string[] {
   return [
     ...(hasUnknownBackup(replica) ? ["the backup: the leader runs without --backup"] : []),
     ...(cluster === null ? [] : ["the files and snapshots of etcd"]),
+    ...plaintextCopies(replica),
     "freed blocks of disks, snapshots of volumes, and copies of data directories",
     "exports, and the memory of processes",
   ];

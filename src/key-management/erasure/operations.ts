@@ -16,6 +16,7 @@ import type { ErasureRow } from "../../replica/shared/erasure-rows.ts";
 import { requestBytesOf } from "../requests.ts";
 import { expiryMs } from "./backups.ts";
 import { lastCertificate, signerOf, usedPublicKeys } from "./certify.ts";
+import { recordCopyCall } from "./copies.ts";
 import { eraseCall, readyCall, shareCall } from "./deletion.ts";
 import type { ErasureReplica } from "./erasure-replica.ts";
 import { marksOf } from "./marks.ts";
@@ -97,6 +98,7 @@ export const erasureCalls = [
   shareCall,
   flushCall,
   countCall,
+  recordCopyCall,
 ];
 
 /** @param present - Returns the node's current replica, which a cluster member may replace. */

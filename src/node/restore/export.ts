@@ -7,7 +7,7 @@
 import { dirname, resolve } from "node:path";
 import { deviate } from "../../backup/read/deviations.ts";
 import type { Cut } from "../../backup/read/plan.ts";
-import { RdbEncoder } from "../../backup/read/rdb.ts";
+import { RdbEncoder, readAt } from "../../backup/read/rdb.ts";
 import { RdbFile } from "../../backup/read/rdb-file.ts";
 import { checkSignal } from "../../backup/read/source.ts";
 import { StrongroomError } from "../../base/errors.ts";
@@ -53,7 +53,9 @@ function exportGroup(system: NodeSystem, cut: Cut, encoder: RdbEncoder, deps: Re
     using erased = erasedLater(replica, cut.erasures);
     const isErased = (key: Buffer): boolean => erased.match(key) !== null;
     let steps = 0;
-    for (const part of encoder.group({ replica, timeMs, slots: cut.slots, isErased })) {
+    const read = <T>(work: () => T): T => readAt(replica, timeMs, work);
+    const state = { databases: replica.databases, read, slots: cut.slots, isErased };
+    for (const part of encoder.group(state)) {
       source.progress(`group ${cut.group}: writing the file`, part);
       if (++steps % stepsPerTurn === 0) await system.scheduler.yieldNow();
       checkSignal(source);

@@ -8,6 +8,7 @@ import type { Encryption } from "../../control/guards.ts";
 import type { BucketOptions } from "../../platform/objects/bucket-options.ts";
 import type { BackupStatus } from "./backup-api.ts";
 import type { ErasureSummary } from "./erasure-api.ts";
+import type { RedisReplicaMode, RedisReplicasStatus } from "./redis-replicas-api.ts";
 
 type AppendFsync = "always" | "everysec";
 
@@ -67,6 +68,10 @@ export interface NodeOptions extends BucketOptions {
    * provided that it fits.
    */
   readonly cacheWarmup?: "on" | "off";
+  /** Which Redis servers may follow this node, and receive its data in plaintext. Default off. */
+  readonly redisReplicas?: RedisReplicaMode;
+  /** True if those servers have a JSON module. Otherwise a JSON document disconnects them. */
+  readonly redisReplicasJson?: boolean;
   /** Unflushed bytes at which a flush to the store starts. Default 16 MiB. */
   readonly flushBytes?: number;
   /** Maximum time that a change stays unflushed. Default 2000 ms. */
@@ -151,6 +156,8 @@ export interface NodeStatus {
   readonly erasure?: ErasureSummary;
   /** Absent if no backup is configured. */
   readonly backup?: BackupStatus;
+  /** Absent with `--redis-replicas off`. */
+  readonly redisReplicas?: RedisReplicasStatus;
   /** Background jobs that keep failing, each with its last error. Absent if there are none. */
   readonly failingJobs?: readonly FailingJob[];
 }

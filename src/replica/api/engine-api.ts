@@ -28,6 +28,7 @@ import type { ScriptDenial } from "../../state/machine/script-permissions.ts";
 import type { ReplicatedLog } from "../../storage/log/log.ts";
 import type { NodeStatus } from "./api.ts";
 import type { DiskWait } from "./disk-wait.ts";
+import type { RedisReplicas } from "./redis-replicas-api.ts";
 
 /** Maximum number of keys in one call to `Engine.prefetch`. */
 export const pipelinePrefetchMax = cachePrefetchKeysMax;
@@ -500,6 +501,8 @@ interface EngineControl {
   readonly sharedSettings: SharedSettings;
   /** Selects what to measure. */
   readonly probe: LatencyProbe;
+  /** Absent or null until the node is serving. */
+  readonly redisReplicas?: RedisReplicas | null;
   status(): NodeStatus;
   counters(): EngineCounters;
   resetCounters(): void;

@@ -107,7 +107,7 @@ interface SlotCalls {
   /**
    * Starts a slot migration to another group.
    * @returns the number of the migration, whose result `state` reports.
-   * @throws SLOTS_MOVE_RUNNING, SLOTS_NOT_OWNED.
+   * @throws SLOTS_MOVE_RUNNING, SLOTS_NOT_OWNED, SLOTS_REDIS_REPLICAS.
    */
   begin(target: number, slots: SlotTable): Promise<number>;
 }

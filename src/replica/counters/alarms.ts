@@ -54,6 +54,7 @@ export const alarmEvents = [
   "progress-unrecorded",
   "record-damaged",
   "recovery-needed",
+  "redis-replica-dropped",
   "registration-waits",
   "rejoin-failed",
   "restart-needed",

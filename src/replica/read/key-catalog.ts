@@ -60,7 +60,7 @@ export class NodeKeyCatalog implements KeyCatalog {
     this.flusher = flusher;
   }
 
-  private get data(): Databases {
+  protected get data(): Databases {
     return this.databases as Databases;
   }
 

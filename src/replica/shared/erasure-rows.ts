@@ -93,6 +93,8 @@ interface Rows {
   due: true;
   /** A cycle that has finished but has no certificate yet. */
   ended: CycleRow;
+  /** The hosts that have received the data as Redis replicas, each with its first request. */
+  copies: readonly { readonly host: string; readonly sinceMs: number }[];
   /** `text` is the signed statement. */
   certificate: { readonly number: number; readonly beganMs: number; readonly text: string };
 }

@@ -111,6 +111,10 @@ export class SocketTransport implements Transport {
     return descriptorOf(this.socket);
   }
 
+  get encrypted(): boolean {
+    return "encrypted" in this.socket;
+  }
+
   get receivedAgoMs(): number {
     return receivedAgoMs(this.fd);
   }

@@ -8,6 +8,7 @@ import {
   type Audit,
   type AuditEvent,
   type AuditSubject,
+  codeOf,
   failureIn,
   placeOf,
 } from "../../audit/event.ts";
@@ -94,6 +95,12 @@ export class ClientAudit {
   /** Records that protected mode has refused a connection. */
   denied(address: string): void {
     this.audit.note({ event: "login", what: "connect", code: "DENIED", ...placeOf(address) });
+  }
+
+  /** Records the end of the plaintext that SYNC or PSYNC has requested. */
+  replicationEnded(client: ClientConnection, bytes: number, error: Error | null): void {
+    const outcome = { detail: { bytes }, ...(error === null ? {} : { code: codeOf(error) }) };
+    this.audit.note({ event: "command", what: "sync-end", ...outcome, ...sourceOf(client) });
   }
 
   /** Records an audited write and its outcome. */

@@ -8,7 +8,8 @@ import type { Call, ClientConnection, ServerContext } from "./context.ts";
 type ClientType = "normal" | "pubsub" | "master" | "replica";
 
 export function typeOf(client: ClientConnection): ClientType {
-  const { channels, patterns, shardChannels } = client.session;
+  const { channels, patterns, shardChannels, replica } = client.session;
+  if (replica !== null) return "replica";
   return channels.size + patterns.size + shardChannels.size > 0 ? "pubsub" : "normal";
 }
 
@@ -19,6 +20,7 @@ export function flagsOf(server: ServerContext, client: ClientConnection): string
   const { session } = client;
   let flags = "";
   if (session.monitor) flags += "O";
+  if (session.replica !== null) flags += "S";
   if (typeOf(client) === "pubsub") flags += "P";
   if (session.transaction !== null) flags += "x";
   if (client.blocked || server.pause.has(client)) flags += "b";

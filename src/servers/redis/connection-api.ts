@@ -25,6 +25,8 @@ export interface Transport {
   readonly localAddress: string;
   readonly unix: boolean;
   readonly fd: number;
+  /** True if the connection uses TLS. */
+  readonly encrypted?: boolean;
   /** The time since the kernel last received data on this socket. It is 0 or absent if unknown. */
   readonly receivedAgoMs?: number;
   /** True if the client is connected to another node, which forwards its commands here. */

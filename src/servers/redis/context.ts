@@ -5,6 +5,7 @@
  */
 
 import type { AuditDetail, AuditSubject } from "../../audit/event.ts";
+import type { RedisHandshake } from "../../replica/api/redis-replicas-api.ts";
 import type { RespLimits } from "../../resp/limits.ts";
 import type { Reply } from "../../resp/reply.ts";
 import type { ChannelUse, CommandAccess } from "../../state/acl/access.ts";
@@ -44,6 +45,14 @@ export interface Transaction {
   localMs?: number;
 }
 
+/** The connection of a Redis replica. See `RedisReplicaConnection`. */
+interface RedisReplicaSession {
+  acknowledge(offset: number): void;
+  checkRights(): void;
+  drained(): void;
+  gone(): void;
+}
+
 /** State that the client has set. RESET restores the initial state. */
 export interface Session {
   db: number;
@@ -67,6 +76,10 @@ export interface Session {
    */
   spansSlots: boolean;
   monitor: boolean;
+  /** What the client has stated with REPLCONF, or null if it has not used that command. */
+  handshake: RedisHandshake | null;
+  /** Set from SYNC or PSYNC on, unless the request is refused. */
+  replica: RedisReplicaSession | null;
   /** Null if CLIENT TRACKING is off. */
   tracking: Tracking | null;
   /** Mode of CLIENT REPLY. */
@@ -109,6 +122,7 @@ export interface ClientConnection {
     readonly unix: boolean;
     readonly fd: number;
     readonly followsNoRedirection?: true;
+    readonly encrypted?: boolean;
   };
   /** True if the client is connected to another node, which forwards its commands here. */
   readonly relayed: boolean;
@@ -127,6 +141,12 @@ export interface ClientConnection {
   unblock(end: WaitEnd, done?: (ended: boolean) => void): boolean;
   /** Used for pub/sub messages and MONITOR lines. */
   readonly reply: Reply;
+  /**
+   * Writes bytes that are already in protocol format.
+   * @param isWhole - False if they end in the middle of a reply.
+   * @returns false if the client is slow, in which case `drained` is called later.
+   */
+  forward(replies: Buffer, isWhole: boolean): boolean;
   /** Must be called after writing to `reply` outside one of this connection's commands. */
   wake(): void;
   /** Tells a relayed client's node which keys have changed. Null means all keys. */
@@ -435,6 +455,8 @@ export interface ServerContext {
      * @param error - Text of the error reply, or null if the password was correct.
      */
     login(client: ClientConnection, user: User | undefined, error: string | null): void;
+    /** @param error - Null if the client has left, or has received all that it asked for. */
+    replicationEnded(client: ClientConnection, bytes: number, error: Error | null): void;
   };
   readonly pubsub: PubSub;
   readonly masterNames: MasterNames;

@@ -1,7 +1,7 @@
 /**
  * Implements `client-output-buffer-limit`: the amount of unread output at which a client is
- * disconnected, by class, as in redis.conf of Redis 7.0. Replicas do not connect here; their limits
- * are stored because tools set them. A MONITOR client receives output that it did not request, so
+ * disconnected, by class, as in redis.conf of Redis 7.0. The limits of replicas apply to their
+ * position in the replication backlog. A MONITOR client receives output that it did not request, so
  * the Pub/Sub limits apply to it.
  * @module
  */
@@ -50,6 +50,10 @@ export class OutputLimits {
   /** @param listens - True for subscribers and MONITOR clients. */
   of(listens: boolean): OutputLimit {
     return listens ? this.limits.pubsub : this.limits.normal;
+  }
+
+  get ofReplicas(): OutputLimit {
+    return this.limits.slave;
   }
 
   /** The value as CONFIG GET shows it. */

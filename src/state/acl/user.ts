@@ -137,11 +137,14 @@ export class User {
   /** The SORT option that this user may not use because it reads arbitrary keys, or null. */
   deniedOption(access: CommandAccess, args: Args): string | null {
     const option = access.rules.readsOtherKeys?.(args) ?? null;
-    if (option === null) return null;
-    const allowed = [this.root, ...this.selectors].some(
+    return option === null || this.allowsOnAllKeys(access, args) ? null : option;
+  }
+
+  /** True if one selector both allows the command and may read all keys. */
+  allowsOnAllKeys(access: CommandAccess, args: Args): boolean {
+    return [this.root, ...this.selectors].some(
       (selector) => selector.allowsAllKeys(reads) && selector.denial(access, args) === null,
     );
-    return allowed ? null : option;
   }
 
   /** True if the user has any kind of access to the key. */

@@ -151,6 +151,12 @@ export class Databases implements Keyspace, SharedState {
     this.draws.begin(isRead && !this.isScripted, this.resident.index, this.resident.ordinal);
   }
 
+  /** Begins one of the node's own reads, whose lookups count neither as hits nor as accesses. */
+  beginInspection(): void {
+    this.beginCommand(false);
+    this.accesses.noting = false;
+  }
+
   random(bound: number): number {
     return this.draws.next(bound);
   }

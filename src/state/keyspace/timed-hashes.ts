@@ -97,6 +97,11 @@ export class TimedHashes {
     return resident.readThrough(keyspace, member, idBytes, member.length, nowMs)?.timed !== true;
   }
 
+  /** True if a member's key is a hash in which a field has an expiry. */
+  hasExpiries(member: Buffer): boolean {
+    return (this.hashOf(member)?.firstExpireAt ?? 0) > 0;
+  }
+
   /** Null if a member's key is not a hash. */
   private hashOf(member: Buffer): StoredHash | null {
     const number = member.length < idBytes ? -1 : this.owner.ids.indexOf(member.readUInt32BE());

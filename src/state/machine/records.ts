@@ -80,7 +80,11 @@ export function droppedRow({ collection, finished }: DropChange): DroppedRow {
  * @returns false for other tables.
  * @throws StrongroomError FORMAT_VERSION, FORMAT_TRUNCATED, FORMAT_TRAILING, FORMAT_RANGE.
  */
-export function restoreRecord(machine: StateMachine, table: number, value: Buffer): boolean {
+export function restoreRecord(
+  machine: Pick<StateMachine, "databases" | "timeMs" | "timeLogical">,
+  table: number,
+  value: Buffer,
+): boolean {
   if (table === tableTime) {
     const reader = versioned(value);
     const time = reader.bytes(8);

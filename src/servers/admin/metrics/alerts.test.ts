@@ -50,6 +50,7 @@ const cases: readonly Case[] = [
   ["BackupBehind", 2, { strongroom_backup_lag_seconds: always(31) }],
   ["BackupFails", 11, { strongroom_backup_failing: event }],
   ["BackupGap", 6, { 'strongroom_alarms_total{event="backup-gap"}': event }],
+  ["RedisReplicaDropped", 6, { 'strongroom_alarms_total{event="redis-replica-dropped"}': event }],
   ["BackupDisturbed", 6, { 'strongroom_alarms_total{event="backup-new-timeline"}': event }],
   ["StoreDamaged", 6, { strongroom_store_damaged_segments: event }],
   ["NotEncrypted", 61, { strongroom_encryption_enabled: always(0) }],

@@ -4,6 +4,7 @@
  * waits for a KMS.
  * @module
  */
+
 import { collectDefaultMetrics, type Metric, Registry } from "prom-client";
 import type { AuditMetrics } from "../../../audit/log.ts";
 import type { KeyOperations } from "../../../replica/api/key-api.ts";
@@ -17,6 +18,7 @@ import { erasureFamilies } from "./erasure.ts";
 import type { Family, Snapshot } from "./family.ts";
 import { nodeFamilies } from "./node.ts";
 import { queueFamilies } from "./queues.ts";
+import { redisReplicaFamilies } from "./redis-replicas.ts";
 
 /** A scrape starts a new health check if the last one is older than this. */
 const kekAgeMsMax = 300_000;
@@ -63,6 +65,7 @@ export const families: readonly Family[] = [
   ...encryptionFamilies,
   ...erasureFamilies,
   ...backupFamilies,
+  ...redisReplicaFamilies,
   ...queueFamilies,
 ];
 

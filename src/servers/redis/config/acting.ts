@@ -136,11 +136,20 @@ function ofData(server: ServerContext): Acting[] {
   ];
 }
 
+/** `redis-replica.ts` reads these whenever it needs them. */
+const ofRedisReplicas: readonly Acting[] = [
+  ["repl-backlog-size", "1048576"],
+  ["repl-backlog-ttl", "3600"],
+  ["repl-timeout", "60"],
+  ["repl-ping-replica-period", "10"],
+];
+
 export function acting(server: ServerContext, options: ServerOptions): Acting[] {
   return [
     ...ofClients(server, options),
     ...ofUsers(server),
     ...ofLatency(server),
     ...ofData(server),
+    ...ofRedisReplicas,
   ];
 }

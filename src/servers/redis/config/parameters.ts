@@ -58,6 +58,10 @@ export const effective = {
   "lfu-decay-time": smallCount,
   "min-replicas-to-write": smallCount,
   "min-replicas-max-lag": smallCount,
+  "repl-backlog-size": clamped(memory(1), 16_384, safeMax),
+  "repl-backlog-ttl": count,
+  "repl-timeout": integer(1, int32Max),
+  "repl-ping-replica-period": integer(1, int32Max),
 } satisfies Record<string, Kind>;
 
 /** The values of these parameters are not kept. CONFIG GET shows only that they are set. */
@@ -141,10 +145,6 @@ export const inertOfReplicas: Record<string, readonly [value: string, kind: Kind
   masterauth: ["", anything],
   masteruser: ["", anything],
   "bind-source-addr": ["", anything],
-  "repl-backlog-size": ["1048576", clamped(memory(1), 16_384, Number.MAX_SAFE_INTEGER)],
-  "repl-backlog-ttl": ["3600", count],
-  "repl-timeout": ["60", integer(1, int32Max)],
-  "repl-ping-replica-period": ["10", integer(1, int32Max)],
   "repl-disable-tcp-nodelay": ["no", yesNo],
   "repl-diskless-sync": ["yes", yesNo],
   "repl-diskless-sync-delay": ["5", smallCount],

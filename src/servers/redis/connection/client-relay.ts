@@ -44,10 +44,6 @@ export interface RelayedConnection extends ClientConnection {
   /** Begins and ends a pending write that represents all commands in flight. */
   submitted(): void;
   completed(count: number): void;
-  /**
-   * Writes replies. @returns false if the client is slow, in which case `drained` is called later.
-   */
-  forward(replies: Buffer, isWhole: boolean): boolean;
   resume(from: PauseReason): void;
   /** Pauses the parser until `resume`. */
   pause(reason: PauseReason): void;

@@ -144,6 +144,9 @@ export function rejectReason(
   args: Args,
 ): string | null {
   const { session } = client;
+  // The client gets no reply, and must not change its user or its reply mode.
+  if (session.replica !== null && entry.name !== "replconf")
+    return "ERR a replica can only send REPLCONF";
   if (entry.name === "debug" && !debugAllowed(server, client)) return debugRefused;
   if (entry.server?.refusal !== undefined) return entry.server.refusal;
   if (needsPassword(server.users, session) && !entry.flags.has("no_auth"))
@@ -213,8 +216,14 @@ export function mayReplicate(entry: TableEntry): boolean {
 }
 
 /** True if CLIENT PAUSE WRITE delays this command. */
-export function isHeldAsWrite(session: Session, entry: TableEntry): boolean {
+function isHeldAsWrite(session: Session, entry: TableEntry): boolean {
   return entry.name === "exec" ? session.transaction?.replicates === true : mayReplicate(entry);
+}
+
+/** True if a command must wait for the end of CLIENT PAUSE. Monitors and replicas never do. */
+export function isPaused(server: ConnectionServer, session: Session, entry: TableEntry): boolean {
+  if (session.monitor || session.replica !== null) return false;
+  return server.pause.holds(isHeldAsWrite(session, entry));
 }
 
 function debugAllowed(server: ServerContext, client: ClientConnection): boolean {

@@ -33,8 +33,8 @@ import { ClientRelay, noLeader, type RelayedConnection } from "./client-relay.ts
 import {
   execRefusal,
   isCopyingExec,
-  isHeldAsWrite,
   isHttp,
+  isPaused,
   isPlainData,
   isQueued,
   isReadingExec,
@@ -54,10 +54,10 @@ import { runRead } from "./run-read.ts";
 import {
   dropTransaction,
   failTransaction,
+  listens,
   needsChecks,
   needsPassword,
   newSession,
-  subscriptions,
 } from "./session.ts";
 import { blockedBytesMax, WaitingInput } from "./waiting-input.ts";
 
@@ -251,6 +251,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   /** Called when the socket has sent all bytes. */
   drained(): void {
     this.relay?.drained();
+    this.session.replica?.drained();
     this.resume(output);
   }
 
@@ -393,7 +394,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   }
 
   get listens(): boolean {
-    return this.session.monitor || subscriptions(this.session) > 0;
+    return listens(this.session);
   }
 
   get ending(): boolean {
@@ -627,10 +628,9 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
 
   /** True if the command has to wait for the end of CLIENT PAUSE. */
   private held(entry: TableEntry, args: Args): boolean {
-    const { server, session } = this;
-    if (session.monitor || !server.pause.holds(isHeldAsWrite(session, entry))) return false;
+    if (!isPaused(this.server, this.session, entry)) return false;
     this.waitWith(paused, entry, args);
-    server.pause.add(this);
+    this.server.pause.add(this);
     return true;
   }
 

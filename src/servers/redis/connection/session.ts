@@ -23,6 +23,8 @@ export function newSession(users: UserDirectory): Session {
     noEvict: false,
     noTouch: false,
     monitor: false,
+    handshake: null,
+    replica: null,
     tracking: null,
     replies: "on",
     channels: new Set(),
@@ -78,6 +80,11 @@ export function newTransaction(db: number): Transaction {
     replicates: false,
     local: false,
   };
+}
+
+/** True for a client that receives output without sending commands. */
+export function listens(session: Session): boolean {
+  return session.monitor || session.replica !== null || subscriptions(session) > 0;
 }
 
 /** Number of channels, patterns and shard channels to which a connection is subscribed. */

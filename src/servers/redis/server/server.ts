@@ -358,6 +358,7 @@ export class RedisServer implements ConnectionServer {
     this.clients.delete(connection.id);
     this.pubsub.dropAll(connection);
     this.monitors.delete(connection);
+    connection.session.replica?.gone();
     this.tracking.disable(connection);
     this.busyClients.delete(connection);
     this.pause.forget(connection);

@@ -19,6 +19,7 @@ export function applyUserChange(server: ConnectionServer, name: string): void {
     if (session.user.name === name) {
       // Until it is closed, a deleted user's connection is denied all commands.
       session.user = user ?? new User(name);
+      session.replica?.checkRights();
       if (user === undefined || !allowsSubscriptions(user, session)) ended.push(client);
       else if (client.blocked) recheckWait(server, client);
     } else if (name !== defaultName) continue;

@@ -90,8 +90,13 @@ export function openLibrary(
   return load(budget, scripts, row.toString("hex", 0, digestBytes), row.subarray(digestBytes));
 }
 
-/** All libraries in the order of their names. */
-export function allLibraries({ internal, budget }: Keyspace, scripts: ScriptRuntime): Library[] {
+/** True if `buffer[start, end)` is the key of the libraries in the internal database. */
+export function isLibrariesKey(buffer: Buffer, start: number, end: number): boolean {
+  return end - start === librariesKey.length && librariesKey.compare(buffer, start, end) === 0;
+}
+
+/** The stored form of all libraries, in the order of their names. */
+export function librarySources({ internal }: Keyspace) {
   const hash = internal.hash(librariesKey);
   const found: { name: string; digest: string; source: Buffer }[] = [];
   hash.visit(0, hash.length, (names, from, to, rows, start, end) => {
@@ -101,13 +106,16 @@ export function allLibraries({ internal, budget }: Keyspace, scripts: ScriptRunt
       source: Buffer.from(rows.subarray(start + digestBytes, end)),
     });
   });
-  return found
-    .sort((one, other) => (one.name < other.name ? -1 : 1))
-    .map(({ name, digest, source }) => ({
-      name,
-      source,
-      functions: load(budget, scripts, digest, source).functions,
-    }));
+  return found.sort((one, other) => (one.name < other.name ? -1 : 1));
+}
+
+/** All libraries in the order of their names. */
+export function allLibraries(keyspace: Keyspace, scripts: ScriptRuntime): Library[] {
+  return librarySources(keyspace).map(({ name, digest, source }) => ({
+    name,
+    source,
+    functions: load(keyspace.budget, scripts, digest, source).functions,
+  }));
 }
 
 /** @throws CommandError if a name is in use. In that case nothing has changed. */

@@ -110,6 +110,13 @@ export class SlotState {
     });
   }
 
+  /** True while slots are being copied or handed over, from or to this group. */
+  get isMigrating(): boolean {
+    const isOpen = (source: number): boolean =>
+      ["receiving", "complete"].includes(this.incoming(source)?.state ?? "");
+    return (this.outgoing?.state ?? "ended") !== "ended" || this.sources.some(isOpen);
+  }
+
   private change(name: string, to: string): RowChange {
     return { name, from: this.rows.get(name) ?? "", to };
   }

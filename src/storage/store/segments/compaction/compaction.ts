@@ -41,7 +41,7 @@ import { quarantineCodes } from "../worker/read-errors.ts";
 import { type CopyList, copyExpired, copyRowWords, copyWhole } from "../worker/record-copier.ts";
 import { placeRow } from "../worker/run-progress.ts";
 import { scanTarget } from "../worker/segment-scan.ts";
-import { findLiveRecords } from "./live-records.ts";
+import { type Expiry, findLiveRecords } from "./live-records.ts";
 import { recordExpired, relocateRecords, type Source } from "./relocate.ts";
 
 export interface CompactionInput extends StoreKeysAndPaths {
@@ -67,6 +67,7 @@ interface CompactionPacing {
   readonly throttle: (bytes: number) => Promise<void>;
   /** Excludes a segment that could not be read from compaction. */
   readonly quarantine: (victim: Segment, error: StrongroomError) => void;
+  readonly discarding: NonNullable<Expiry["discarding"]>;
 }
 
 export class Compaction {
@@ -175,9 +176,10 @@ export class Compaction {
 
   /** Copies the live records in steps. @returns False if it was stopped. */
   private async copySource(source: Source): Promise<boolean> {
-    const nowMs = () => Number(this.durableTs() >> 16n);
+    const durableMs = () => Number(this.durableTs() >> 16n);
+    const expiry = { durableMs, discarding: this.pace.discarding };
     const { index } = this.parts.storeState;
-    const live = await findLiveRecords(index, source, nowMs, this.input.scheduler);
+    const live = await findLiveRecords(index, source, expiry, this.input.scheduler);
     try {
       return await this.copyRecords(source, live);
     } finally {

@@ -23,6 +23,7 @@ import {
   noShortage,
 } from "./compactor-options.ts";
 import { ExpiredBytes } from "./expired-bytes.ts";
+import type { Expiry } from "./live-records.ts";
 import { Quarantine } from "./quarantine.ts";
 import { type RewriteProgress, type RewriteRequest, RewriteRequests } from "./rewrite-requests.ts";
 
@@ -79,6 +80,7 @@ export class Compactor {
   /** A closed segment never changes, so each is read once. */
   private readonly oldestTombstones = new WeakMap<Segment, bigint | null>();
   private running: Promise<void> | null = null;
+  private discarding: Expiry["discarding"] | null = null;
   private stopped = false;
   private again = false;
 
@@ -93,6 +95,11 @@ export class Compactor {
     this.rotate = rotate;
     this.expired = new ExpiredBytes(parts.storeState.index);
     this.aside = new Quarantine(this.options.alarm);
+  }
+
+  /** Reports the keys that are discarded because they have expired, which no log entry does. */
+  watchExpired(listener: Expiry["discarding"] | null): void {
+    this.discarding = listener;
   }
 
   /** Frees space more aggressively while it is scarce. Null means that there is enough. */
@@ -173,6 +180,7 @@ export class Compactor {
       stopping: () => this.withdrawn(work) || this.awaitsDeletions(work),
       throttle: (bytes) => this.throttle(work, bytes),
       quarantine: (victim, error) => this.aside.add(victim, error),
+      discarding: (physical, at) => this.discarding?.(physical, at),
     });
   }
 

@@ -77,7 +77,13 @@ async function play(steps: readonly Step[], victim: number, nowMs: number, ways:
   const verdicts = [];
   for (const source of chosen) {
     const { hint, fates, copies } = source;
-    const live = await findLiveRecords(index, source, () => nowMs, scheduler, ways.judge);
+    const live = await findLiveRecords(
+      index,
+      source,
+      { durableMs: () => nowMs },
+      scheduler,
+      ways.judge,
+    );
     verdicts.push(Array.from(live), Array.from(fates));
     for (const [n, record] of live.entries()) {
       const length = hint.entries.readUInt32BE(record * hintEntryBytes + hintLengthAt);
@@ -128,7 +134,7 @@ describe("with the addon", { tags: "addon" }, () => {
       calls++;
       nativeClassifyRecords?.(...all);
     };
-    const live = await findLiveRecords(index, source, () => 1, scheduler, counting);
+    const live = await findLiveRecords(index, source, { durableMs: () => 1 }, scheduler, counting);
     expect([calls, Array.from(live)]).toEqual([1, [1]]);
     source.copies.set([4096, 62], 2);
     storeState.segments.set(100, segment(100));

@@ -24,15 +24,22 @@ import {
   touchRecords,
 } from "./relocate.ts";
 
+/** Decides which records have expired, and is told about them. */
+export interface Expiry {
+  /** Time of the durable commit in milliseconds. Only this clock decides expiry. */
+  durableMs(): number;
+  /** Receives the physical key of an expired record, which can still be read during the call. */
+  discarding?(physical: Uint8Array, at: number): void;
+}
+
 /**
  * Classifies every record of a segment and stores the result in `source.fates`.
- * @param durableMs - Time of the durable commit in milliseconds. Only this clock decides expiry.
  * @returns The records to copy, in file order. The caller detaches the buffer.
  */
 export async function findLiveRecords(
   index: RecordIndex,
   source: Source,
-  durableMs: () => number,
+  expiry: Expiry,
   scheduler: Scheduler,
   native: ClassifyRecords | null = nativeClassifyRecords,
 ): Promise<Uint32Array> {
@@ -47,7 +54,7 @@ export async function findLiveRecords(
     for (let record = from; record < end; record++) {
       if (!many) touchRecords(index, source, record);
       if (!many || fates[record] === fateUndecided)
-        fates[record] = classify(index, source, record, durableMs);
+        fates[record] = classify(index, source, record, expiry);
       if (fates[record] !== recordDead) live[count++] = record;
     }
   }
@@ -73,12 +80,7 @@ function classifyMany(
   return true;
 }
 
-function classify(
-  index: RecordIndex,
-  source: Source,
-  record: number,
-  durableMs: () => number,
-): number {
+function classify(index: RecordIndex, source: Source, record: number, expiry: Expiry): number {
   const { entries } = source.hint;
   const at = record * hintEntryBytes;
   if (!index.find(entries, at + physicalAt)) return recordDead;
@@ -89,8 +91,10 @@ function classify(
   // Only the state machine deletes these, because their pages must be deleted as well.
   if (index.isCollection) return recordLive;
   const expireAt = readSafe64(entries, at + expireAtAt);
-  if (expireAt === 0 || expireAt > durableMs()) return recordLive;
-  return index.copies === 0 ? recordDead : recordExpired;
+  if (expireAt === 0 || expireAt > expiry.durableMs()) return recordLive;
+  const fate = index.copies === 0 ? recordDead : recordExpired;
+  expiry.discarding?.(entries, at + physicalAt);
+  return fate;
 }
 
 function inOrder({ hint }: Source, live: Uint32Array): Uint32Array {

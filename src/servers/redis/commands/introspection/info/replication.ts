@@ -1,8 +1,9 @@
 /**
  * INFO replication: the role of this node. Tools and load balancers use it to find a cluster's
- * leader. Offsets are log indexes.
+ * leader. Offsets are log indexes, except in the fields about Redis replicas and their backlog.
  * @module
  */
+import type { RedisReplicasStatus } from "../../../../../replica/api/redis-replicas-api.ts";
 import { countFollowers } from "../../../cluster-api.ts";
 import type { ServerContext } from "../../../context.ts";
 import { type ClusterNode, isMaster, linkOf, nodesOf } from "../../cluster/cluster/nodes-of.ts";
@@ -41,23 +42,37 @@ function leaderFields(nodes: readonly ClusterNode[]): Field[] {
   ];
 }
 
+/** Redis replicas do not count as `connected_slaves`, because they cannot become the leader. */
+function redisReplicaFields(status: RedisReplicasStatus | undefined): Field[] {
+  if (status === undefined) return [];
+  const lines = status.replicas.map(
+    ({ host, port, state, offset, behind }, n): Field => [
+      `redis_replica${n}`,
+      `ip=${host},port=${port},state=${state},offset=${offset},behind=${behind}`,
+    ],
+  );
+  return [["connected_redis_replicas", lines.length], ...lines];
+}
+
 export function replicationSection(server: ServerContext): Field[] {
   const { runId, engine, replicas, cluster, host } = server;
   const nodes = nodesOf(server, cluster);
-  const { appliedIndex, clusterId } = engine.status();
+  const { appliedIndex, clusterId, redisReplicas } = engine.status();
+  const backlog = redisReplicas?.backlog ?? null;
   const shared = host.sha256(Buffer.from(clusterId)).toString("hex", 0, 20);
   const checksReplicas = replicas.countMin > 0 && replicas.lagMax > 0;
   return [
     ...(isMaster(server) ? leaderFields(nodes) : followerFields(server)),
     ...(checksReplicas ? [["min_slaves_good_slaves", countFollowers(cluster)] as const] : []),
+    ...redisReplicaFields(redisReplicas),
     ["master_failover_state", "no-failover"],
     ["master_replid", cluster === null ? runId : shared],
     ["master_replid2", "0".repeat(40)],
     ["master_repl_offset", appliedIndex],
     ["second_repl_offset", -1],
-    ["repl_backlog_active", 0],
-    ["repl_backlog_size", 0],
-    ["repl_backlog_first_byte_offset", 0],
-    ["repl_backlog_histlen", 0],
+    ["repl_backlog_active", Number(backlog !== null)],
+    ["repl_backlog_size", redisReplicas ? Number(server.settings.get("repl-backlog-size")) : 0],
+    ["repl_backlog_first_byte_offset", backlog === null ? 0 : backlog.start + 1],
+    ["repl_backlog_histlen", backlog === null ? 0 : backlog.end - backlog.start],
   ];
 }

@@ -126,6 +126,7 @@ function kilobytes(bytesPerSecond: number): string {
 
 function statsSection({ stats, engine, pubsub, rates, tracking, aclLog }: ServerContext): Field[] {
   const tracked = tracking.counts;
+  const replicas = engine.redisReplicas?.status();
   const counters = engine.counters();
   return [
     ["total_connections_received", stats.connections],
@@ -134,15 +135,15 @@ function statsSection({ stats, engine, pubsub, rates, tracking, aclLog }: Server
     ["total_net_input_bytes", stats.inputBytes],
     ["total_net_output_bytes", stats.outputBytes],
     ["total_net_repl_input_bytes", 0],
-    ["total_net_repl_output_bytes", 0],
+    ["total_net_repl_output_bytes", replicas?.sentBytes ?? 0],
     ["instantaneous_input_kbps", kilobytes(rates.inputBytes)],
     ["instantaneous_output_kbps", kilobytes(rates.outputBytes)],
     ["instantaneous_input_repl_kbps", "0.00"],
     ["instantaneous_output_repl_kbps", "0.00"],
     ["rejected_connections", stats.rejected],
-    ["sync_full", 0],
-    ["sync_partial_ok", 0],
-    ["sync_partial_err", 0],
+    ["sync_full", replicas?.fullResyncs ?? 0],
+    ["sync_partial_ok", replicas?.partialResyncs ?? 0],
+    ["sync_partial_err", replicas?.refusedPartialResyncs ?? 0],
     ["expired_subkeys", counters.expiredFields],
     ["expired_keys", counters.expiredKeys],
     ["expired_stale_perc", counters.stalePercent.toFixed(2)],
