@@ -217,7 +217,7 @@ test("data: a JSON document is a tree whose values can be changed one by one", a
   await visitor.dialog.waitFor();
   await redis.call("JSON.SET", "doc", "$", '{"id":2}');
   await visitor.press("Save", visitor.dialog);
-  await visitor.sees("another client has changed the data");
+  await visitor.sees("another client has changed the data", visitor.dialog);
   await page.keyboard.press("Escape");
   expect([await stored(), await page.evaluate("window.hacked")]).toEqual(['{"id":2}', undefined]);
 });

@@ -50,6 +50,10 @@ const pathOf = ({ steps }: Place): Bytes => `.${steps}`;
 const memberStep = (name: Bytes): Bytes => `["${name.replace(/["\\]/g, "\\$&")}"]`;
 const readOf = (place: Place) => ["JSON.GET", place.key, pathOf(place)];
 
+/** JSON has its own escapes, so their backslashes are not doubled. */
+const shownText = ({ text }: Reply): string =>
+  shortened(text, previewBytesMax - 1).replaceAll("\\\\", "\\");
+
 /** Leaves out values that have been deleted in the meantime. */
 async function nodesAt(redis: Redis, places: readonly Place[]): Promise<Node[]> {
   const previews = await redis.all(places.map(readOf), { stringBytesMax: previewBytesMax });
@@ -180,7 +184,7 @@ function Branch({ redis, version, onDone, node }: Editing & { node: Node }) {
         )}
         <span class={`preview mono ${isContainer ? "muted" : ""}`}>
           {preview.length >= 1024 && <span class="muted">{bytes(preview.length)} · </span>}
-          {!(isContainer && isOpen) && <bdi>{shortened(preview.text, previewBytesMax - 1)}</bdi>}
+          {!(isContainer && isOpen) && <bdi>{shownText(preview)}</bdi>}
         </span>
         {actions.map((action) => (
           <ActionButton
