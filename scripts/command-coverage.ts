@@ -20,7 +20,13 @@ export const missingCommands: Readonly<Record<string, readonly string[]>> = {
   Statistics: names(`
     cluster|slot-stats commandlog commandlog|get commandlog|len commandlog|reset hotkeys hotkeys|get
     hotkeys|reset hotkeys|start hotkeys|stop`),
-  "Others of Valkey": names("clusterscan script|show"),
+  "Others of Valkey": names("clusterscan"),
+};
+
+/** Options of Valkey that this server refuses, by command. */
+export const missingOptions: Readonly<Record<string, readonly string[]>> = {
+  "acl|setuser": ["db=", "resetdbs"],
+  "script|debug": ["engine_name"],
 };
 
 /** The cluster manages its nodes and slots itself. */

@@ -10,7 +10,7 @@ import { makeTable } from "../src/servers/redis/server/command-table.ts";
 import type { Group } from "../src/state/commands/command.ts";
 import { usageOf } from "../src/state/commands/syntax.ts";
 import { commands } from "../src/state/commands/table.ts";
-import { differentCommands, missingCommands } from "./command-coverage.ts";
+import { differentCommands, missingCommands, missingOptions } from "./command-coverage.ts";
 
 const introduction = `# Commands
 
@@ -74,6 +74,11 @@ export function renderCommands(): string {
     const list = names.map((name) => `\`${name.replace("|", " ").toUpperCase()}\``).join(", ");
     return `| ${topic} | missing | ${list} |\n`;
   });
+  const options = Object.entries(missingOptions).map(([name, words]) => {
+    const list = words.map((word) => `\`${word}\``).join(" or ");
+    return `\`${name.replace("|", " ").toUpperCase()}\` with ${list}`;
+  });
+  rows.push(`| Options of Valkey | missing | ${options.join(", ")} |\n`);
   const missing = `## Missing\n\n| topic | status | commands |\n|---|---|---|\n${rows.join("")}`;
   return [introduction, ...sections, `${missing}\n${modules}`].join("\n");
 }

@@ -14,6 +14,7 @@ import { heapEnd, imageBytes, type MemoryImage, restoreImage, takeImage } from "
 import { bytesPerFuel, ScriptStopped, type StopReason } from "./imports.ts";
 import { LuaInstance } from "./instance.ts";
 import { type LibraryState, openLibraries } from "./libraries.ts";
+import { hideGlobals, restoreGlobals } from "./library-globals.ts";
 import { ScriptRandom } from "./random.ts";
 import { setProtected } from "./read-only.ts";
 import type { ScriptHost } from "./redis-api.ts";
@@ -191,8 +192,6 @@ export class LuaEngine {
     this.state.json = new JsonOptions();
     this.state.tape.resp3 = false;
     this.state.tape.bytesMax = tapeBytesMax;
-    // A library may generate random numbers while it is being loaded.
-    this.state.random.seed(0);
   }
 
   /**
@@ -226,20 +225,19 @@ export class LuaEngine {
       const { api, main: L } = lua;
       const registered: LibraryFunctions = new Map();
       this.registered = registered;
-      for (const name of scriptOnly) this.setRedisField(name, 0);
-      this.setRedisField("register_function", this.register);
+      for (const name of scriptOnly) this.removeRedisField(name);
+      hideGlobals(lua, this.register);
       api.lua_pushcclosure(L, this.handler, 0);
       this.compile(source, librarySourceName, "Error compiling function: ");
       const compiling = this.usedOf(this.loadingFuel);
       this.loadingFuel = Math.min(compiling + libraryFuel, fuel);
-      lua.fuel = this.state.firstFuel = this.loadingFuel - compiling;
-      if (api.lua_pcall(L, 0, 0, 1) !== 0) {
+      lua.fuel = this.loadingFuel - compiling;
+      if (api.lua_pcall(L, 0, 0, 2) !== 0) {
         if (lua.isType(L, -1, "table")) lua.pushRaw(L, -1, "err");
         throw new ScriptError(`Error registering functions: ${lua.text(L, -1)}`);
       }
       if (registered.size === 0) throw new ScriptError("No functions registered");
-      this.setRedisField("register_function", 0);
-      api.lua_settop(L, 0);
+      restoreGlobals(lua);
       return { image: takeImage(lua, this.usedOf(this.loadingFuel)), functions: registered };
     });
   }
@@ -248,14 +246,12 @@ export class LuaEngine {
     return fuel - this.lua.fuel;
   }
 
-  /** Sets a function in the `redis` library, or removes it if `code` is 0. */
-  private setRedisField(name: string, code: number): void {
+  private removeRedisField(name: string): void {
     const { lua } = this;
     const { api, main: L } = lua;
     api.lua_getfield(L, globalsIndex, lua.name("redis"));
     lua.pushText(L, name);
-    if (code === 0) api.lua_pushnil(L);
-    else api.lua_pushcclosure(L, code, 0);
+    api.lua_pushnil(L);
     setProtected(lua, -3);
     lua.pop(L);
   }

@@ -20,14 +20,14 @@ function call({ engine }: Runner, { image, functions }: LoadedLibrary, name: str
   return writer.take().toString("latin1");
 }
 
-test("library: numbers drawn while it is loaded do not depend on earlier scripts", () => {
+test("library: only its functions can use the globals of scripts", () => {
+  const runner = new Runner();
+  for (const name of ["math", "tostring", "_G", "redis.call", "server.sha1hex"])
+    expect(() => load(runner, `local x = ${name}`), name).toThrow(/nonexistent global variable/);
   const source =
-    "local salt = tostring(math.random()) " +
-    "redis.register_function('salt', function() return salt end)";
-  const fresh = new Runner();
-  const used = new Runner();
-  used.run("math.randomseed(7) return tostring(math.random())");
-  expect(call(used, load(used, source), "salt")).toBe(call(fresh, load(fresh, source), "salt"));
+    "redis.log(redis.LOG_DEBUG, redis.REDIS_VERSION) " +
+    "server.register_function('f', function() return type(math.floor) .. type(redis.call) end)";
+  expect(call(runner, load(runner, source), "f")).toBe("$16\r\nfunctionfunction\r\n");
 });
 
 test("library: a function cannot register others after it was loaded", () => {

@@ -14,24 +14,19 @@ import {
   westOf,
 } from "./cells.ts";
 import { earthRadius, toDegrees, toRadians } from "./distance.ts";
+import type { Bounds, Polygon } from "./polygon.ts";
 import { cosine } from "./trigonometry.ts";
 
-/** A circle or a rectangle around `centre`. */
+/** A circle, a rectangle or a polygon around `centre`. */
 export interface Shape {
   readonly centre: Position;
   /** Metres per unit of the other fields. */
   readonly unit: number;
-  /** Null: a rectangle. */
+  /** Null for a rectangle or a polygon. */
   readonly radius: number | null;
   readonly width: number;
   readonly height: number;
-}
-
-interface Bounds {
-  readonly west: number;
-  readonly east: number;
-  readonly south: number;
-  readonly north: number;
+  readonly polygon?: Polygon;
 }
 
 /** Half the side of a Mercator map, in metres. */
@@ -97,10 +92,10 @@ function exceeds(cell: Cell, { west, east, south, north }: Bounds): boolean {
 
 /** Cells to search. Redis searches a cell twice in rare cases, which is visible in the result. */
 export function searchedCells(shape: Shape): Cell[] {
-  const { centre, unit, radius, width, height } = shape;
-  const bounds = boundsOf(shape);
+  const { centre, unit, radius, width, height, polygon } = shape;
+  const bounds = polygon?.bounds ?? boundsOf(shape);
   const reach = radius ?? Math.sqrt((width / 2) * (width / 2) + (height / 2) * (height / 2));
-  const step = stepFor(reach * unit, centre.latitude);
+  const step = stepFor(polygon?.reach ?? reach * unit, centre.latitude);
   const first = cellOf(centre, step);
   const cell = step > 1 && exceeds(first, bounds) ? cellOf(centre, step - 1) : first;
   const isNeeded = ([columns, rows]: readonly [number, number]): boolean => {

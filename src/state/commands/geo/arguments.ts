@@ -6,6 +6,7 @@ import { CommandError } from "../../keyspace/errors.ts";
 import type { Args } from "../args.ts";
 import { fixedText } from "../doubles.ts";
 import { latitudeMax, longitudeMax, type Position } from "./cells.ts";
+import { type Polygon, polygonOf } from "./polygon.ts";
 
 /** Parses a longitude and a latitude. @throws CommandError */
 export function positionAt(args: Args, i: number): Position {
@@ -32,6 +33,7 @@ export interface Size {
   readonly radius: number | null;
   readonly width: number;
   readonly height: number;
+  readonly polygon?: Polygon;
 }
 
 /** Parses `radius unit`. @throws CommandError */
@@ -47,4 +49,14 @@ export function boxAt(args: Args, i: number): Size {
   const height = args.double(i + 1, "ERR need numeric height");
   if (height < 0 || width < 0) throw new CommandError("ERR height or width cannot be negative");
   return { unit: unitAt(args, i + 2), radius: null, width, height };
+}
+
+/** Parses `count longitude latitude …`. @throws CommandError */
+export function polygonAt(args: Args, i: number): Polygon {
+  const invalid = "ERR invalid number of vertices";
+  const count = args.long(i, invalid);
+  if (count !== (count | 0)) throw new CommandError(invalid);
+  if (count < 3 || i + 2 * count >= args.count)
+    throw new CommandError("ERR GEOSEARCH BYPOLYGON must have at least 3 vertices");
+  return polygonOf(Array.from({ length: count }, (_, n) => positionAt(args, i + 1 + 2 * n)));
 }

@@ -5,7 +5,8 @@
  *   [ASC | DESC] [COUNT count [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]
  *
  * Reply: an array of members, nearest first with ASC or COUNT. The WITH options add distance, score
- * and position to each member.
+ * and position to each member. Valkey's `BYPOLYGON count longitude latitude …` replaces both the
+ * centre and the size.
  * https://redis.io/docs/latest/commands/geosearch/
  * @module
  */
@@ -23,7 +24,7 @@ export const geosearch = defineCommand<SearchCall>({
   keys: { first: 1, last: 1, step: 1 },
   group: "geo",
   since: "6.2.0",
-  summary: "Finds the locations within a circle or a rectangle",
+  summary: "Finds the locations within a circle, a rectangle or a polygon",
   complexity: "O(log N + members of the searched cells)",
   arguments:
     "key@0 from{member:string=FROMMEMBER|fromlonlat={longitude:double latitude:double}} by{" +

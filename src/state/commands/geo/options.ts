@@ -7,12 +7,12 @@ import type { SortedSetView } from "../../keyspace/collections.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import type { Args } from "../args.ts";
 import { syntaxError } from "../errors.ts";
-import { boxAt, positionAt, radiusAt, type Size } from "./arguments.ts";
+import { boxAt, polygonAt, positionAt, radiusAt, type Size } from "./arguments.ts";
 import { decodeScore, type Position } from "./cells.ts";
 
 /** The arguments before the options, and the allowed options. */
 export interface Grammar {
-  /** `option`: FROMLONLAT or FROMMEMBER, and BYRADIUS or BYBOX. */
+  /** `option`: FROMLONLAT or FROMMEMBER, and BYRADIUS or BYBOX; or only BYPOLYGON. */
   readonly centre: "position" | "member" | "option";
   /** `option`: STORE or STOREDIST. */
   readonly stores: "destination" | "option" | "nothing";
@@ -77,7 +77,7 @@ class SearchParser {
   private readonly grammar: Grammar;
   private hasMember = false;
   private hasPosition = false;
-  private shape: "radius" | "box" | null = null;
+  private shape: "radius" | "box" | "polygon" | null = null;
   readonly search: Search = {
     centre: null,
     size: null,
@@ -159,6 +159,8 @@ class SearchParser {
       search.storesDistance = true;
       return at + 1;
     }
+    if (args.is(at, "bypolygon") && rest >= 2) return this.polygon(at);
+    if (this.shape === "polygon") return 0;
     if (args.is(at, "frommember") && rest >= 1 && !this.hasPosition) {
       if (elements.length > 0) search.centre = memberPosition(elements, args.bytes(at + 1));
       this.hasMember = true;
@@ -180,6 +182,16 @@ class SearchParser {
     return at + 4;
   }
 
+  /** A polygon determines its own centre. */
+  private polygon(at: number): number {
+    if (this.hasMember || this.hasPosition || (this.shape ?? "polygon") !== "polygon") return 0;
+    const polygon = polygonAt(this.args, at + 1);
+    this.search.centre = polygon.centre;
+    this.search.size = { unit: 1, radius: null, width: 0, height: 0, polygon };
+    this.shape = "polygon";
+    return at + 2 + 2 * polygon.vertices.length;
+  }
+
   private check(command: string): void {
     const { grammar, search } = this;
     const { withDistance, withHash, withPosition } = search;
@@ -191,7 +203,8 @@ class SearchParser {
       );
     }
     const exactly = "ERR exactly one of";
-    if (grammar.centre === "option" && !this.hasMember && !this.hasPosition)
+    const hasCentre = this.hasMember || this.hasPosition || this.shape === "polygon";
+    if (grammar.centre === "option" && !hasCentre)
       throw new CommandError(`${exactly} FROMMEMBER or FROMLONLAT can be specified for ${command}`);
     if (grammar.centre === "option" && this.shape === null)
       throw new CommandError(`${exactly} BYRADIUS and BYBOX can be specified for ${command}`);

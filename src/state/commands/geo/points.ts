@@ -9,10 +9,13 @@ import { sortedIndexes } from "../../keyspace/pages/sorting.ts";
 import { type Shape, searchedCells } from "./areas.ts";
 import { decodeScore, firstScore, type Position } from "./cells.ts";
 import { distanceBetween, latitudeDistance } from "./distance.ts";
+import { contains } from "./polygon.ts";
 
 /** Units of work for the position of one member, and for its distance. */
 const positionUnits = 20;
 const distanceUnits = 80;
+/** Units of work for comparing a position with one edge of a polygon. */
+const edgeUnits = 2;
 /** Exceeds the rounding error of any distance, in metres. */
 const distanceErrorMax = 1;
 /** Number of surplus points at which `bestPoints` discards the worse ones, at least. */
@@ -25,7 +28,9 @@ export interface Points {
 }
 
 /** Distance from the centre in metres; -1 if the position is outside the shape. */
-function distanceWithin({ centre, unit, radius, width, height }: Shape, at: Position): number {
+function distanceWithin(shape: Shape, at: Position): number {
+  const { centre, unit, radius, width, height, polygon } = shape;
+  if (polygon !== undefined) return contains(polygon, at) ? distanceBetween(centre, at) : -1;
   if (radius === null) {
     if (latitudeDistance(at.latitude, centre.latitude) > (height * unit) / 2) return -1;
     const side = { longitude: centre.longitude, latitude: at.latitude };
@@ -38,6 +43,7 @@ function distanceWithin({ centre, unit, radius, width, height }: Shape, at: Posi
 /** Visits the members in the cells around a shape, until the visitor returns false. */
 function visitCells(budget: Budget, elements: SortedSetView, shape: Shape, visit: ScoredVisitor) {
   let isDone = false;
+  const memberUnits = positionUnits + (shape.polygon?.vertices.length ?? 0) * edgeUnits;
   budget.pay(20 * (positionUnits + distanceUnits));
   for (const cell of searchedCells(shape)) {
     if (isDone) break;
@@ -45,7 +51,7 @@ function visitCells(budget: Budget, elements: SortedSetView, shape: Shape, visit
     const to = elements.countBelow(firstScore(cell, 1), false);
     if (to <= from) continue;
     elements.visit(from, to - from, (buffer, start, end, score) => {
-      budget.pay(positionUnits);
+      budget.pay(memberUnits);
       isDone = visit(buffer, start, end, score) === false;
       return !isDone;
     });

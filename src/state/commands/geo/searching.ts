@@ -18,6 +18,8 @@ import { distanceText, writePosition } from "./replies.ts";
 /** Units of work for writing a point's coordinates, and for writing its other numbers. */
 const positionUnits = 800;
 const numberUnits = 60;
+/** Units of work for parsing a vertex of a polygon, and for its share of the centre. */
+const vertexUnits = 200;
 
 export function preloadSearch(
   { db }: CommandContext,
@@ -81,6 +83,7 @@ export function runSearch(
   const elements = countingHits(keyspace, () => db.sortedSet(key));
   const search = readSearch(args, elements, grammar, command);
   const { budget } = db;
+  budget.pay((search.size?.polygon?.vertices.length ?? 0) * vertexUnits);
   const points = budget.reading(() => findPoints(budget, elements, search));
   const unit = search.size?.unit ?? 1;
   if (target === null) {

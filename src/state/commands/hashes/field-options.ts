@@ -5,6 +5,7 @@
 import { keptExpiry } from "../../keyspace/collections.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import type { Args } from "../args.ts";
+import { syntaxError } from "../errors.ts";
 import { unitEx, unitExat, unitPx, unitPxat } from "../expiry.ts";
 import {
   type FieldRange,
@@ -24,6 +25,8 @@ interface FieldOptions {
   readonly expireAt: number | null;
   /** FXX: true. FNX: false. */
   readonly mustExist: boolean | null;
+  /** The same for the key, with Valkey's XX and NX. */
+  readonly keyMustExist: boolean | null;
 }
 
 const units = Object.entries({ ex: unitEx, px: unitPx, exat: unitExat, pxat: unitPxat });
@@ -46,6 +49,7 @@ export function fieldOptions(
   let range: FieldRange | null = null;
   let expireAt: number | null = null;
   let mustExist: boolean | null = null;
+  let keyMustExist: boolean | null = null;
   for (let at = 1; at < args.count; at++) {
     const unit = units.find(([name]) => args.is(at, name))?.[1];
     if (args.is(at, "fields")) {
@@ -61,8 +65,11 @@ export function fieldOptions(
     } else if (sets && (args.is(at, "fxx") || args.is(at, "fnx"))) {
       if (mustExist !== null) throw onlyOne("FXX or FNX");
       mustExist = args.is(at, "fxx");
+    } else if (sets && (args.is(at, "xx") || args.is(at, "nx"))) {
+      if (keyMustExist === args.is(at, "nx")) throw syntaxError();
+      keyMustExist = args.is(at, "xx");
     } else throw unknownArgument(args, at);
   }
   if (range === null) throw missingFields();
-  return { range, expireAt, mustExist };
+  return { range, expireAt, mustExist, keyMustExist };
 }

@@ -1,8 +1,10 @@
 /**
- * HSETEX key [FNX | FXX] [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL] FIELDS numfields field value …
+ * HSETEX key [NX | XX] [FNX | FXX] [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL]
+ *   FIELDS numfields field value …
  *
  * Reply: 1 if all fields were set. 0 if none was set, because one of them exists (FNX) or is
- * missing (FXX). https://redis.io/docs/latest/commands/hsetex/
+ * missing (FXX), or because the key exists (NX) or is missing (XX). Only Valkey has NX and XX.
+ * https://redis.io/docs/latest/commands/hsetex/
  * @module
  */
 
@@ -33,6 +35,7 @@ export const hsetex = defineCommand<Fields>({
     const { range, mustExist } = options;
     const expireAt = options.expireAt ?? 0;
     const hash = db.hash(key);
+    if (options.keyMustExist === (hash.length === 0)) return reply.integer(0);
     let bytesMax = 0;
     for (let at = range.first; at < range.end; at += 2) {
       const exists = mustExist !== null && hash.expireAt(args.bytes(at)) >= 0;

@@ -1,5 +1,5 @@
 /**
- * SCRIPT LOAD | EXISTS | FLUSH | KILL | DEBUG, SCRIPT HELP
+ * SCRIPT LOAD | EXISTS | FLUSH | KILL | DEBUG | SHOW, SCRIPT HELP
  *
  * The container of these subcommands, each of which has its own file.
  * https://redis.io/docs/latest/commands/script/
@@ -11,6 +11,7 @@ import { exists } from "./script/exists.ts";
 import { flush } from "./script/flush.ts";
 import { kill } from "./script/kill.ts";
 import { load } from "./script/load.ts";
+import { show } from "./script/show.ts";
 
 export const script = defineContainer(
   {
@@ -20,5 +21,5 @@ export const script = defineContainer(
     helpSince: "5.0.0",
     summary: "Manages the stored Lua scripts",
   },
-  [debug, exists, flush, kill, load],
+  [debug, exists, flush, kill, load, show],
 );

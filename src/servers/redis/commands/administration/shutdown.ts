@@ -1,14 +1,15 @@
 /**
  * SHUTDOWN [NOSAVE | SAVE] [NOW] [FORCE] [ABORT]. Stops the process cleanly, without a reply. All
  * data is durable, so SAVE and NOSAVE are equivalent, and NOW and FORCE have nothing to skip. ABORT
- * must be the only argument and fails, because a shutdown cannot be aborted.
+ * must be the only argument and fails, because a shutdown cannot be aborted. Valkey's SAFE and
+ * FAILOVER ask for what a node of a cluster always does: a leader hands over before it stops.
  * @module
  */
 import { syntaxError } from "../../../../state/commands/errors.ts";
 import { CommandError } from "../../../../state/keyspace/errors.ts";
 import { adminFlags, command } from "../define.ts";
 
-const words = ["nosave", "save", "now", "force", "abort"] as const;
+const words = ["nosave", "save", "now", "force", "safe", "failover", "abort"] as const;
 
 export const shutdown = command({
   name: "shutdown",
@@ -29,6 +30,8 @@ export const shutdown = command({
     if (given.has("nosave") && given.has("save")) throw syntaxError();
     if (given.has("abort") && given.size > 1) throw syntaxError();
     if (given.has("abort")) throw new CommandError("ERR No shutdown in progress.");
+    if (given.has("failover") && server.cluster === null)
+      throw new CommandError("ERR SHUTDOWN FAILOVER is only supported in cluster mode.");
     return server.engine.shutdown();
   },
 });
