@@ -25,7 +25,6 @@ export const missingCommands: Readonly<Record<string, readonly string[]>> = {
 
 /** Options of Valkey that this server refuses, by command. */
 export const missingOptions: Readonly<Record<string, readonly string[]>> = {
-  "acl|setuser": ["db=", "resetdbs"],
   "script|debug": ["engine_name"],
 };
 

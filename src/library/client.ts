@@ -171,7 +171,7 @@ export class LibraryClient implements Client {
     const command = this.prepared(words);
     if ("entry" in command) return this.alone(() => this.askServer(user, command));
     const start = (call: Call): boolean =>
-      this.run(call, this.clientOf(user), db, this.permitted(user, command));
+      this.run(call, this.clientOf(user), db, this.permitted(user, db, command));
     return this.enqueue(start, { ...command, db });
   }
 
@@ -188,7 +188,7 @@ export class LibraryClient implements Client {
     const names = keys.map((key) => Buffer.from(bytesOf(key)));
     if (names.length === 0) throw new ReplyError(arityText("watch"));
     return this.alone(() => {
-      if (user !== null) this.server.check(user, this.server.find("watch", names));
+      if (user !== null) this.server.check(user, { ...this.server.find("watch", names), db });
       return names.map((key) => this.node.engine.watch(db, key));
     });
   }
@@ -250,7 +250,7 @@ export class LibraryClient implements Client {
 
   /** @throws ReplyError for a command that may not be part of this transaction. */
   private queued(user: string | null, db: number, command: Prepared | ServerCall): QueuedCommand {
-    if (!("entry" in command)) return { ...this.permitted(user, command), db, local: null };
+    if (!("entry" in command)) return { ...this.permitted(user, db, command), db, local: null };
     const { server } = this;
     const { entry, args } = command;
     if (entry.name.startsWith("config"))
@@ -275,10 +275,10 @@ export class LibraryClient implements Client {
   }
 
   /** @throws ReplyError, including for a command that the user may not run. */
-  private permitted(user: string | null, found: Prepared): Prepared {
+  private permitted(user: string | null, db: number, found: Prepared): Prepared {
     if (user === null) return found;
     const rules = this.users.get(latin1(user));
-    const refusal = rules === undefined ? noUser : refusalOf(rules, found.spec, found.args);
+    const refusal = rules === undefined ? noUser : refusalOf(rules, found.spec, found.args, db);
     if (refusal !== null) throw new ReplyError(refusal);
     return rules?.unrestricted ? found : { ...found, user: latin1(user) };
   }

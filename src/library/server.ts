@@ -24,6 +24,8 @@ import { LocalConnection, localId } from "./local-connection.ts";
 export interface ServerCall {
   readonly entry: TableEntry;
   readonly args: Args;
+  /** The database of a command that accesses keys. */
+  readonly db?: number;
 }
 
 /** The server commands that `execute` can run. The others need a connection. */
@@ -122,10 +124,11 @@ export class EmbeddedServer {
   }
 
   /** @throws ReplyError if the user may not run the command. */
-  check(user: string | null, { entry, args }: ServerCall, client = this.parts.connection): void {
+  check(user: string | null, call: ServerCall, client = this.parts.connection): void {
+    const { entry, args, db } = call;
     client.session.user = this.userNamed(user);
     this.redis.refreshClock();
-    const refusal = permissionError(this.redis, client, entry, args, "run");
+    const refusal = permissionError(this.redis, client, entry, args, "run", db);
     if (refusal === null) return;
     this.redis.audit.refused(client, entry, refusal);
     throw new ReplyError(refusal);

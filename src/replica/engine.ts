@@ -243,6 +243,14 @@ export class GroupEngine implements Engine {
     this.keyEvents.afterChanges(job);
   }
 
+  afterTransaction(job: () => void): void {
+    this.keyEvents.afterTransaction(job);
+  }
+
+  pendingWrites(): Promise<unknown> | null {
+    return this.deps.proposer.quiet ? null : this.blocked.endNone();
+  }
+
   write(
     client: Client,
     spec: CommandSpec,
@@ -639,6 +647,7 @@ export class GroupEngine implements Engine {
       this.keyEvents.held = false;
       this.keyEvents.deliver(null);
     } else client.reply.nilArray();
+    client.endsTransaction?.();
     client.completed(1);
   }
 

@@ -18,6 +18,9 @@ import {
   unauthenticatedBulkBytesMax,
 } from "./limits.ts";
 
+/** The error for a request that exceeds `client-query-buffer-limit`. */
+export const queryLimitText = "Protocol error: query buffer limit reached";
+
 const nothing = Buffer.alloc(0);
 /** Number of bytes copied at a time while the length of the missing part is unknown. */
 const stepBytes = 4096;
@@ -205,8 +208,7 @@ export class RespParser {
   private inHeld(): number {
     const missing = this.bulk < 0 ? stepBytes : this.at + this.bulk + 2 - this.heldEnd;
     const bytes = Math.min(missing, this.chunkEnd - this.chunkAt);
-    if (this.heldEnd + bytes > this.limits.queryBytesMax)
-      return this.fail("Protocol error: query buffer limit reached");
+    if (this.heldEnd + bytes > this.limits.queryBytesMax) return this.fail(queryLimitText);
     if (this.isCrowdedOut(this.heldEnd + bytes))
       return this.fail("Protocol error: too many long commands at once; send this one again later");
     this.room(this.heldEnd + bytes);

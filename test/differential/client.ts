@@ -63,6 +63,11 @@ export class RawClient {
     return reply;
   }
 
+  /** Sends a command whose reply goes to `onMessage`. */
+  post(...args: string[]): void {
+    this.socket.write(encodeRequest(args.map((arg) => Buffer.from(arg))));
+  }
+
   close(): void {
     this.socket.destroy();
   }

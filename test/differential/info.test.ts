@@ -27,8 +27,8 @@ async function fields(client: RawClient, ...command: string[]): Promise<Map<stri
 const ofRedisOnly = new RegExp(
   "^(atomicvar_api|gcc_version|module|listener0|io_thread|(instantaneous_)?eventloop|allocator|" +
     "mem_(replica|clients_normal_|cluster|overhead)|used_memory_peak_time|rdb_saves_consecutive|" +
-    "active_clients|total_(blocking_keys|client_processing)|avg_pipeline|evicted_scripts|" +
-    "expired_\\w+_active|client_.*_disconnections|acl_access_denied_tls_cert)",
+    "active_clients|total_client_processing|avg_pipeline|evicted_scripts|" +
+    "expired_\\w+_active|acl_access_denied_tls_cert)",
 );
 
 test("info: has the fields of Redis", async () => {

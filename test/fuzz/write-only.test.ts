@@ -16,7 +16,7 @@ for (const rule of ["+@all", "%W~*"]) user.change(rule);
 
 function isAllowed([name, ...words]: Line): boolean {
   const spec = specs.find((each) => each.name === name) as CommandSpec;
-  return denialOf(user, spec, Args.of(...words)) === null;
+  return denialOf(user, spec, Args.of(...words), 0) === null;
 }
 
 test("write-only: no reply contains a value or a member", () => {

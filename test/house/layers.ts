@@ -70,7 +70,7 @@ const orders: Readonly<Record<string, readonly (readonly string[])[]>> = {
   "src/backup": [[""], ["read"], ["write"]],
   "src/servers": [["redis", "sqs"], ["admin"], ["net", "peers"]],
   "src/servers/sqs": [["errors.ts"], ["protocol"], [""], ["actions"], ["service"]],
-  "src/servers/redis": [[""], ["connection", "monitor", "config"], ["commands"], ["server"]],
+  "src/servers/redis": [[""], ["monitor", "config"], ["connection"], ["commands"], ["server"]],
 };
 
 /** The member of `folder` that contains `path`, and its layer. The layer is -1 if it has none. */

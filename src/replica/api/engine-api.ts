@@ -75,11 +75,15 @@ export interface Client {
   abandon?(): void;
   /**
    * Reports an error reply from the engine, for statistics. The command is null if EXEC itself
-   * failed.
+   * failed. The text is null if a script passes on an error that has already been reported.
    */
-  failed?(spec: CommandSpec | null, text: string): void;
-  /** Reports that a command with `isNoted` is running, before any later change to its keys. */
-  noted?(command: QueuedCommand): void;
+  failed?(spec: CommandSpec | null, text: string | null): void;
+  /** Reports that a command of a transaction starts, before any later change to its keys. */
+  runsQueued?(command: QueuedCommand): void;
+  /** Reports that a transaction has run, or was skipped because a watched key has changed. */
+  endsTransaction?(): void;
+  /** With `probe.showsAll`, reports that a write starts. `args` is valid during the call. */
+  runsWrite?(spec: CommandSpec, db: number, args: Args): void;
   /** Reports that one of this client's scripts called a command that its user may not run. */
   denied?(denial: ScriptDenial): void;
   /** Reports that this client's blocking command has blocked. */
@@ -109,9 +113,19 @@ export interface WaitingCommand {
   readonly args: Args;
 }
 
+export interface BlockedFigures {
+  /** The number of blocked clients that have a timeout. */
+  readonly withTimeout: number;
+  /** The number of keys on which clients wait, and of those whose deletion would end a wait. */
+  readonly keys: number;
+  readonly endingKeys: number;
+}
+
 /** The clients that are blocked on a command. */
 export interface BlockedClientsApi {
   readonly count: number;
+  /** Takes time in proportion to the awaited keys. */
+  figures(): BlockedFigures;
   has(client: Client): boolean;
   /** Null if the client is not blocked. */
   commandOf(client: Client): WaitingCommand | null;
@@ -168,7 +182,7 @@ export interface QueuedCommand {
   readonly logged?: Args;
   /** Writes exactly one reply. Never replicated. */
   readonly local: ((reply: Reply) => void) | null;
-  /** Call `client.noted` with this command when it runs. */
+  /** True if CLIENT TRACKING records the keys that this command reads. */
   readonly isNoted?: true;
   /** See `Engine.write`. */
   readonly user?: string | null;
@@ -288,6 +302,8 @@ export type LatencyEvent =
 export interface LatencyProbe {
   /** Measure every command, not only those that may be slow. */
   timesAll: boolean;
+  /** Report each write to `Client.runsWrite`, for MONITOR. It requires `timesAll`. */
+  showsAll: boolean;
   /** Sample the commands that are normally fast. */
   sampling: boolean;
   /** Measure latency events. */
@@ -347,12 +363,12 @@ export interface EngineObserver {
    */
   keysChanged?(keys: ReadonlySet<string> | null, by: Client | null): void;
   /**
-   * Called when a script has called a command.
+   * Called when a script has called a data command, or the server command with this name.
    * @param error - Its error reply, or null.
    * @param by - The client of the script, if it is connected to this node.
    */
   scriptCalled?(
-    spec: CommandSpec,
+    command: CommandSpec | string,
     error: string | null,
     db: number,
     args: Args,
@@ -487,6 +503,13 @@ export interface CommandEngine {
    * reported, and before later changes are. If too many jobs accumulate, they run earlier.
    */
   afterChanges(job: () => void): void;
+  /**
+   * Runs `job` after the reply of the running transaction, in order with its keyspace events and
+   * the messages of its scripts. Outside a transaction, the job runs at once.
+   */
+  afterTransaction(job: () => void): void;
+  /** Resolves when all writes submitted so far are applied or refused. Null if there are none. */
+  pendingWrites(): Promise<unknown> | null;
 
   readonly databaseCount: number;
   /** All front ends and all engines of a node share this object. */

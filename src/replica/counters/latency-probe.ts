@@ -33,6 +33,7 @@ const slowCodes = new Set(
 export class CommandProbe implements LatencyProbe {
   readonly observers: Observers;
   timesAll = false;
+  showsAll = false;
   sampling = false;
   /** Number of calls to each fast command. */
   private readonly calls = new Map<CommandSpec, number>();

@@ -16,6 +16,11 @@ import { type Victim, Victims, type VictimsDeps } from "./victims.ts";
  * starts.
  */
 const share = { begin: 255 / 256, end: 253 / 256, wait: 33 / 32, flush: 1 / 16 } as const;
+/**
+ * A lower limit is exceeded even without data. An empty Redis uses about a megabyte, so operators
+ * and test suites set a tiny limit to make it refuse all writes.
+ */
+const limitBytesMin = 64 * 1024;
 /** Eviction waits for the flush while more than this fraction of the data is not in the store. */
 const unflushedShareMax = 1 / 2;
 /** A round of eviction ends after this time, or after this many bytes of key names. */
@@ -121,7 +126,8 @@ export class MemoryLimit {
   /** True if a command that may add data must be refused. */
   get isExceeded(): boolean {
     const { bytesMax } = this.settings;
-    if (bytesMax === 0 || this.size.bytesMax <= bytesMax) return false;
+    if (bytesMax < limitBytesMin) return bytesMax > 0;
+    if (this.size.bytesMax <= bytesMax) return false;
     if (this.evicts && this.hasVictims) return false;
     this.measureAgain();
     return this.size.bytesMax > bytesMax && !(this.evicts && this.awaitsVictims);

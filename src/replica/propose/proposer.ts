@@ -324,7 +324,7 @@ export class Proposer {
   }
 
   /** True if no batch is open or pending, and all effects are durable. */
-  private get quiet(): boolean {
+  get quiet(): boolean {
     const waiting = this.queue.length > 0 || !this.open.empty;
     return this.held === 0 && !waiting && !this.deps.applier.settling;
   }

@@ -22,8 +22,9 @@ export class ReadCommands implements InnerCommands {
   subscribers = noSubscribers;
   renames = CommandRenames.none;
   /** Notified of each command that a script calls, and of the error with which a script fails. */
-  called: (spec: CommandSpec, error: string | null, db: number, args: Args) => void = () => {};
-  failed: (error: string) => void = () => {};
+  called: (command: CommandSpec | string, error: string | null, db: number, args: Args) => void =
+    () => {};
+  failed: (error: string | null) => void = () => {};
   private readonly contexts: readonly CommandContext[];
 
   constructor(
@@ -45,6 +46,10 @@ export class ReadCommands implements InnerCommands {
     } finally {
       this.isInside = false;
     }
+  }
+
+  ranSessionCommand(name: string, database: number, error: string | null, args: Args): void {
+    this.called(name, error, database, args);
   }
 
   /** Read-only scripts cannot publish. */

@@ -44,7 +44,7 @@ export class BatchReplies implements BatchSink {
     ...discardSink,
     running: (code) => this.progress.blame(code, 0),
     replyToWaiter: (waiter) => this.beginWaiter(waiter),
-    waiterServed: (waiter) => this.waiterServed(waiter),
+    waiterServed: (waiter, error) => this.waiterServed(waiter, error),
     waiterDue: (waiter, inMs) => this.waiterDue(waiter, inMs),
     waitEnded: (waiter) => this.waitEnded(waiter),
     published: (channel, message, isShard) => this.published(channel, message, isShard),
@@ -201,13 +201,13 @@ export class BatchReplies implements BatchSink {
     else reply.nilArray();
   }
 
-  failed(spec: CommandSpec, text: string): void {
+  failed(spec: CommandSpec, text: string | null): void {
     this.guarded(() => this.last?.failed?.(spec, text));
   }
 
-  ranInner(spec: CommandSpec, db: number, error: string | null, args: Args): void {
+  ranInner(spec: CommandSpec | string, db: number, error: string | null, args: Args): void {
     this.events.scriptCalled(spec, error, db, args, this.last);
-    if (spec.audited === undefined) return;
+    if (typeof spec === "string" || spec.audited === undefined) return;
     const record = recordOf({ spec, db } as AuditedWrite, error);
     this.audit({ ...record, detail: { ...record.detail, script: true } });
   }
@@ -233,8 +233,8 @@ export class BatchReplies implements BatchSink {
     this.runUntilWrite();
     if (this.transaction !== null) {
       const write = this.transaction.commands[this.transaction.next++];
+      this.guarded(() => this.last?.runsQueued?.(write));
       this.watch.startInner(this.last, write.spec, write.args);
-      if (write.isNoted) this.guarded(() => this.last?.noted?.(write));
       return this.replyTo(write);
     }
     return this.reply;
@@ -243,6 +243,7 @@ export class BatchReplies implements BatchSink {
   endTransaction(): void {
     this.watch.stop();
     if (this.kept) this.runUntilWrite();
+    this.guarded(() => this.last?.endsTransaction?.());
     this.transaction = null;
     this.events.held = false;
   }
@@ -265,10 +266,10 @@ export class BatchReplies implements BatchSink {
   }
 
   /** The waiter's own changes follow its reply, and precede its next command. */
-  waiterServed(waiter: Waiter): void {
+  waiterServed(waiter: Waiter, error: string | null): void {
     this.waiterReply = null;
     this.events.deliver(this.blocked.clientOf(waiter));
-    this.guarded(() => this.blocked.served(waiter));
+    this.guarded(() => this.blocked.served(waiter, error));
   }
 
   waiterDue(waiter: Waiter, inMs: number): void {
@@ -337,7 +338,7 @@ export function runUnreplicated(
 ): void {
   try {
     const { spec, db, args, user } = command;
-    if (command.isNoted) client?.noted?.(command);
+    client?.runsQueued?.(command);
     if (spec === null) command.local?.(reply);
     else reader.read(spec, db, args, reply, client, user);
   } catch (error) {

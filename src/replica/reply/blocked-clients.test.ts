@@ -52,7 +52,7 @@ test("blocked: waits of other nodes with the same number are others", () => {
   const bench = new Bench(0);
   const other = { ...bench.waiter, node: 8n };
   bench.blocked.replyTo(other).ok();
-  bench.blocked.served(other);
+  bench.blocked.served(other, null);
   bench.blocked.ended(other);
   expect([bench.text, bench.completed, bench.blocked.count]).toEqual(["", 0, 1]);
 });
@@ -75,7 +75,7 @@ test("blocked: a client that is served before the end of its wait gets its eleme
   const results: boolean[] = [];
   expect(bench.blocked.end(bench.client, "error", (ended) => results.push(ended))).toBe(true);
   bench.blocked.replyTo(bench.waiter).bulkText("element");
-  bench.blocked.served(bench.waiter);
+  bench.blocked.served(bench.waiter, null);
   bench.blocked.ended(bench.waiter);
   bench.proposed[0]?.completed(1);
   expect([bench.text, bench.completed, results]).toEqual(["$7\r\nelement\r\n", 1, [false]]);

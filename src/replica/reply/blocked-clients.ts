@@ -18,7 +18,13 @@ import { wakeKeys } from "../../state/commands/server/wake-keys.ts";
 import { discardReply } from "../../state/machine/discard.ts";
 import { fieldOf, type Waiter } from "../../state/machine/waiting/waiter.ts";
 import { waitNumberBytes } from "../../state/machine/waiting/waiting.ts";
-import type { BlockedClientsApi, Client, WaitEnd, WaitingCommand } from "../api/engine-api.ts";
+import type {
+  BlockedClientsApi,
+  BlockedFigures,
+  Client,
+  WaitEnd,
+  WaitingCommand,
+} from "../api/engine-api.ts";
 
 /** Delay before a refused unblocking is proposed again. */
 const retryMs = 1000;
@@ -39,7 +45,7 @@ interface Wait {
   readonly client: Client;
   readonly timeoutMs: number;
   /** Null if the client is not blocked. */
-  command: WaitingCommand | null;
+  command: Waiter | null;
   /** The reason why ending the wait was proposed, or null if it has not been proposed. */
   end: WaitEnd | null;
   timer: NodeJS.Timeout | null;
@@ -71,6 +77,22 @@ export class BlockedClients implements BlockedClientsApi {
 
   get count(): number {
     return this.parked.size;
+  }
+
+  figures(): BlockedFigures {
+    const keys = new Set<string>();
+    const endingKeys = new Set<string>();
+    let withTimeout = 0;
+    for (const { command, timeoutMs } of this.parked.values()) {
+      const { spec, parsed, database } = command as Waiter;
+      if (timeoutMs > 0) withTimeout++;
+      for (const key of spec.waits.keys(parsed)) {
+        const name = `${database} ${key.toString("latin1")}`;
+        keys.add(name);
+        if (spec.waits.endsWithKey) endingKeys.add(name);
+      }
+    }
+    return { withTimeout, keys: keys.size, endingKeys: endingKeys.size };
   }
 
   has(client: Client): boolean {
@@ -169,6 +191,11 @@ export class BlockedClients implements BlockedClientsApi {
     });
   }
 
+  /** Proposes a command that ends no wait. Resolves when it has been applied or refused. */
+  endNone(): Promise<unknown> {
+    return new Promise((done) => this.proposer.write(new Ending(done), endWaitCode, 0, Args.of()));
+  }
+
   /** Returns the wait of one of this node's clients. Wait numbers are not unique across nodes. */
   private find({ node, number }: Waiter): Wait | undefined {
     const wait = this.parked.get(number);
@@ -185,11 +212,12 @@ export class BlockedClients implements BlockedClientsApi {
     return client === null || client.closed ? discardReply : client.reply;
   }
 
-  /** Called when the client has been served and its reply is complete. */
-  served(waiter: Waiter): void {
+  /** Called when the client's reply is complete. @param error - The text of an error reply. */
+  served(waiter: Waiter, error: string | null): void {
     const wait = this.find(waiter);
     if (wait === undefined) return;
     this.forget(wait);
+    if (error !== null) wait.client.failed?.(waiter.spec, error);
     wait.client.completed(1);
   }
 
@@ -199,19 +227,18 @@ export class BlockedClients implements BlockedClientsApi {
     if (wait === undefined) return;
     wait.hasEnded = true;
     const reply = this.replyTo(waiter);
-    if (wait.end === null) reply.error(ofOldLeader);
-    else if (typeof wait.end === "object") reply.error(wait.end.error);
-    else if (wait.end === "error") reply.error("UNBLOCKED client unblocked via CLIENT UNBLOCK");
-    else if (wait.end === "forbidden") reply.error(forbidden);
-    else reply.nilArray();
-    this.served(waiter);
+    const error = errorOf(wait.end);
+    if (error === null) reply.nilArray();
+    else reply.error(error);
+    this.served(waiter, error);
   }
 
   /** Answers all waiting clients with an error, after a halt or at shutdown. */
   fail(text: string): void {
     for (const wait of [...this.parked.values()]) {
-      const { client } = wait;
+      const { client, command } = wait;
       this.forget(wait);
+      client.failed?.(command?.spec ?? null, text);
       if (!client.closed) client.reply.error(text);
       client.completed(1);
     }
@@ -223,6 +250,14 @@ export class BlockedClients implements BlockedClientsApi {
     wait.command = null;
     this.parked.delete(wait.number);
   }
+}
+
+/** The error reply for a wait that has ended without an element, or null for a nil reply. */
+function errorOf(end: WaitEnd | null): string | null {
+  if (end === null) return ofOldLeader;
+  if (typeof end === "object") return end.error;
+  if (end === "error") return "UNBLOCKED client unblocked via CLIENT UNBLOCK";
+  return end === "forbidden" ? forbidden : null;
 }
 
 function bytesOf(number: number): Buffer {

@@ -1,6 +1,6 @@
 /**
  * Measures the writes of a batch that the probe selected. It reads the clock only for these, and
- * decodes their arguments only on request.
+ * decodes their arguments only on request, or for MONITOR.
  * @module
  */
 
@@ -16,23 +16,6 @@ import type { PendingBatch } from "../propose/pending-batch.ts";
 interface StopwatchDeps {
   readonly probe: CommandProbe;
   readonly clock: Pick<Clock, "monotonicMs">;
-}
-
-/** The arguments of command `ordinal`, as views into the batch. */
-function argumentsAt(batch: PendingBatch, ordinal: number, spec: CommandSpec, name: string): Args {
-  const reader = new BatchDecoder();
-  const payload = batch.payload();
-  reader.begin(payload, 1, payload.length);
-  for (let n = 0; n <= ordinal; n++) reader.anyCommand();
-  const args = new Args();
-  args.buffer = reader.buffer;
-  args.starts = reader.starts;
-  args.ends = reader.ends;
-  // The wait number and the script limits were not sent by the client.
-  const isExtended = spec.waits !== undefined || spec.runsScripts === true;
-  args.count = reader.argc - (isExtended ? 1 : 0);
-  args.name = name;
-  return args;
 }
 
 /** A command of a transaction. */
@@ -53,6 +36,10 @@ export class CommandTimer {
   private beganMs = 0;
   /** The running command of a transaction, or null. */
   private inner: InnerCommand | null = null;
+  /** Null until arguments of the batch are needed. */
+  private reader: BatchDecoder | null = null;
+  /** The number of the batch's commands that `reader` has passed. */
+  private decoded = 0;
 
   constructor(deps: StopwatchDeps) {
     this.deps = deps;
@@ -60,7 +47,7 @@ export class CommandTimer {
 
   begin(batch: PendingBatch): void {
     this.batch = batch;
-    this.at = 0;
+    this.at = this.decoded = 0;
     this.next = batch.timed[0] ?? -1;
     this.running = false;
   }
@@ -73,7 +60,40 @@ export class CommandTimer {
   /** Called when command `ordinal` starts. */
   start(ordinal: number, client: Client | null): void {
     if (ordinal !== this.next) return;
+    if (this.deps.probe.showsAll) this.show(client);
     this.run(client, null);
+  }
+
+  private show(client: Client | null): void {
+    const { timedCodes, timedNames } = this.batch as PendingBatch;
+    const spec = codeToSpec(timedCodes[this.at]);
+    if (spec === undefined || client?.runsWrite === undefined) return;
+    try {
+      const args = this.argumentsAt(this.next, spec, timedNames[this.at]);
+      client.runsWrite(spec, (this.reader as BatchDecoder).database, args);
+    } catch (error) {
+      this.deps.probe.observers.failed(error);
+    }
+  }
+
+  /** The arguments of command `ordinal`, as views into the batch. Ordinals must not decrease. */
+  private argumentsAt(ordinal: number, spec: CommandSpec, name: string): Args {
+    this.reader ??= new BatchDecoder();
+    const { reader } = this;
+    if (this.decoded === 0) {
+      const payload = (this.batch as PendingBatch).payload();
+      reader.begin(payload, 1, payload.length);
+    }
+    for (; this.decoded <= ordinal; this.decoded++) reader.anyCommand();
+    const args = new Args();
+    args.buffer = reader.buffer;
+    args.starts = reader.starts;
+    args.ends = reader.ends;
+    // The wait number and the script limits were not sent by the client.
+    const isExtended = spec.waits !== undefined || spec.runsScripts === true;
+    args.count = reader.argc - (isExtended ? 1 : 0);
+    args.name = name;
+    return args;
   }
 
   /** Called when a command of a transaction starts. */
@@ -117,13 +137,13 @@ export class CommandTimer {
     const calls = timedCalls[this.at];
     this.next = timed[++this.at] ?? -1;
     if (spec !== undefined)
-      client?.ran?.(spec, ms, () => argumentsAt(batch as PendingBatch, ordinal, spec, name), calls);
+      client?.ran?.(spec, ms, () => this.argumentsAt(ordinal, spec, name), calls);
   }
 
   /** Called at the end of a batch, even after a failure. */
   end(): void {
     this.stop();
-    this.batch = null;
+    this.batch = this.reader = null;
     this.next = -1;
   }
 }

@@ -38,7 +38,7 @@ export class KeyEventQueue implements KeyEventListener, ChangeObserver {
   /** The classes that any observer wants. */
   private classes = "";
   private wantsMessages = false;
-  private waiting: (KeyEvent | ScriptMessage)[] = [];
+  private waiting: (KeyEvent | ScriptMessage | (() => void))[] = [];
   /** Names of the changed keys, one character per byte. */
   private changedKeys = new Set<string>();
   private isAllChanged = false;
@@ -70,13 +70,14 @@ export class KeyEventQueue implements KeyEventListener, ChangeObserver {
   }
 
   scriptCalled(
-    spec: CommandSpec,
+    command: CommandSpec | string,
     error: string | null,
     db: number,
     args: Args,
     by: Client | null,
   ): void {
-    for (const observer of this.observers.all) observer.scriptCalled?.(spec, error, db, args, by);
+    for (const observer of this.observers.all)
+      observer.scriptCalled?.(command, error, db, args, by);
   }
 
   wants(type: EventClass): boolean {
@@ -135,11 +136,31 @@ export class KeyEventQueue implements KeyEventListener, ChangeObserver {
     if (this.waiting.length === 0) return;
     const events = this.waiting;
     this.waiting = [];
-    for (const each of events)
-      for (const observer of this.observers.all)
-        if ("message" in each) observer.scriptPublished?.(each);
-        else if (observer.keyEventClasses?.includes(each.type))
-          observer.keyEvent?.(each.database, each.event, each.key, each.fields);
+    for (const each of events) {
+      if (typeof each === "function") this.runJob(each);
+      else this.announce(each);
+    }
+  }
+
+  private announce(each: KeyEvent | ScriptMessage): void {
+    for (const observer of this.observers.all)
+      if ("message" in each) observer.scriptPublished?.(each);
+      else if (observer.keyEventClasses?.includes(each.type))
+        observer.keyEvent?.(each.database, each.event, each.key, each.fields);
+  }
+
+  private runJob(job: () => void): void {
+    try {
+      job();
+    } catch (error) {
+      this.observers.failed(error);
+    }
+  }
+
+  /** See `Engine.afterTransaction`. */
+  afterTransaction(job: () => void): void {
+    if (this.held) this.waiting.push(job);
+    else job();
   }
 
   /** See `Engine.afterChanges`. */

@@ -35,6 +35,7 @@ export const noRefusals = (): Record<Refusal["reason"], number> => ({
   command: 0,
   key: 0,
   channel: 0,
+  database: 0,
 });
 
 export class AclLog {

@@ -103,6 +103,8 @@ export function describe(call: Omit<Call, "reply">, client: ClientConnection): s
     ["read-events", totals.reads],
     ["avg-pipeline-len-sum", totals.commands],
     ["avg-pipeline-len-cnt", totals.reads],
+    // Only Valkey has this field.
+    ["capa", session.capabilities],
   ];
   return fields.map(([name, value]) => `${name}=${value}`).join(" ");
 }

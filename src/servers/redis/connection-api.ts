@@ -73,6 +73,9 @@ export const pauseReasons = {
 } as const;
 export type PauseReason = (typeof pauseReasons)[keyof typeof pauseReasons];
 
+/** A "log entry" changes no data. It stores a script, for example. */
+export type CommandEffect = "read" | "log entry" | "write";
+
 /** The part of a connection that the server needs to resume it. */
 export interface ParkedConnection {
   readonly id: number;
@@ -111,13 +114,12 @@ export interface ConnectionServer extends ServerContext {
   /** Calls `connection.resume(pauseReasons.engineBusy)` when the engine accepts writes again. */
   awaitEngine(connection: ParkedConnection): void;
   readonly pause: PauseState & {
-    /** True if CLIENT PAUSE delays a command. */
-    holds(write: boolean): boolean;
+    /** True if such a command has to wait. */
+    holds(effect: CommandEffect): boolean;
     /** Calls `connection.resume(pauseReasons.paused)` at the end of the pause. */
     add(connection: ParkedConnection): void;
   };
   forget(connection: ParkedConnection): void;
-  feedMonitors(client: ClientConnection, entry: TableEntry, args: Args): void;
   /** Adds a command to a transaction. @returns null, or the error text. */
   queue(
     client: ClientConnection,
@@ -129,7 +131,10 @@ export interface ConnectionServer extends ServerContext {
   run(client: ClientConnection, entry: TableEntry, args: Args, reply: Reply): Promise<void> | null;
   /** Returns the reply text for a thrown error. An unexpected error is reported as a bug. */
   errorText(error: unknown): string;
-  countError(entry: TableEntry | null, text: string): void;
+  /** @param text - Null if the error has already been counted for another command. */
+  countError(entry: TableEntry | null, text: string | null): void;
+  /** Counts and shows a write that the engine has not accepted. @returns the error reply. */
+  writeFailed(client: ClientConnection, entry: TableEntry, args: Args, error: unknown): string;
   /**
    * The table rows for `fastCommands`, in the same order. A row is null if the command is not
    * served.

@@ -37,8 +37,8 @@ export interface Transaction {
   aborted: boolean;
   /** True if a queued command may change data. */
   writes: boolean;
-  /** True if CLIENT PAUSE WRITE would delay one of the queued commands. */
-  replicates: boolean;
+  /** True if a queued command publishes a message. */
+  publishes: boolean;
   /** True if a queued command changes the session at EXEC. */
   local: boolean;
   /** The time that the server commands have taken since EXEC. */
@@ -291,6 +291,9 @@ export interface ServerStats {
   outputBytes: number;
   rejected: number;
   evictedClients: number;
+  /** The number of clients that were disconnected because of their input, or their output. */
+  inputLimitClients: number;
+  outputLimitClients: number;
   errors: number;
   reads: number;
   writes: number;
@@ -348,6 +351,8 @@ export interface PubSub {
     isMeant?: (client: ClientConnection) => boolean,
   ): number;
   publishShard(channel: string, message: Buffer): number;
+  /** The number of messages that `publish` would send. */
+  receivers(channel: string): number;
   /** False if too many of the names are long ones. */
   hasRoomFor(kind: SubscriptionKind, names: readonly string[]): boolean;
   subscribe(client: ClientConnection, kind: SubscriptionKind, name: string): void;
@@ -413,6 +418,10 @@ export interface TrackingTable {
 
 /** CLIENT PAUSE. */
 export interface PauseState {
+  /** True if any commands are paused. */
+  readonly active: boolean;
+  /** What CLIENT PAUSE delays, and for how many more milliseconds. */
+  readonly status: { readonly actions: "none" | "write" | "all"; readonly leftMs: number };
   /** The number of connections whose next command is paused. */
   readonly waitingCount: number;
   begin(ms: number, writesOnly: boolean): void;
@@ -447,8 +456,8 @@ export interface ServerContext {
   readonly errorCounts: Map<string, number>;
   readonly slowLog: SlowEntry[];
   readonly latency: Latency;
-  /** Applies the current `latency` thresholds to the code that measures durations. */
-  latencySettingsChanged(): void;
+  /** Applies the current `latency` thresholds and `monitors` to the code that observes commands. */
+  updateProbe(): void;
   readonly audit: {
     /**
      * @param user - Undefined if there is no user with the given name.

@@ -94,7 +94,7 @@ export class RedisReplicaConnection implements RedisReplicaSink {
 
   private get isPermitted(): boolean {
     const { user } = this.client.session;
-    return user.enabled && user.allowsOnAllKeys(this.command.access, new Args());
+    return user.enabled && user.allowsOnAllKeys(this.command.access, new Args(), 0);
   }
 
   /** Called when the connection's user has been changed or deleted. */

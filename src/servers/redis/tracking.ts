@@ -183,11 +183,12 @@ export class ClientTracking implements TrackingTable {
   }
 
   private scriptCalled(
-    spec: CommandSpec,
+    spec: CommandSpec | string,
     error: string | null,
     args: Args,
     by: object | null,
   ): void {
+    if (typeof spec === "string") return;
     const client = by as ClientConnection;
     // After other errors, the arguments may not belong to the command.
     if (error !== null && !error.startsWith("WRONGTYPE")) return;

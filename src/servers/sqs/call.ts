@@ -11,6 +11,7 @@ import type { CommandEngine } from "../../replica/api/engine-api.ts";
 import type { QueueCounters } from "../../replica/api/queue-api.ts";
 import type { Value } from "../../resp/values.ts";
 import { CommandAccess } from "../../state/acl/access.ts";
+import { noDatabase } from "../../state/acl/databases.ts";
 import {
   type QueueAction,
   queueActions,
@@ -145,7 +146,7 @@ export class Call {
     const user = this.caller.user();
     if (user === null || user.unrestricted) return true;
     const args = queue === null ? new Args() : Args.of(queueKeyName(queue));
-    return user.denial(accesses.get(permission) as CommandAccess, args) === null;
+    return user.denial(accesses.get(permission) as CommandAccess, args, noDatabase) === null;
   }
 
   /** @throws AccessDeniedException. */

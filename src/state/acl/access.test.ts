@@ -114,8 +114,9 @@ test("access: every key that a command touches is checked", () => {
     checked += recorder.touched.size;
     const forbidden = [...recorder.touched][0];
     const others = keys.filter((key) => key !== forbidden);
-    expect(userOf(keys).denial(access, args), line).toBeNull();
-    if (forbidden !== undefined) expect(userOf(others).denial(access, args), line).not.toBeNull();
+    expect(userOf(keys).denial(access, args, 0), line).toBeNull();
+    if (forbidden !== undefined)
+      expect(userOf(others).denial(access, args, 0), line).not.toBeNull();
     if (readsByName.includes(spec.name)) continue;
     const written = found
       .filter(({ flags }) => (needOf(flags) & writes) !== 0)
@@ -132,12 +133,12 @@ test("access: the destination of SORT is checked behind keys with the names of o
   for (const option of ["limit", "by", "get"]) {
     const args = Args.of("list", "STORE", option, "ASC", "STORE", "secret");
     const spec = commandNamed("sort") as CommandSpec;
-    expect(userOf(["list", option]).denial(accessOf(spec), args), option).not.toBeNull();
+    expect(userOf(["list", option]).denial(accessOf(spec), args, 0), option).not.toBeNull();
   }
 });
 
 test("access: a command without ACL categories is refused to a restricted user", () => {
   const user = User.parse("u", "on ~* &* +@all -get");
-  const denial = user?.denial(new CommandAccess("unlisted", false, {}), Args.of());
+  const denial = user?.denial(new CommandAccess("unlisted", false, {}), Args.of(), 0);
   expect(denial?.reason).toBe("command");
 });

@@ -12,6 +12,7 @@ import type {
   KeywordKeys,
 } from "../commands/command.ts";
 import { findListed } from "./catalog.ts";
+import { type DatabaseUse, databaseUseOf } from "./databases.ts";
 
 /** Which arguments of a command are channels: the first, all of them, or channel patterns. */
 export type ChannelUse = "first" | "all" | "patterns";
@@ -69,6 +70,7 @@ export class CommandAccess {
   /** Null if the positions or the flags depend on the arguments. */
   readonly fixed: readonly FixedKeys[] | null;
   readonly rules: AccessRules;
+  readonly databases: DatabaseUse;
   /** Number of words in the command name. */
   private readonly words: number;
 
@@ -83,6 +85,7 @@ export class CommandAccess {
     this.keySpecs = rules.keySpecs ?? (this.keys.first === 0 ? [] : [{ flags }]);
     this.channels = rules.channels ?? null;
     this.fixed = this.fixedKeys();
+    this.databases = databaseUseOf(name, this.hasKeys);
   }
 
   get hasKeys(): boolean {

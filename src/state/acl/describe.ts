@@ -10,6 +10,8 @@ interface SelectorText {
   readonly keys: string;
   readonly channels: string;
   readonly commands: string;
+  /** Empty if all databases are allowed, because Redis does not know Valkey's rule for that. */
+  readonly databases: string;
 }
 
 export function describeSelector(selector: Selector): SelectorText {
@@ -18,14 +20,20 @@ export function describeSelector(selector: Selector): SelectorText {
     keys: allKeys ? "~*" : keys.map(({ rule }) => rule).join(" "),
     channels: allChannels ? "&*" : channels.map(({ text }) => `&${text}`).join(" "),
     commands: [future ? "+@all" : "-@all", ...commandRules].join(" "),
+    databases: databaseRules(selector).join(""),
   };
+}
+
+function databaseRules({ databases }: Selector): string[] {
+  if (databases === null) return [];
+  return [databases.size === 0 ? "resetdbs" : `db=${[...databases].join(",")}`];
 }
 
 /** All rules of a selector, for example "~a* resetchannels -@all +get". */
 export function selectorRules(selector: Selector): string {
-  const { keys, channels, commands } = describeSelector(selector);
+  const { keys, channels, databases, commands } = describeSelector(selector);
   const reset = selector.allChannels ? "" : "resetchannels";
-  return [keys, reset, channels, commands].filter((text) => text !== "").join(" ");
+  return [keys, reset, channels, databases, commands].filter((text) => text !== "").join(" ");
 }
 
 /**
@@ -48,6 +56,7 @@ export function redactedRules(selector: Selector): string {
   return [
     ...(allKeys ? ["~*"] : keyRules),
     ...(allChannels ? ["&*"] : counted("&", channels.length)),
+    ...databaseRules(selector),
     future ? "+@all" : "-@all",
     ...new Set(commands),
   ].join(" ");

@@ -42,8 +42,8 @@ export function accessNamed(name: string, args: Args): CommandAccess {
  * @param spec - For a container, the spec of its subcommand. In that case `args` start after both
  *   names.
  */
-export function denialOf(user: User, spec: CommandSpec, args: Args): Denial | null {
-  return user.unrestricted ? null : user.denial(accessOf(spec), args);
+export function denialOf(user: User, spec: CommandSpec, args: Args, db: number): Denial | null {
+  return user.unrestricted ? null : user.denial(accessOf(spec), args, db);
 }
 
 /**
@@ -51,6 +51,7 @@ export function denialOf(user: User, spec: CommandSpec, args: Args): Denial | nu
  * @param name - Full name of the command, such as "config|get".
  */
 function reasonText({ reason }: Denial, user: User, name: string): string {
+  if (reason === "database") return "No permissions to access database";
   if (reason !== "command") return `No permissions to access a ${reason}`;
   return `User ${user.name} has no permissions to run the '${name}' command`;
 }
@@ -69,9 +70,9 @@ export function deniedOptionText(option: string): string {
 }
 
 /** The complete error reply, or null if the user may run the command. */
-export function refusalOf(user: User, spec: CommandSpec, args: Args): string | null {
-  const denial = denialOf(user, spec, args);
+export function refusalOf(user: User, spec: CommandSpec, args: Args, db: number): string | null {
+  const denial = denialOf(user, spec, args, db);
   if (denial !== null) return denialText(denial, user, spec.name);
-  const option = user.unrestricted ? null : user.deniedOption(accessOf(spec), args);
+  const option = user.unrestricted ? null : user.deniedOption(accessOf(spec), args, db);
   return option === null ? null : deniedOptionText(option);
 }

@@ -1,6 +1,6 @@
 /**
  * Applies the rules of ACL SETUSER that concern commands, keys and channels (redis.io, ACL rules),
- * with Redis's error messages.
+ * and Valkey's rules for databases, with the error messages of these servers.
  * @module
  */
 import { reads, readsAndWrites, writes } from "./access.ts";
@@ -30,8 +30,21 @@ export function changeSelector(selector: Selector, rule: string): string | null 
   else if (rule.startsWith("~") || rule.startsWith("%")) return addKeys(selector, rule);
   else if (rule.startsWith("&")) return addChannels(selector, rule.slice(1));
   else if (/^[+-]/.test(rule)) return changeCommands(selector, word);
-  // Valkey writes this rule for each user. Here, every user can access all databases.
-  else if (word !== "alldbs") return syntaxError;
+  else if (word === "alldbs") selector.databases = null;
+  else if (word === "resetdbs") selector.databases = new Set();
+  else if (word.startsWith("db=")) return setDatabases(selector, word.slice("db=".length));
+  else return syntaxError;
+  return null;
+}
+
+/** @param list - Numbers separated by commas, which replace the earlier ones. */
+function setDatabases(selector: Selector, list: string): string | null {
+  const words = list.split(",");
+  if (!words.every((word) => /^-?\d{1,18}$/.test(word))) return syntaxError;
+  const numbers = words.map(Number).sort((a, b) => a - b);
+  if (numbers.some((number) => number < 0 || number >= 2 ** 31))
+    return "The provided database ID is out of range";
+  selector.databases = new Set(numbers);
   return null;
 }
 

@@ -1,25 +1,30 @@
 /**
- * A set of permissions: commands, keys and channels. A command may run if one of the selectors of
- * its user allows it completely. Hazard: a command must not access a key that its selector does not
- * allow, so every key of the command is checked, together with the kind of access.
+ * A set of permissions: commands, databases, keys and channels. A command may run if one of the
+ * selectors of its user allows it completely. Hazard: a command must not access a key that its
+ * selector does not allow, so every key of the command is checked, together with the kind of
+ * access.
  * @module
  */
 import { longNameBytesMax } from "../../base/long-names.ts";
 import type { Args } from "../commands/args.ts";
 import { type CommandAccess, needOf } from "./access.ts";
 import { listedCommands } from "./catalog.ts";
+import { deniedDatabase } from "./databases.ts";
 import type { KeyPattern, NamePattern } from "./patterns.ts";
 
 /** Reasons for denying a command. If several apply, the highest one is the best explanation. */
-export const denials = { command: 1, key: 2, channel: 3 } as const;
+export const denials = { database: 0, command: 1, key: 2, channel: 3 } as const;
 
 export interface Denial {
   readonly reason: keyof typeof denials;
-  /** Position of the key or channel in the arguments, or 0 if the command itself is denied. */
+  /**
+   * Position of the key, channel or database number in the arguments. It is -1 if the command
+   * itself is denied, or a database that it does not name.
+   */
   readonly at: number;
 }
 
-const deniedCommand: Denial = { reason: "command", at: 0 };
+const deniedCommand: Denial = { reason: "command", at: -1 };
 
 export class Selector {
   /** Indexed by command id. The value is 1 if the command is allowed. */
@@ -36,14 +41,21 @@ export class Selector {
   keys: readonly KeyPattern[] = [];
   allChannels = false;
   channels: readonly NamePattern[] = [];
+  /** In ascending order, or null if all databases are allowed. */
+  databases: ReadonlySet<number> | null = null;
 
   /** True if there are no restrictions. */
   get unrestricted(): boolean {
+    if (this.databases !== null) return false;
     return this.future && this.allKeys && this.allChannels && !this.commands.includes(0);
   }
 
-  /** Returns null if the command may run with these arguments. */
-  denial(access: CommandAccess, args: Args): Denial | null {
+  /** Returns null if the command may run with these arguments while `db` is selected. */
+  denial(access: CommandAccess, args: Args, db: number): Denial | null {
+    if (this.databases !== null) {
+      const at = deniedDatabase(this.databases, access.databases, args, db);
+      if (at !== null) return { reason: "database", at };
+    }
     if (this.commands[access.id] !== 1 && !this.allowsFirst(access.id, args)) return deniedCommand;
     if (!this.allKeys) {
       const at = this.deniedKey(access, args);

@@ -21,7 +21,7 @@ function refusal(user: User, line: string): string {
   const [name, ...words] = line.split(" ") as [string];
   const args = Args.of(...words);
   const spec = withoutContainer(commandNamed(name) as CommandSpec, args);
-  const denial = denialOf(user, spec, args);
+  const denial = denialOf(user, spec, args, 0);
   return denial === null ? "" : `${denial.reason} ${denial.at}`;
 }
 
@@ -58,7 +58,7 @@ test("user: one selector must allow the whole command", () => {
   expect(refusal(user, "set a1 x")).toBe("key 0");
   expect(refusal(user, "get b1")).toBe("key 0");
   expect(refusal(user, "mget c1 a1")).toBe("key 1");
-  expect(refusal(user, "append c1 x")).toBe("command 0");
+  expect(refusal(user, "append c1 x")).toBe("command -1");
 });
 
 test("user: reading and writing a key need different permissions", () => {

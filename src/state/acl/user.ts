@@ -101,6 +101,7 @@ export class User {
   private reset(): void {
     const rules = ["resetpass", "resetkeys", "off", "sanitize-payload", "clearselectors", "-@all"];
     for (const rule of rules) this.change(rule);
+    this.root.databases = null;
     allowAllChannels(this.root, this.options.openChannels);
   }
 
@@ -116,7 +117,7 @@ export class User {
     return null;
   }
 
-  /** True if no command, key or channel is forbidden. */
+  /** True if no command, database, key or channel is forbidden. */
   get unrestricted(): boolean {
     this.known ??= [this.root, ...this.selectors].some((selector) => selector.unrestricted);
     return this.known;
@@ -124,26 +125,27 @@ export class User {
 
   /**
    * Returns null if the command may run, otherwise the most informative denial among all selectors.
+   * @param db - The selected database, or `noDatabase`.
    */
-  denial(access: CommandAccess, args: Args): Denial | null {
-    let found = this.root.denial(access, args);
+  denial(access: CommandAccess, args: Args, db: number): Denial | null {
+    let found = this.root.denial(access, args, db);
     for (let n = 0; found !== null && n < this.selectors.length; n++) {
-      const other = this.selectors[n].denial(access, args);
+      const other = this.selectors[n].denial(access, args, db);
       if (other === null || isBetter(other, found)) found = other;
     }
     return found;
   }
 
   /** The SORT option that this user may not use because it reads arbitrary keys, or null. */
-  deniedOption(access: CommandAccess, args: Args): string | null {
+  deniedOption(access: CommandAccess, args: Args, db: number): string | null {
     const option = access.rules.readsOtherKeys?.(args) ?? null;
-    return option === null || this.allowsOnAllKeys(access, args) ? null : option;
+    return option === null || this.allowsOnAllKeys(access, args, db) ? null : option;
   }
 
   /** True if one selector both allows the command and may read all keys. */
-  allowsOnAllKeys(access: CommandAccess, args: Args): boolean {
+  allowsOnAllKeys(access: CommandAccess, args: Args, db: number): boolean {
     return [this.root, ...this.selectors].some(
-      (selector) => selector.allowsAllKeys(reads) && selector.denial(access, args) === null,
+      (selector) => selector.allowsAllKeys(reads) && selector.denial(access, args, db) === null,
     );
   }
 

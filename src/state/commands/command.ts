@@ -120,9 +120,9 @@ export interface CallerPermissions {
    * @param name - In lower case, without subcommand.
    * @param spec - Null if the command has no definition, like PUBLISH.
    */
-  refusal(name: string, spec: CommandSpec | null, args: Args): string | null;
+  refusal(name: string, spec: CommandSpec | null, args: Args, db: number): string | null;
   /** The same check, without recording a refusal. */
-  allows(name: string, spec: CommandSpec | null, args: Args): boolean;
+  allows(name: string, spec: CommandSpec | null, args: Args, db: number): boolean;
 }
 
 /**
@@ -152,8 +152,10 @@ export interface InnerCommands {
   find(name: string, args: Args): CommandSpec | null | undefined;
   /** Runs a command in a database and writes one reply. @returns the error reply, or null. */
   run(spec: CommandSpec, database: number, args: Args, reply: Reply): string | null;
-  /** Reports that the script failed with an error that did not come from `run`. */
-  failed?(error: string): void;
+  /** Reports a call of a command that `run` does not know, such as PUBLISH. */
+  ranSessionCommand?(name: string, database: number, error: string | null, args: Args): void;
+  /** Reports that the script failed. @param error - Null if it passes on an error from `run`. */
+  failed?(error: string | null): void;
   /** Sends a message to the subscribers of a channel after the outer command. */
   publish(channel: Buffer, message: Buffer, isShard: boolean): void;
 }
@@ -341,8 +343,11 @@ export interface CommandDefinition<Parsed = unknown> extends CommandDocs {
    * entry. @throws CommandError that `run` would throw.
    */
   changesNothing?(context: CommandContext, parsed: Parsed): boolean;
-  /** True if this call is treated as if the command had the flag "denyoom". @throws CommandError */
-  deniesOom?(context: CommandContext, parsed: Parsed): boolean;
+  /**
+   * The flags that a call's script or function declares, such as "no-writes". Null if the script
+   * has no shebang or does not exist. @throws CommandError
+   */
+  scriptFlags?(context: CommandContext, parsed: Parsed): readonly string[] | null;
   /**
    * Runs the command and writes exactly one reply. Databases and views charge the budget for their
    * work, and the command charges for its own loops. The budget can abort a read at any point, but
@@ -417,7 +422,7 @@ const absentFields: Record<keyof CommandDefinition, undefined> = {
   categories: undefined,
   parse: undefined,
   changesNothing: undefined,
-  deniesOom: undefined,
+  scriptFlags: undefined,
   run: undefined,
   waits: undefined,
   blocking: undefined,

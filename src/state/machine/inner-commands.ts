@@ -71,7 +71,11 @@ export class EntryCommands implements InnerCommands {
     return error;
   }
 
-  failed(error: string): void {
+  ranSessionCommand(name: string, database: number, error: string | null, args: Args): void {
+    this.sink?.ranInner(name, database, error, args);
+  }
+
+  failed(error: string | null): void {
     this.sink?.failed(this.outer as CommandSpec, error);
   }
 

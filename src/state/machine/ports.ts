@@ -44,17 +44,24 @@ export interface BatchSink {
   waiterDue(waiter: Waiter, inMs: number): void;
   /** Called before a waiting client is served. Returns the destination of its reply. */
   replyToWaiter(waiter: Waiter): Reply;
-  waiterServed(waiter: Waiter): void;
+  /** @param error - The client's error reply, or null. */
+  waiterServed(waiter: Waiter, error: string | null): void;
   /** Called when the client stops waiting without having been served. */
   waitEnded(waiter: Waiter): void;
-  /** Called when a script has called this command. `error` is the error reply, or null. */
-  ranInner(spec: CommandSpec, database: number, error: string | null, args: Args): void;
+  /**
+   * Called when a script has called a data command, or the server command with this name. `error`
+   * is the error reply, or null.
+   */
+  ranInner(command: CommandSpec | string, database: number, error: string | null, args: Args): void;
   /** Called when a script calls a command that its user may not run. */
   denied(denial: ScriptDenial): void;
   /** Called when a script has published a message to a channel. */
   published(channel: Buffer, message: Buffer, isShard: boolean): void;
-  /** Called after a command replied with the error `text`. */
-  failed(spec: CommandSpec, text: string): void;
+  /**
+   * Called after a command replied with the error `text`. It is null if a script has passed on the
+   * error of a command that it called.
+   */
+  failed(spec: CommandSpec, text: string | null): void;
 }
 
 /**

@@ -62,15 +62,15 @@ export class ScriptPermissions implements CallerPermissions {
     return user;
   }
 
-  refusal(name: string, spec: CommandSpec | null, args: Args): string | null {
+  refusal(name: string, spec: CommandSpec | null, args: Args, db: number): string | null {
     const { user } = this;
     const isFree = user === null || user.unrestricted;
     if (isFree && !this.slots.areDivided) return null;
     const access = spec === null ? accessNamed(name, args) : accessOf(spec);
     if (isFree) return this.slots.refusal(access, args);
-    const denial = user.denial(access, args);
+    const denial = user.denial(access, args, db);
     if (denial === null) {
-      const option = user.deniedOption(access, args);
+      const option = user.deniedOption(access, args, db);
       return option === null ? this.slots.refusal(access, args) : deniedOptionText(option);
     }
     this.note(user, denial, access, args);
@@ -78,13 +78,14 @@ export class ScriptPermissions implements CallerPermissions {
   }
 
   private note({ name }: User, { reason, at }: Denial, access: CommandAccess, args: Args): void {
-    const object = reason === "command" ? access.name : args.beginning(at, objectBytesMax);
+    const object = at < 0 ? access.name : args.beginning(at, objectBytesMax);
     this.log?.denied?.({ reason, object, user: name });
   }
 
-  allows(name: string, spec: CommandSpec | null, args: Args): boolean {
+  allows(name: string, spec: CommandSpec | null, args: Args, db: number): boolean {
     const { user } = this;
     if (user === null || user.unrestricted) return true;
-    return user.denial(spec === null ? accessNamed(name, args) : accessOf(spec), args) === null;
+    const access = spec === null ? accessNamed(name, args) : accessOf(spec);
+    return user.denial(access, args, db) === null;
   }
 }

@@ -93,7 +93,7 @@ class Bench {
       ...discardSink,
       replyFor: () => this.reply,
       failed: (_spec, error) => {
-        this.error = error;
+        this.error = error ?? "an error of a called command";
       },
     };
     this.events = new KeyEventQueue(databases, { all: [listener] } as never);

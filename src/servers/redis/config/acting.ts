@@ -87,7 +87,7 @@ function ofLatency(server: ServerContext): Acting[] {
   const timing = (key: "slowUsec" | "thresholdMs") =>
     done((text) => {
       latency[key] = Number(text);
-      server.latencySettingsChanged();
+      server.updateProbe();
     });
   const tracking = done((text) => {
     latency.tracking = text === "yes";

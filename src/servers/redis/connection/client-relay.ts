@@ -16,6 +16,7 @@ import { CommandError } from "../../../state/keyspace/errors.ts";
 import type { Relay, RelayEvents, RelayedSession } from "../cluster-api.ts";
 import { type ConnectionServer, type PauseReason, pauseReasons } from "../connection-api.ts";
 import type { ClientConnection, TableEntry } from "../context.ts";
+import { showCommand } from "../monitor/monitor.ts";
 import { specFor } from "./command-checks.ts";
 
 /** Commands are sent at the end of a tick, or earlier if they reach this size. */
@@ -199,7 +200,11 @@ export class ClientRelay implements RelayEvents {
     // The name precedes `args`.
     requests.addParsed(args.buffer, args.starts, args.ends, args.first + args.count);
     this.begin();
-    if (entry !== null) this.note(entry.name);
+    if (entry !== null) {
+      // The commands of a transaction have not been checked, and may contain passwords.
+      if (!this.transaction) showCommand(this.server, this.client, entry, args);
+      this.note(entry.name);
+    }
     // As on the leader, the socket keeps reading, so that it notices when the client disconnects.
     const mayWait = entry?.spec != null && specFor(entry, args).waits !== undefined;
     if (mayWait && !this.transaction) this.client.pause(pauseReasons.blocked);

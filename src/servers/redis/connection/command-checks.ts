@@ -8,12 +8,18 @@
 import { isLoopbackEndpoint } from "../../../base/address.ts";
 import type { RespParser } from "../../../resp/parser.ts";
 import type { Args } from "../../../state/commands/args.ts";
-import type { CommandSpec } from "../../../state/commands/command.ts";
+import { type CommandSpec, isWrite } from "../../../state/commands/command.ts";
 import { arityFits, arityText, noReplicas, outOfMemory } from "../../../state/commands/errors.ts";
-import { CommandError } from "../../../state/keyspace/errors.ts";
 import type { ConnectionServer } from "../connection-api.ts";
-import type { ClientConnection, ServerContext, Session, TableEntry } from "../context.ts";
+import type {
+  ClientConnection,
+  ServerContext,
+  Session,
+  TableEntry,
+  Transaction,
+} from "../context.ts";
 import { permissionError } from "./permissions.ts";
+import { keepsData, scriptLacksMemory } from "./script-flags.ts";
 import { needsPassword, subscriptions } from "./session.ts";
 import { isRedirection, slotError } from "./slots.ts";
 
@@ -46,9 +52,18 @@ export function isReadingExec({ name }: TableEntry, { transaction }: Session): b
 }
 
 /** True for an EXEC that copies values. Its estimate must see the client's earlier writes. */
-export function isCopyingExec({ name }: TableEntry, { transaction }: Session): boolean {
+function isCopyingExec({ name }: TableEntry, { transaction }: Session): boolean {
   if (transaction === null || name !== "exec") return false;
   return transaction.commands.some(({ spec }) => spec?.cost.changes === "copies");
+}
+
+/**
+ * True if a server command must wait for the client's pending writes. With MONITOR all of them do,
+ * so that they are shown in order.
+ */
+export function runsInOrder(server: ServerContext, session: Session, entry: TableEntry): boolean {
+  if (entry.server?.when === "in-order" || server.monitors.size > 0) return true;
+  return isCopyingExec(entry, session);
 }
 
 /**
@@ -162,7 +177,8 @@ export function rejectReason(
   if (elsewhere !== null) return elsewhere;
   if (server.lacksReplicas && writes(session, entry)) return noReplicas;
   // The engine checks all other writes.
-  if (moment === "queue" && lacksMemory(server, client, entry, args)) return outOfMemory;
+  if (session.transaction !== null && lacksMemory(server, session.transaction, entry, args))
+    return outOfMemory;
   if (client.protocol === 2 && subscriptions(session) > 0 && !subscribedCommands.has(entry.name))
     return (
       `ERR Can't execute '${entry.name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / ` +
@@ -174,26 +190,19 @@ export function rejectReason(
   return null;
 }
 
-/** True if `maxmemory` forbids queueing a command. A script's flags are looked up with a read. */
+/**
+ * True if `maxmemory` forbids queueing a command, or running a transaction because of its scripts.
+ * Subscriptions do not count towards the limit, although Redis gives them the flag "denyoom".
+ */
 function lacksMemory(
   { engine }: ConnectionServer,
-  { reply }: ClientConnection,
-  { flags, spec }: TableEntry,
+  { commands }: Transaction,
+  { name, flags, spec }: TableEntry,
   args: Args,
 ): boolean {
-  if (flags.has("denyoom")) return engine.isOutOfMemory;
-  if (spec?.deniesOom === undefined || !engine.isOutOfMemory) return false;
-  let isDenied = false;
-  const run: CommandSpec["run"] = (context, parsed) => {
-    isDenied = spec.deniesOom?.(context, parsed) === true;
-  };
-  try {
-    engine.read({ ...spec, run }, 0, args, reply);
-  } catch (error) {
-    // EXEC reports the error.
-    if (!(error instanceof CommandError)) throw error;
-  }
-  return isDenied;
+  if (name === "exec") return commands.some((one) => scriptLacksMemory(engine, one.spec, one.args));
+  if (spec !== null && flags.has("denyoom")) return engine.isOutOfMemory;
+  return scriptLacksMemory(engine, spec, args);
 }
 
 /**
@@ -215,15 +224,25 @@ export function mayReplicate(entry: TableEntry): boolean {
   return entry.isWrite || ["publish", "spublish", "migrate"].includes(entry.name);
 }
 
-/** True if CLIENT PAUSE WRITE delays this command. */
-function isHeldAsWrite(session: Session, entry: TableEntry): boolean {
-  return entry.name === "exec" ? session.transaction?.replicates === true : mayReplicate(entry);
-}
-
-/** True if a command must wait for the end of CLIENT PAUSE. Monitors and replicas never do. */
-export function isPaused(server: ConnectionServer, session: Session, entry: TableEntry): boolean {
-  if (session.monitor || session.replica !== null) return false;
-  return server.pause.holds(isHeldAsWrite(session, entry));
+/** True if a command must wait for the end of a pause. Monitors and replicas never do. */
+export function isPaused(
+  { pause, engine }: ConnectionServer,
+  session: Session,
+  entry: TableEntry,
+  args: Args,
+): boolean {
+  if (!pause.active || session.monitor || session.replica !== null) return false;
+  const transaction = entry.name === "exec" ? session.transaction : null;
+  if (transaction === null) {
+    if (!mayReplicate(entry)) return pause.holds("read");
+    return pause.holds(keepsData(engine, entry.spec, args) ? "log entry" : "write");
+  }
+  const { publishes, writes, commands } = transaction;
+  if (!publishes && !writes) return pause.holds("read");
+  const changes = commands.some(
+    (one) => isWrite(one.spec) && !keepsData(engine, one.spec, one.args),
+  );
+  return pause.holds(publishes || changes ? "write" : "log entry");
 }
 
 function debugAllowed(server: ServerContext, client: ClientConnection): boolean {

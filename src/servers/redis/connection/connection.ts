@@ -27,12 +27,12 @@ import {
 } from "../connection-api.ts";
 import type { ClientMemory, Session, TableEntry, Transaction } from "../context.ts";
 import type { Client, DiskWait, QueuedCommand, WaitEnd, WatchToken } from "../engine-api.ts";
+import { showExec, showWrite } from "../monitor/monitor.ts";
 import { outputBytesHigh, UnreadOutput } from "../output-limits.ts";
 import { endCaching, notes } from "../tracking.ts";
 import { ClientRelay, noLeader, type RelayedConnection } from "./client-relay.ts";
 import {
   execRefusal,
-  isCopyingExec,
   isHttp,
   isPaused,
   isPlainData,
@@ -40,10 +40,12 @@ import {
   isReadingExec,
   plainRefusal,
   rejectReason,
+  runsInOrder,
   specFor,
   subcommandOf,
   unknownCommand,
 } from "./command-checks.ts";
+
 import { copyArgs } from "./copy-args.ts";
 import { FastCommands } from "./fast-commands.ts";
 import { LookAhead } from "./look-ahead.ts";
@@ -59,6 +61,7 @@ import {
   needsPassword,
   newSession,
 } from "./session.ts";
+import { noteQueued } from "./transactions.ts";
 import { blockedBytesMax, WaitingInput } from "./waiting-input.ts";
 
 const { running, order, output, promised, barrier, ended, blocked } = pauseReasons;
@@ -175,9 +178,14 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     this.order.submitted++;
   }
 
-  noted({ spec, args }: QueuedCommand): void {
-    const entry = this.server.entryOf.get(spec as CommandSpec);
-    if (entry !== undefined && !this.closed) this.server.tracking.note(this, entry, args);
+  runsQueued(command: QueuedCommand): void {
+    noteQueued(this.server, this, command);
+  }
+  runsWrite(spec: CommandSpec, db: number, args: Args): void {
+    showWrite(this.server, this, spec, db, args);
+  }
+  endsTransaction(): void {
+    showExec(this.server, this);
   }
 
   get address(): string {
@@ -224,7 +232,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     const { waitingBytesMax, queryBytesMax } = this.server.limits;
     this.input.add(chunk, start, end);
     if (this.input.bytes + this.parser.pendingBytes > Math.min(waitingBytesMax, queryBytesMax))
-      this.memory.disconnect("it sent too many commands without reading the replies");
+      this.memory.disconnectForInput();
     else if (this.transport.unsentBytes <= this.input.bytes) this.resume(output);
     this.memory.count(this.pausedBy, this.waiting);
   }
@@ -299,7 +307,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     const { waiting } = this;
     this.waiting = null;
     if (waiting !== null) {
-      this.guard(waiting.entry, waiting.args, waiting.shown);
+      this.guard(waiting.entry, waiting.args);
       // A completed barrier is valid for only one command.
       this.passed = false;
     }
@@ -318,7 +326,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     if (entry !== undefined) this.server.recordDuration(this, entry, ms, args, calls);
   }
 
-  failed(spec: CommandSpec | null, text: string): void {
+  failed(spec: CommandSpec | null, text: string | null): void {
     const entry = spec === null ? this.server.table.byName("exec") : this.server.entryOf.get(spec);
     this.server.countError(entry ?? null, text);
   }
@@ -375,7 +383,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   /** Closes the connection if it has too much unread output. @returns whether it is closed. */
   enforceOutputLimit(): boolean {
     if (!this.closed && this.unread.exceeds(this.unreadBytes, this))
-      this.memory.disconnect("its unread output exceeds client-output-buffer-limit");
+      this.memory.disconnectForOutput();
     return this.closed;
   }
 
@@ -577,7 +585,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   }
 
   /** Runs a command with all checks. `args` begin after its name. */
-  private guard(entry: TableEntry, args: Args, shown = false): void {
+  private guard(entry: TableEntry, args: Args): void {
     const { server, session } = this;
     const found = subcommandOf(entry, args);
     if ("text" in found) {
@@ -589,11 +597,12 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
       this.reject(found, text);
       return;
     }
-    if (this.held(found, args)) return;
+    if (isPaused(server, session, found, args)) {
+      this.waitWith(paused, found, args);
+      server.pause.add(this);
+      return;
+    }
     this.lastCommand = found.name;
-    if (server.monitors.size > 0 && !shown) server.feedMonitors(this, found, args);
-    // The MONITOR line may have closed this connection, if it is a monitor itself.
-    if (this.closed) return;
     if (session.replies === "skip" && !this.beginSkip(found, args)) return;
     const { transaction } = session;
     if (server.relays) this.relay ??= new ClientRelay(this, server);
@@ -626,16 +635,8 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     else relay.submit(entry, args);
   }
 
-  /** True if the command has to wait for the end of CLIENT PAUSE. */
-  private held(entry: TableEntry, args: Args): boolean {
-    if (!isPaused(this.server, this.session, entry)) return false;
-    this.waitWith(paused, entry, args);
-    this.server.pause.add(this);
-    return true;
-  }
-
   private waitWith(pausedBy: PauseReason, entry: TableEntry, args: Args): void {
-    this.waiting = waitingCommand(this.server.table, entry, args, pausedBy !== paused);
+    this.waiting = waitingCommand(this.server.table, entry, args);
     this.pausedBy = pausedBy;
   }
 
@@ -688,8 +689,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
       if (this.diskWait.isWaiting) this.order.submitted--;
     } catch (error) {
       this.order.submitted--;
-      const text = this.server.errorText(error);
-      this.server.countError(entry, text);
+      const text = this.server.writeFailed(this, entry, args, error);
       this.answer((reply) => reply.error(text));
     }
     if (isNoted && this.order.isAnswered) this.server.tracking.noteAnswered(this);
@@ -745,10 +745,9 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   }
 
   private performServer(entry: TableEntry, args: Args): void {
-    const command = entry.server!;
     const reads = isReadingExec(entry, this.session);
-    const inOrder = command.when === "in-order" || this.relay?.inFlight === true;
-    if (!this.idle && (inOrder || reads || isCopyingExec(entry, this.session))) {
+    const waits = reads || this.relay?.inFlight === true;
+    if (!this.idle && (waits || runsInOrder(this.server, this.session, entry))) {
       this.waitWith(order, entry, args);
       return;
     }
@@ -758,7 +757,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     }
     if (reads) this.passed = false;
     entry.stats.calls++;
-    if (command.when === "at-once")
+    if (entry.server!.when === "at-once")
       this.answer((reply) => this.server.run(this, entry, args, reply), args.totalBytes);
     else if (this.ahead.prepareKeys(entry, args)) {
       const pending = this.server.run(this, entry, args, this.writer);

@@ -71,12 +71,13 @@ export class FastCommands {
   private permitted({ scanned }: FastPathApi, count: number, isRestricted: boolean): number {
     const { server, client } = this;
     const { isDivided } = server;
+    const { user, db } = client.session;
     for (let n = 0; n < count; n++) {
       const entry = server.fastEntries[scanned.kindOf(n)];
       if (entry === null) return n;
       if (!isRestricted && !isDivided) continue;
       const args = scanned.argumentsOf(n);
-      if (isRestricted && client.session.user.denial(entry.access, args) !== null) return n;
+      if (isRestricted && user.denial(entry.access, args, db) !== null) return n;
       if (isDivided && slotError(server, client, entry, args) !== null) return n;
     }
     return count;

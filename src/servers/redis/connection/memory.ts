@@ -27,7 +27,7 @@ const blockingCopies = 5;
 /** V8 garbage-collects smaller amounts quickly enough without help. */
 const garbageBytesMin = 1 << 20;
 
-type Server = Pick<ConnectionServer, "eviction" | "host">;
+type Server = Pick<ConnectionServer, "eviction" | "host" | "stats">;
 
 interface Owner {
   readonly closed: boolean;
@@ -71,6 +71,16 @@ export class ConnectionMemory implements Evictable {
   disconnect(reason: string): void {
     this.server.host.disconnected(this.owner.transport.address, reason);
     this.owner.kill();
+  }
+
+  disconnectForInput(): void {
+    this.server.stats.inputLimitClients++;
+    this.disconnect("it sent too many commands without reading the replies");
+  }
+
+  disconnectForOutput(): void {
+    this.server.stats.outputLimitClients++;
+    this.disconnect("its unread output exceeds client-output-buffer-limit");
   }
 
   /** Call before a blocking command is submitted. @throws OverBudget */

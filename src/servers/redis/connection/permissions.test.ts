@@ -111,3 +111,12 @@ test("requirepass: it is the password of the default user until a rule changes i
   await settled();
   expect(server.connect().call("get a")).toBe("$-1\r\n");
 });
+
+test("permissions: EXEC checks the database in which each command will run", async () => {
+  const { ann, admin, setUser } = await serverWith("~*", "+@all", "db=0,1");
+  expect(ann.call("copy a b db 1 db 2")).toMatch(/^-NOPERM/);
+  ann.call("multi", "set a 0", "select 1", "set a 1");
+  await setUser("db=0");
+  expect(ann.call("exec")).toMatch(/^\*3\r\n\+OK\r\n(-NOPERM .* the database\r\n){2}$/);
+  expect(admin.call("select 1", "exists a")).toBe("+OK\r\n:0\r\n");
+});

@@ -17,6 +17,7 @@ const changed =
   "NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC " +
   "call. This command is no longer allowed for the following reason: ";
 const changedReasons: Record<Denial["reason"], string> = {
+  database: "no permission to access the database",
   command: "no permission to execute the command or subcommand",
   key: "no permission to touch the specified keys",
   channel: "no permission to access one of the channels used as arguments",
@@ -27,25 +28,30 @@ export function recheckWait(server: ConnectionServer, client: ClientConnection):
   const waiting = server.engine.blocked.commandOf(client as unknown as Client);
   const entry = waiting === null ? undefined : server.entryOf.get(waiting.spec);
   if (waiting === null || entry === undefined) return;
-  if (client.session.user.denial(entry.access, waiting.args) !== null) client.unblock("forbidden");
+  const { user, db } = client.session;
+  if (user.denial(entry.access, waiting.args, db) !== null) client.unblock("forbidden");
 }
 
 /** When the command is checked: before it runs, before MULTI queues it, or by EXEC. */
 type Moment = "run" | "queue" | "exec";
 
-/** Returns the error text, or null if the user may run the command. */
+/**
+ * Returns the error text, or null if the user may run the command.
+ * @param db - The database in which it will run.
+ */
 export function permissionError(
   server: ServerContext,
   client: ClientConnection,
   entry: TableEntry,
   args: Args,
   moment: Moment,
+  db = client.session.transaction?.db ?? client.session.db,
 ): string | null {
   const { user } = client.session;
   if (user.unrestricted || entry.flags.has("no_auth")) return null;
-  const denial = user.denial(entry.access, args);
+  const denial = user.denial(entry.access, args, db);
   if (denial === null) {
-    const option = moment === "queue" ? null : user.deniedOption(entry.access, args);
+    const option = moment === "queue" ? null : user.deniedOption(entry.access, args, db);
     return option === null ? null : deniedOptionText(option);
   }
   const { reason, at } = denial;
@@ -53,7 +59,7 @@ export function permissionError(
     {
       reason,
       context: moment === "run" ? "toplevel" : "multi",
-      object: reason === "command" ? entry.name : args.beginning(at, 1024),
+      object: at < 0 ? entry.name : args.beginning(at, 1024),
       user: user.name,
     },
     describe({ server, client, args }, client),
@@ -93,8 +99,12 @@ export function checkedAgain(
     const command = { ...queued, user: name };
     const entry = command.spec === null ? undefined : server.entryOf.get(command.spec);
     if (entry === undefined) return command;
-    const text = permissionError(server, client, entry, command.args, "exec");
-    if (text !== null) return { ...command, spec: null, local: (reply) => reply.error(text) };
+    const text = permissionError(server, client, entry, command.args, "exec", command.db);
+    if (text !== null) {
+      entry.stats.rejected++;
+      server.countError(null, text);
+      return { ...command, spec: null, local: (reply) => reply.error(text) };
+    }
     const isNoted = mayRead(entry) && notesReads(client.session);
     return isNoted ? { ...command, isNoted } : command;
   });

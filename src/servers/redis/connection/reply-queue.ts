@@ -20,21 +20,14 @@ const deferredBytesMax = 64 * 1024;
 export interface WaitingCommand {
   readonly entry: TableEntry;
   readonly args: Args;
-  /** True if the command has already been shown to MONITOR clients. */
-  readonly shown: boolean;
 }
 
 /** Copies a command. A subcommand is kept as its container, because it is looked up again. */
-export function waitingCommand(
-  table: CommandTable,
-  entry: TableEntry,
-  args: Args,
-  shown: boolean,
-): WaitingCommand {
+export function waitingCommand(table: CommandTable, entry: TableEntry, args: Args): WaitingCommand {
   const whole = copyArgs(args);
   whole.count += whole.first - 1;
   whole.first = 1;
-  return { entry: table.byName(entry.name.split("|")[0]) ?? entry, args: whole, shown };
+  return { entry: table.byName(entry.name.split("|")[0]) ?? entry, args: whole };
 }
 
 /** A recorded reply, or a read that runs when it reaches the front of the queue. */
@@ -64,12 +57,12 @@ export class ReplyQueue {
     this.timer = timer;
   }
 
-  /** True if no submission is pending and no reply is queued. */
   /** True if every submitted command has completed. */
   get isAnswered(): boolean {
     return this.submitted === this.completed;
   }
 
+  /** True if no submission is pending and no reply is queued. */
   get idle(): boolean {
     return this.submitted === this.completed && this.at === this.deferred.length;
   }

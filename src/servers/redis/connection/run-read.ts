@@ -6,6 +6,7 @@ import type { Args } from "../../../state/commands/args.ts";
 import type { ConnectionServer } from "../connection-api.ts";
 import type { ClientConnection, TableEntry } from "../context.ts";
 import type { Client, DiskWait } from "../engine-api.ts";
+import { showCommand } from "../monitor/monitor.ts";
 
 type Reader = ClientConnection & Client & { readonly scriptUser: string | null };
 
@@ -18,10 +19,18 @@ export function runRead(
   db: number,
   wait?: DiskWait,
 ): boolean {
+  if (server.monitors.size > 0) {
+    // A command that has to wait for the disk runs again, and must be shown only once.
+    if (wait !== undefined)
+      server.engine.prepareRead(entry.spec!, db, args, client.scriptUser, wait);
+    if (wait?.isWaiting) return false;
+    showCommand(server, client, entry, args, db);
+  }
+  const attempt = server.monitors.size > 0 ? undefined : wait;
   const calls = server.callsToTime(entry);
   const beginMs = calls > 0 ? server.host.clock.monotonicMs() : 0;
   try {
-    server.engine.read(entry.spec!, db, args, client.reply, client, client.scriptUser, wait);
+    server.engine.read(entry.spec!, db, args, client.reply, client, client.scriptUser, attempt);
   } catch (error) {
     const text = server.errorText(error);
     server.countError(entry, text);

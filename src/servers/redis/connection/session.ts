@@ -77,7 +77,7 @@ export function newTransaction(db: number): Transaction {
     memoryBytes: 0,
     aborted: false,
     writes: false,
-    replicates: false,
+    publishes: false,
     local: false,
   };
 }

@@ -82,7 +82,7 @@ export function slotError(
   args: Args,
 ): string | null {
   // Commands that wait for a slot migration to finish are checked again afterwards.
-  return server.pause.holds(false) ? null : presentSlotError(server, client, entry, args);
+  return server.pause.holds("read") ? null : presentSlotError(server, client, entry, args);
 }
 
 /** Like `slotError`, but it also applies while clients are paused. */

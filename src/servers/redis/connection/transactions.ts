@@ -3,9 +3,11 @@
  * between them, in the order of the queue.
  * @module
  */
-import type { Args } from "../../../state/commands/args.ts";
+import { type Args, parseInt64 } from "../../../state/commands/args.ts";
 import { OverBudget } from "../../../state/keyspace/budget.ts";
 import type { ClientConnection, ServerContext, TableEntry, Transaction } from "../context.ts";
+import type { QueuedCommand } from "../engine-api.ts";
+import { showCommand } from "../monitor/monitor.ts";
 import { mayReplicate } from "./command-checks.ts";
 import { copyBytesOf } from "./memory.ts";
 import { permissionError } from "./permissions.ts";
@@ -46,10 +48,8 @@ export function queueCommand(
     return "ERR Transaction is larger than this server takes";
   transaction.bytes = bytes;
   transaction.memoryBytes = memoryBytes;
-  if (mayReplicate(entry)) transaction.replicates = true;
   const { spec } = entry;
   if (spec !== null) {
-    entry.stats.calls++;
     if (entry.isWrite) transaction.writes = true;
     transaction.commands.push({ spec, db: transaction.db, args, local: null });
     return null;
@@ -57,6 +57,7 @@ export function queueCommand(
   if (entry.server?.answersLater?.(args, server))
     return "ERR Command not allowed inside a transaction";
   transaction.local = true;
+  if (mayReplicate(entry)) transaction.publishes = true;
   if (entry.name === "select") noteSelect(server, transaction, args);
   transaction.commands.push({
     spec: null,
@@ -84,12 +85,24 @@ export function queueCommand(
   return null;
 }
 
+/** Counts, shows and tracks a data command of a transaction when it starts. */
+export function noteQueued(
+  server: ServerContext,
+  client: ClientConnection,
+  { spec, db, args, isNoted }: QueuedCommand,
+): void {
+  const entry = spec === null ? undefined : server.entryOf.get(spec);
+  if (entry === undefined) return;
+  entry.stats.calls++;
+  showCommand(server, client, entry, args, db);
+  if (isNoted && server.clients.has(client.id)) server.tracking.note(client, entry, args);
+}
+
 /** True for commands such as SELECT and PUBLISH, which are tied to the surrounding writes. */
 const isCheap = ({ flags }: TableEntry): boolean => flags.has("fast");
 
 /** Commands queued after a SELECT run in the newly selected database. */
 function noteSelect(server: ServerContext, transaction: Transaction, args: Args): void {
-  const text = args.text(0);
-  const db = /^\d{1,4}$/.test(text) ? Number(text) : -1;
+  const db = Number(parseInt64(args.buffer, args.start(0), args.end(0)) ?? -1);
   if (db >= 0 && db < server.engine.databaseCount) transaction.db = db;
 }

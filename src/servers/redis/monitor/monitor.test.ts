@@ -32,7 +32,7 @@ test("monitoring: a monitor gets no second reply and cannot access keys", () => 
   for (const line of ["get a", "set a 2", "dbsize", "publish c m"])
     expect(client.call(line), line).toBe(refused);
   expect(client.call("monitor")).toBe("");
-  expect(client.call("ping")).toMatch(/^\+\d+\.\d+ \[0 [^ ]+\] "ping"\r\n\+PONG\r\n$/);
+  expect(client.call("ping")).toMatch(/^\+PONG\r\n\+\d+\.\d+ \[0 [^ ]+\] "ping"\r\n$/);
   expect(server.connect().call("quit")).toBe("+OK\r\n");
   expect(client.call("reset", "get a")).toBe("+RESET\r\n$1\r\n1\r\n");
 });

@@ -1,8 +1,10 @@
 /**
- * Writes the lines of MONITOR. Passwords and administrative commands are not shown.
+ * Writes the lines of MONITOR, in the order in which the commands run. A write is therefore shown
+ * when it is applied, not when it arrives. Passwords and administrative commands are not shown.
  * @module
  */
-import type { Args } from "../../../state/commands/args.ts";
+import { Args } from "../../../state/commands/args.ts";
+import type { CommandSpec } from "../../../state/commands/command.ts";
 import type { ClientConnection, ServerContext, TableEntry } from "../context.ts";
 import { nameWords } from "./name-words.ts";
 import { isSecret, redacted } from "./redaction.ts";
@@ -41,8 +43,7 @@ function monitorLine(
   entry: TableEntry,
   args: Args,
 ): string | null {
-  const hidden = entry.flags.has("admin") || entry.flags.has("skip_monitor");
-  if (hidden || entry.name === "quit") return null;
+  if (entry.flags.has("admin") || entry.name === "quit") return null;
   const seconds = Math.floor(server.nowMs / 1000);
   const micros = Math.floor((server.nowMs % 1000) * 1000);
   const words = nameWords(entry.name, args).map(quote);
@@ -65,26 +66,57 @@ export function showOfScript(
   args: Args,
 ): void {
   const line = monitorLine(server, `${db} lua`, entry, args);
-  if (line === null) return;
-  for (const monitor of server.monitors) {
-    monitor.reply.simple(line);
-    monitor.wake();
-  }
+  if (line !== null) for (const monitor of server.monitors) send(monitor, line);
 }
 
-export function showToMonitors(
+/** Shows a command of a client. */
+export function showCommand(
   server: ServerContext,
   client: ClientConnection,
   entry: TableEntry,
   args: Args,
+  db = client.session.db,
 ): void {
+  if (server.monitors.size === 0) return;
   const from = client.transport.unix ? `unix:${client.transport.localAddress}` : client.address;
-  const line = monitorLine(server, `${client.session.db} ${from}`, entry, args);
+  const line = monitorLine(server, `${db} ${from}`, entry, args);
   if (line === null) return;
   for (const monitor of server.monitors) {
-    // In Redis a client no longer counts as a monitor when its own RESET is shown.
-    if (monitor === client && entry.name === "reset") continue;
-    monitor.reply.simple(line);
-    monitor.wake();
+    // A monitor's own lines must not become elements of the reply of its EXEC.
+    if (monitor === client) server.engine.afterTransaction(() => send(monitor, line));
+    else send(monitor, line);
   }
+}
+
+/** Shows a write that is being applied. */
+export function showWrite(
+  server: ServerContext,
+  client: ClientConnection,
+  spec: CommandSpec,
+  db: number,
+  args: Args,
+): void {
+  const entry = server.entryOf.get(spec);
+  if (entry !== undefined) showCommand(server, client, entry, args, db);
+}
+
+/** The name of each client's pending EXEC, as the client wrote it. */
+const execNames = new WeakMap<ClientConnection, string>();
+
+/** Call before a transaction is submitted. */
+export function prepareExec(server: ServerContext, client: ClientConnection, args: Args): void {
+  if (server.monitors.size > 0) execNames.set(client, nameWords("exec", args)[0]);
+}
+
+/** Shows EXEC, which follows the commands of its transaction. */
+export function showExec(server: ServerContext, client: ClientConnection): void {
+  if (server.monitors.size === 0) return;
+  const args = new Args();
+  args.name = execNames.get(client) ?? "exec";
+  showCommand(server, client, server.table.byName("exec") as TableEntry, args);
+}
+
+function send(monitor: ClientConnection, line: string): void {
+  monitor.reply.simple(line);
+  monitor.wake();
 }

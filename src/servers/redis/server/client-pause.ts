@@ -5,7 +5,7 @@
  * Redis. MIGRATE delays writes in the same way, and a slot migration delays all commands.
  * @module
  */
-import { type ParkedConnection, pauseReasons } from "../connection-api.ts";
+import { type CommandEffect, type ParkedConnection, pauseReasons } from "../connection-api.ts";
 import type { PauseState } from "../context.ts";
 import type { Host } from "../host.ts";
 
@@ -32,6 +32,12 @@ export class ClientPause implements PauseState {
 
   get active(): boolean {
     return this.paused || this.holders.writes + this.holders.all > 0;
+  }
+
+  get status(): PauseState["status"] {
+    if (!this.paused) return { actions: "none", leftMs: 0 };
+    const leftMs = Math.max(0, Math.ceil(this.untilMs - this.host.clock.monotonicMs()));
+    return { actions: this.writesOnly ? "write" : "all", leftMs };
   }
 
   get waitingCount(): number {
@@ -78,10 +84,10 @@ export class ClientPause implements PauseState {
     for (const client of waiting) client.resume(pauseReasons.paused);
   }
 
-  holds(write: boolean): boolean {
+  holds(effect: CommandEffect): boolean {
     const { all, writes } = this.holders;
-    if (all > 0 || (write && writes > 0)) return true;
-    if (!this.paused || (this.writesOnly && !write)) return false;
+    if (all > 0 || (effect !== "read" && writes > 0)) return true;
+    if (!this.paused || (this.writesOnly && effect !== "write")) return false;
     return this.host.clock.monotonicMs() < this.untilMs;
   }
 

@@ -5,12 +5,13 @@
  */
 
 import { parameterRows } from "../../../state/acl/directory.ts";
+import type { CommandSpec } from "../../../state/commands/command.ts";
 import { slotOf } from "../../../state/commands/slot.ts";
 import { applyGroupSettings } from "../config/group.ts";
 import { classesIn } from "../config/kinds.ts";
 import { presentSlotError } from "../connection/slots.ts";
 import type { ConnectionServer } from "../connection-api.ts";
-import type { ClientConnection } from "../context.ts";
+import type { ClientConnection, TableEntry } from "../context.ts";
 import type { Client, Engine, EngineObserver, ScriptMessage } from "../engine-api.ts";
 import { showOfScript } from "../monitor/monitor.ts";
 import type { ClientTracking } from "../tracking.ts";
@@ -39,6 +40,7 @@ export function serverObserver(server: ObservingServer): EngineObserver {
     hold: (commands) => (commands === "all" ? holdClients(server) : server.pause.hold(commands)),
     replaced(engine) {
       server.engine = engine;
+      server.updateProbe();
       slotsChanged();
     },
     userChanged(name) {
@@ -50,8 +52,9 @@ export function serverObserver(server: ObservingServer): EngineObserver {
       if (event === "expire-cycle") server.stats.expiryMs += ms;
       server.latency.note(event, ms, server.host.clock.nowMs());
     },
-    scriptCalled(spec, error, db, args) {
-      const entry = server.entryOf.get(spec) ?? null;
+    scriptCalled(command, error, db, args) {
+      const entry = calledEntry(server, command);
+      server.stats.commands++;
       if (entry !== null) entry.stats.calls++;
       if (entry !== null && server.monitors.size > 0) showOfScript(server, db, entry, args);
       if (error !== null) server.countError(entry, error);
@@ -59,6 +62,11 @@ export function serverObserver(server: ObservingServer): EngineObserver {
     subscribersFor: (args) => server.pubsub.forScript(args),
     scriptPublished: (message) => publish(server, message),
   };
+}
+
+function calledEntry(server: ConnectionServer, command: CommandSpec | string): TableEntry | null {
+  if (typeof command === "string") return server.table.byName(command);
+  return server.entryOf.get(command) ?? null;
 }
 
 /** Cancels subscriptions to other groups' shard channels, so that clients resubscribe there. */

@@ -107,6 +107,16 @@ export class PubSubChannels implements PubSub {
     return count;
   }
 
+  receivers(channel: string): number {
+    if (channel === switchChannel) return 0;
+    let count = this.count("channels", channel);
+    if (this.patternCount === 0) return count;
+    const name = latin1(channel);
+    for (const pattern of this.patterns.candidates(channel))
+      if (this.matches(pattern, name)) count += this.count("patterns", pattern.text);
+    return count;
+  }
+
   private matches(pattern: Pattern, name: Buffer): boolean {
     if (this.steps === 0) this.host.tick(() => this.forgetSteps());
     const before = pattern.steps;

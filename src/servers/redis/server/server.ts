@@ -11,11 +11,13 @@ import { type Audit, noAudit } from "../../../audit/event.ts";
 import { isLoopbackEndpoint } from "../../../base/address.ts";
 import { callsPerSample } from "../../../base/sampling.ts";
 import { defaultRespLimits } from "../../../resp/limits.ts";
+import { queryLimitText } from "../../../resp/parser.ts";
 import { BufferPool } from "../../../resp/pool.ts";
 import type { Reply } from "../../../resp/reply.ts";
 import type { UserDirectory } from "../../../state/acl/directory.ts";
 import type { Args } from "../../../state/commands/args.ts";
 import type { CommandSpec } from "../../../state/commands/command.ts";
+import { outOfMemory } from "../../../state/commands/errors.ts";
 import { CommandError } from "../../../state/keyspace/errors.ts";
 import { fastCommands } from "../../../state/machine/fast-path/commands.ts";
 import type { AclFile } from "../acl-file.ts";
@@ -49,7 +51,7 @@ import type {
 import type { Engine, EngineObserver } from "../engine-api.ts";
 import type { Host } from "../host.ts";
 import { Latency } from "../latency.ts";
-import { showToMonitors } from "../monitor/monitor.ts";
+import { showCommand } from "../monitor/monitor.ts";
 import { noteSlow } from "../monitor/slowlog.ts";
 import { OutputLimits, TotalOutput } from "../output-limits.ts";
 import { PipelinePrefetch } from "../pipeline-prefetch.ts";
@@ -100,6 +102,8 @@ export class RedisServer implements ConnectionServer {
     outputBytes: 0,
     rejected: 0,
     evictedClients: 0,
+    inputLimitClients: 0,
+    outputLimitClients: 0,
     errors: 0,
     reads: 0,
     writes: 0,
@@ -301,6 +305,9 @@ export class RedisServer implements ConnectionServer {
     this.latency.resetHistograms();
     for (const { stats } of this.table.all)
       stats.calls = stats.runs = stats.usec = stats.rejected = stats.failed = 0;
+    // As in Redis, the running command counts after the reset.
+    const running = this.table.byName("config|resetstat");
+    if (running !== null) running.stats.calls++;
   }
 
   resumeAtTickEnd(connection: ParkedConnection): void {
@@ -357,15 +364,22 @@ export class RedisServer implements ConnectionServer {
   forget(connection: Connection): void {
     this.clients.delete(connection.id);
     this.pubsub.dropAll(connection);
-    this.monitors.delete(connection);
+    if (this.monitors.delete(connection)) this.updateProbe();
     connection.session.replica?.gone();
     this.tracking.disable(connection);
     this.busyClients.delete(connection);
     this.pause.forget(connection);
   }
 
-  feedMonitors(client: ClientConnection, entry: TableEntry, args: Args): void {
-    showToMonitors(this, client, entry, args);
+  writeFailed(client: ClientConnection, entry: TableEntry, args: Args, error: unknown): string {
+    const text = this.errorText(error);
+    const isRejected = text === outOfMemory;
+    this.countError(isRejected ? null : entry, text);
+    if (isRejected) {
+      entry.stats.calls--;
+      entry.stats.rejected++;
+    } else showCommand(this, client, entry, args);
+    return text;
   }
 
   queue(
@@ -388,12 +402,16 @@ export class RedisServer implements ConnectionServer {
     const begin = calls > 0 ? this.host.clock.monotonicMs() : 0;
     const audit = this.audit.begins(entry, { server: this, client, args });
     let pending: Promise<void> | null = null;
+    // A transaction that starts is shown when it ends.
+    let isShown = entry.name !== "exec";
     try {
       pending = entry.server!.run!({ server: this, client, args, reply, isQueued, audit }) ?? null;
       if (pending === null || entry.server!.endsProcess) audit?.finish(null);
     } catch (error) {
       this.fail(entry, error, reply, audit);
+      isShown = true;
     }
+    if (isShown) showCommand(this, client, entry, args);
     if (calls > 0) this.timed(client, entry, args, begin, calls);
     if (pending === null) return this.isTurnLong(entry) ? this.engine.nextTurn() : null;
     if (entry.server!.endsProcess) return pending;
@@ -422,10 +440,12 @@ export class RedisServer implements ConnectionServer {
     return "ERR internal error";
   }
 
-  countError(entry: TableEntry | null, text: string): void {
+  countError(entry: TableEntry | null, text: string | null): void {
     if (entry !== null) entry.stats.failed++;
+    if (text === null) return;
     this.stats.errors++;
-    const code = text.split(" ", 1)[0];
+    if (entry === null && text.endsWith(queryLimitText)) this.stats.inputLimitClients++;
+    const code = /^\S{1,31}(?= )/.exec(text)?.[0] ?? "ERR";
     if (this.errorCounts.size < 64 || this.errorCounts.has(code))
       this.errorCounts.set(code, (this.errorCounts.get(code) ?? 0) + 1);
   }
@@ -462,10 +482,11 @@ export class RedisServer implements ConnectionServer {
     noteSlow(this, { id: this.slowId++, client, entry, args: args(), usec });
   }
 
-  latencySettingsChanged(): void {
+  updateProbe(): void {
     const { latency } = this;
     const { probe } = this.engine;
-    probe.timesAll = latency.timesAll;
+    probe.showsAll = this.monitors.size > 0;
+    probe.timesAll = latency.timesAll || probe.showsAll;
     probe.monitoring = latency.thresholdMs > 0;
   }
 

@@ -43,7 +43,13 @@ export class FakeEngine implements Engine {
   readonly observers = new Observers();
   readonly databaseCount = 16;
   readonly settings = { names: [], get: () => null, set: () => null };
-  readonly blocked = { count: 0, has: () => false, commandOf: () => null, end: () => false };
+  readonly blocked = {
+    count: 0,
+    figures: () => ({ withTimeout: 0, keys: 0, endingKeys: 0 }),
+    has: () => false,
+    commandOf: () => null,
+    end: () => false,
+  };
   readonly users = new UserDirectory(new FakeUsers(), new FakeHost());
   readonly slots = new FakeSlots();
   readonly sharedSettings: Engine["sharedSettings"] = {
@@ -56,6 +62,7 @@ export class FakeEngine implements Engine {
   };
   readonly probe: Engine["probe"] = {
     timesAll: false,
+    showsAll: false,
     sampling: false,
     monitoring: false,
   };
@@ -84,6 +91,14 @@ export class FakeEngine implements Engine {
     job();
   }
 
+  afterTransaction(job: () => void): void {
+    job();
+  }
+
+  pendingWrites(): null {
+    return null;
+  }
+
   report(to: (observer: EngineObserver) => void): void {
     this.observers.all.forEach(to);
   }
@@ -96,7 +111,11 @@ export class FakeEngine implements Engine {
   write(client: Client, spec: CommandSpec, db: number, args: Args): void {
     spec.parse(args);
     const copy = copyArgs(args);
-    this.pending.push({ client, run: (reply) => this.perform(spec, db, copy, reply) });
+    const run = (reply: Reply): void => {
+      client.runsWrite?.(spec, db, copy);
+      this.perform(spec, db, copy, reply);
+    };
+    this.pending.push({ client, run });
   }
 
   prefetch(buffer: Buffer, starts: Int32Array, ends: Int32Array, _: Int32Array, count: number) {
@@ -139,9 +158,13 @@ export class FakeEngine implements Engine {
         return;
       }
       reply.array(queue.length);
-      for (const { spec, db, args, local } of queue)
+      for (const command of queue) {
+        const { spec, db, args, local } = command;
+        client.runsQueued?.(command);
         if (spec === null) local?.(reply);
         else answer(reply, () => this.perform(spec, db, args, reply));
+      }
+      client.endsTransaction?.();
     };
     // As in the real engine: a transaction without writes has no log entry and runs at once.
     if (queue.some(({ spec }) => isWrite(spec))) {

@@ -47,11 +47,10 @@ export const functionParts = {
     name: args.bytes(0).subarray(0, shortNameBytesMax + 1),
     values: valuesOrError(args),
   }),
-  deniesOom(context: CommandContext, call: FunctionCall): boolean {
+  scriptFlags(context: CommandContext, call: FunctionCall): readonly string[] | null {
     const name = call.name.toString("latin1");
     const found = findFunction(context.keyspace, name);
-    if (found === null || found.isReadOnly) return false;
-    return !openFunction(context, found.library, name).flags.includes("allow-oom");
+    return found && openFunction(context, found.library, name).flags;
   },
 } as const;
 

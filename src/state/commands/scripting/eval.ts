@@ -7,7 +7,7 @@
  */
 import { defineCommand } from "../command.ts";
 import { scriptFlags, scriptParts } from "./define.ts";
-import { deniesOom, evaluate, innerOf, isReadOnly, type ScriptCommand } from "./evaluate.ts";
+import { declaredFlags, evaluate, innerOf, isReadOnly, type ScriptCommand } from "./evaluate.ts";
 import { findScript } from "./stored-scripts.ts";
 import { scriptKeys } from "./values.ts";
 
@@ -25,7 +25,7 @@ export const evalCommand = defineCommand<ScriptCommand>({
   changesNothing: (context, { script }) =>
     isReadOnly(script) &&
     findScript(context.keyspace, innerOf(context).scripts.sha1(script)) !== null,
-  deniesOom: (_context, { script }) => deniesOom(script),
+  scriptFlags: (_context, { script }) => declaredFlags(script),
   preload: { keys: (context, { values }, needs) => values.preload(context, needs) },
   run: evaluate,
 });

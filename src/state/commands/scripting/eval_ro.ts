@@ -7,7 +7,7 @@
  */
 import { defineCommand } from "../command.ts";
 import { scriptFlags, scriptParts } from "./define.ts";
-import { checkReadOnly, deniesOom, evaluate, type ScriptCommand } from "./evaluate.ts";
+import { checkReadOnly, declaredFlags, evaluate, type ScriptCommand } from "./evaluate.ts";
 import { scriptKeys } from "./values.ts";
 
 export const evalRo = defineCommand<ScriptCommand>({
@@ -19,7 +19,7 @@ export const evalRo = defineCommand<ScriptCommand>({
   since: "7.0.0",
   summary: "Works like EVAL, but rejects writes",
   arguments: "script numkeys:integer key@0?* arg?*",
-  deniesOom: (_context, { script }) => deniesOom(script),
+  scriptFlags: (_context, { script }) => declaredFlags(script),
   run(context, call, reply) {
     checkReadOnly(call.script);
     evaluate(context, call, reply);

@@ -12,7 +12,7 @@ import {
   evaluateStored,
   isReadOnly,
   type ScriptCommand,
-  storedDeniesOom,
+  storedFlags,
 } from "./evaluate.ts";
 import { findScript } from "./stored-scripts.ts";
 import { scriptKeys } from "./values.ts";
@@ -32,7 +32,7 @@ export const evalsha = defineCommand<ScriptCommand>({
     const source = findScript(keyspace, digestIn(script));
     return source !== null && isReadOnly(source);
   },
-  deniesOom: storedDeniesOom,
+  scriptFlags: storedFlags,
   preload: { keys: (context, { values }, needs) => values.preload(context, needs) },
   run: evaluateStored,
 });

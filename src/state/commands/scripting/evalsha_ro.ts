@@ -12,7 +12,7 @@ import {
   digestIn,
   evaluateStored,
   type ScriptCommand,
-  storedDeniesOom,
+  storedFlags,
 } from "./evaluate.ts";
 import { findScript } from "./stored-scripts.ts";
 import { scriptKeys } from "./values.ts";
@@ -27,7 +27,7 @@ export const evalshaRo = defineCommand<ScriptCommand>({
   since: "7.0.0",
   summary: "Works like EVALSHA, but rejects writes",
   arguments: "sha1 numkeys:integer key@0?* arg?*",
-  deniesOom: storedDeniesOom,
+  scriptFlags: storedFlags,
   run(context, call, reply) {
     checkReadOnly(findScript(context.keyspace, digestIn(call.script)));
     evaluateStored(context, call, reply);

@@ -45,26 +45,25 @@ function withoutShebang(source: Buffer): Buffer {
   return source.subarray(readShebang(source)?.length ?? 0);
 }
 
+/** The flags in a script's shebang, or null if it has none. @throws CommandError */
+export function declaredFlags(source: Buffer | null): string[] | null {
+  const shebang = source && readShebang(source);
+  return shebang && flagsOf(shebang);
+}
+
+/** `declaredFlags` for the digest of a stored script. */
+export function storedFlags({ keyspace }: CommandContext, call: ScriptCommand): string[] | null {
+  return declaredFlags(findScript(keyspace, digestIn(call.script)));
+}
+
 /** Whether a script promises to write nothing. @throws CommandError */
 export function isReadOnly(source: Buffer): boolean {
-  const shebang = readShebang(source);
-  return shebang !== null && flagsOf(shebang).includes("no-writes");
+  return declaredFlags(source)?.includes("no-writes") === true;
 }
 
 /** Whether a script has the flag "allow-oom". Null if it has no shebang, and therefore no flags. */
 function allowsOom(source: Buffer): boolean | null {
-  const shebang = readShebang(source);
-  return shebang && flagsOf(shebang).includes("allow-oom");
-}
-
-/** True if the shebang of a script forbids it to start above `maxmemory`. @throws CommandError */
-export function deniesOom(source: Buffer | null): boolean {
-  return source !== null && allowsOom(source) === false && !isReadOnly(source);
-}
-
-/** `deniesOom` for the digest of a stored script. */
-export function storedDeniesOom({ keyspace }: CommandContext, { script }: ScriptCommand): boolean {
-  return deniesOom(findScript(keyspace, digestIn(script)));
+  return declaredFlags(source)?.includes("allow-oom") ?? null;
 }
 
 export const writeFlagError = (): CommandError =>

@@ -115,7 +115,7 @@ export class ScriptCommands implements ScriptHost, ScriptSession {
     const session = sessionCommands.get(name);
     if (session !== undefined) {
       const refusal = this.sessionRefusal(name, session, args);
-      if (refusal === null) this.answer(reply, () => session.run(this, args, reply));
+      if (refusal === null) this.runSessionCommand(name, session, args, reply);
       else reply.error(refusal);
       return;
     }
@@ -128,21 +128,25 @@ export class ScriptCommands implements ScriptHost, ScriptSession {
   }
 
   failed(error: string): void {
-    if (this.lastError === null || !error.startsWith(this.lastError)) this.inner.failed?.(error);
+    const isCounted = this.lastError !== null && error.startsWith(this.lastError);
+    this.inner.failed?.(isCounted ? null : error);
   }
 
-  private answer(reply: ReplyTape, run: () => void): void {
+  private runSessionCommand(name: string, command: SessionCommand, args: Args, reply: ReplyTape) {
+    this.lastError = null;
     try {
-      run();
+      command.run(this, args, reply);
     } catch (error) {
       if (!(error instanceof CommandError)) throw error;
       reply.error(error.message);
+      this.lastError = error.message;
     }
+    this.inner.ranSessionCommand?.(name, this.database, this.lastError, args);
   }
 
   private sessionRefusal(name: string, command: SessionCommand, args: Args): string | null {
     if (!arityFits(command.arity, args.count)) return wrongCount;
-    const denied = this.inner.permissions.refusal(name, null, args);
+    const denied = this.inner.permissions.refusal(name, null, args, this.database);
     if (denied !== null) return denied;
     return command.publishes && !this.mayWrite ? readOnly : null;
   }
@@ -152,7 +156,7 @@ export class ScriptCommands implements ScriptHost, ScriptSession {
     if (spec === null) return forbidden;
     if (!hasArity(spec, args)) return wrongCount;
     if (spec.flags.includes("noscript")) return forbidden;
-    const denied = this.inner.permissions.refusal(name, spec, args);
+    const denied = this.inner.permissions.refusal(name, spec, args, this.database);
     if (denied !== null) return denied;
     if (spec.isLocal) return dependsOnServer;
     if (isWrite(spec) && !this.mayWrite) return readOnly;
@@ -167,7 +171,7 @@ export class ScriptCommands implements ScriptHost, ScriptSession {
     if (spec === undefined) return "ERR Invalid command passed to redis.acl_check_cmd()";
     const fits = spec === null ? arityFits(session?.arity ?? -1, args.count) : hasArity(spec, args);
     if (!fits) return "ERR Wrong number of args for redis.acl_check_cmd()";
-    return this.inner.permissions.allows(name, spec, args);
+    return this.inner.permissions.allows(name, spec, args, this.database);
   }
 }
 

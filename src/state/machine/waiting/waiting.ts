@@ -182,19 +182,20 @@ export class Waiting {
     const reply = sink.replyToWaiter(waiter);
     this.budget.beginWaiter(waiter);
     this.budget.resume();
+    let failure = refusal?.message ?? null;
     try {
       const context = this.contexts[database];
       this.databases.implied.writing = true;
-      if (refusal !== null) reply.error(refusal.message);
-      else if (!serveFirst(spec.waits, context, parsed, reply)) reply.nilArray();
+      if (failure === null && !serveFirst(spec.waits, context, parsed, reply)) reply.nilArray();
     } catch (error) {
       if (!(error instanceof CommandError)) throw error;
-      reply.error(error.message);
+      failure = error.message;
     }
+    if (failure !== null) reply.error(failure);
     this.databases.implied.writing = false;
     this.budget.pause();
     this.budget.endWaiter();
-    sink.waiterServed(waiter);
+    sink.waiterServed(waiter, failure);
   }
 }
 

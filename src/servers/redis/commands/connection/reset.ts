@@ -14,7 +14,7 @@ export const reset = command({
   summary: "Resets this connection to its initial state",
   run: ({ server, client, reply }) => {
     server.pubsub.dropAll(client);
-    server.monitors.delete(client);
+    if (server.monitors.delete(client)) server.updateProbe();
     server.tracking.disable(client);
     // After CLIENT REPLY SKIP, the reply to RESET itself is still suppressed.
     if (client.session.replies === "off") client.mute(false);

@@ -18,6 +18,7 @@ export const monitor = command({
     if (client.session.monitor) return;
     client.session.monitor = true;
     server.monitors.add(client);
+    server.updateProbe();
     reply.ok();
   },
 });

@@ -1,22 +1,35 @@
 /**
  * PUBLISH and SPUBLISH channel message. Replies with the number of subscribers on this node. In a
- * cluster, subscribers on other nodes also receive the message.
+ * cluster, subscribers on other nodes also receive the message. A client that receives its own
+ * message gets it after the reply, and never inside the reply of EXEC.
  * @module
  */
 import type { MessageKind } from "../../cluster-api.ts";
-import type { Call } from "../../context.ts";
+import { subscriptions } from "../../connection/session.ts";
+import type { Call, ServerContext } from "../../context.ts";
 import { command } from "../define.ts";
 
 const flags = ["pubsub", "loading", "stale", "fast"];
 
-function send({ server, args, reply }: Call, kind: MessageKind): void {
+/** @returns the number of recipients on this node. */
+function deliver(server: ServerContext, kind: MessageKind, channel: string, message: Buffer) {
+  const { pubsub, cluster } = server;
+  const count =
+    kind === "channels" ? pubsub.publish(channel, message) : pubsub.publishShard(channel, message);
+  cluster?.publish(kind, channel, message);
+  return count;
+}
+
+function send({ server, client, args, reply, isQueued }: Call, kind: MessageKind): void {
   const channel = args.text(0);
   const message = Buffer.from(args.bytes(1));
-  const { pubsub, cluster } = server;
-  reply.integer(
-    kind === "channels" ? pubsub.publish(channel, message) : pubsub.publishShard(channel, message),
-  );
-  cluster?.publish(kind, channel, message);
+  const { pubsub, engine } = server;
+  if (!isQueued && subscriptions(client.session) === 0) {
+    reply.integer(deliver(server, kind, channel, message));
+    return;
+  }
+  reply.integer(kind === "channels" ? pubsub.receivers(channel) : pubsub.count(kind, channel));
+  engine.afterTransaction(() => deliver(server, kind, channel, message));
 }
 
 export const publish = command({

@@ -3,6 +3,7 @@
  * @module
  */
 import { CommandError } from "../../../../state/keyspace/errors.ts";
+import { prepareExec } from "../../monitor/monitor.ts";
 import { command } from "../define.ts";
 
 export const exec = command({
@@ -14,7 +15,7 @@ export const exec = command({
   summary: "Runs the queued commands atomically, unless a watched key has changed",
   complexity: "That of the queued commands",
   when: "at-once",
-  run: ({ client }) => {
+  run: ({ server, client, args }) => {
     const { session } = client;
     const { transaction, watches } = session;
     if (transaction === null) throw new CommandError("ERR EXEC without MULTI");
@@ -23,6 +24,7 @@ export const exec = command({
     client.refresh();
     if (transaction.aborted)
       throw new CommandError("EXECABORT Transaction discarded because of previous errors.");
+    prepareExec(server, client, args);
     if (client.submitExec(transaction, watches)) return;
     Object.assign(session, { transaction, watches });
     client.refresh();

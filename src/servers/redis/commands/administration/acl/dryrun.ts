@@ -33,15 +33,19 @@ export const dryrun = command({
   complexity: "O(arguments * rules of the user)",
   arguments: "username command arg?*",
   run: (call) => {
-    const { server, args, reply } = call;
+    const { server, client, args, reply } = call;
     const user = server.users.get(args.text(0));
     if (user === undefined) throw new CommandError(`ERR User '${args.text(0)}' not found`);
     const { entry, inner } = commandOf(call);
-    const denial = entry.flags.has("no_auth") ? null : user.denial(entry.access, inner);
+    const { db } = client.session;
+    const denial = entry.flags.has("no_auth") ? null : user.denial(entry.access, inner, db);
     if (denial === null) reply.ok();
     else if (denial.reason === "command")
       bulkLatin1(call, `User ${user.name} has no permissions to run the '${entry.name}' command`);
-    else {
+    else if (denial.reason === "database") {
+      const name = denial.at < 0 ? entry.name : inner.text(denial.at);
+      bulkLatin1(call, `User ${user.name} has no permissions to access database ${name}`);
+    } else {
       const name = inner.text(denial.at);
       bulkLatin1(
         call,

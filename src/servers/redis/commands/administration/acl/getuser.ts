@@ -7,9 +7,14 @@ import type { Selector } from "../../../../../state/acl/selector.ts";
 import type { Call } from "../../../context.ts";
 import { adminFlags, bulkLatin1, command } from "../../define.ts";
 
+/** Valkey's field "databases" appears only if it restricts the user, because Redis lacks it. */
+function fieldsOf(selector: Selector): [name: string, rules: string][] {
+  const { commands, keys, channels, databases } = describeSelector(selector);
+  return Object.entries({ commands, keys, channels, ...(databases === "" ? {} : { databases }) });
+}
+
 function writeSelector(call: Call, selector: Selector): void {
-  const { commands, keys, channels } = describeSelector(selector);
-  for (const [name, rules] of Object.entries({ commands, keys, channels })) {
+  for (const [name, rules] of fieldsOf(selector)) {
     call.reply.bulkText(name);
     bulkLatin1(call, rules);
   }
@@ -31,7 +36,7 @@ export const getuser = command({
       return;
     }
     const { flags, passwords, root, selectors } = user;
-    reply.map(6);
+    reply.map(3 + fieldsOf(root).length);
     reply.bulkText("flags");
     reply.set(flags.length);
     for (const flag of flags) reply.bulkText(flag);
@@ -42,7 +47,7 @@ export const getuser = command({
     reply.bulkText("selectors");
     reply.array(selectors.length);
     for (const selector of selectors) {
-      reply.map(3);
+      reply.map(fieldsOf(selector).length);
       writeSelector(call, selector);
     }
   },

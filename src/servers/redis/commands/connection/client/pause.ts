@@ -1,6 +1,7 @@
 /**
  * CLIENT PAUSE milliseconds [WRITE | ALL] and UNPAUSE. Delays the commands of all
- * connections.
+ * connections. Tools take the reply as the moment from which the data no longer changes, so it
+ * waits for the writes that are already on their way into the log.
  * @module
  */
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
@@ -19,7 +20,7 @@ export const pause = command({
   arguments: "timeout:integer mode^6.2.0?{write=|all=}",
   // The command can lock out all clients.
   audited: () => null,
-  run: ({ server, args, reply, audit }) => {
+  run: ({ server, args, reply, audit, isQueued }) => {
     const ms = Math.min(args.long(0, badTimeout), timeoutMsMax);
     if (ms < 0) throw new CommandError("ERR timeout is negative");
     const writesOnly = args.count === 2 && args.is(1, "write");
@@ -27,7 +28,14 @@ export const pause = command({
       throw new CommandError("ERR CLIENT PAUSE mode must be WRITE or ALL");
     audit?.about([{ detail: { ms, writesOnly } }]);
     server.pause.begin(ms, writesOnly);
-    reply.ok();
+    const pending = isQueued ? null : server.engine.pendingWrites();
+    if (pending === null) return reply.ok();
+    // One of these writes may replace a function that is still declared as "no-writes".
+    const release = server.pause.hold("writes");
+    return pending.then(() => {
+      reply.ok();
+      release();
+    });
   },
 });
 

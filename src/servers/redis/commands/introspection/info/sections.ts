@@ -55,6 +55,8 @@ function clientsSection({ clients, engine, settings, pause, tracking }: ServerCo
   const output = all.map(({ outputBytes }) => outputBytes);
   const sessions = [...clients.values()].map(({ session }) => session);
   const watched = sessions.map(({ watches }) => watches.length).filter((count) => count > 0);
+  const blocked = engine.blocked.figures();
+  const { actions, leftMs } = pause.status;
   const largest = (sizes: number[]): number => sizes.reduce((a, b) => Math.max(a, b), 0);
   return [
     ["connected_clients", clients.size],
@@ -66,8 +68,13 @@ function clientsSection({ clients, engine, settings, pause, tracking }: ServerCo
     ["tracking_clients", tracking.counts.clients],
     ["pubsub_clients", [...clients.values()].filter((each) => typeOf(each) === "pubsub").length],
     ["watching_clients", watched.length],
-    ["clients_in_timeout_table", 0],
+    ["clients_in_timeout_table", blocked.withTimeout],
     ["total_watched_keys", watched.reduce((sum, count) => sum + count, 0)],
+    ["total_blocking_keys", blocked.keys],
+    ["total_blocking_keys_on_nokey", blocked.endingKeys],
+    ["paused_reason", actions === "none" ? "none" : "client_pause"],
+    ["paused_actions", actions],
+    ["paused_timeout_milliseconds", leftMs],
   ];
 }
 
@@ -172,12 +179,15 @@ function statsSection({ stats, engine, pubsub, rates, tracking, aclLog }: Server
     ["total_writes_processed", stats.writes],
     ["io_threaded_reads_processed", 0],
     ["io_threaded_writes_processed", 0],
+    ["client_query_buffer_limit_disconnections", stats.inputLimitClients],
+    ["client_output_buffer_limit_disconnections", stats.outputLimitClients],
     ["reply_buffer_shrinks", 0],
     ["reply_buffer_expands", 0],
     ["acl_access_denied_auth", aclLog.counts.auth],
     ["acl_access_denied_cmd", aclLog.counts.command],
     ["acl_access_denied_key", aclLog.counts.key],
     ["acl_access_denied_channel", aclLog.counts.channel],
+    ["acl_access_denied_db", aclLog.counts.database],
     ["slowlog_commands_count", stats.slowCommands],
     ["slowlog_commands_time_ms_max", stats.slowMsMax.toFixed(2)],
     ["slowlog_commands_time_ms_sum", stats.slowMs.toFixed(2)],
