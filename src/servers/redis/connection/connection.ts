@@ -85,6 +85,8 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   private passed = false;
   /** True if this node has confirmed its leadership since the current commands arrived. */
   private confirmed = false;
+  /** True if the last promise belongs to a command like WAIT, which may never complete. */
+  private mayWaitForever = false;
   /** Reads are recorded for CLIENT TRACKING. */
   private tracked = false;
   /** The user has ACL restrictions. */
@@ -438,7 +440,9 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
       }
       const { engine } = this.server;
       if (engine.isTurnLong && this.pausedBy === running) this.awaitPromise(engine.nextTurn());
-      if (writer.pending > outputBytesHigh && !this.unread.isOver) this.awaitOutput();
+      if (writer.pending <= outputBytesHigh || this.unread.isOver) continue;
+      this.send();
+      if (this.transport.unsentBytes > this.input.bytes) this.pause(output);
     }
     this.parsing = this.confirmed = false;
     this.order.timer.paused(this.pausedBy === blocked || this.pausedBy === output);
@@ -453,8 +457,8 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
       ahead.announcedTo = 0;
     }
     const reads = this.pausedBy === running || this.pausedBy === output;
-    const keeps = this.pausedBy === blocked && parser.pendingBytes <= blockedBytesMax;
-    if (!reads && !keeps) this.pauseReading();
+    const waits = this.pausedBy === blocked || (this.pausedBy === promised && this.mayWaitForever);
+    if (!reads && !(waits && parser.pendingBytes <= blockedBytesMax)) this.pauseReading();
     else if (parser.error !== null) this.endBroken(parser.error);
     else if (this.readingPaused) {
       this.readingPaused = false;
@@ -467,11 +471,6 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     if (this.readingPaused) return;
     this.readingPaused = true;
     this.transport.pause();
-  }
-
-  private awaitOutput(): void {
-    this.send();
-    if (this.transport.unsentBytes > this.input.bytes) this.pause(output);
   }
 
   private endBroken(text: string): void {
@@ -761,12 +760,13 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
       this.answer((reply) => this.server.run(this, entry, args, reply), args.totalBytes);
     else if (this.ahead.prepareKeys(entry, args)) {
       const pending = this.server.run(this, entry, args, this.writer);
-      if (pending !== null) this.awaitPromise(pending);
+      if (pending !== null) this.awaitPromise(pending, entry.flags.has("blocking"));
     }
     if (this.diskWait.isWaiting) this.awaitDisk(entry, args);
   }
 
-  private awaitPromise(pending: Promise<void>): void {
+  private awaitPromise(pending: Promise<void>, mayWaitForever = false): void {
+    this.mayWaitForever = mayWaitForever;
     this.pause(promised);
     const done = () => {
       this.readReady();

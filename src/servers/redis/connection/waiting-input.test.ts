@@ -1,6 +1,7 @@
 // Goal: a client that sends its whole pipeline before it reads is served, within a limit, and the
 // memory of a lost client is free at once.
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { RelayPair } from "../../peers/testing/relay-pair.ts";
 import { FakeServer } from "../testing/fake.ts";
 
 test("connection: a client that sends too much without reading is closed, with a reason", () => {
@@ -19,7 +20,7 @@ test("connection: a client that sends too much without reading is closed, with a
 test("connection: writes run although the client reads no replies", () => {
   const client = new FakeServer().connect();
   client.transport.stuck = true;
-  const line = `set k ${"x".repeat(1000)}`;
+  const line = `set k ${"x".repeat(100)}`;
   for (let n = 0; n < 4000; n++) {
     client.send(...Array(100).fill(line));
     client.settle();
@@ -35,4 +36,15 @@ test("connection: a lost client frees the memory of its unfinished command at on
   const before = process.memoryUsage().arrayBuffers;
   client.connection.gone();
   expect(before - process.memoryUsage().arrayBuffers).toBeGreaterThan(1 << 20);
+});
+
+test("connection: a client that leaves during WAIT is noticed", () => {
+  const { leader } = new RelayPair();
+  vi.spyOn(leader.redis.cluster!, "applied").mockReturnValue(new Promise(() => {}));
+  const client = leader.connect();
+  client.send("wait 9 0", "ping");
+  // A paused socket would never report the end of its input.
+  expect(client.transport.reading).toBe(true);
+  client.send(`echo ${"x".repeat(60_000)}`, `echo ${"x".repeat(60_000)}`);
+  expect(client.transport.reading).toBe(false);
 });
