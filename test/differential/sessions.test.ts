@@ -162,7 +162,7 @@ test("monitor: shows commands in the order in which they run", () =>
     monitor.onMessage = (line) => shown.push(String(line).replace(/^\S+ | 127[\d.:]+/g, ""));
     await say(monitor, "monitor");
     const lines = `set k 1|eval return~redis.call('incr','k') 0|get k|set b 1|ping
-incr k x|set k 1 ex x
+incr k x|set k 1 ex x|script load return|xgroup create x g $ mkstream
 fcall writes 0|fcall reads 0|eval_ro return~redis.call('get','k') 0|eval x 0|blpop q 0.001
 eval redis.call('select',2)~redis.call('publish','c','m')~redis.call('get','k') 0
 multi|set k 1|fcall writes 0|get k|select 1|del k|exec|select 0|multi|get k|fcall_ro reads 0|exec

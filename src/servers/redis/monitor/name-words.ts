@@ -11,7 +11,8 @@ import type { Args } from "../../../state/commands/args.ts";
 export function nameWords(name: string, args: Args): string[] {
   const words = name.split("|");
   const at = args.first - words.length;
-  if (at < 0) return args.name === "" ? words : [args.name];
+  // A logged write keeps only the last word of its name.
+  if (at < 0) return args.name === "" ? words : words.with(-1, args.name);
   return words.map((_word, n) =>
     args.buffer.toString("latin1", args.starts[at + n], args.ends[at + n]),
   );
