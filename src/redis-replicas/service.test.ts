@@ -1,13 +1,15 @@
 // Goal: a Redis replica gets every change exactly once, costs bounded resources, leaves nothing
 // behind, and is never given data that it cannot store.
 // Method: nodes and followers in memory, with a clock that the test moves.
-import { expect, onTestFinished, test } from "vitest";
+
+import { expect, onTestFinished, test, vi } from "vitest";
 import { parseSlots } from "../base/slots.ts";
 import { TestGroups } from "../cluster/testing/groups.ts";
 import { closeAll, inStep, leaderOf, TestCluster } from "../cluster/testing/nodes.ts";
 import { certified, erase, shiftedClock } from "../key-management/testing/erasing.ts";
 import { replicaOf } from "../node/restore/testing/rig.ts";
 import { openTestNode, type TestNode } from "../node/testing/harness.ts";
+import { memoryBytes } from "../platform/process/memory.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { until } from "../platform/testing/wait.ts";
 import type { RedisReplicaMode } from "../replica/api/redis-replicas-api.ts";
@@ -148,6 +150,15 @@ test("service: an entry above the hard limit ends the stream, leaving no gap", a
   expect((await follower.failure())?.code).toBe("REDIS_REPLICA_TOO_SLOW");
   const { position } = follower;
   expect((await new TestFollower(node, { position }).online()).resync).toBe("full");
+});
+
+test("service: a snapshot that would exhaust the memory is refused", async () => {
+  const { node, disk } = await open();
+  await node.run("set", "key", "value");
+  const rss = vi.spyOn(process.memoryUsage, "rss").mockReturnValue(memoryBytes(disk));
+  onTestFinished(() => rss.mockRestore());
+  expect((await new TestFollower(node).failure())?.code).toBe("REDIS_REPLICA_NO_MEMORY");
+  expect(droppedAlarms(node)).toHaveLength(1);
 });
 
 test("service: a field expiry never reaches Redis 7.0, and raises an alarm", async () => {

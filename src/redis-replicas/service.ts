@@ -30,6 +30,11 @@ import { Snapshot } from "./snapshot.ts";
 /** A replica asks again every second, but a snapshot that has failed will probably fail again. */
 const snapshotBackoff = exponentialBackoff(2000, 60_000);
 const failuresMax = 100;
+const lastingFailures = [
+  "REDIS_REPLICA_UNSUPPORTED",
+  "REDIS_REPLICA_NO_MEMORY",
+  "REDIS_REPLICA_FAILED",
+] as const;
 
 interface Failure {
   readonly error: StrongroomError;
@@ -259,7 +264,7 @@ export class RedisReplicaService implements RedisReplicas {
     const name = nameOf(link.request);
     this.links.delete(link);
     if (link.offset !== null) this.usedMs = node.clock.monotonicMs();
-    const isLasting = isStrongroomError(error, "REDIS_REPLICA_UNSUPPORTED", "REDIS_REPLICA_FAILED");
+    const isLasting = isStrongroomError(error, ...lastingFailures);
     if (error === null || (!isLasting && error.code !== "REDIS_REPLICA_TOO_SLOW")) return;
     const last = this.failures.get(name);
     // A request that was refused during the backoff is not a new failure.

@@ -51,10 +51,10 @@ function* versionOf(store: FrozenStore, format: SnapshotFormat): Generator<Buffe
 
 function* rdbFile(store: FrozenStore, format: SnapshotFormat, version: number): Generator<Buffer> {
   const crc = new Crc64();
-  let chunk = new ByteWriter(2 * chunkBytes).bytes(headerOf(version));
+  const chunk = new ByteWriter(2 * chunkBytes).bytes(headerOf(version));
   const take = (): Buffer => {
-    const bytes = chunk.view();
-    chunk = new ByteWriter(2 * chunkBytes);
+    const bytes = chunk.finish();
+    chunk.at = 0;
     crc.add(bytes);
     return bytes;
   };

@@ -4,14 +4,19 @@
  * The links are in the folder that key retirement searches and that each start empties.
  * @module
  */
+import { StrongroomError } from "../base/errors.ts";
 import { abortable } from "../base/timeout.ts";
 import { removeFolder } from "../cluster/snapshot/send.ts";
 import { activeKey, bornEncrypted } from "../control/document.ts";
+import { memoryBytes } from "../platform/process/memory.ts";
 import { folders } from "../replica/api/data-directory.ts";
 import type { Replica } from "../replica/replica.ts";
 import { interrupted } from "./errors.ts";
 import type { SnapshotFormat } from "./snapshot-encoder.ts";
 import { openSnapshotReader, type SnapshotReader } from "./snapshot-reader.ts";
+
+/** The peak memory for each record while the second index is built. About half of it remains. */
+const indexingBytesPerRecord = 140;
 
 let snapshots = 0;
 
@@ -30,6 +35,15 @@ export class Snapshot {
     this.directory = `${this.parent}/redis-${++snapshots}`;
   }
 
+  /** A container would otherwise kill the whole node. @throws REDIS_REPLICA_NO_MEMORY. */
+  private requireMemory(): void {
+    const { node, store } = this.replica;
+    const neededBytes = store.indexRecords * indexingBytesPerRecord;
+    if (process.memoryUsage.rss() + neededBytes <= memoryBytes(node.disk)) return;
+    const detail = `it needs ${Math.ceil(neededBytes / 2 ** 20)} MiB`;
+    throw new StrongroomError("REDIS_REPLICA_NO_MEMORY", detail);
+  }
+
   /**
    * Flushes the store and links its files.
    * @returns the index of the last entry in them, which is at least the last applied one.
@@ -38,6 +52,7 @@ export class Snapshot {
     const { node, machine, flusher, store } = this.replica;
     const wanted = machine.appliedIndex;
     await abortable(flusher.flush(), signal);
+    this.requireMemory();
     for (const path of [this.parent, this.directory])
       if (node.disk.status(path) === null) node.disk.makeDirectory(path);
     const { appliedIndex, logDigest } = await store.linkFiles(this.directory);

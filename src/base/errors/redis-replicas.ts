@@ -40,6 +40,12 @@ export const redisReplicaErrors = {
     kept: "clients of this node are not affected, and the replica reconnects automatically",
     todo: "check the replica and its network, or raise client-output-buffer-limit for replicas",
   },
+  REDIS_REPLICA_NO_MEMORY: {
+    retryable: true,
+    what: "the node has too little free memory to prepare a snapshot for a Redis replica",
+    kept: "clients of this node are not affected, and the replica keeps its earlier data",
+    todo: "give the node more memory, or lower cache-bytes until the replica is online",
+  },
   REDIS_REPLICA_FAILED: {
     retryable: true,
     what: "the data for a Redis replica could not be read",
