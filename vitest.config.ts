@@ -38,6 +38,7 @@ const onlyInLongRun = [
   "test/operations/company-network.test.ts",
   "test/console/data-cluster.test.ts",
   "test/clients/sentinel.test.ts",
+  "test/clients/search-libraries.test.ts",
   "test/console/{cluster,data-cluster,reverse-proxy}.test.ts",
   "test/install/{package,bundle}.test.ts",
   "test/poison/cluster.test.ts",

@@ -24,9 +24,9 @@ Redis](redis-differences.md) has the details, and the limits that apply to all c
 [missing](#missing) ones get the error for an unknown command.
 `;
 
-const modules = `Modules cannot be loaded, so all commands of Search, time series and
-probabilistic types (\`FT.*\`, \`TS.*\`, \`BF.*\`, \`CF.*\`, \`CMS.*\`,
-\`TOPK.*\`, \`TDIGEST.*\`) are missing, too.
+const modules = `Modules cannot be loaded, so all commands of time series and probabilistic types
+(\`TS.*\`, \`BF.*\`, \`CF.*\`, \`CMS.*\`, \`TOPK.*\`, \`TDIGEST.*\`) are missing, too.
+[The search guide](search.md#what-is-not-supported) lists the missing \`FT.*\` commands.
 `;
 
 const titles: Readonly<Record<Group, string>> = {
@@ -41,6 +41,7 @@ const titles: Readonly<Record<Group, string>> = {
   stream: "Streams",
   hyperloglog: "HyperLogLog",
   json: "JSON",
+  search: "Search",
   scripting: "Scripts and functions",
   transactions: "Transactions",
   pubsub: "Publish and subscribe",

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 /* Must match src/platform/native/native.ts, which refuses an addon of another version. */
-#define ADDON_VERSION 19
+#define ADDON_VERSION 20
 
 napi_value int_value(napi_env env, int64_t value) {
   napi_value result = NULL;
@@ -81,6 +81,12 @@ bool call_integers(struct call *call, size_t index, int32_t **out, size_t *lengt
     return throw_type(call->env, "an Int32Array is needed");
   *out = data;
   return true;
+}
+
+bool call_array(struct call *call, size_t index, napi_typedarray_type wanted, void **data,
+                size_t *length) {
+  return typed_array(call->env, call->argv[index], wanted, data, length) ||
+         throw_type(call->env, "another kind of typed array is needed");
 }
 
 bool call_table(struct call *call, size_t index, const uint32_t **rows, size_t *length) {
@@ -217,7 +223,7 @@ NAPI_MODULE_INIT() {
       {"cachePrefetchSlots", slots_touch_many},   {"classifyRecords", slots_judge_many},
       {"relocateRecords", slots_follow_many}, {"encodeRecords", records_encode_many},
       {"cachePrefetchKeys", entries_touch_keys},
-      {"evictMany", entries_evict_many},
+      {"evictMany", entries_evict_many}, {"dotProducts", vectors_dot_products},
       {"fastScan", fast_scan},     {"fastRead", fast_read},
       {"fastEncode", fast_encode}, {"fastApply", fast_apply},
       {"pageOffset", io_page_offset}, {"pkcs11", pkcs11_call},

@@ -74,6 +74,8 @@ bool call_table(struct call *call, size_t index, const uint32_t **rows, size_t *
 /* For tables to which results are written. */
 bool call_results(struct call *call, size_t index, uint32_t **rows, size_t *length);
 bool call_integers(struct call *call, size_t index, int32_t **out, size_t *length);
+bool call_array(struct call *call, size_t index, napi_typedarray_type wanted, void **data,
+                size_t *length);
 bool call_u32(struct call *call, size_t index, uint32_t *out);
 bool call_descriptor(struct call *call, size_t index, int *out);
 bool call_position(struct call *call, size_t index, int64_t *out);
@@ -140,6 +142,7 @@ napi_value fast_read(napi_env env, napi_callback_info info);
 napi_value fast_encode(napi_env env, napi_callback_info info);
 napi_value fast_apply(napi_env env, napi_callback_info info);
 napi_value entries_evict_many(napi_env env, napi_callback_info info);
+napi_value vectors_dot_products(napi_env env, napi_callback_info info);
 void entry_cache_free(struct entry_cache *cache);
 napi_value records_encode_many(napi_env env, napi_callback_info info);
 /* Must run before the first crc32. */

@@ -19,6 +19,7 @@ import { platformErrors } from "./errors/platform.ts";
 import { queueErrors } from "./errors/queues.ts";
 import { redisReplicaErrors } from "./errors/redis-replicas.ts";
 import { restoreErrors } from "./errors/restore.ts";
+import { searchErrors } from "./errors/search.ts";
 import { toolErrors } from "./errors/tools.ts";
 
 /** Maps each code to its meaning, what is safe, what to do, and whether a retry can help. */
@@ -38,6 +39,7 @@ export const errorTable = {
   ...queueErrors,
   ...redisReplicaErrors,
   ...restoreErrors,
+  ...searchErrors,
 } as const;
 
 export type ErrorCode = keyof typeof errorTable;

@@ -102,7 +102,9 @@ export class Membership implements ClusterRole {
     this.changed = changed;
     replica.state.onChange(changed);
     this.leadership = new Leadership(replica, log, encryption);
-    log.deferElections(() => replica.executor.waiting || this.refusesWrites);
+    log.deferElections(
+      () => replica.executor.waiting || this.refusesWrites || replica.search.isRebuilding,
+    );
     const serves = (): boolean => this.leads && this.leadership.serves && this.follows;
     this.contact = new LeaderContact({ log, peers, clock: replica.node.clock, serves });
     this.registration = new StorageRegistration(replica, log);

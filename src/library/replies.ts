@@ -250,6 +250,20 @@ type PerMatch<A extends Words, Result, Legacy = Result> = If<
   Legacy
 >;
 
+/** The replies of queries are maps with the entries `total_results` and `results`. */
+interface SearchReplies<A extends Words>
+  extends All<"FT.CREATE" | "FT.ALTER" | "FT.DROPINDEX", Done>,
+    All<"FT.ALIASADD" | "FT.ALIASDEL" | "FT.ALIASUPDATE", Done>,
+    All<"FT._LIST" | "FT.ALIASLIST" | "FT.TAGVALS", Set<string>>,
+    All<"FT.INFO" | "FT.SEARCH", Map<string, Reply>> {
+  /** With WITHCURSOR, the reply is a page and the id of the cursor. */
+  "FT.AGGREGATE": Map<string, Reply> | CursorPage;
+  "FT.CURSOR": Sub<A, { READ: CursorPage; DEL: Done }>;
+  "FT.EXPLAIN": string;
+  "FT.EXPLAINCLI": string[];
+}
+type CursorPage = [page: Map<string, Reply>, cursor: number];
+
 interface JsonReplies<A extends Words>
   extends All<"JSON.CLEAR" | "JSON.DEL" | "JSON.FORGET", number>,
     All<"JSON.MERGE" | "JSON.SET", Done | null>,
@@ -304,6 +318,7 @@ export interface Replies<A extends Words = Argument[]>
     SortedSetReplies<A>,
     StreamReplies<A>,
     JsonReplies<A>,
+    SearchReplies<A>,
     ScriptReplies<A>,
     ServerReplies<A> {}
 

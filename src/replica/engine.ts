@@ -71,6 +71,7 @@ import { runUnreplicated } from "./reply/batch-replies.ts";
 import { BlockedClients } from "./reply/blocked-clients.ts";
 import { CommandTimer } from "./reply/command-timer.ts";
 import { KeyEventQueue } from "./reply/key-events.ts";
+import type { SearchService } from "./search/search-service.ts";
 import type { CommandBlocks } from "./shared/command-blocks.ts";
 import { GroupSlots } from "./shared/group-slots.ts";
 import { ReplicatedUsers } from "./shared/replicated-users.ts";
@@ -103,6 +104,7 @@ interface EngineDeps extends AdmissionDeps {
   readonly catalog: Pick<NodeKeyCatalog, "indexRecords" | "totals">;
   readonly expiry: ExpiryCycle;
   readonly memory: MemoryLimit;
+  readonly search: SearchService;
   readonly clock: Clock;
   readonly watchdog: Watchdog | null;
   /** Runs a function at the end of the current event loop tick. */
@@ -186,11 +188,11 @@ export class GroupEngine implements Engine {
     const { databases, waiting } = deps.machine;
     this.cold = new ColdReads(databases, deps.store, deps.source, this.keyEvents);
     this.permissions = new ScriptPermissions(databases);
-    const { scripts, proposer } = deps;
+    const { scripts, proposer, search } = deps;
     const inner = new ReadCommands(scripts, this.permissions, this.contexts);
     this.readCommands = inner;
     for (let n = 0; n < databasesMax; n++)
-      this.contexts.push({ keyspace: databases, db: databases.database(n), inner });
+      this.contexts.push({ keyspace: databases, db: databases.database(n), inner, search });
     this.loader = new WritePreloader(
       databases,
       this.contexts,
@@ -262,6 +264,7 @@ export class GroupEngine implements Engine {
     admitWrite(this.deps, spec, args);
     if (this.deps.blocks.mayBlock) refuseBlocked(this.deps.blocks, spec.code, client, "ERR ");
     const parsed = spec.parse(args);
+    if (!this.deps.search.admitsWrite(client, spec, db, args, user, wait)) return;
     if (spec.runsScripts) this.beginScripts(user);
     const isReading =
       spec.preload.readsNothing?.(parsed) !== true &&
@@ -270,7 +273,7 @@ export class GroupEngine implements Engine {
     if (isReading && !this.load(spec, parsed, db, args, wait)) return;
     if (spec.runsScripts) this.deps.proposer.expect(0, this.deps.machine.budget.scriptUnits);
     if (spec.audited !== undefined) this.deps.proposer.audits({ spec, db });
-    const logged = spec.runsScripts ? this.loggedScript(client, spec, args, user) : args;
+    const logged = this.loggedArgs(client, spec, args, user);
     if (spec.waits === undefined) this.deps.proposer.write(client, spec.code, db, logged);
     else this.blocked.submit(client, spec, db, args);
   }
@@ -312,12 +315,14 @@ export class GroupEngine implements Engine {
     machine.databases.scriptCatalog.indexRecords = catalog.indexRecords;
   }
 
-  private loggedScript(
+  /** Adds the arguments that only the log entry has. */
+  private loggedArgs(
     { lacksReplicas }: Client,
     spec: CommandSpec,
     args: Args,
     user: string | null,
   ): Args {
+    if (!spec.runsScripts && !spec.logsUser) return args;
     const { indexRecords } = this.deps.catalog;
     const { isOutOfMemory } = this;
     const subscribers = this.subscribersFor(args);
@@ -390,7 +395,7 @@ export class GroupEngine implements Engine {
     user: string | null = null,
     wait?: DiskWait,
   ): void {
-    const { state, machine } = this.deps;
+    const { state, machine, search } = this.deps;
     if (state.haltedBy !== null) throw halted(state.haltedBy);
     const isScript = spec.group === "scripting";
     // Observers see the commands of a script immediately, so it must not run twice.
@@ -399,6 +404,7 @@ export class GroupEngine implements Engine {
     const attempt = isScript ? undefined : wait;
     this.permissions.begin(user, client);
     if (isScript) this.beginReadScript(spec, args, client);
+    else if (spec.group === "search") search.canWait = wait !== undefined;
     this.setReadTime();
     const { databases } = machine;
     databases.beginCommand(true);
@@ -427,7 +433,7 @@ export class GroupEngine implements Engine {
     }
     if (attempt !== undefined) cold.end(attempt);
     this.keyEvents.deliver(null);
-    if (failure !== null) throw readError(failure);
+    if (failure !== null && !search.postpones(failure, wait)) throw readError(failure);
     this.trim();
   }
 
@@ -455,7 +461,9 @@ export class GroupEngine implements Engine {
     cold.begin(wait);
     for (const { spec, db, args, user = null } of commands) {
       try {
-        if (spec === null || isWrite(spec) || !cold.mayMiss(spec, db, args)) continue;
+        // A search command may move a cursor, so it must not run twice.
+        if (spec === null || isWrite(spec) || spec.group === "search") continue;
+        if (!cold.mayMiss(spec, db, args)) continue;
         this.permissions.begin(user, null);
         this.setReadTime();
         databases.beginCommand(true);
@@ -614,6 +622,7 @@ export class GroupEngine implements Engine {
   ): void {
     const writes = commands.some(({ spec }) => isWrite(spec));
     if (writes) admitTransaction(this.deps, commands);
+    if (writes && !this.deps.search.admitsTransaction(commands, wait)) return;
     if (writes && this.deps.blocks.mayBlock)
       for (const code of [transactionCode, ...commands.map(({ spec }) => spec?.code ?? 0)])
         refuseBlocked(this.deps.blocks, code, client, transactionRefused);
@@ -626,9 +635,8 @@ export class GroupEngine implements Engine {
       }
       const logged = commands.map((command) => {
         const { spec, args, user = null } = command;
-        return spec?.runsScripts
-          ? { ...command, logged: this.loggedScript(client, spec, args, user) }
-          : command;
+        const logged = spec === null ? args : this.loggedArgs(client, spec, args, user);
+        return logged === args ? command : { ...command, logged };
       });
       this.deps.proposer.transaction(client, logged, watches as readonly Token[]);
       return;

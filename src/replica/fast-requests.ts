@@ -23,6 +23,7 @@ interface FastRequestsDeps extends AdmissionDeps {
   readonly proposer: Proposer;
   readonly blocks: CommandBlocks;
   readonly log: ReplicatedLog;
+  readonly search: { readonly restrictsWrites: boolean };
 }
 
 /** The state that all reads of an engine share. */
@@ -85,7 +86,7 @@ export class FastRequests implements FastPathApi, EncodedWrites {
   write(client: Client, db: number, from: number, to: number): number {
     const { path, scanned } = this;
     const { proposer, space, sharedSpace, machine } = this.deps;
-    if (!this.acceptsWrites) return 0;
+    if (!this.acceptsWrites || this.deps.search.restrictsWrites) return 0;
     const { allocationBytesMax } = machine.databases.resident.entries.arena;
     const valueBytesMax = Math.min(allocationBytesMax, slotBytesMax);
     const end = Math.min(to, from + proposer.roomFor(valueBytesMax));

@@ -4,7 +4,7 @@
  * @module
  */
 import type { StoreStats } from "../storage/store/store.ts";
-import type { NodeStatus } from "./api/api.ts";
+import type { NodeStatus, SearchMetrics } from "./api/api.ts";
 import type { QueueCounters, QueueTotals } from "./api/queue-api.ts";
 import type { Histogram } from "./counters/histogram.ts";
 import type { Replica } from "./replica.ts";
@@ -39,6 +39,7 @@ export interface NodeMetrics {
   readonly expired: number;
   readonly evicted: number;
   readonly queues: QueueTotals;
+  readonly search: SearchMetrics;
 }
 
 export interface ClusterMetrics {
@@ -120,5 +121,6 @@ export function metricsOf(group: Replica): NodeMetrics {
     expired: machine.expiredKeys,
     evicted: machine.evictedKeys,
     queues: group.maintenance.queues.totals,
+    search: group.search.metrics(),
   };
 }

@@ -22,6 +22,7 @@ import { Databases } from "../state/keyspace/databases.ts";
 import { ResidentSet } from "../state/keyspace/resident/resident.ts";
 import { queuesRow } from "../state/keyspace/slots/state.ts";
 import { StateMachine } from "../state/machine/machine.ts";
+import { portableDotProducts } from "../state/search/vectors/quantization.ts";
 import type { ClusterLog } from "../storage/log/cluster-log.ts";
 import type { GroupLog } from "../storage/log/group-log.ts";
 import type { SegmentStore } from "../storage/store/segments/store.ts";
@@ -64,6 +65,7 @@ import { RecordLoader } from "./read/record-loader.ts";
 import { BatchReplies } from "./reply/batch-replies.ts";
 import { CommandTimer } from "./reply/command-timer.ts";
 import { Role } from "./role.ts";
+import { SearchService } from "./search/search-service.ts";
 import { CommandBlocks } from "./shared/command-blocks.ts";
 import { ErasureRows } from "./shared/erasure-rows.ts";
 import { statusOf } from "./status.ts";
@@ -100,6 +102,7 @@ export class Replica implements ReplicaParts {
   readonly requests = new RequestLog();
   readonly reclaimer: PageReclaimer;
   readonly erasures: ErasureRows;
+  readonly search: SearchService;
   readonly guard: ClockGuard;
   readonly jobs: ReplicaJobs;
   readonly maintenance: Maintenance;
@@ -158,6 +161,7 @@ export class Replica implements ReplicaParts {
     this.sharedSpace = new SharedSpace(deps.cluster, this.proposer, node.observers);
     const expiry = new ExpiryCycle(databases, store, source, this.proposer);
     this.memory = this.makeMemoryLimit(source);
+    this.search = this.makeSearch(source, catalog);
     this.engine = this.makeEngine(source, catalog, expiry);
     this.role = new Role(this.stateHolder, this, this.blocks);
     this.maintenance = new Maintenance(this, expiry, this.blocks, this.sharedSpace);
@@ -340,6 +344,15 @@ export class Replica implements ReplicaParts {
     });
   }
 
+  private makeSearch(source: RecordLoader, catalog: NodeKeyCatalog): SearchService {
+    const { databases, store, machine, state, jobs } = this;
+    const { settings, scheduler, alarm, nativeEntries } = this.node;
+    const dotProducts = nativeEntries?.dotProducts ?? portableDotProducts;
+    const data = { databases, store, source, catalog, machine, state };
+    const system = { jobs, settings, scheduler, alarm, dotProducts, clock: this.guard.steady };
+    return new SearchService({ ...data, ...system }, () => this.engine);
+  }
+
   get hasQueues(): boolean {
     return this.databases.slots.all.has(queuesRow);
   }
@@ -365,6 +378,7 @@ export class Replica implements ReplicaParts {
       catalog,
       expiry,
       memory: this.memory,
+      search: this.search,
       clock: this.guard.steady,
       watchdog: this.node.watchdog,
       defer: afterTick,
@@ -450,6 +464,7 @@ export class Replica implements ReplicaParts {
     this.stateHolder.change({ kind: "stop" });
     this.proposer.refuse(new StrongroomError("NODE_STOPPING"));
     this.sharedSpace.release();
+    this.search.close();
     this.node.observers.resumeDeferred();
     this.executor.stop();
     await this.space.close();

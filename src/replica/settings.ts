@@ -15,6 +15,18 @@ const flushBytesDefault = 16 << 20;
 const flushIntervalMsDefault = 2000;
 const budgetMin = 100_000;
 const readMsDefault = 5000;
+const searchShare = 1 / 4;
+
+/** The search parameters: the property that holds each one, and its range. */
+const searchParameters = {
+  "search-bytes-max": { property: "searchBytesMax", min: 1 << 20, max: Number.MAX_SAFE_INTEGER },
+  "search-default-dialect": { property: "searchDialect", min: 1, max: 3 },
+  "search-timeout": { property: "searchTimeoutMs", min: 1, max: 10_000 },
+  "search-timeout-max": { property: "searchTimeoutMsMax", min: 1, max: 10_000 },
+} as const;
+
+const isSearchParameter = (name: string): name is keyof typeof searchParameters =>
+  Object.hasOwn(searchParameters, name);
 
 /** @param segmentBytes - A run larger than a segment gets a segment of its own size. */
 export function flushLimitsOf(options: NodeOptions, segmentBytes: number): FlushLimits {
@@ -27,13 +39,23 @@ export function flushLimitsOf(options: NodeOptions, segmentBytes: number): Flush
 }
 
 export class NodeSettings implements EngineSettings {
-  readonly names = ["busy-reply-threshold", "cache-bytes", "clock", "work-budget"] as const;
+  readonly names = [
+    "busy-reply-threshold",
+    "cache-bytes",
+    "clock",
+    ...Object.keys(searchParameters),
+    "work-budget",
+  ];
   cacheBytes: number;
   workBudget: number;
   /** Time limit for a read in milliseconds, or 0 for no limit. */
   readMsMax: number;
   readonly memory: MemoryLimits;
   clock: "guarded" | "trusted";
+  searchBytesMax: number;
+  searchDialect: number;
+  searchTimeoutMs: number;
+  searchTimeoutMsMax: number;
 
   private readonly memoryBytes: number;
 
@@ -45,12 +67,17 @@ export class NodeSettings implements EngineSettings {
     this.workBudget = options.workBudget ?? budgetMax;
     this.readMsMax = options.busyReplyThreshold ?? readMsDefault;
     this.memory = new MemoryLimits(options.valueBytesMax);
+    this.searchBytesMax = options.searchBytesMax ?? Math.floor(memoryBytes * searchShare);
+    this.searchDialect = options.searchDefaultDialect ?? 1;
+    this.searchTimeoutMs = options.searchTimeout ?? 500;
+    this.searchTimeoutMsMax = options.searchTimeoutMax ?? 1000;
   }
 
   get(name: string): string | null {
     if (name === "cache-bytes") return String(this.cacheBytes);
     if (name === "work-budget") return String(this.workBudget);
     if (name === "busy-reply-threshold") return String(this.readMsMax);
+    if (isSearchParameter(name)) return String(this[searchParameters[name].property]);
     return name === "clock" ? this.clock : null;
   }
 
@@ -58,6 +85,7 @@ export class NodeSettings implements EngineSettings {
     if (name === "clock") return this.setClock(value.toLowerCase());
     if (name === "work-budget") return this.setBudget(value);
     if (name === "busy-reply-threshold") return this.setReadLimit(value);
+    if (isSearchParameter(name)) return this.setSearch(name, value);
     if (name !== "cache-bytes") return "Unknown option";
     if (!/^\d{1,15}$/.test(value) || Number(value) < cacheBytesMin)
       return `argument must be a number of bytes, at least ${cacheBytesMin}`;
@@ -77,6 +105,14 @@ export class NodeSettings implements EngineSettings {
   private setReadLimit(value: string): string | null {
     if (!/^\d{1,19}$/.test(value)) return "argument couldn't be parsed into an integer";
     this.readMsMax = Number(value);
+    return null;
+  }
+
+  private setSearch(name: keyof typeof searchParameters, value: string): string | null {
+    const { property, min, max } = searchParameters[name];
+    if (!/^\d{1,16}$/.test(value) || Number(value) < min || Number(value) > max)
+      return `argument must be between ${min} and ${max} inclusive`;
+    this[property] = Number(value);
     return null;
   }
 

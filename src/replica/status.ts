@@ -38,6 +38,7 @@ interface StatusSource {
   readonly flusher: Flusher;
   readonly state: StateView;
   readonly jobs: Pick<JobRunner, "failing">;
+  readonly search: { readonly isRebuilding: boolean };
   readonly writeRefusal: Error | null;
   readonly control: ControlState;
   readonly store: SegmentStore;
@@ -110,6 +111,7 @@ export function statusOf(group: StatusSource): NodeStatus {
     featureLevelMax: node.build.levelMax,
     ...(failingJobs.length === 0 ? {} : { failingJobs }),
     ...(redisReplicas === null ? {} : { redisReplicas }),
+    ...(group.search.isRebuilding ? { rebuildsSearch: true } : {}),
     ...(erasure === null ? {} : { erasure }),
     ...(cluster === null ? {} : { cluster: roleOf(group, cluster) }),
     ...(group.backup === null ? {} : { backup: group.backup.status() }),

@@ -32,7 +32,10 @@ script load return_1;script exists ${sha};evalsha ${sha} 0;evalsha_ro ${sha} 0;s
 eval return_{1,'a'} 0;eval_ro return_1 0;fcall f 0;fcall_ro f 0;function list;function stats
 function dump;function delete l;function flush;publish c m;spublish c m;pubsub channels
 pubsub numsub c;pubsub numpat;pubsub shardchannels;pubsub shardnumsub c;config get maxmemory
-config resetstat;info server;ping;echo a;time;json.forget j`
+config resetstat;info server;ping;echo a;time;json.forget j;ft.create i schema f tag;ft._list
+ft.alter i schema add n numeric;ft.aliasadd a i;ft.aliasupdate a i;ft.aliaslist i;ft.aliasdel a
+ft.info i;ft.search i *;ft.aggregate i *;ft.aggregate i * withcursor;ft.cursor help;ft.tagvals i f
+ft.explain i *;ft.explaincli i *;ft.dropindex i dd`
   .split(/[;\n]/)
   .map((line) => line.split(" ").map((word) => word.replace("return_", "return ")));
 

@@ -45,6 +45,7 @@ const inferredTypes = [
   "src/key-management/erasure/node-steps.ts: OldData",
   "src/state/commands/container.ts: ContainerCall",
   "src/state/commands/queues/define.ts: QueueCommand",
+  "src/state/commands/search/define.ts: SearchRequest",
 ];
 
 test("exports: each one is used by another file", () => {

@@ -19,6 +19,7 @@ const ignored = new Set([
   "data",
   "cluster",
   ".moto",
+  ".search-clients",
   ".conda",
   ".release",
   "release",

@@ -55,6 +55,10 @@ const needs: Readonly<Record<string, readonly [text: string, check: string]>> = 
     'test "$STRONGROOM_NATIVE" != off && for name in asan ubsan; do ' +
       'test -f "$(cc -print-file-name=lib$name.so)" || exit 1; done',
   ],
+  searchClients: [
+    "LangGraph, LangChain, RedisVL and Redis OM (scripts/search-clients.sh)",
+    "cmp test/support/search-clients.txt .search-clients/installed",
+  ],
   sentinelClients: [
     "the Debian packages php-cli, php-predis, libredis-perl and python3-redis",
     `php -r 'require "Predis/Autoloader.php";' && perl -MRedis -e 1 && ${python} -c 'import redis'`,

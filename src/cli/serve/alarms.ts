@@ -65,6 +65,8 @@ export const alarmMessages: Readonly<Record<string, string>> = {
     "the node is reloading its data, or copying it from another node, to get past a failed entry",
   "rewrite-damaged": "a key rewrite is paused because of corrupted segments",
   "rotation-failed": "a key rotation failed",
+  "search-index-discarded": "a search index was discarded on this node, and its queries now fail",
+  "search-indexing-failed": "documents cannot be read for a search index; the node will retry",
   "segment-set-aside": "a store segment cannot be compacted because it is corrupted or unreadable",
   "sidecar-passed-over": "encryption/keys.json cannot be used; rebuilding it from the store",
   "sidecar-rebuilt": "rebuilt encryption/keys.json from the store and the log",

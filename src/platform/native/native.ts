@@ -99,6 +99,14 @@ export interface EntriesNative {
   fastRead(...call: FastCall): number;
   fastEncode(...call: [...FastCall, batch: Uint8Array]): number;
   fastApply(...call: FastCall): number;
+  /** The inner loop of vector search. See `DotProducts` in src/state/search/vectors. */
+  readonly dotProducts: (
+    query: Int16Array,
+    codes: Int8Array,
+    rows: Int32Array,
+    count: number,
+    products: Int32Array,
+  ) => void;
   /** Evicts clean entries like `ResidentSet.evict`. Stops before an entry that it cannot remove. */
   evictMany(
     tables: readonly Int32Array[],
@@ -305,7 +313,7 @@ export interface NativeAddon extends NativeIo, NativeHeap, NativeSocketCalls, En
   pageOffset(bytes: Uint8Array): number;
 }
 
-const version = 19;
+const version = 20;
 
 /** "-musl" if this process uses the C library of Alpine Linux, which needs its own build. */
 function librarySuffix(): string {

@@ -58,6 +58,14 @@ export interface NodeOptions extends BucketOptions {
    * limit.
    */
   readonly busyReplyThreshold?: number;
+  /** Memory for search indexes and their cursors, in bytes. Default: a quarter of the memory. */
+  readonly searchBytesMax?: number | undefined;
+  /** Time limit for a query without TIMEOUT, in milliseconds. Default: 500. */
+  readonly searchTimeout?: number;
+  /** The highest TIMEOUT that a query can request, in milliseconds. Default: 1000. */
+  readonly searchTimeoutMax?: number;
+  /** The dialect of a query without DIALECT, from 1 (the default) to 3. */
+  readonly searchDefaultDialect?: number;
   /**
    * With `guarded` (the default), the node refuses writes while its clock differs from the last
    * commit by hours. `trusted` means that the operator has checked the clock.
@@ -160,6 +168,10 @@ export interface NodeStatus {
   readonly redisReplicas?: RedisReplicasStatus;
   /** Background jobs that keep failing, each with its last error. Absent if there are none. */
   readonly failingJobs?: readonly FailingJob[];
+  /**
+   * Present while the node builds search indexes that existed before, for example after a start.
+   */
+  readonly rebuildsSearch?: true;
 }
 
 export interface ClusterStatus {
@@ -186,4 +198,20 @@ export interface ClusterStatus {
 export interface RotateResult {
   readonly keyId: number;
   readonly appliedIndex: number;
+}
+
+/** Totals over the search indexes of a node. */
+export interface SearchMetrics {
+  /** The number of indexes in each state. */
+  readonly ready: number;
+  readonly building: number;
+  readonly discarded: number;
+  readonly documents: number;
+  /** Documents that cannot be indexed, for example because a value has the wrong type. */
+  readonly failures: number;
+  /** Changed keys that have not been indexed yet. */
+  readonly backlog: number;
+  readonly cursors: number;
+  readonly bytes: number;
+  readonly bytesMax: number;
 }

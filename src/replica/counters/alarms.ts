@@ -61,6 +61,8 @@ export const alarmEvents = [
   "resync",
   "rewrite-damaged",
   "rotation-failed",
+  "search-index-discarded",
+  "search-indexing-failed",
   "segment-set-aside",
   "sidecar-passed-over",
   "sidecar-rebuilt",

@@ -90,7 +90,7 @@ export class CommandTimer {
     args.starts = reader.starts;
     args.ends = reader.ends;
     // The wait number and the script limits were not sent by the client.
-    const isExtended = spec.waits !== undefined || spec.runsScripts === true;
+    const isExtended = spec.waits !== undefined || spec.runsScripts || spec.logsUser;
     args.count = reader.argc - (isExtended ? 1 : 0);
     args.name = name;
     return args;

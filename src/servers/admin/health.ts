@@ -42,6 +42,9 @@ function readiness(source: HealthSource, status: NodeStatus, listens: boolean): 
   const { writesRefused } = status;
   if (writesRefused !== undefined && isShort(status)) lines.push(writesRefused);
   else if (writesRefused !== undefined && reasons.length === 0) reasons.push(writesRefused);
+  // A rolling restart waits for this, so that it does not promote a node without indexes.
+  const isFollower = status.cluster?.role === "follower";
+  if (status.rebuildsSearch) (isFollower ? reasons : lines).push("building search indexes");
   const ready = reasons.length === 0;
   return json(ready ? 200 : 503, { status: ready ? "ready" : "unready", reasons, warnings: lines });
 }

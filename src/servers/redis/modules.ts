@@ -13,7 +13,10 @@ interface Module {
   readonly group: Group;
 }
 
-const modules: readonly Module[] = [{ name: "ReJSON", group: "json" }];
+const modules: readonly Module[] = [
+  { name: "ReJSON", group: "json" },
+  { name: "search", group: "search" },
+];
 
 /** The modules of Redis 8 have the server's version, written as 80800 for 8.8.0. */
 const version = redisVersion.split(".").reduce((sum, part) => 100 * sum + Number(part), 0);

@@ -22,6 +22,14 @@ export class NamePattern {
     this.prefix = isPrefix ? this.bytes.subarray(0, -1) : null;
   }
 
+  /**
+   * True if the pattern is known to match every name that starts with `prefix`. That is the case
+   * only for a literal followed by a star.
+   */
+  covers(prefix: string): boolean {
+    return this.prefix !== null && prefix.startsWith(this.text.slice(0, -1));
+  }
+
   /** True if the pattern matches the whole name `buffer[start, end)`. */
   matches(buffer: Buffer, start: number, end: number): boolean {
     const { prefix } = this;

@@ -101,6 +101,12 @@ export class Selector {
     return this.allKeys || this.keys.some((pattern) => pattern.matches(key, 0, key.length));
   }
 
+  /** True if every key that starts with the prefix may be accessed in this way. */
+  allowsPrefix(prefix: string, need: number): boolean {
+    if (this.allKeys) return true;
+    return this.keys.some((pattern) => (pattern.allows & need) === need && pattern.covers(prefix));
+  }
+
   /** True if every key may be accessed in this way. */
   allowsAllKeys(need: number): boolean {
     if (this.allKeys) return true;

@@ -149,6 +149,19 @@ export class User {
     );
   }
 
+  /**
+   * True if one selector allows the command, and every key that starts with one of the prefixes.
+   * The keys of a search index are in database 0, whichever database the client has selected.
+   * @param need - `reads`, `writes` or both.
+   */
+  allowsPrefixes(access: CommandAccess, args: Args, prefixes: readonly string[], need: number) {
+    return [this.root, ...this.selectors].some(
+      (selector) =>
+        selector.denial(access, args, 0) === null &&
+        prefixes.every((prefix) => selector.allowsPrefix(prefix, need)),
+    );
+  }
+
   /** True if the user has any kind of access to the key. */
   allowsName(key: Buffer): boolean {
     return [this.root, ...this.selectors].some((selector) => selector.allowsName(key));

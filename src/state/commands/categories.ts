@@ -19,7 +19,8 @@ const serverRows: Readonly<Record<string, string>> = {
     config|get config|resetstat config|rewrite config|set debug failover latency|doctor
     latency|graph latency|histogram latency|history latency|latest latency|reset module|list
     module|load module|loadex module|unload monitor psync replconf replicaof save shutdown slaveof
-    slowlog|get slowlog|len slowlog|reset sync sentinel|failover`,
+    slowlog|get slowlog|len slowlog|reset sync sentinel|failover
+    ft.config|get ft.config|set`,
   "admin slow dangerous connection": `
     client|kill client|list client|no-evict client|pause client|unblock client|unpause`,
   fast: "time",
@@ -40,7 +41,7 @@ const serverRows: Readonly<Record<string, string>> = {
     memory|doctor memory|help memory|malloc-stats memory|purge memory|stats module module|help
     pubsub pubsub|help slowlog slowlog|help sentinel sentinel|ckquorum
     sentinel|get-master-addr-by-name sentinel|help sentinel|master sentinel|masters sentinel|myid
-    sentinel|replicas sentinel|sentinels sentinel|slaves`,
+    sentinel|replicas sentinel|sentinels sentinel|slaves ft.config ft.config|help`,
   "slow connection": `
     client|caching client|capa
     client|getname client|getredir client|help client|id client|info

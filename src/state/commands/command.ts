@@ -9,6 +9,7 @@
 import type { Reply } from "../../resp/reply.ts";
 import type { Database, Keyspace } from "../keyspace/api.ts";
 import type { ScriptRuntime } from "../lua/runtime.ts";
+import type { SearchContext } from "../search/api.ts";
 import type { Args } from "./args.ts";
 import type { CommandRenames } from "./renames.ts";
 import type { SubscribersByChannel } from "./scripting/subscribers.ts";
@@ -34,13 +35,13 @@ export type CommandFlag =
 export const categories = [
   ...["keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "array", "bitmap"],
   ...["hyperloglog", "geo", "stream", "pubsub", "admin", "fast", "slow", "blocking", "dangerous"],
-  ...["connection", "transaction", "scripting", "json"],
+  ...["connection", "transaction", "scripting", "json", "search"],
 ] as const;
 export type Category = (typeof categories)[number];
 
 export type Group =
   | ("string" | "bitmap" | "hash" | "list" | "set" | "sorted-set" | "geo" | "stream")
-  | ("hyperloglog" | "generic" | "scripting" | "json")
+  | ("hyperloglog" | "generic" | "scripting" | "json" | "search")
   | ("connection" | "transactions" | "pubsub" | "cluster" | "server");
 
 /** Describes a command in COMMAND, in HELP and in docs/commands.md. */
@@ -110,10 +111,14 @@ export interface CommandContext {
   readonly db: Database;
   /** Omitted if commands cannot run other commands in this context. */
   readonly inner?: InnerCommands;
+  /** This node's search indexes. Omitted in log entries and dry runs. */
+  readonly search?: SearchContext;
 }
 
-/** The permissions of the user who runs a script. */
+/** The permissions of the user who runs a script or a search command. */
 export interface CallerPermissions {
+  /** Null if everything is allowed. */
+  readonly userName: string | null;
   /**
    * Returns the error if the user may not run the command, and records it in ACL LOG. Also returns
    * an error for keys that belong to other groups of the cluster. Otherwise returns null.
@@ -123,6 +128,13 @@ export interface CallerPermissions {
   refusal(name: string, spec: CommandSpec | null, args: Args, db: number): string | null;
   /** The same check, without recording a refusal. */
   allows(name: string, spec: CommandSpec | null, args: Args, db: number): boolean;
+  /**
+   * True if the user may run the command on every key that starts with one of the prefixes. A write
+   * needs both read and write access.
+   */
+  allowsPrefixes(spec: CommandSpec, args: Args, prefixes: readonly string[]): boolean;
+  /** Records in ACL LOG that the user was denied a search index. */
+  noteDeniedIndex(name: string): void;
 }
 
 /**
@@ -322,6 +334,11 @@ export interface CommandDefinition<Parsed = unknown> extends CommandDocs {
    * (src/state/commands/scripting/limits.ts).
    */
   readonly runsScripts?: true;
+  /**
+   * The command checks its user's permissions when it is applied. Its log entry has one more
+   * argument at the end, which names the user (src/state/commands/search/logged-user.ts).
+   */
+  readonly logsUser?: true;
   /** The result depends on this node, so scripts cannot call the command. */
   readonly isLocal?: true;
   /** If false, reading a key with this command does not count as an access (OBJECT IDLETIME). */
@@ -417,6 +434,7 @@ const absentFields: Record<keyof CommandDefinition, undefined> = {
   isOwn: undefined,
   frees: undefined,
   runsScripts: undefined,
+  logsUser: undefined,
   isLocal: undefined,
   touches: undefined,
   categories: undefined,

@@ -2,7 +2,7 @@
  * The table of all data commands. Log entries contain their codes permanently: never change or
  * reuse a code. The high byte is the family: 0x01 keys, 0x02 strings, 0x03 bitmaps, 0x04 databases,
  * 0x05 hashes, 0x06 lists, 0x07 sets, 0x08 sorted sets, 0x09 geo, 0x0a streams, 0x0b HyperLogLog,
- * 0x0c scripting, 0x0d queues, 0x0e JSON.
+ * 0x0c scripting, 0x0d queues, 0x0e JSON, 0x0f search.
  * @module
  */
 
@@ -19,6 +19,8 @@ import { keyCommands } from "./keys/index.ts";
 import { listCommands } from "./lists/index.ts";
 import { queueCommands } from "./queues/index.ts";
 import { scriptingCommands } from "./scripting/index.ts";
+import { indexedKeys } from "./search/dropindex.ts";
+import { searchCommands } from "./search/index.ts";
 import { backupRows } from "./server/backup-rows.ts";
 import { encodingLimits } from "./server/encoding-limits.ts";
 import { erasedKeys, erasureRows, forgetEvaluated } from "./server/erasure.ts";
@@ -46,6 +48,7 @@ export const commands: readonly CommandSpec[] = [
   ...scriptingCommands,
   ...hyperLogLogCommands,
   ...jsonCommands,
+  ...searchCommands,
 ];
 
 /** Writes that only the node itself proposes. */
@@ -59,6 +62,7 @@ const internal: readonly CommandSpec[] = [
   erasedKeys,
   forgetEvaluated,
   wakeKeys,
+  indexedKeys,
   ...queueCommands,
 ];
 

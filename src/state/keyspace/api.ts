@@ -255,6 +255,8 @@ export interface Keyspace {
   readonly slots: TextRows;
   /** The progress of erasures, and their certificates. */
   readonly erasures: TextRows;
+  /** The definitions of the search indexes. See `search/schema/catalog.ts`. */
+  readonly indexes: TextRows;
   /**
    * Returns the number of the database that currently has this keyspace id, or -1 if FLUSHDB has
    * replaced it.
@@ -271,7 +273,7 @@ export interface Keyspace {
   /** Replicated data that clients cannot access directly, such as scripts. */
   readonly internal: Database;
   readonly budget: Budget;
-  /** Empties the database in constant time, for FLUSHDB. */
+  /** Empties the database in constant time, for FLUSHDB. Database 0 also loses its indexes. */
   flush(database: number): void;
   /** SWAPDB, O(1). */
   swap(one: number, other: number): void;

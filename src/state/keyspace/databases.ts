@@ -78,6 +78,7 @@ export class Databases implements Keyspace, SharedState {
   readonly slots: StoredRows;
   readonly erasures: StoredRows;
   readonly backup: StoredRows;
+  readonly indexes: StoredRows;
   readonly collections: Collections;
   /** Receives keyspace events. Null if there are no subscribers. */
   listener: KeyEventListener | null = null;
@@ -107,6 +108,7 @@ export class Databases implements Keyspace, SharedState {
     this.slots = new StoredRows("slots", this.internal, begin);
     this.erasures = new StoredRows("erasures", this.internal, begin);
     this.backup = new StoredRows("backup", this.internal, begin);
+    this.indexes = new StoredRows("indexes", this.internal, begin);
   }
 
   get databaseCount(): number {
@@ -176,6 +178,8 @@ export class Databases implements Keyspace, SharedState {
     this.ids[database] = this.nextId++;
     this.resident.eviction.keyspaceDropped();
     for (const { name, to } of dropCopies(new SlotState(this.slots.all))) this.slots.set(name, to);
+    if (database === 0)
+      for (const name of [...this.indexes.all.keys()].sort()) this.indexes.set(name, "");
     this.remapped();
     this.remappedKeys?.(database, database);
   }

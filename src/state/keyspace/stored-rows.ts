@@ -41,6 +41,11 @@ export class StoredRows implements TextRows {
     this.begin = begin;
   }
 
+  /** The number of rows, or 0 if they have not been read yet. It never reads from the store. */
+  get knownSize(): number {
+    return this.rows?.size ?? 0;
+  }
+
   /** Reads the hash on the first call. */
   get all(): Map<string, string> {
     if (this.rows !== null) return this.rows;

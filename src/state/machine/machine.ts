@@ -25,6 +25,7 @@ import type { CommandContext, CommandSpec } from "../commands/command.ts";
 import { runCommand } from "../commands/dispatch.ts";
 import { transactionRefused } from "../commands/errors.ts";
 import { takeLimits } from "../commands/scripting/limits.ts";
+import { takeUser } from "../commands/search/logged-user.ts";
 import { set } from "../commands/strings/set.ts";
 import type { Databases } from "../keyspace/databases.ts";
 import { databasesMax } from "../keyspace/encoding-limits.ts";
@@ -136,6 +137,7 @@ export class StateMachine {
     void this.databases.users.all;
     void this.databases.slots.all;
     void this.databases.backup.all;
+    void this.databases.indexes.all;
     this.waitersLoaded = true;
   }
 
@@ -340,6 +342,7 @@ export class StateMachine {
     sink.running(spec.code, this.databases.resident.ordinal);
     const args = this.argumentsOf();
     if (spec.runsScripts) this.beginScript(spec, args, sink);
+    else if (spec.logsUser) this.inner.permissions.begin(takeUser(args), sink);
     const { database } = reader;
     const { implied } = this.databases;
     implied.writing = true;

@@ -1,20 +1,23 @@
 /**
  * Checks the commands of a script against the permissions of the user who runs it, and against the
  * hash slots of the group. The log entry names the user. Its rules and the slots are replicated
- * state, so all replicas decide alike.
+ * state, so all replicas decide alike. Search commands check the prefixes of an index in the same
+ * way.
  * @module
  */
-import type { CommandAccess } from "../acl/access.ts";
+import { type CommandAccess, reads, readsAndWrites } from "../acl/access.ts";
 import { accessNamed, accessOf, deniedOptionText, scriptDenialText } from "../acl/refusal.ts";
 import type { Denial } from "../acl/selector.ts";
 import { ScriptSlots } from "../acl/slots.ts";
 import { User } from "../acl/user.ts";
 import type { Args } from "../commands/args.ts";
-import type { CallerPermissions, CommandSpec } from "../commands/command.ts";
+import { type CallerPermissions, type CommandSpec, isWrite } from "../commands/command.ts";
 import type { TextRows } from "../keyspace/stored-rows.ts";
 
-/** A command that a script called but its user may not run. */
+/** A command that a script called but its user may not run, or a forbidden search index. */
 export interface ScriptDenial {
+  /** The context in ACL LOG, if it is not a script. */
+  readonly context?: "module";
   readonly reason: Denial["reason"];
   /** The command, or the beginning of the key or channel, as latin1 text. */
   readonly object: string;
@@ -80,6 +83,19 @@ export class ScriptPermissions implements CallerPermissions {
   private note({ name }: User, { reason, at }: Denial, access: CommandAccess, args: Args): void {
     const object = at < 0 ? access.name : args.beginning(at, objectBytesMax);
     this.log?.denied?.({ reason, object, user: name });
+  }
+
+  get userName(): string | null {
+    return this.user?.name ?? null;
+  }
+
+  allowsPrefixes(spec: CommandSpec, args: Args, prefixes: readonly string[]): boolean {
+    const need = isWrite(spec) ? readsAndWrites : reads;
+    return this.user?.allowsPrefixes(accessOf(spec), args, prefixes, need) ?? true;
+  }
+
+  noteDeniedIndex(object: string): void {
+    this.log?.denied?.({ context: "module", reason: "key", object, user: this.userName ?? "" });
   }
 
   allows(name: string, spec: CommandSpec | null, args: Args, db: number): boolean {

@@ -15,6 +15,7 @@ import { type Maker, randomCommand } from "../../differential/generator.ts";
 import type { Choices } from "../../differential/random.ts";
 import { type Command, sinkPort } from "../steps.ts";
 import { JsonInputs } from "./json.ts";
+import { SearchInputs } from "./search.ts";
 import { double, edge, integer, longText, mutate, pattern, textOf } from "./values.ts";
 
 interface Grammar {
@@ -83,6 +84,7 @@ const named: readonly (readonly [RegExp, (c: Choices) => string])[] = [
 
 export class Commands {
   readonly json: JsonInputs;
+  readonly search: SearchInputs;
   private readonly c: Choices;
   private readonly words: Words;
   private readonly isLarge: boolean;
@@ -93,6 +95,7 @@ export class Commands {
     this.c = choices;
     this.words = new Words(choices);
     this.json = new JsonInputs(choices);
+    this.search = new SearchInputs(choices);
     this.isLarge = isLarge;
     this.valid = serverCommands(() => randomCommand(choices));
   }

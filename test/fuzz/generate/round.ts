@@ -15,6 +15,7 @@ export const inputs = [
   "commands",
   "short",
   "json",
+  "search",
   "server",
   "lua",
   "payloads",
@@ -102,6 +103,8 @@ class Steps {
         const any = (): Command => commands.on(json.key(), c.once(8) ? "generic" : "json");
         return this.session(c.list(1 + c.below(30), () => (c.once(2) ? json.command() : any())));
       }
+      case "search":
+        return this.session(c.list(1 + c.below(40), () => commands.search.command()));
       case "server": {
         const mixed = (): Command => (c.once(3) ? commands.data() : commands.server());
         return this.session(c.list(1 + c.below(12), mixed), c.once(10));
@@ -126,6 +129,7 @@ const weights: Readonly<Record<Input, number>> = {
   commands: 5,
   short: 2,
   json: 2,
+  search: 3,
   server: 3,
   lua: 7,
   payloads: 4,

@@ -19,6 +19,7 @@ import type { Family, Snapshot } from "./family.ts";
 import { nodeFamilies } from "./node.ts";
 import { queueFamilies } from "./queues.ts";
 import { redisReplicaFamilies } from "./redis-replicas.ts";
+import { searchFamilies } from "./search.ts";
 
 /** A scrape starts a new health check if the last one is older than this. */
 const kekAgeMsMax = 300_000;
@@ -67,6 +68,7 @@ export const families: readonly Family[] = [
   ...backupFamilies,
   ...redisReplicaFamilies,
   ...queueFamilies,
+  ...searchFamilies,
 ];
 
 class Probes {

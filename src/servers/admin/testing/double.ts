@@ -146,6 +146,17 @@ export class NodeDouble implements AdminBackend, KeyOperations {
       status: this.nodeState,
       uptimeMs: 1000,
       queues: { queues: 1, visible: 2, inFlight: 1, delayed: 0, oldestAgeMs: 5000 },
+      search: {
+        ready: 1,
+        building: 0,
+        discarded: 0,
+        documents: 3,
+        failures: 1,
+        backlog: 0,
+        cursors: 0,
+        bytes: 70_000,
+        bytesMax: 1 << 20,
+      },
       store: {
         ...usage,
         keys: [],

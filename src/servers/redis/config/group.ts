@@ -21,6 +21,9 @@ const groupNames = new Set([
   "notify-keyspace-events",
   "protected-mode",
   "proto-max-bulk-len",
+  "search-default-dialect",
+  "search-timeout",
+  "search-timeout-max",
 ]);
 
 /** A slower follower still applies the change before it runs any later write. */

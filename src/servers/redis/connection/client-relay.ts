@@ -29,6 +29,7 @@ const leaderCommands = new Set([
   "acl|unblock",
   "discard",
   "exec",
+  "ft.config|set",
   "memory|usage",
   "migrate",
   "multi",

@@ -77,7 +77,7 @@ export function noteScriptDenial(
   denial: ScriptDenial,
 ): void {
   const line = describe({ server, client, args: new Args() }, client);
-  server.aclLog.note({ ...denial, context: "lua" }, line, server.nowMs);
+  server.aclLog.note({ context: "lua", ...denial }, line, server.nowMs);
   const entry = denial.reason === "command" ? server.table.byName(denial.object) : null;
   if (entry) server.audit.refused(client, entry, "NOPERM");
 }

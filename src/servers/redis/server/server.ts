@@ -445,7 +445,9 @@ export class RedisServer implements ConnectionServer {
     if (text === null) return;
     this.stats.errors++;
     if (entry === null && text.endsWith(queryLimitText)) this.stats.inputLimitClients++;
-    const code = /^\S{1,31}(?= )/.exec(text)?.[0] ?? "ERR";
+    const word = /^\S{1,31}(?= )/.exec(text)?.[0] ?? "ERR";
+    // As in Redis, many search errors have no code, and one starts with the name of the index.
+    const code = entry?.spec?.group === "search" && !/^[A-Z]+$/.test(word) ? "ERR" : word;
     if (this.errorCounts.size < 64 || this.errorCounts.has(code))
       this.errorCounts.set(code, (this.errorCounts.get(code) ?? 0) + 1);
   }

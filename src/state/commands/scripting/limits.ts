@@ -13,6 +13,7 @@ import { engineVersion } from "../../lua/module.ts";
 import type { Args } from "../args.ts";
 import type { CommandSpec } from "../command.ts";
 import { CommandRenames } from "../renames.ts";
+import { withUser } from "../search/logged-user.ts";
 import {
   noSubscribers,
   readSubscribers,
@@ -45,8 +46,9 @@ export interface ScriptLimits {
 }
 
 /** The arguments of a command, as stored in the log. */
-export function loggedArgs({ runsScripts }: CommandSpec, args: Args, limits: ScriptLimits): Args {
-  if (!runsScripts) return args;
+export function loggedArgs(spec: CommandSpec, args: Args, limits: ScriptLimits): Args {
+  if (spec.logsUser) return withUser(args, limits.user);
+  if (!spec.runsScripts) return args;
   const { indexRecords, user, subscribers = noSubscribers, renames = CommandRenames.none } = limits;
   const writer = new ByteWriter(fixedBytes + (user ?? "").length);
   writer.u32(engineVersion).u32(Math.min(indexRecords, 0xffff_ffff));

@@ -24,9 +24,11 @@ function parse(args: Args): readonly RowChange[] {
   return changes;
 }
 
+/** @param check - Throws a CommandError if the changes are not allowed in the current state. */
 export function changeRows(
   about: Pick<CommandSpec, "name" | "code" | "summary">,
   rowsOf: (keyspace: Keyspace) => TextRows,
+  check: (keyspace: Keyspace, changes: readonly RowChange[]) => void = () => {},
 ): CommandSpec<readonly RowChange[]> {
   return defineCommand<readonly RowChange[]>({
     ...about,
@@ -40,6 +42,7 @@ export function changeRows(
       const rows = rowsOf(keyspace);
       for (const { name, from } of changes)
         if ((rows.all.get(name) ?? "") !== from) throw new CommandError(rowsChanged);
+      check(keyspace, changes);
       for (const { name, to } of changes) rows.set(name, to);
       reply.ok();
     },

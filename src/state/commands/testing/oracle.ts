@@ -248,6 +248,7 @@ export class OracleKeyspace implements Keyspace {
   readonly users = new OracleRows();
   readonly slots = new OracleRows();
   readonly erasures = new OracleRows();
+  readonly indexes = new OracleRows();
   readonly numberOf = (keyspaceId: number): number => keyspaceId - 1;
   readonly backup = new OracleRows();
   readonly accesses = { noting: true };

@@ -5,7 +5,7 @@
 import type { CommandDocs } from "../command.ts";
 
 /** The Redis of the tests is built without modules. */
-const moduleGroups: readonly string[] = ["json"];
+const moduleGroups: readonly string[] = ["json", "search"];
 
 /** False for a command that only Valkey, a module or this server has. */
 export const isInRedis = ({ since, group }: CommandDocs): boolean =>

@@ -76,7 +76,7 @@ export function readScripts(text: string): Script[] {
     });
 }
 
-/** All scripts of a family. */
-export function scriptsOf(family: Family): Script[] {
+/** All scripts of a family. Those for search need a whole node, which maintains the indexes. */
+export function scriptsOf(family: Family | "search"): Script[] {
   return readScripts(readFileSync(new URL(`../testdata/${family}.txt`, import.meta.url), "utf8"));
 }

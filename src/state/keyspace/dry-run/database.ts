@@ -341,6 +341,9 @@ export class DryRunKeyspace implements Keyspace {
   get slots(): TextRows {
     return { all: this.real.slots.all, set: ignored };
   }
+  get indexes(): TextRows {
+    return { all: this.real.indexes.all, set: ignored };
+  }
   get backup(): TextRows {
     return { all: this.real.backup.all, set: ignored };
   }

@@ -152,7 +152,7 @@ function describeChanges({ settings }: Call["server"], changes: readonly { name:
   return { parameters, values };
 }
 
-const set = command({
+export const configSet = command({
   name: "set",
   tips: ["request_policy:all_nodes", "response_policy:all_succeeded"],
   arity: -4,
@@ -224,5 +224,5 @@ export const config = container({
   since,
   helpSince: "5.0.0",
   summary: "Shows and changes parameters",
-  subcommands: [get, resetstat, rewrite, set],
+  subcommands: [get, resetstat, rewrite, configSet],
 });

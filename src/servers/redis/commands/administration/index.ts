@@ -7,6 +7,7 @@ import { acl } from "./acl.ts";
 import { config } from "./config.ts";
 import { debug } from "./debug.ts";
 import { module } from "./module.ts";
+import { searchConfig } from "./search-config.ts";
 import { shutdown } from "./shutdown.ts";
 
 export const administrationCommands: readonly ServerCommand[] = [
@@ -14,5 +15,6 @@ export const administrationCommands: readonly ServerCommand[] = [
   config,
   debug,
   module,
+  searchConfig,
   shutdown,
 ];

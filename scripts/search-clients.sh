@@ -1,0 +1,15 @@
+#!/bin/sh
+# Installs the libraries that test/clients/search.test.ts runs into `.search-clients`, with the
+# versions of test/support/search-clients.txt. Quick and silent if they are installed. Returns an
+# error if it cannot install them; the caller decides whether that matters.
+set -eu
+cd "$(dirname -- "$0")/.."
+pins=test/support/search-clients.txt
+folder=.search-clients
+cmp -s "$pins" $folder/installed && exit 0
+echo "strongroom: installing LangGraph, LangChain, RedisVL and Redis OM" >&2
+rm -rf $folder
+python3 -m venv $folder
+$folder/bin/pip install --quiet --no-compile --disable-pip-version-check -r "$pins" >&2
+npm install --silent --no-audit --no-fund --ignore-scripts --prefix $folder redis-om@0.4.7 >&2
+cp "$pins" $folder/installed

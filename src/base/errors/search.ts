@@ -1,0 +1,32 @@
+/**
+ * Error codes for search indexes and queries.
+ * @module
+ */
+import type { ErrorRow } from "./row.ts";
+
+export const searchErrors = {
+  SEARCH_INDEX_LOADING: {
+    retryable: true,
+    what: "the search index is still being built, or is catching up with recent writes",
+    kept: "the documents are safe, and no partial result was returned",
+    todo: "try again when FT.INFO shows `indexing` as 0",
+  },
+  SEARCH_INDEX_DISCARDED: {
+    retryable: false,
+    what: "this node has discarded a search index, because the indexes exceed `search-bytes-max`",
+    kept: "the documents and the definition of the index are safe",
+    todo: "raise `search-bytes-max` or drop an index; the node then builds the index again",
+  },
+  SEARCH_MEMORY_FULL: {
+    retryable: false,
+    what: "the search indexes and their cursors are close to `search-bytes-max`",
+    kept: "this command changed nothing; deletes and queries without a cursor still work",
+    todo: "delete documents, drop an index, close cursors, or raise `search-bytes-max`",
+  },
+  SEARCH_TIMED_OUT: {
+    retryable: false,
+    what: "the query needs more work than its timeout allows",
+    kept: "nothing was changed, and no partial result was returned",
+    todo: "narrow the query, request fewer results, or raise TIMEOUT or `search-timeout`",
+  },
+} as const satisfies Record<string, ErrorRow>;

@@ -1,0 +1,229 @@
+/**
+ * Keeps this node's indexes equal to the replicated definitions and to the data. It observes the
+ * keys that log entries change, and indexes them afterwards in short slices. Hazard: the observer
+ * also sees the other databases, including the internal one with the users' credentials, so it
+ * accepts only the keyspace of database 0. See docs/decisions/0172-search-indexes.md.
+ * @module
+ */
+import type { Alarm } from "../../base/alarm.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import type { Clock } from "../../base/ports.ts";
+import { Budget } from "../../state/keyspace/budget.ts";
+import type { ChangeObserver } from "../../state/keyspace/resident/ports.ts";
+import { SearchIndex } from "../../state/search/index/search-index.ts";
+import { IndexCatalog } from "../../state/search/schema/catalog.ts";
+import { Schema } from "../../state/search/schema/schema.ts";
+import type { DotProducts } from "../../state/search/vectors/quantization.ts";
+import { LocalIndex, passLength } from "./local-index.ts";
+import { indexToCompact, indexToDiscard, isNearLimit } from "./memory-policy.ts";
+import { PrefixTable } from "./prefix-table.ts";
+import { StoredDocuments, type StoredDocumentsDeps } from "./stored-documents.ts";
+
+export interface IndexerDeps extends StoredDocumentsDeps {
+  readonly settings: { readonly searchBytesMax: number };
+  readonly clock: Pick<Clock, "monotonicMs">;
+  readonly alarm: Alarm;
+  readonly dotProducts: DotProducts;
+}
+
+/** The keys in one step of a build, and the cost of reading the name of one. */
+const stepKeys = 256;
+const nameUnits = 1500;
+/** The blocks of deadlines that are examined in one step, and the cost of that step. */
+const deadlineBlocks = 4;
+const deadlineUnits = 50_000;
+/** Documents are indexed for this long (about 1 ms) before the next index has its turn. */
+const turnUnits = 200_000;
+/** If the clock is set back by more than this, expired documents must be indexed again. */
+const clockStepMsMax = 5000;
+/** Writes are delayed once the backlog of their index has not been empty for this long. */
+const lagMsMax = 1000;
+
+export class Indexer implements ChangeObserver {
+  readonly documents: StoredDocuments;
+  all: readonly LocalIndex[] = [];
+  prefixes = new PrefixTable<LocalIndex>([], () => []);
+  /** See `isNearLimit`. */
+  isFull = false;
+  /** The indexes whose writes are delayed. */
+  lagging: readonly LocalIndex[] = [];
+  private readonly deps: IndexerDeps;
+  /** The state that the indexes were last adjusted to. A version of -1 means never. */
+  private readonly seen = { version: -1, erasures: 0, keyspace: 0, bytesMax: 0 };
+  /** All builds share one circular pass over the database. A new one joins it at this position. */
+  private cursor = 0;
+  private turns = 0;
+  /** Counts the cost of reading records, which must not be limited by a client's budget. */
+  private readonly budget = new Budget();
+
+  constructor(deps: IndexerDeps) {
+    this.deps = deps;
+    this.documents = new StoredDocuments(deps);
+  }
+
+  changed(keyspace: number, buffer: Buffer, start: number, end: number): void {
+    if (keyspace !== this.seen.keyspace) return;
+    const indexes = this.prefixes.find(buffer, start, end);
+    for (let n = 0; n < indexes.length; n++) indexes[n].note(buffer, start, end);
+  }
+
+  /** `synchronize` notices if database 0 has a new keyspace. The others do not matter. */
+  allChanged(): void {}
+
+  /** True if `synchronize` has something to do. It is cheap, and reads no records. */
+  get isOutdated(): boolean {
+    const { databases, settings } = this.deps;
+    const { version, erasures, keyspace, bytesMax } = this.seen;
+    if (version !== databases.indexes.version) return true;
+    if (this.all.length === 0) return false;
+    const isSameData = erasures === databases.erasures.version && keyspace === databases.ids[0];
+    return !isSameData || bytesMax !== settings.searchBytesMax;
+  }
+
+  /** True while an index is being built, unless it is a new one that no client relies on yet. */
+  get isRebuilding(): boolean {
+    if (this.seen.version < 0) return this.deps.databases.indexes.knownSize > 0;
+    return this.all.some(({ index, isBuilt, isNew }) => index !== null && !isBuilt && !isNew);
+  }
+
+  /** Creates, drops and restarts indexes as needed. Must be called inside a read. */
+  synchronize(): void {
+    const { databases, settings } = this.deps;
+    const { seen, documents } = this;
+    const isClockBack = databases.nowMs + clockStepMsMax < documents.expiredThroughMs;
+    if (isClockBack) documents.expiredThroughMs = 0;
+    const isAllStale = isClockBack || seen.keyspace !== databases.ids[0];
+    const hasDropped = seen.version !== databases.indexes.version && this.readDefinitions();
+    const mayFit = hasDropped || isAllStale || seen.bytesMax !== settings.searchBytesMax;
+    for (const local of this.all) {
+      if (isAllStale || local.isStale || (mayFit && local.index === null)) this.restart(local);
+      const isErased = seen.erasures !== databases.erasures.version;
+      local.cursors.closeExpired(isErased ? Infinity : databases.nowMs);
+    }
+    seen.keyspace = databases.ids[0];
+    seen.erasures = databases.erasures.version;
+    seen.bytesMax = settings.searchBytesMax;
+    this.review();
+  }
+
+  /** @returns true if an index was dropped or changed. */
+  private readDefinitions(): boolean {
+    const { indexes, resident } = this.deps.databases;
+    const catalog = new IndexCatalog(indexes);
+    const former = this.all;
+    this.all = catalog.names.map((name) => {
+      const text = catalog.textOf(name) as string;
+      const known = former.find((local) => local.name === name);
+      if (known?.text === text) return known;
+      const schema = new Schema(catalog.definitionOf(name), new Budget());
+      const isNew = known?.isNew ?? this.seen.version >= 0;
+      return this.restart(new LocalIndex(name, text, schema, isNew));
+    });
+    this.seen.version = indexes.version;
+    this.prefixes = new PrefixTable(this.all, ({ schema }) => schema.definition.prefixes);
+    // Any observer slows the fast path down, so a node without indexes has none.
+    if (this.all.length > 0) resident.changeObservers.add(this);
+    else resident.changeObservers.delete(this);
+    const dropped = former.filter((local) => !this.all.includes(local));
+    for (const local of dropped) local.discard();
+    return dropped.length > 0;
+  }
+
+  private restart(local: LocalIndex): LocalIndex {
+    const { databases, dotProducts } = this.deps;
+    local.restart(new SearchIndex(local.schema, databases.resident.entries.secret, dotProducts));
+    return local;
+  }
+
+  /** Frees all indexes, when the replica stops. */
+  close(): void {
+    for (const local of this.all) local.discard();
+    this.deps.databases.resident.changeObservers.delete(this);
+    this.review();
+  }
+
+  /**
+   * Works on the given indexes in turn, until they are current or the allowance is used up. Must be
+   * called inside a read, after `synchronize`.
+   * @returns the units of work.
+   * @throws StrongroomError if a record cannot be read now. The work so far is kept.
+   */
+  advance(indexes: readonly LocalIndex[], unitsMax: number): number {
+    const { resident, nowMs } = this.deps.databases;
+    const outer = resident.budget;
+    const { budget } = this;
+    budget.reset();
+    resident.budget = budget;
+    try {
+      while (budget.used < unitsMax) {
+        const due = indexes.filter((local) => local.hasWork(nowMs) && !local.isStale);
+        if (due.length === 0) break;
+        this.step(due[this.turns++ % due.length], nowMs);
+        this.review();
+      }
+      return budget.used;
+    } finally {
+      resident.budget = outer;
+    }
+  }
+
+  private step(local: LocalIndex, nowMs: number): void {
+    const index = local.index as SearchIndex;
+    const { documents } = index;
+    const { budget } = this;
+    if (documents.backlogLength > 0) this.indexBacklog(local, index);
+    else if (documents.deadlines.earliestMs <= nowMs) {
+      documents.deadlines.takeDue(nowMs, deadlineBlocks, (doc) => documents.enqueue(doc));
+      budget.charge(deadlineUnits);
+    } else this.scan();
+    if (documents.backlogLength === 0) local.behindSinceMs = null;
+    if (local.index === null || local.hasWork(nowMs)) return;
+    local.isBuilt = true;
+    local.isNew = false;
+  }
+
+  private indexBacklog(local: LocalIndex, index: SearchIndex): void {
+    const { budget, documents } = this;
+    const end = budget.used + turnUnits;
+    local.behindSinceMs ??= this.deps.clock.monotonicMs();
+    try {
+      while (local.backlogLength > 0 && budget.used < end)
+        budget.charge(index.indexNext(documents));
+    } catch (error) {
+      if (isStrongroomError(error)) throw error;
+      // The index may have been changed halfway, for example because an allocation has failed.
+      local.discard();
+      this.deps.alarm("search-index-discarded", error as Error);
+    }
+  }
+
+  /** Adds the next keys of the database to the backlogs of the indexes that are being built. */
+  private scan(): void {
+    const page = this.documents.scan(BigInt(this.cursor), stepKeys);
+    for (const key of page.keys)
+      for (const local of this.prefixes.find(key, 0, key.length))
+        if (local.isScanning) local.note(key, 0, key.length);
+    const next = Number(page.cursor);
+    for (const local of this.all)
+      if (local.isScanning) local.unscanned -= (next || passLength) - this.cursor;
+    this.cursor = next;
+    this.budget.charge((page.keys.length + 1) * nameUnits);
+  }
+
+  /** Enforces the memory limit, and decides which writes are refused or delayed. */
+  private review(): void {
+    const { settings, clock, alarm } = this.deps;
+    const { all } = this;
+    const { searchBytesMax: bytesMax } = settings;
+    for (let local = indexToDiscard(all, bytesMax); local; local = indexToDiscard(all, bytesMax)) {
+      local.discard();
+      alarm("search-index-discarded", new StrongroomError("SEARCH_INDEX_DISCARDED"));
+    }
+    const fragmented = indexToCompact(all, bytesMax);
+    if (fragmented !== null) this.restart(fragmented);
+    this.isFull = isNearLimit(all, bytesMax);
+    const behind = all.filter(({ behindSinceMs }) => behindSinceMs !== null);
+    const sinceMs = behind.length === 0 ? 0 : clock.monotonicMs() - lagMsMax;
+    this.lagging = behind.filter(({ behindSinceMs }) => (behindSinceMs as number) < sinceMs);
+  }
+}

@@ -1,0 +1,282 @@
+/**
+ * Connects the search indexes to the engine. It gives queries an index that reflects every applied
+ * write, runs the indexer in the background, and slows down or refuses the writes that an index
+ * cannot absorb.
+ * @module
+ */
+import { StrongroomError } from "../../base/errors.ts";
+import type { Job, JobOptions, JobRun } from "../../base/job.ts";
+import type { Clock, Scheduler } from "../../base/ports.ts";
+import type { Args } from "../../state/commands/args.ts";
+import { type CommandSpec, isWrite } from "../../state/commands/command.ts";
+import { transactionRefused } from "../../state/commands/errors.ts";
+import { checkForDeletion, deletesDocuments } from "../../state/commands/search/dropindex.ts";
+import { CommandError } from "../../state/keyspace/errors.ts";
+import { discardReply } from "../../state/machine/discard.ts";
+import {
+  type IndexHandle,
+  IndexNotReady,
+  type IndexStatus,
+  type SearchContext,
+  type SearchSettings,
+} from "../../state/search/api.ts";
+import { IndexView } from "../../state/search/query/index-view.ts";
+import type { SearchMetrics } from "../api/api.ts";
+import { readInternalLocally } from "../api/call.ts";
+import type { DiskWait } from "../api/disk-wait.ts";
+import type { Client, CommandEngine, QueuedCommand } from "../api/engine-api.ts";
+import type { StateView } from "../api/replica-state.ts";
+import { keysOf } from "../read/named-records.ts";
+import { deleteDocuments } from "./document-deletion.ts";
+import { Indexer, type IndexerDeps } from "./indexer.ts";
+import { type LocalIndex, passLength } from "./local-index.ts";
+import { hasRoomForCursor, totalBytes } from "./memory-policy.ts";
+import { WaitingClients } from "./waiting-clients.ts";
+
+interface SearchDeps extends IndexerDeps {
+  readonly settings: IndexerDeps["settings"] & SearchSettings;
+  readonly machine: { readonly timeMs: number; readonly appliedIndex: number };
+  readonly state: StateView;
+  readonly jobs: { whileServing(name: string, options: JobOptions, run: JobRun): Job };
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+}
+
+type Request = Pick<QueuedCommand, "spec" | "db" | "args">;
+
+/** Indexing work in one slice of the background job (about 5 ms). */
+const sliceUnits = 1_000_000;
+/** The work that a query does itself before it waits, and if it cannot wait (about 0.2 s). */
+const catchUpUnits = 2_000_000;
+const catchUpUnitsWithoutWait = 40_000_000;
+
+const errorReply = (prefix: string, code: StrongroomError["code"]): CommandError =>
+  new CommandError(`${prefix} ${new StrongroomError(code).explain()}`);
+
+export class SearchService implements SearchContext {
+  readonly settings: SearchSettings;
+  /** Set by the engine for each search command. False inside a transaction. */
+  canWait = false;
+  private readonly deps: SearchDeps;
+  private readonly indexer: Indexer;
+  private readonly waiting: WaitingClients;
+  private readonly job: Job;
+  private readonly engine: () => CommandEngine;
+  /** The outcome of a deletion for DD, while its client is repeating the command. */
+  private deletion: { readonly wait: DiskWait; readonly error: unknown } | null = null;
+
+  /** @param engine - Is not called during construction. */
+  constructor(deps: SearchDeps, engine: () => CommandEngine) {
+    this.deps = deps;
+    this.engine = engine;
+    this.settings = deps.settings;
+    this.indexer = new Indexer(deps);
+    this.waiting = new WaitingClients(deps.clock, deps.scheduler);
+    const options = { isDue: () => this.isDue, backoff: 1000, alarm: "search-indexing-failed" };
+    this.job = deps.jobs.whileServing("search-indexing", options, (signal) => this.run(signal));
+  }
+
+  /** See `Indexer.isRebuilding`. */
+  get isRebuilding(): boolean {
+    return this.indexer.isRebuilding;
+  }
+
+  /** Frees the indexes, and lets the waiting clients fail. */
+  close(): void {
+    this.indexer.close();
+    this.waiting.resumeReady();
+  }
+
+  private get nowMs(): number {
+    return this.deps.clock.nowMs();
+  }
+
+  private get hasWork(): boolean {
+    const { indexer } = this;
+    if (indexer.all.length === 0) return indexer.isOutdated;
+    const { nowMs } = this;
+    return indexer.isOutdated || indexer.all.some((local) => local.hasWork(nowMs));
+  }
+
+  /** Cursors need the job too, because it closes the expired ones. */
+  private get isDue(): boolean {
+    const hasCursors = this.indexer.all.some(({ cursors }) => cursors.size > 0);
+    return this.deps.state.isRunning && (this.hasWork || hasCursors || !this.waiting.isEmpty);
+  }
+
+  private async run(signal: AbortSignal): Promise<void> {
+    const { indexer, deps } = this;
+    do {
+      await deps.scheduler.yieldNow();
+      if (signal.aborted || !deps.state.isRunning) return;
+      await readInternalLocally(this.engine(), () => {
+        if (signal.aborted) return;
+        indexer.synchronize();
+        indexer.advance(indexer.all, sliceUnits);
+      });
+      this.job.progressed();
+      this.waiting.resumeReady();
+    } while (this.hasWork);
+  }
+
+  handleOf(name: string): IndexHandle {
+    if (this.deps.state.isStopping) throw errorReply("ERR", "NODE_STOPPING");
+    this.indexer.synchronize();
+    const local = this.localNamed(name) as LocalIndex;
+    const { schema, cursors, uses } = local;
+    return {
+      name,
+      schema,
+      cursors,
+      uses,
+      open: () => this.open(local),
+      status: () => this.status(local),
+    };
+  }
+
+  private localNamed(name: string): LocalIndex | undefined {
+    return this.indexer.all.find((local) => local.name === name);
+  }
+
+  /** @returns true if the index is current or discarded afterwards. */
+  private catchUp(local: LocalIndex): boolean {
+    const { databases } = this.deps;
+    const units = this.indexer.advance(
+      [local],
+      this.canWait ? catchUpUnits : catchUpUnitsWithoutWait,
+    );
+    databases.budget.pay(units);
+    return !local.hasWork(databases.nowMs);
+  }
+
+  private open(local: LocalIndex): IndexView {
+    if (!this.catchUp(local)) throw new IndexNotReady(local.name);
+    if (local.index === null) throw errorReply("ERR", "SEARCH_INDEX_DISCARDED");
+    local.uses++;
+    return new IndexView(local.index, this.indexer.documents);
+  }
+
+  private status(local: LocalIndex): IndexStatus {
+    const isCurrent = this.catchUp(local);
+    const { index, isBuilt, unscanned } = local;
+    // After the build, the counts must include every acknowledged write.
+    if (!isCurrent && isBuilt && this.canWait) throw new IndexNotReady(local.name);
+    if (index === null) return { index, progress: 0 };
+    return { index, progress: isCurrent ? 1 : Math.min(0.99, 1 - unscanned / passLength) };
+  }
+
+  requireCursorMemory(bytes: number): void {
+    if (!hasRoomForCursor(this.indexer.all, this.deps.settings.searchBytesMax, bytes))
+      throw errorReply("OOM", "SEARCH_MEMORY_FULL");
+  }
+
+  /** Makes a read wait if it has failed only because its index is not ready, and may still wait. */
+  postpones(error: unknown, wait: DiskWait | undefined): boolean {
+    if (wait === undefined || !(error instanceof IndexNotReady)) return false;
+    const { databases } = this.deps;
+    return this.park(wait, () => this.localNamed(error.index)?.hasWork(databases.nowMs) !== true);
+  }
+
+  private park(wait: DiskWait, mayResume: () => boolean): boolean {
+    const isWaiting = this.waiting.add(wait, mayResume);
+    if (isWaiting) this.job.tick();
+    return isWaiting;
+  }
+
+  /** True if some writes are refused or delayed, so that the fast path must not take any. */
+  get restrictsWrites(): boolean {
+    return this.indexer.isFull || this.indexer.lagging.length > 0;
+  }
+
+  /**
+   * Decides whether a write may be proposed now. The arguments are those of `Engine.write`.
+   * @returns false if the client must wait, and then repeat its command.
+   * @throws CommandError if the write is refused.
+   */
+  admitsWrite(
+    client: Client,
+    spec: CommandSpec,
+    db: number,
+    args: Args,
+    user: string | null,
+    wait?: DiskWait,
+  ): boolean {
+    if (deletesDocuments(spec, args)) return this.hasDeleted(client, args, user, wait);
+    return !this.restrictsWrites || this.admitsKeys([{ spec, db, args }], wait, "");
+  }
+
+  /** Like `admitsWrite`, for a transaction. */
+  admitsTransaction(requests: readonly Request[], wait?: DiskWait): boolean {
+    if (requests.some(({ spec, args }) => deletesDocuments(spec, args)))
+      throw new CommandError(
+        `${transactionRefused}FT.DROPINDEX DD is not allowed in a transaction`,
+      );
+    return !this.restrictsWrites || this.admitsKeys(requests, wait, transactionRefused);
+  }
+
+  /** @param prefix - Precedes the error if an index has no room. */
+  private admitsKeys(requests: readonly Request[], wait: DiskWait | undefined, prefix: string) {
+    const { indexer } = this;
+    const affected = new Set<LocalIndex>();
+    for (const { spec, db, args } of requests) {
+      if (spec === null || !isWrite(spec) || db !== 0) continue;
+      const grows = spec.flags.includes("denyoom") || spec.runsScripts === true;
+      for (const key of keysOf(spec, args))
+        for (const local of indexer.prefixes.find(key, 0, key.length)) {
+          if (grows && indexer.isFull && local.index !== null)
+            throw errorReply(`${prefix}OOM`, "SEARCH_MEMORY_FULL");
+          affected.add(local);
+        }
+    }
+    const mayWrite = (): boolean => !indexer.lagging.some((local) => affected.has(local));
+    return mayWrite() || wait === undefined || !this.park(wait, mayWrite);
+  }
+
+  /** Starts the deletion for FT.DROPINDEX DD. @returns true once it has succeeded. */
+  private hasDeleted(client: Client, args: Args, user: string | null, wait?: DiskWait): boolean {
+    if (wait === undefined) throw new CommandError("ERR FT.DROPINDEX DD is not available here");
+    if (this.deletion?.wait === wait) {
+      const { error } = this.deletion;
+      this.deletion = null;
+      if (error !== null) throw error;
+      return true;
+    }
+    let found = "";
+    const check = checkForDeletion((name) => {
+      found = name;
+    });
+    this.engine().read(check, 0, args, discardReply, client, user, wait);
+    if (!wait.isWaiting) this.startDeletion(this.localNamed(found) as LocalIndex, client, wait);
+    return false;
+  }
+
+  private startDeletion(local: LocalIndex, { userName }: Client, wait: DiskWait): void {
+    const { databases, machine } = this.deps;
+    const listing = { local, keyspaceId: databases.ids[0], listedAt: machine.appliedIndex };
+    const finish = (error: unknown): void => {
+      this.deletion = { wait, error };
+      wait.isWaiting = false;
+      wait.resume();
+      this.deletion = null;
+    };
+    wait.isWaiting = true;
+    deleteDocuments(this.engine(), listing, { userName }).then(() => finish(null), finish);
+  }
+
+  metrics(): SearchMetrics {
+    const { all } = this.indexer;
+    const sum = (of: (local: LocalIndex) => number | boolean | undefined): number =>
+      all.reduce((total, local) => total + Number(of(local) ?? 0), 0);
+    return {
+      ready: sum(({ isBuilt }) => isBuilt),
+      building: sum(({ index, isBuilt }) => index !== null && !isBuilt),
+      discarded: sum(({ index }) => index === null),
+      documents: sum(({ index }) => index?.documents.count),
+      failures: sum(({ index }) => index?.failureCount),
+      backlog: sum(({ backlogLength }) => backlogLength),
+      cursors: sum(({ cursors }) => cursors.size),
+      bytes: totalBytes(all),
+      bytesMax: this.deps.settings.searchBytesMax,
+    };
+  }
+}

@@ -1,0 +1,145 @@
+/**
+ * Reads the keys of database 0 for indexing and for queries. These reads count neither as accesses
+ * nor as hits or misses, and cause no keyspace events.
+ * @module
+ */
+import { StrongroomError } from "../../base/errors.ts";
+import type { KeyCatalog, ScanPage } from "../../state/keyspace/api.ts";
+import { type Budget, price } from "../../state/keyspace/budget.ts";
+import type { FieldVisitor, HashView } from "../../state/keyspace/collections.ts";
+import type { Databases } from "../../state/keyspace/databases.ts";
+import { flag } from "../../state/keyspace/resident/entries.ts";
+import {
+  hasPages,
+  typeHash,
+  typeJson,
+  visibleType,
+} from "../../state/keyspace/resident/resident.ts";
+import type { DocumentReader, StoredDocument } from "../../state/search/documents/document.ts";
+import type { Store } from "../../storage/store/store.ts";
+import { NamedRecords } from "../read/named-records.ts";
+import type { RecordLoader } from "../read/record-loader.ts";
+
+export interface StoredDocumentsDeps {
+  readonly databases: Databases;
+  readonly store: Pick<Store, "fetcher" | "isCold">;
+  readonly source: RecordLoader;
+  readonly catalog: KeyCatalog;
+  readonly machine: { readonly timeMs: number };
+}
+
+/** Maximum number of keys that one `prefetch` looks up. */
+const prefetchedMax = 10_000;
+
+/** Number of fields among which `nextFieldExpiry` searches. */
+const searchedFieldsMax = 4096;
+/** How soon a larger hash is examined again. */
+const recheckMs = 100;
+
+/**
+ * The next expiry in a hash that still contains an expired field, or 0 if there is none. A log
+ * entry soon removes that field, after which `firstExpireAt` has the answer again.
+ */
+function nextFieldExpiry(hash: HashView, nowMs: number): number {
+  if (hash.length > searchedFieldsMax) return nowMs + recheckMs;
+  let next = 0;
+  const visit: FieldVisitor = (_names, _from, _to, _values, _start, _end, expireAt = 0) => {
+    if (expireAt !== 0) next = Math.min(next || Infinity, expireAt);
+  };
+  hash.visit(0, hash.length, visit, () => false);
+  return next;
+}
+
+export class StoredDocuments implements DocumentReader {
+  /** The latest expiry that a read has seen take effect, in ms since 1970. */
+  expiredThroughMs = 0;
+  private readonly deps: StoredDocumentsDeps;
+  private readonly named: NamedRecords;
+
+  constructor(deps: StoredDocumentsDeps) {
+    this.deps = deps;
+    this.named = new NamedRecords(deps.databases, deps.source, deps.store.fetcher);
+  }
+
+  get budget(): Budget {
+    return this.deps.databases.budget;
+  }
+
+  read<Result>(key: Buffer, type: "HASH" | "JSON", use: (document: StoredDocument) => Result) {
+    const { databases } = this.deps;
+    const { resident, nowMs } = databases;
+    const { entries } = resident;
+    const countBefore = entries.count;
+    databases.counting = databases.accesses.noting = false;
+    const id = resident.lookup(databases.ids[0], key, 0, key.length, 0);
+    if (id === 0) return null;
+    const wasLoaded = entries.count > countBefore;
+    try {
+      const wanted = type === "HASH" ? typeHash : typeJson;
+      if (visibleType(entries.flags(id) & flag.type) !== wanted) return null;
+      const expireAt = entries.expireAt(id);
+      if (expireAt === 0 || expireAt > nowMs) return this.open(id, key, type, use);
+      this.expiredThroughMs = Math.max(this.expiredThroughMs, expireAt);
+      return null;
+    } finally {
+      // A query may read more documents than fit into the cache.
+      databases.collections.reset();
+      if (wasLoaded && !hasPages(entries, id)) resident.release(id, countBefore);
+    }
+  }
+
+  private open<Result>(
+    id: number,
+    key: Buffer,
+    type: "HASH" | "JSON",
+    use: (document: StoredDocument) => Result,
+  ): Result | null {
+    const { databases } = this.deps;
+    const { entries } = databases.resident;
+    const db = databases.database(0);
+    const modified = { index: entries.index(id), ordinal: entries.ordinal(id) };
+    let expiresAt = entries.expireAt(id);
+    if (type === "JSON") return use({ content: db.getJson(key) as Buffer, modified, expiresAt });
+    const hash = db.hash(key);
+    let fieldsAt = hash.firstExpireAt;
+    if (fieldsAt !== 0 && fieldsAt <= databases.nowMs) {
+      this.expiredThroughMs = Math.max(this.expiredThroughMs, databases.nowMs);
+      fieldsAt = nextFieldExpiry(hash, databases.nowMs);
+    }
+    if (fieldsAt !== 0) expiresAt = Math.min(expiresAt || Infinity, fieldsAt);
+    return hash.length === 0 ? null : use({ content: hash, modified, expiresAt });
+  }
+
+  prefetch(keys: Iterable<Buffer>): void {
+    const { databases, store } = this.deps;
+    if (databases.resident.holds === "all" || !store.isCold) return;
+    for (const key of Iterator.from(keys).take(prefetchedMax)) {
+      this.budget.pay(price.key);
+      this.named.ofKey(0, key);
+    }
+    this.requireFetched();
+  }
+
+  /**
+   * Returns the next keys of a pass over the database. It includes the keys that have expired since
+   * the last log entry, because the clock may still be set back.
+   * @throws STORE_RECORD_COLD if the step must be repeated after a fetch from the disk.
+   */
+  scan(cursor: bigint, count: number): ScanPage {
+    const { databases, catalog, machine } = this.deps;
+    const { nowMs } = databases;
+    databases.nowMs = machine.timeMs;
+    try {
+      const page = catalog.scan(0, cursor, count);
+      this.requireFetched();
+      return page;
+    } finally {
+      databases.nowMs = nowMs;
+    }
+  }
+
+  /** Stops an attempt that the engine is going to discard, before it has any further effect. */
+  private requireFetched(): void {
+    if (this.deps.store.fetcher.missedBytes > 0) throw new StrongroomError("STORE_RECORD_COLD");
+  }
+}

@@ -1,0 +1,96 @@
+/**
+ * Parses the options and the steps of FT.AGGREGATE.
+ * @module
+ */
+import { CommandError } from "../../keyspace/errors.ts";
+import { type CursorOptions, cursorIdleMsMax } from "../../search/aggregation/cursors.ts";
+import { propertyName } from "../../search/aggregation/reducers.ts";
+import type { GroupStep, ReduceClause, SortStep, Step } from "../../search/aggregation/steps.ts";
+import { searchLimits } from "../../search/schema/definition.ts";
+import { type ArgumentReader, badArguments } from "./arguments.ts";
+import { QueryRequest, refusedOptions } from "./query-request.ts";
+
+const { fieldsMax } = searchLimits;
+/** Maximum number of steps, and of reducers in one step. */
+const stepsMax = 1024;
+const cursorCountDefault = 1000;
+
+function parseReducer(reader: ArgumentReader): ReduceClause {
+  const name = reader.name("REDUCE");
+  const args = reader.list("REDUCE", fieldsMax);
+  const generated = `__generated_alias${name}${args.map(propertyName).join(",")}`.toLowerCase();
+  return { name, args, alias: reader.take("AS") ? reader.name("AS") : generated };
+}
+
+function parseGroup(reader: ArgumentReader): GroupStep {
+  const properties = reader.list("GROUPBY", fieldsMax).map(propertyName);
+  const reducers: ReduceClause[] = [];
+  while (reducers.length < stepsMax && reader.take("REDUCE")) reducers.push(parseReducer(reader));
+  return { kind: "group", properties, reducers };
+}
+
+function parseSort(reader: ArgumentReader): SortStep {
+  const keys: { name: string; isDescending: boolean }[] = [];
+  for (const word of reader.list("SORTBY", fieldsMax)) {
+    const last = keys.at(-1);
+    if (!/^(asc|desc)$/i.test(word)) keys.push({ name: propertyName(word), isDescending: false });
+    else if (last === undefined) throw badArguments("SORTBY", "A direction must follow a property");
+    else last.isDescending = word.toUpperCase() === "DESC";
+  }
+  return { kind: "sort", keys, max: (reader.take("MAX") && reader.integer("MAX")) || Infinity };
+}
+
+function parseStep(reader: ArgumentReader): Step {
+  if (reader.take("GROUPBY")) return parseGroup(reader);
+  if (reader.take("SORTBY")) return parseSort(reader);
+  if (reader.take("FILTER")) return { kind: "filter", expression: reader.text("FILTER") };
+  if (reader.take("LIMIT"))
+    return { kind: "limit", offset: reader.integer("LIMIT"), count: reader.integer("LIMIT") };
+  if (reader.take("LOAD"))
+    return { kind: "load", projections: reader.take("*") ? "all" : reader.projections("LOAD") };
+  if (!reader.take("APPLY")) throw reader.unexpected(refusedOptions);
+  const expression = reader.text("APPLY");
+  return { kind: "apply", expression, alias: reader.take("AS") ? reader.name("AS") : expression };
+}
+
+/** Reads `[COUNT count] [MAXIDLE ms]`. */
+export function parseCursorOptions(reader: ArgumentReader): Partial<CursorOptions> {
+  const options: { count?: number; idleMs?: number } = {};
+  for (;;) {
+    if (reader.take("COUNT")) options.count = reader.integer("COUNT", 1);
+    else if (!reader.take("MAXIDLE")) return options;
+    else options.idleMs = Math.min(reader.number("MAXIDLE", 1, Infinity), cursorIdleMsMax);
+  }
+}
+
+export class AggregateOptions {
+  readonly request: QueryRequest;
+  readonly steps: Step[] = [];
+  addsScores = false;
+  /** Null without WITHCURSOR. */
+  cursor: CursorOptions | null = null;
+
+  constructor(reader: ArgumentReader) {
+    this.request = new QueryRequest(reader);
+    while (reader.hasMore) if (!this.request.parseOption(reader)) this.parseOption(reader);
+  }
+
+  private parseOption(reader: ArgumentReader): void {
+    if (reader.take("ADDSCORES")) this.addsScores = true;
+    else if (reader.take("WITHCURSOR"))
+      this.cursor = {
+        count: cursorCountDefault,
+        idleMs: cursorIdleMsMax,
+        ...parseCursorOptions(reader),
+      };
+    else this.addStep(parseStep(reader));
+  }
+
+  private addStep(step: Step): void {
+    const { steps } = this;
+    if (steps.length === stepsMax) throw new CommandError(`ERR more than ${stepsMax} steps`);
+    // Redis merges an adjacent LIMIT and SORTBY into one step, which sorts first.
+    const precedesLimit = step.kind === "sort" && steps.at(-1)?.kind === "limit";
+    steps.splice(precedesLimit ? -1 : steps.length, 0, step);
+  }
+}

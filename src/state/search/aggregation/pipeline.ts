@@ -1,0 +1,235 @@
+/**
+ * Runs the steps of FT.AGGREGATE. Everything up to the last GROUPBY or SORTBY runs immediately. The
+ * remaining steps run for one page at a time, so a cursor can walk a large index, and reads each
+ * document only when it returns it.
+ * @module
+ */
+import { price } from "../../keyspace/budget.ts";
+import { CommandError } from "../../keyspace/errors.ts";
+import { compileExpression } from "../expressions/expression.ts";
+import {
+  bytesOfValue,
+  compareSortKeys,
+  isList,
+  isTrue,
+  payForValue,
+  type Value,
+} from "../expressions/values.ts";
+import type { IndexView } from "../query/index-view.ts";
+import type { QueryResults } from "../query/results.ts";
+import { type Comparator, TopK } from "../structures/top-k.ts";
+import type { Parameters } from "../text/scanner.ts";
+import { Grouping } from "./grouping.ts";
+import { type Column, noDocument, type Row, RowLayout, valueIn } from "./rows.ts";
+import type { GroupStep, SortStep, Step, StreamingStep } from "./steps.ts";
+
+interface PipelineOptions {
+  readonly steps: readonly Step[];
+  readonly parameters: Parameters;
+  /** ADDSCORES: rows have the property `__score`. */
+  readonly addsScores: boolean;
+  /** True in dialect 3. See `valueAt`. */
+  readonly allMatches: boolean;
+  /** Returns an integer in [0, bound). */
+  readonly random: (bound: number) => number;
+}
+
+export interface Page {
+  /** The number of results before the final LIMIT, or with a final FILTER the size of this page. */
+  readonly total: number;
+  readonly rows: readonly (readonly (readonly [name: string, value: Value])[])[];
+  readonly isLast: boolean;
+  /** Advances the pipeline past this page. A read that has to be repeated does not call it. */
+  commit(): void;
+}
+
+/** A compiled streaming step. @param arrived - The number of rows that reached it earlier. */
+type Operator = (row: Row, arrived: number) => "keep" | "drop" | "stop";
+
+/** How far the streaming steps have come. */
+interface Progress {
+  position: number;
+  /** For each operator, the number of rows that have reached it. */
+  readonly arrived: number[];
+}
+
+/** Up to this many results enter the pipeline in a defined order. Sorting more costs too much. */
+const orderedMax = 10_000;
+const rowUnits = 30;
+const rowBytes = 96;
+
+export class Pipeline {
+  private readonly view: IndexView;
+  private readonly results: QueryResults;
+  private readonly options: PipelineOptions;
+  /** Documents with a higher serial number were created after the query. */
+  private readonly serial: number;
+  private layout: RowLayout;
+  /** The input of `operators`: the query's documents, or the output of a GROUPBY or SORTBY. */
+  private input: Int32Array | readonly Row[];
+  private operators: Operator[] = [];
+  private progress: Progress = { position: 0, arrived: [] };
+  /** The size of `input` before MAX, or null if a FILTER follows. */
+  private total: number | null;
+
+  /** @throws CommandError if a step is invalid, or if the budget is spent. */
+  constructor(results: QueryResults, options: PipelineOptions) {
+    const { view, docs } = results;
+    this.view = view;
+    this.results = results;
+    this.options = options;
+    this.serial = view.documents.lastSerial;
+    this.input =
+      docs.length > orderedMax ? docs : Int32Array.from(results.first(docs.length, null));
+    this.total = docs.length;
+    this.layout = new RowLayout(results, options.allMatches);
+    for (const name of results.distanceNames)
+      this.layout.define(name, { load: (doc) => results.distanceOf(name, doc) });
+    if (options.addsScores) this.layout.define("__score", { load: (doc) => results.scoreOf(doc) });
+    for (const [n, step] of options.steps.entries()) {
+      if (step.kind === "group") this.group(step);
+      else if (step.kind === "sort") this.sort(step, options.steps[n + 1]);
+      else this.addStreaming(step);
+    }
+  }
+
+  /** The approximate memory that a cursor holds by keeping this pipeline. */
+  get bytes(): number {
+    const { input, results } = this;
+    if (input instanceof Int32Array) return results.bytes + input.byteLength;
+    const sizeOf = ({ values }: Row): number =>
+      values.reduce<number>((sum, value) => sum + bytesOfValue(value ?? null), rowBytes);
+    return input.reduce((sum, row) => sum + sizeOf(row), results.bytes);
+  }
+
+  /** Computes the next rows, without advancing. @param count - May be Infinity. */
+  read(count: number): Page {
+    const { view, layout } = this;
+    const progress = { ...this.progress, arrived: [...this.progress.arrived] };
+    const taken = this.stream(progress).take(count).toArray();
+    if (layout.showsDocuments) view.prefetch(taken.map(({ doc }) => doc));
+    const rows = taken.map((row) => {
+      view.budget.pay((layout.columns.size + 1) * price.kept);
+      const properties = layout.propertiesOf(row);
+      for (const [, value] of properties) payForValue(view.budget, value);
+      return properties;
+    });
+    const isLast = progress.position === this.input.length;
+    const commit = (): void => {
+      this.progress = progress;
+    };
+    return { total: this.total ?? rows.length, rows, isLast, commit };
+  }
+
+  /** Passes the remaining input through the operators. */
+  private *stream(progress: Progress): Generator<Row> {
+    const { input, operators, view } = this;
+    const { arrived } = progress;
+    while (progress.position < input.length) {
+      const item = input[progress.position++];
+      const row = typeof item === "number" ? { doc: item, values: [] } : copyOf(item);
+      view.budget.pay(rowUnits + operators.length * price.visit + row.values.length);
+      if (row.doc !== noDocument && !view.documents.existedAt(row.doc, this.serial)) continue;
+      let outcome = "keep";
+      for (let n = 0; n < operators.length && outcome === "keep"; n++) {
+        arrived[n] = (arrived[n] ?? 0) + 1;
+        outcome = operators[n](row, arrived[n] - 1);
+      }
+      if (outcome === "stop") progress.position = input.length;
+      if (outcome === "keep") yield row;
+    }
+  }
+
+  /** The input for a step that needs all rows. The step's properties must have been resolved. */
+  private allRows(): Iterable<Row> {
+    const { input, layout, view } = this;
+    if (layout.usesDocuments && input instanceof Int32Array) view.prefetch(input);
+    return this.stream({ position: 0, arrived: [] });
+  }
+
+  private restart(rows: readonly Row[], total: number): void {
+    this.input = rows;
+    this.operators = [];
+    this.total = total;
+  }
+
+  private group(step: GroupStep): void {
+    const grouping = new Grouping(step, this.layout, this.view, this.options.random);
+    const rows = grouping.run(this.allRows());
+    this.layout = grouping.layout;
+    this.restart(rows, rows.length);
+  }
+
+  /** @param next - If it is a LIMIT, only the rows up to its end are kept. */
+  private sort({ keys, max }: SortStep, next: Step | undefined): void {
+    const { budget, documents } = this.view;
+    const columns = keys.map(({ name }) => this.layout.use(name));
+    const compare: Comparator<{ row: Row; values: Value[] }> = (one, other) => {
+      for (const [n, { isDescending }] of keys.entries()) {
+        const order = compareSortKeys(one.values[n], other.values[n], isDescending, budget);
+        if (order !== 0) return order;
+        budget.pay(price.comparison);
+      }
+      return one.row.doc === noDocument ? 0 : documents.compare(one.row.doc, other.row.doc);
+    };
+    const needed = next?.kind === "limit" ? next.offset + next.count : Infinity;
+    const best = new TopK(Math.min(max, needed), compare, budget);
+    let total = 0;
+    for (const row of this.allRows()) {
+      budget.pay(columns.length * price.visit);
+      if (total++ < Math.min(max, needed)) budget.hold(2 * rowBytes + 8 * row.values.length);
+      best.add({ row, values: columns.map((column) => this.sortKeyOf(row, column)) });
+    }
+    const rows = best.sorted().map(({ row }) => row);
+    this.restart(rows, total);
+  }
+
+  private sortKeyOf(row: Row, column: Column): Value {
+    const value = valueIn(row, column);
+    const { field } = column;
+    return field === undefined || isList(value) ? value : this.view.sortKeyOf(field, value);
+  }
+
+  private addStreaming(step: StreamingStep): void {
+    const { layout, operators } = this;
+    if (step.kind === "load") {
+      if (!layout.hasDocuments) throw new CommandError("LOAD cannot be applied after GROUPBY");
+      if (step.projections === "all") layout.loadsAll = true;
+      else for (const { name, alias } of step.projections) layout.load(name, alias);
+    } else if (step.kind === "limit") {
+      const { offset, count } = step;
+      operators.push((_, arrived) => {
+        if (arrived >= offset + count) return "stop";
+        return arrived < offset ? "drop" : "keep";
+      });
+    } else if (step.kind === "filter") {
+      const evaluate = this.compile(step.expression);
+      this.total = null;
+      operators.push((row) => (isTrue(evaluate(row)) ? "keep" : "drop"));
+    } else {
+      const evaluate = this.compile(step.expression);
+      const { slot } = layout.define(step.alias);
+      operators.push((row) => {
+        row.values[slot] = evaluate(row);
+        return "keep";
+      });
+    }
+  }
+
+  private compile(source: string): (row: Row) => Value {
+    const { view, layout } = this;
+    const { properties, evaluate } = compileExpression(
+      source,
+      this.options.parameters,
+      view.budget,
+    );
+    const columns = new Map(properties.values().map((name) => [name, layout.use(name)]));
+    return (row) => {
+      const get = (name: string): Value => valueIn(row, columns.get(name) as Column);
+      return evaluate({ budget: view.budget, get });
+    };
+  }
+}
+
+/** Later steps must not add their values to a row that a cursor keeps. */
+const copyOf = ({ doc, values }: Row): Row => ({ doc, values: values.slice() });

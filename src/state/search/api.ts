@@ -1,0 +1,64 @@
+/**
+ * The interface between the search commands and the node that maintains the indexes
+ * (replica/search). Only reads get it, because an index is local to its node, and logged commands
+ * must not depend on it.
+ * @module
+ */
+import { StrongroomError } from "../../base/errors.ts";
+import { CommandError } from "../keyspace/errors.ts";
+import type { Cursors } from "./aggregation/cursors.ts";
+import type { SearchIndex } from "./index/search-index.ts";
+import type { IndexView } from "./query/index-view.ts";
+import type { Schema } from "./schema/schema.ts";
+
+/**
+ * The index is being built, or has not caught up with the latest writes. The engine repeats a read
+ * that can wait, and otherwise replies with this error.
+ */
+export class IndexNotReady extends CommandError {
+  readonly index: string;
+
+  constructor(index: string) {
+    super(`LOADING ${new StrongroomError("SEARCH_INDEX_LOADING").explain()}`);
+    this.index = index;
+  }
+}
+
+export interface IndexStatus {
+  /** Null if the index was discarded for lack of memory. It may be incomplete. */
+  readonly index: SearchIndex | null;
+  /** The completed fraction of the build, which is 1 once the index can answer queries. */
+  readonly progress: number;
+}
+
+/** One index on this node. */
+export interface IndexHandle {
+  readonly name: string;
+  readonly schema: Schema;
+  readonly cursors: Cursors;
+  /** The number of queries since this node created the index. */
+  readonly uses: number;
+  /**
+   * Brings the index up to date for a query.
+   * @throws IndexNotReady; CommandError if the index was discarded.
+   */
+  open(): IndexView;
+  /** Like `open`, but reports a build that is in progress instead of failing. */
+  status(): IndexStatus;
+}
+
+export interface SearchSettings {
+  /** The time limit of a query without TIMEOUT, and the most that TIMEOUT can raise it to. */
+  readonly searchTimeoutMs: number;
+  readonly searchTimeoutMsMax: number;
+  /** The dialect of a query without DIALECT. */
+  readonly searchDialect: number;
+}
+
+export interface SearchContext {
+  readonly settings: SearchSettings;
+  /** @param name - An existing index, not an alias. */
+  handleOf(name: string): IndexHandle;
+  /** @throws CommandError unless a new cursor of this size fits into the memory limit. */
+  requireCursorMemory(bytes: number): void;
+}

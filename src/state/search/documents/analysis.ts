@@ -1,0 +1,119 @@
+/**
+ * Turns a document into the terms, numbers and vectors that an index stores for it. The analysis
+ * changes nothing, so a document that fails halfway leaves no trace in the index.
+ * @module
+ */
+import type { Budget } from "../../keyspace/budget.ts";
+import { isTrue, type Value } from "../expressions/values.ts";
+import { type Field, hasFlag, type Location, type Schema } from "../schema/schema.ts";
+import { parseNumber, parsePoint } from "../text/numbers.ts";
+import { tokenize, toLowerCase, trimSpaces } from "../text/tokenizer.ts";
+import { type StoredDocument, valueAt } from "./document.ts";
+import { indexedBytesMax, invalidValue, textsOf, tooLarge, vectorsOf } from "./field-values.ts";
+
+/** The analyzed values of one field. Only the members for the field's type are present. */
+export interface AnalyzedField {
+  /** For TEXT and TAG: the terms in order. Null separates the values of a multi-valued field. */
+  readonly terms?: readonly (string | null)[];
+  /** For TEXT and TAG: the first value as it is in the document. */
+  readonly original?: string | undefined;
+  /** For NUMERIC: the values. For GEO: the longitude and latitude of each point. */
+  readonly numbers?: readonly number[];
+  readonly vectors?: readonly Float64Array[];
+}
+
+export interface AnalyzedDocument {
+  /** By position in the schema. Null for a field that the document does not have. */
+  readonly fields: readonly (AnalyzedField | null)[];
+  readonly score: number;
+}
+
+/** The cost of tokenizing and indexing one byte of text, and one element of a vector. */
+const textByteUnits = 12;
+const elementUnits = 3;
+
+/** The term under which a tag is indexed and searched. */
+export function tagTerm(field: Field, tag: string): string {
+  return hasFlag(field, "CASESENSITIVE") ? tag : toLowerCase(tag);
+}
+
+function tagsOf(field: Field, texts: readonly string[]): string[] {
+  const { separator } = field;
+  const tags = separator ? texts.flatMap((text) => text.split(separator).map(trimSpaces)) : texts;
+  const indexed = hasFlag(field, "INDEXEMPTY") ? tags : tags.filter((tag) => tag !== "");
+  return indexed.map((tag) => tagTerm(field, tag));
+}
+
+function wordsOf(schema: Schema, field: Field, texts: readonly string[]): (string | null)[] {
+  return texts.flatMap((text, n) => {
+    const isEmptyTerm = text === "" && hasFlag(field, "INDEXEMPTY");
+    const words = isEmptyTerm ? [""] : tokenize(text, schema.stopWords);
+    return n === 0 ? words : [null, ...words];
+  });
+}
+
+function numbersOf(field: Field, texts: readonly string[]): number[] {
+  return texts.flatMap((text) => {
+    const numbers = field.type === "GEO" ? parsePoint(text) : [parseNumber(text)];
+    if (numbers === null) throw invalidValue(field, "a longitude and a latitude");
+    if (Number.isNaN(numbers[0])) throw invalidValue(field, "a number");
+    return numbers;
+  });
+}
+
+function analyzeTexts(schema: Schema, field: Field, texts: readonly string[]): AnalyzedField {
+  if (field.type === "NUMERIC" || field.type === "GEO") return { numbers: numbersOf(field, texts) };
+  if (hasFlag(field, "NOINDEX")) return { terms: [], original: texts[0] };
+  const terms = field.type === "TAG" ? tagsOf(field, texts) : wordsOf(schema, field, texts);
+  return { terms, original: texts[0] };
+}
+
+function textAt(
+  document: StoredDocument,
+  location: Location | null,
+  budget: Budget,
+): string | null {
+  const value = location === null ? null : valueAt(document, location, budget);
+  if (value !== null && value.length > indexedBytesMax) throw tooLarge();
+  return value?.toString("latin1") ?? null;
+}
+
+function passesFilter(schema: Schema, key: Buffer, document: StoredDocument, budget: Budget) {
+  const get = (name: string): Value => {
+    if (name === "__key") return key.toString("latin1");
+    const text = textAt(document, schema.locationOf(name, budget), budget);
+    return text !== null && schema.field(name)?.type === "NUMERIC" ? parseNumber(text) : text;
+  };
+  return schema.filter === null || isTrue(schema.filter.evaluate({ budget, get }));
+}
+
+/**
+ * @returns null if the index's FILTER excludes the document.
+ * @throws CommandError if the document cannot be indexed, which includes a spent budget.
+ */
+export function analyze(
+  schema: Schema,
+  key: Buffer,
+  document: StoredDocument,
+  budget: Budget,
+): AnalyzedDocument | null {
+  if (!passesFilter(schema, key, document, budget)) return null;
+  let bytes = 0;
+  const count = (size: number, unitsPerByte: number): void => {
+    bytes += size;
+    if (bytes > indexedBytesMax) throw tooLarge();
+    budget.pay(size * unitsPerByte);
+  };
+  const fields = schema.fields.map((field): AnalyzedField | null => {
+    if (field.vector !== undefined) {
+      const vectors = vectorsOf(document, field, budget);
+      count(vectors.length * field.vector.dimensions, elementUnits);
+      return vectors.length === 0 ? null : { vectors };
+    }
+    const texts = textsOf(document, field, budget);
+    for (const text of texts ?? []) count(text.length, textByteUnits);
+    return texts === null ? null : analyzeTexts(schema, field, texts);
+  });
+  const score = parseNumber(textAt(document, schema.scoreLocation, budget) ?? "");
+  return { fields, score: Number.isFinite(score) ? score : schema.definition.score };
+}

@@ -1,0 +1,150 @@
+/**
+ * Assigns an id to each key that an index knows, and holds the data that belongs to a document as a
+ * whole. A key keeps its id while it exists. The id of a deleted key is reused.
+ * @module
+ */
+import { Queue } from "../../../base/queue.ts";
+import type { Modified } from "../../keyspace/api.ts";
+import type { HashSecret } from "../../keyspace/pages/hash.ts";
+import { BitSet } from "../structures/bit-set.ts";
+import type { BlockAllocator } from "../structures/block-allocator.ts";
+import { Dictionary } from "../structures/dictionary.ts";
+import type { MemoryMeter } from "../structures/memory-meter.ts";
+import { Deadlines } from "./deadlines.ts";
+
+/** The figures from which scores are computed. */
+interface DocumentStatistics {
+  readonly score: number;
+  /** The number of words, each multiplied by the weight of its field. */
+  readonly length: number;
+  /** The weighted frequency of the most frequent word. */
+  readonly frequencyMax: number;
+}
+
+/** The numbers in the row of a document. */
+const column = { serial: 0, index: 1, ordinal: 2, score: 3, length: 4, frequencyMax: 5 } as const;
+const columnCount = 6;
+/** The memory of one id in the backlog. */
+const queuedBytes = 8;
+
+export class DocumentTable {
+  readonly keys: Dictionary;
+  /** The documents that queries can find. */
+  readonly searchable = new BitSet();
+  count = 0;
+  readonly deadlines: Deadlines;
+  /** Counts the ids that have been assigned, so that a cursor can detect a reused one. */
+  lastSerial = 0;
+  /**
+   * The sum of all lengths in units of 1/1024, so that it is exact whatever the order of changes.
+   */
+  private lengthSum = 0;
+  private rows = new Float64Array(0);
+  /** The documents that have changed since they were indexed, oldest first. */
+  private readonly backlog = new Queue<number>();
+  private readonly queued = new BitSet();
+  private readonly meter: MemoryMeter;
+
+  constructor(blocks: BlockAllocator, secret: HashSecret) {
+    this.meter = blocks.meter;
+    this.keys = new Dictionary(blocks, secret);
+    this.deadlines = new Deadlines(blocks.meter);
+  }
+
+  /** A view that is valid until the id is released. */
+  keyOf(doc: number): Buffer {
+    return this.keys.strings.bytes(doc);
+  }
+
+  /** Adds the key `buffer[start, end)` to the backlog. */
+  enqueueKey(buffer: Buffer, start: number, end: number): void {
+    const { keys, meter } = this;
+    const known = keys.ids.size;
+    const doc = keys.add(buffer, start, end);
+    if (keys.ids.size > known) {
+      this.searchable.reserve(doc + 1, meter);
+      this.queued.reserve(doc + 1, meter);
+      this.rows = meter.grow(this.rows, (doc + 1) * columnCount);
+      this.rows[doc * columnCount + column.serial] = ++this.lastSerial;
+    }
+    this.enqueue(doc);
+  }
+
+  enqueue(doc: number): void {
+    if (this.queued.has(doc)) return;
+    this.queued.add(doc);
+    this.backlog.push(doc);
+    this.meter.bytes += queuedBytes;
+  }
+
+  get backlogLength(): number {
+    return this.backlog.length;
+  }
+
+  /** The oldest document of the backlog. */
+  get nextQueued(): number | undefined {
+    return this.backlog.first;
+  }
+
+  dequeue(): void {
+    this.queued.delete(this.backlog.shift() as number);
+    this.meter.bytes -= queuedBytes;
+  }
+
+  /** Makes a document searchable. */
+  show(doc: number, modified: Modified, statistics: DocumentStatistics): void {
+    const { rows } = this;
+    const at = doc * columnCount;
+    rows[at + column.index] = modified.index;
+    rows[at + column.ordinal] = modified.ordinal;
+    rows[at + column.score] = statistics.score;
+    rows[at + column.length] = statistics.length;
+    rows[at + column.frequencyMax] = statistics.frequencyMax;
+    this.lengthSum += Math.round(statistics.length * 1024);
+    this.searchable.add(doc);
+    this.count++;
+  }
+
+  /** @param doc - A searchable document. */
+  hide(doc: number): void {
+    this.lengthSum -= Math.round(this.lengthOf(doc) * 1024);
+    this.searchable.delete(doc);
+    this.count--;
+  }
+
+  get averageLength(): number {
+    return this.lengthSum / 1024 / this.count;
+  }
+
+  lengthOf(doc: number): number {
+    return this.rows[doc * columnCount + column.length];
+  }
+
+  scoreOf(doc: number): number {
+    return this.rows[doc * columnCount + column.score];
+  }
+
+  frequencyMaxOf(doc: number): number {
+    return this.rows[doc * columnCount + column.frequencyMax];
+  }
+
+  /** True if a document is searchable, and had the same key when `lastSerial` was `serial`. */
+  existedAt(doc: number, serial: number): boolean {
+    return this.searchable.has(doc) && this.rows[doc * columnCount + column.serial] <= serial;
+  }
+
+  /**
+   * Breaks ties in the same way on every node, which ids would not: by the log position of the last
+   * change, and then by key, because the keys of a transaction share one position.
+   */
+  compare(one: number, other: number): number {
+    const { rows } = this;
+    const left = one * columnCount;
+    const right = other * columnCount;
+    return (
+      rows[left + column.index] - rows[right + column.index] ||
+      rows[left + column.ordinal] - rows[right + column.ordinal] ||
+      this.keyOf(one).compare(this.keyOf(other))
+    );
+  }
+}

@@ -1,0 +1,69 @@
+/**
+ * The data that an index holds for one field of its schema.
+ * @module
+ */
+import type { HashSecret } from "../../keyspace/pages/hash.ts";
+import type { AnalyzedField } from "../documents/analysis.ts";
+import { type Field, hasFlag } from "../schema/schema.ts";
+import { BitSet } from "../structures/bit-set.ts";
+import type { BlockAllocator } from "../structures/block-allocator.ts";
+import { ByteStrings } from "../structures/byte-strings.ts";
+import type { MemoryMeter } from "../structures/memory-meter.ts";
+import type { DotProducts } from "../vectors/quantization.ts";
+import { VectorColumn } from "../vectors/vector-column.ts";
+import { InvertedIndex } from "./inverted-index.ts";
+import { NumberColumn } from "./number-column.ts";
+
+/** Longer values are read from their documents when a query sorts or groups by them. */
+const storedBytesMax = 256;
+
+export class FieldIndex {
+  /** The documents that have the field. */
+  readonly present = new BitSet();
+  /** Exactly one of these three exists, depending on the field's type. */
+  readonly inverted: InvertedIndex | null = null;
+  readonly numbers: NumberColumn | null = null;
+  readonly vectors: VectorColumn | null = null;
+  /** The first value of each document, for tags and for SORTABLE text. */
+  private readonly stored: ByteStrings | null = null;
+  private readonly meter: MemoryMeter;
+
+  constructor(field: Field, blocks: BlockAllocator, secret: HashSecret, dotProducts: DotProducts) {
+    const { type, vector } = field;
+    this.meter = blocks.meter;
+    if (vector !== undefined) this.vectors = new VectorColumn(vector, blocks.meter, dotProducts);
+    else if (type === "NUMERIC") this.numbers = new NumberColumn(blocks, 1);
+    else if (type === "GEO") this.numbers = new NumberColumn(blocks, 2);
+    else {
+      const words = hasFlag(field, "NOSTEM") ? "words" : "stemmed";
+      this.inverted = new InvertedIndex(blocks, secret, type === "TAG" ? "tags" : words);
+      if (type === "TAG" || hasFlag(field, "SORTABLE")) this.stored = new ByteStrings(blocks);
+    }
+  }
+
+  /** The first value of a document, or undefined if only the document itself has it. */
+  storedText(doc: number): string | undefined {
+    return this.stored?.has(doc) === true ? this.stored.text(doc) : undefined;
+  }
+
+  /** @returns the frequency of the most frequent term, or 0 if there are no terms. */
+  add(doc: number, { terms, original, numbers, vectors }: AnalyzedField): number {
+    this.present.reserve(doc + 1, this.meter);
+    this.present.add(doc);
+    if (numbers !== undefined) this.numbers?.add(doc, numbers);
+    if (vectors !== undefined) this.vectors?.add(doc, vectors);
+    if (original !== undefined && original.length <= storedBytesMax)
+      this.stored?.setText(doc, original);
+    return this.inverted?.add(doc, terms ?? []) ?? 0;
+  }
+
+  /** @returns the number of postings that were removed. */
+  remove(doc: number): number {
+    if (!this.present.has(doc)) return 0;
+    this.present.delete(doc);
+    this.numbers?.remove(doc);
+    this.vectors?.remove(doc);
+    this.stored?.delete(doc);
+    return this.inverted?.remove(doc) ?? 0;
+  }
+}

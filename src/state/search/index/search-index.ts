@@ -1,0 +1,152 @@
+/**
+ * One search index in memory. It is derived from the documents, and is never stored or replicated.
+ * A changed key is only added to the backlog. `indexNext` later reads its current value, so the
+ * index does not need to know what kind of change occurred. Queries may run only while the backlog
+ * is empty.
+ * @module
+ */
+import { isStrongroomError } from "../../../base/errors.ts";
+import type { Modified } from "../../keyspace/api.ts";
+import { Budget, OverBudget } from "../../keyspace/budget.ts";
+import { CommandError } from "../../keyspace/errors.ts";
+import type { HashSecret } from "../../keyspace/pages/hash.ts";
+import { type AnalyzedDocument, analyze } from "../documents/analysis.ts";
+import type { DocumentReader } from "../documents/document.ts";
+import type { Field, Schema } from "../schema/schema.ts";
+import { BitSet } from "../structures/bit-set.ts";
+import { BlockAllocator } from "../structures/block-allocator.ts";
+import { MemoryMeter } from "../structures/memory-meter.ts";
+import type { DotProducts } from "../vectors/quantization.ts";
+import { DocumentTable } from "./document-table.ts";
+import { FieldIndex } from "./field-index.ts";
+
+/** Keys with longer names are not indexed. */
+export const keyBytesMax = 64 * 1024;
+
+/** A document whose analysis takes more work (about 0.2 s) counts as an indexing failure. */
+const documentUnitsMax = 40_000_000;
+/** The cost of reading a document, of each of its fields, and of removing one posting. */
+const documentUnits = 1000;
+const fieldUnits = 60;
+const postingUnits = 60;
+/** The heap memory of one field's objects. */
+const fieldBytes = 4096;
+
+/** The result of reading a key. At most one of `analyzed` and `failure` is not null. */
+interface Reading {
+  readonly analyzed: AnalyzedDocument | null;
+  readonly failure: string | null;
+  readonly modified: Modified;
+  readonly expiresAt: number;
+}
+
+const corrupted: Reading = {
+  analyzed: null,
+  failure: "A record of the document is corrupted",
+  modified: { index: 0, ordinal: 0 },
+  expiresAt: 0,
+};
+
+export class SearchIndex {
+  readonly schema: Schema;
+  readonly memory = new MemoryMeter();
+  readonly documents: DocumentTable;
+  readonly secret: HashSecret;
+  /** The number of existing documents that cannot be indexed. */
+  failureCount = 0;
+  /** The most recent failure. It is forgotten with its document, because it names a key. */
+  lastFailure: { readonly doc: number; readonly reason: string } | null = null;
+  private readonly failed = new BitSet();
+  private readonly fields: readonly FieldIndex[];
+  private readonly budget = new Budget();
+
+  /** @param secret - Keys the hash tables. */
+  constructor(schema: Schema, secret: HashSecret, dotProducts: DotProducts) {
+    const blocks = new BlockAllocator(this.memory);
+    this.schema = schema;
+    this.secret = secret;
+    this.documents = new DocumentTable(blocks, secret);
+    this.fields = schema.fields.map((field) => new FieldIndex(field, blocks, secret, dotProducts));
+    this.memory.bytes += fieldBytes * schema.fields.length;
+  }
+
+  of(field: Field): FieldIndex {
+    return this.fields[field.position];
+  }
+
+  /**
+   * Brings the oldest document of the backlog up to date. The backlog must not be empty.
+   * @returns the units of work.
+   * @throws StrongroomError if the document cannot be read now. The index is then unchanged.
+   */
+  indexNext(reader: DocumentReader): number {
+    const { documents, budget } = this;
+    const doc = documents.nextQueued as number;
+    budget.reset();
+    budget.allow(documentUnitsMax);
+    const reading = this.read(reader, documents.keyOf(doc));
+    documents.dequeue();
+    const removed = this.remove(doc);
+    if (reading?.analyzed) this.add(doc, reading.analyzed, reading.modified);
+    else if (reading?.failure) this.noteFailure(doc, reading.failure);
+    // A hash that is not searchable may become so when one of its fields expires.
+    const isKept =
+      reading !== null && Boolean(reading.analyzed ?? reading.failure ?? reading.expiresAt);
+    documents.deadlines.set(doc, reading?.expiresAt ?? 0);
+    if (!isKept) documents.keys.delete(doc);
+    return documentUnits + this.fields.length * fieldUnits + removed * postingUnits + budget.used;
+  }
+
+  private read(reader: DocumentReader, key: Buffer): Reading | null {
+    const { schema, budget } = this;
+    try {
+      return reader.read(key, schema.definition.keyType, (document) => {
+        const { modified, expiresAt } = document;
+        try {
+          const analyzed = analyze(schema, key, document, budget);
+          return { analyzed, failure: null, modified, expiresAt };
+        } catch (error) {
+          if (!(error instanceof CommandError)) throw error;
+          const failure =
+            error instanceof OverBudget ? "The document is too complex" : error.message;
+          return { analyzed: null, failure, modified, expiresAt };
+        }
+      });
+    } catch (error) {
+      // The store has raised an alarm. One such record must not make the index unusable.
+      if (isStrongroomError(error, "STORE_RECORD_DAMAGED")) return corrupted;
+      throw error;
+    }
+  }
+
+  private add(doc: number, { fields, score }: AnalyzedDocument, modified: Modified): void {
+    let length = 0;
+    let frequencyMax = 0;
+    for (const { position, weight = 0 } of this.schema.fields) {
+      const values = fields[position];
+      if (values === null) continue;
+      frequencyMax = Math.max(frequencyMax, weight * this.fields[position].add(doc, values));
+      for (const term of values.terms ?? []) if (term !== null) length += weight;
+    }
+    this.documents.show(doc, modified, { score, length, frequencyMax });
+  }
+
+  /** @returns the number of postings that were removed. */
+  private remove(doc: number): number {
+    if (this.failed.has(doc)) {
+      this.failed.delete(doc);
+      this.failureCount--;
+      if (this.lastFailure?.doc === doc) this.lastFailure = null;
+    }
+    if (!this.documents.searchable.has(doc)) return 0;
+    this.documents.hide(doc);
+    return this.fields.reduce((sum, field) => sum + field.remove(doc), 0);
+  }
+
+  private noteFailure(doc: number, reason: string): void {
+    this.failed.reserve(doc + 1, this.memory);
+    this.failed.add(doc);
+    this.failureCount++;
+    this.lastFailure = { doc, reason };
+  }
+}

@@ -1,0 +1,84 @@
+/**
+ * An index that is up to date, together with access to its documents.
+ * @module
+ */
+import { type Budget, price } from "../../keyspace/budget.ts";
+import { CommandError } from "../../keyspace/errors.ts";
+import { type DocumentReader, type StoredDocument, valueAt } from "../documents/document.ts";
+import type { Scalar } from "../expressions/values.ts";
+import type { DocumentTable } from "../index/document-table.ts";
+import type { SearchIndex } from "../index/search-index.ts";
+import { type Field, hasFlag, type Schema } from "../schema/schema.ts";
+import { BitSet } from "../structures/bit-set.ts";
+import { toLowerCase } from "../text/tokenizer.ts";
+
+/** The cost of opening a document, and of reading a string from the index. */
+const documentUnits = 600;
+const storedTextUnits = 30;
+/** Maximum length of a value that is sorted, grouped or used in an expression. */
+const textBytesMax = 64 << 20;
+
+export class IndexView {
+  readonly index: SearchIndex;
+  readonly schema: Schema;
+  readonly documents: DocumentTable;
+  private readonly reader: DocumentReader;
+
+  constructor(index: SearchIndex, reader: DocumentReader) {
+    this.index = index;
+    this.schema = index.schema;
+    this.documents = index.documents;
+    this.reader = reader;
+  }
+
+  /** The budget of the current read. */
+  get budget(): Budget {
+    return this.reader.budget;
+  }
+
+  /** Creates an empty set of documents, and charges for a few passes over it. */
+  newSet(): BitSet {
+    const { capacity } = this.documents.searchable;
+    this.budget.pay(price.kept + capacity / 32);
+    return new BitSet(capacity);
+  }
+
+  /** Calls `use` with a searchable document. @returns null if the key no longer exists. */
+  read<Result>(doc: number, use: (document: StoredDocument) => Result): Result | null {
+    this.budget.pay(documentUnits);
+    return this.reader.read(this.documents.keyOf(doc), this.schema.definition.keyType, use);
+  }
+
+  /** See `DocumentReader.prefetch`. */
+  prefetch(docs: Iterable<number>): void {
+    this.reader.prefetch(Iterator.from(docs).map((doc) => this.documents.keyOf(doc)));
+  }
+
+  /**
+   * The first value of a field: a number for NUMERIC, otherwise text. It comes from the index if
+   * possible, and otherwise from the document.
+   */
+  valueOf(field: Field, doc: number): Scalar {
+    const indexed = this.index.of(field);
+    if (!indexed.present.has(doc)) return null;
+    if (field.type === "NUMERIC") return indexed.numbers?.firstOf(doc) ?? null;
+    this.budget.pay(storedTextUnits);
+    const fromDocument = (document: StoredDocument): string | null =>
+      textOf(valueAt(document, field.location, this.budget));
+    return indexed.storedText(doc) ?? this.read(doc, fromDocument);
+  }
+
+  /** The value by which a field is sorted. As in Redis, SORTABLE ignores case unless it has UNF. */
+  sortKeyOf(field: Field, value: Scalar): Scalar {
+    const keepsCase = hasFlag(field, "UNF") || hasFlag(field, "CASESENSITIVE");
+    const isFolded = typeof value === "string" && hasFlag(field, "SORTABLE") && !keepsCase;
+    return isFolded ? toLowerCase(value) : value;
+  }
+}
+
+/** Converts a value from a document. @throws CommandError if it is too long for a string. */
+export function textOf(bytes: Buffer | null): string | null {
+  if (bytes !== null && bytes.length > textBytesMax)
+    throw new CommandError(`ERR a value in a query may have at most ${textBytesMax} bytes`);
+  return bytes?.toString("latin1") ?? null;
+}

@@ -1,0 +1,115 @@
+/**
+ * Checks the positions of words, for phrases and for SLOP and INORDER. The index keeps the term ids
+ * of each document in order, so no document has to be read.
+ * @module
+ */
+import { price } from "../../keyspace/budget.ts";
+import { valueBoundary } from "../index/inverted-index.ts";
+import type { Field } from "../schema/schema.ts";
+import type { IndexView } from "./index-view.ts";
+import { childrenOf, isTextNode, type Proximity, type QueryNode } from "./syntax-tree.ts";
+import type { FieldTerms, TermExpander } from "./term-expansion.ts";
+
+/**
+ * The distance between two fields, and between two values of a field. Redis uses 100 for values.
+ */
+const gap = 100;
+/** The cost of looking up one word of a document. */
+const wordUnits = 4;
+
+/** True if one position can be chosen from each list, in ascending order and close enough. */
+function fitsInOrder(lists: readonly number[][], slop: number): boolean {
+  const next = lists.map(() => 0);
+  for (const first of lists[0]) {
+    let last = first;
+    for (let n = 1; n < lists.length; n++) {
+      while (next[n] < lists[n].length && lists[n][next[n]] <= last) next[n]++;
+      if (next[n] === lists[n].length) return false;
+      last = lists[n][next[n]];
+    }
+    if (last - first + 1 - lists.length <= slop) return true;
+  }
+  return false;
+}
+
+/** The same in any order. It slides a window by advancing the list with the lowest position. */
+function fitsInAnyOrder(lists: readonly number[][], slop: number): boolean {
+  const next = lists.map(() => 0);
+  for (;;) {
+    let lowest = 0;
+    let last = 0;
+    for (let n = 0; n < lists.length; n++) {
+      if (next[n] === lists[n].length) return false;
+      if (lists[n][next[n]] < lists[lowest][next[lowest]]) lowest = n;
+      last = Math.max(last, lists[n][next[n]]);
+    }
+    if (last - lists[lowest][next[lowest]] + 1 - lists.length <= slop) return true;
+    next[lowest]++;
+  }
+}
+
+/** The clauses of an intersection that have positions. Nested intersections are flattened. */
+function operandsOf(node: QueryNode): QueryNode[] {
+  if (node.kind === "and" || node.kind === "weighted") return childrenOf(node).flatMap(operandsOf);
+  return isPositional(node) ? [node] : [];
+}
+
+function isPositional(node: QueryNode): boolean {
+  if (node.kind === "not" || node.kind === "optional") return false;
+  return isTextNode(node) || (childrenOf(node).length > 0 && childrenOf(node).every(isPositional));
+}
+
+export class ProximityCheck {
+  private readonly view: IndexView;
+  private readonly proximity: Proximity;
+  private readonly operandCount: number;
+  /** For each field in schema order, and for each term: the operands that the term satisfies. */
+  private readonly operandsByTerm: [Field, Map<number, number[]>][];
+
+  /** @param node - The intersection. @throws OverBudget */
+  constructor(view: IndexView, expander: TermExpander, node: QueryNode, proximity: Proximity) {
+    const termsIn = (clause: QueryNode): readonly FieldTerms[] =>
+      isTextNode(clause) ? expander.expand(clause).fields : childrenOf(clause).flatMap(termsIn);
+    const operands = operandsOf(node);
+    const byField = new Map<Field, Map<number, number[]>>();
+    for (const [operand, clause] of operands.entries())
+      for (const { field, terms } of termsIn(clause)) {
+        view.budget.pay(terms.length * price.kept);
+        const byTerm = byField.get(field) ?? new Map<number, number[]>();
+        byField.set(field, byTerm);
+        for (const term of terms) {
+          if (!byTerm.has(term)) byTerm.set(term, []);
+          byTerm.get(term)?.push(operand);
+        }
+      }
+    view.budget.pay(operands.length * price.visit);
+    this.view = view;
+    this.proximity = proximity;
+    this.operandCount = operands.length;
+    this.operandsByTerm = [...byField].sort(([one], [other]) => one.position - other.position);
+  }
+
+  /** @throws OverBudget */
+  holdsFor(doc: number): boolean {
+    const { operandCount } = this;
+    const { index, budget } = this.view;
+    if (operandCount < 2) return true;
+    budget.pay(operandCount * price.visit);
+    const lists = Array.from({ length: operandCount }, (): number[] => []);
+    let position = 0;
+    for (const [field, byTerm] of this.operandsByTerm) {
+      const words = index.of(field).inverted?.sequences?.view(doc) ?? [];
+      budget.pay(price.visit + words.length * wordUnits);
+      for (const term of words) {
+        position += term === valueBoundary ? gap : 1;
+        const operands = byTerm.get(term);
+        if (operands === undefined) continue;
+        budget.pay(operands.length * (price.visit + operandCount));
+        for (const operand of operands) lists[operand].push(position);
+      }
+      position += gap;
+    }
+    const { slop, isOrdered } = this.proximity;
+    return isOrdered ? fitsInOrder(lists, slop) : fitsInAnyOrder(lists, slop);
+  }
+}

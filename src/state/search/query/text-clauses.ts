@@ -1,0 +1,128 @@
+/**
+ * Parses the clauses that search for terms. In TEXT fields these are `word`, `"a phrase"`, `pre*`,
+ * `*suf`, `*in*`, `w'wi?d*'`, `%fuzzy%` and `$parameter`. In a TAG field, they are the alternatives
+ * of `{a | b}`.
+ * @module
+ */
+import { CommandError } from "../../keyspace/errors.ts";
+import { tagTerm } from "../documents/analysis.ts";
+import { type Field, hasFlag } from "../schema/schema.ts";
+import {
+  escapeWildcards,
+  FuzzyPattern,
+  type TermPattern,
+  WildcardPattern,
+} from "../text/term-patterns.ts";
+import { removeEscapes, tokenize, toLowerCase } from "../text/tokenizer.ts";
+import { type QueryScanner, wordToken } from "./query-scanner.ts";
+import type { QueryNode, TermsNode } from "./syntax-tree.ts";
+
+type Term = string | TermPattern;
+
+const noStopWords: ReadonlySet<string> = new Set();
+/** The cost of compiling one byte of a pattern. */
+const patternByteUnits = 30;
+/** An unquoted tag, without the white space at its end. */
+const tagToken = /(?:[\0- ]*(?:[^\0- |{}\\]+|\\[\s\S]))+/y;
+
+function termsNode(fields: readonly Field[], term: Term, isStemmed = false): TermsNode {
+  return { kind: "terms", fields, terms: [term], isStemmed };
+}
+
+function wildcard(scanner: QueryScanner, pattern: string): WildcardPattern {
+  scanner.budget.pay(pattern.length * patternByteUnits);
+  return new WildcardPattern(pattern);
+}
+
+/** Consumes `w'…'`. @returns the pattern, or null if none comes next. */
+function quotedPattern(scanner: QueryScanner): string | null {
+  const { at } = scanner;
+  if (scanner.isDialect1 || scanner.match(/w(?=['"])/y) === null) return null;
+  const pattern = scanner.quoted();
+  if (pattern === null) throw scanner.error("Syntax error: unclosed quote", at);
+  const isParameter = /^\$\w+$/.test(pattern);
+  return (isParameter ? scanner.options.parameters.get(pattern.slice(1)) : undefined) ?? pattern;
+}
+
+function requireEmptyIndexed(fields: readonly Field[]): void {
+  if (!fields.some((field) => hasFlag(field, "INDEXEMPTY")))
+    throw new CommandError("Use `INDEXEMPTY` in field creation to index and query empty strings");
+}
+
+function stopWordsOf({ options, schema }: QueryScanner): ReadonlySet<string> {
+  return options.keepsStopWords ? noStopWords : schema.stopWords;
+}
+
+/** The words of a phrase must be adjacent, and are not stemmed. */
+function phrase(scanner: QueryScanner, fields: readonly Field[], text: string): QueryNode | null {
+  if (text === "") {
+    requireEmptyIndexed(fields);
+    return termsNode(fields, "");
+  }
+  const children = tokenize(text, stopWordsOf(scanner)).map((word) => termsNode(fields, word));
+  if (children.length <= 1) return children[0] ?? null;
+  return { kind: "and", children, proximity: { slop: 0, isOrdered: true } };
+}
+
+function fuzzy(scanner: QueryScanner, fields: readonly Field[], marks: string): QueryNode {
+  const word = toLowerCase(scanner.word());
+  scanner.expect(marks);
+  return termsNode(fields, new FuzzyPattern(word, marks.length));
+}
+
+/**
+ * Parses one clause for the given TEXT fields.
+ * @returns null if it has only stop words.
+ */
+export function parseText(scanner: QueryScanner, fields: readonly Field[]): QueryNode | null {
+  const marks = scanner.match(/%{1,3}/y);
+  if (marks !== null) return fuzzy(scanner, fields, marks);
+  const pattern = quotedPattern(scanner);
+  if (pattern !== null) return termsNode(fields, wildcard(scanner, toLowerCase(pattern)));
+  const before = scanner.take("*") ? "*" : "";
+  const quoted = scanner.quoted();
+  const literal = quoted ?? scanner.match(wordToken);
+  const text = literal === null ? scanner.parameter() : removeEscapes(literal);
+  if (text === null) throw scanner.error();
+  const after = scanner.takeAdjacent("*") ? "*" : "";
+  const word = toLowerCase(text);
+  if (before + after !== "")
+    return termsNode(fields, wildcard(scanner, before + escapeWildcards(word) + after));
+  if (quoted !== null || word === "") return phrase(scanner, fields, quoted ?? "");
+  if (stopWordsOf(scanner).has(word)) return null;
+  return termsNode(fields, word, !scanner.options.isVerbatim);
+}
+
+/** Parses one alternative of a tag list, before its case is folded. */
+function parseTag(scanner: QueryScanner): { text: string; isPattern: boolean } {
+  const pattern = quotedPattern(scanner);
+  if (pattern !== null) return { text: pattern, isPattern: true };
+  const { at } = scanner;
+  const before = scanner.take("*") ? "*" : "";
+  const quoted = scanner.quoted();
+  const isParameter = !scanner.isDialect1 || scanner.options.parameters.size > 0;
+  const text = quoted === null ? isParameter && scanner.parameter() : removeEscapes(quoted);
+  if (typeof text === "string") {
+    const after = scanner.takeAdjacent("*") ? "*" : "";
+    if (before + after === "") return { text, isPattern: false };
+    return { text: before + escapeWildcards(text) + after, isPattern: true };
+  }
+  scanner.at = at;
+  const plain = scanner.match(tagToken);
+  if (plain === null) throw scanner.error();
+  const isPattern = plain.replace(/\\[\s\S]/g, "").includes("*");
+  return { text: isPattern ? plain : removeEscapes(plain), isPattern };
+}
+
+/** Parses a tag list after its `{`. @param field - Null if it is unknown. */
+export function parseTags(scanner: QueryScanner, field: Field | null): QueryNode {
+  const tags = [parseTag(scanner)];
+  while (scanner.take("|")) tags.push(parseTag(scanner));
+  scanner.expect("}");
+  if (field === null) return { kind: "none" };
+  const terms = tags.map(({ text, isPattern }): Term => {
+    if (text === "") requireEmptyIndexed([field]);
+    return isPattern ? wildcard(scanner, tagTerm(field, text)) : tagTerm(field, text);
+  });
+  return { kind: "terms", fields: [field], terms, isStemmed: false };
+}

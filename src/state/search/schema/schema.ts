@@ -1,0 +1,90 @@
+/**
+ * An index definition in the form in which indexing and queries use it, with its JSON paths and its
+ * filter compiled.
+ * @module
+ */
+import { compilePath, type JsonPath } from "../../json/path.ts";
+import type { Budget } from "../../keyspace/budget.ts";
+import { CommandError } from "../../keyspace/errors.ts";
+import { compileExpression, type Expression } from "../expressions/expression.ts";
+import { quote } from "../text/scanner.ts";
+import { defaultStopWords } from "../text/tokenizer.ts";
+import type { FieldDefinition, FieldFlag, IndexDefinition } from "./definition.ts";
+
+/** The place of a value in a document: the name of a hash field, or a JSON path. */
+export type Location = Buffer | JsonPath;
+
+export interface Field extends FieldDefinition {
+  /** The field's position in the schema. */
+  readonly position: number;
+  readonly location: Location;
+}
+
+/** The cost of compiling a path, and of each of its bytes. */
+const pathUnits = 400;
+const pathByteUnits = 40;
+
+export const hasFlag = (field: FieldDefinition, flag: FieldFlag): boolean =>
+  field.flags.includes(flag);
+
+export class Schema {
+  readonly definition: IndexDefinition;
+  readonly fields: readonly Field[];
+  /** The TEXT fields that a term without a field name searches. */
+  readonly textFields: readonly Field[];
+  readonly stopWords: ReadonlySet<string>;
+  readonly filter: Expression | null;
+  readonly scoreLocation: Location | null;
+  readonly payloadLocation: Location | null;
+  private readonly byName = new Map<string, Field>();
+  /** The locations of the filter's properties. */
+  private readonly filtered = new Map<string, Location | null>();
+
+  /** @throws CommandError if the definition is invalid, or if the budget is spent. */
+  constructor(definition: IndexDefinition, budget: Budget) {
+    const { fields, filter, scoreField, payloadField, stopWords } = definition;
+    const locate = (identifier: string): Location => this.compile(identifier, budget);
+    this.definition = definition;
+    this.fields = fields.map((field, position) => {
+      return { ...field, position, location: locate(field.identifier) };
+    });
+    for (const field of this.fields) {
+      if (this.byName.has(field.name))
+        throw new CommandError(`Duplicate field in schema - ${quote(field.name)}`);
+      this.byName.set(field.name, field);
+    }
+    this.textFields = this.fields.filter(
+      (each) => each.type === "TEXT" && !hasFlag(each, "NOINDEX"),
+    );
+    this.stopWords = new Set(stopWords ?? defaultStopWords);
+    this.scoreLocation = scoreField === undefined ? null : locate(scoreField);
+    this.payloadLocation = payloadField === undefined ? null : locate(payloadField);
+    this.filter = filter === undefined ? null : compileExpression(filter, new Map(), budget);
+    for (const name of this.filter?.properties ?? [])
+      this.filtered.set(name, this.locationOf(name, budget));
+  }
+
+  field(name: string): Field | undefined {
+    return this.byName.get(name);
+  }
+
+  /**
+   * Finds the value that RETURN or LOAD refers to: a field of the schema, any other field of a
+   * hash, or a path in a JSON document.
+   * @returns null for a name that cannot exist in a JSON document.
+   * @throws CommandError for an invalid path.
+   */
+  locationOf(name: string, budget: Budget): Location | null {
+    const known = this.byName.get(name)?.location ?? this.filtered.get(name);
+    if (known !== undefined) return known;
+    if (this.definition.keyType === "JSON" && !name.startsWith("$")) return null;
+    return this.compile(name, budget);
+  }
+
+  private compile(identifier: string, budget: Budget): Location {
+    const bytes = Buffer.from(identifier, "latin1");
+    if (this.definition.keyType === "HASH") return bytes;
+    budget.pay(pathUnits + bytes.length * pathByteUnits);
+    return compilePath(bytes);
+  }
+}

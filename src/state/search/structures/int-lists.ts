@@ -1,0 +1,92 @@
+/**
+ * Many resizable lists of 32-bit integers, identified by small numbers, without one JavaScript
+ * object per list. Every list is initially empty. Resizing a list may move it, which invalidates
+ * its `page` and `start`.
+ * @module
+ */
+import { type BlockAllocator, capacityOf, sizeClassOf } from "./block-allocator.ts";
+
+/** Each list is described by three words: its page, its offset and size class, and its length. */
+const headerWords = 3;
+const offsetBits = 16;
+const offsetMask = (1 << offsetBits) - 1;
+const noWords = new Int32Array(0);
+
+export class IntLists {
+  private readonly blocks: BlockAllocator;
+  private headers = noWords;
+
+  constructor(blocks: BlockAllocator) {
+    this.blocks = blocks;
+  }
+
+  length(list: number): number {
+    const at = list * headerWords;
+    return at < this.headers.length - 2 ? this.headers[at + 2] : 0;
+  }
+
+  /** The array that contains a list which is not empty. */
+  page(list: number): Int32Array {
+    return this.blocks.words[this.headers[list * headerWords]];
+  }
+
+  /** The same memory as `page`, as bytes. */
+  pageBytes(list: number): Buffer {
+    return this.blocks.bytes[this.headers[list * headerWords]];
+  }
+
+  /** The position of a list's first element in its `page`. */
+  start(list: number): number {
+    return this.headers[list * headerWords + 1] & offsetMask;
+  }
+
+  /** Returns a view of the elements. */
+  view(list: number): Int32Array {
+    const length = this.length(list);
+    if (length === 0) return noWords;
+    const start = this.start(list);
+    return this.page(list).subarray(start, start + length);
+  }
+
+  set(list: number, elements: ArrayLike<number>): void {
+    this.resize(list, elements.length);
+    if (elements.length > 0) this.page(list).set(elements, this.start(list));
+  }
+
+  push(list: number, element: number): void {
+    const length = this.length(list);
+    this.resize(list, length + 1);
+    this.page(list)[this.start(list) + length] = element;
+  }
+
+  /** Keeps the existing elements that fit. The values of new elements are undefined. */
+  resize(list: number, length: number): void {
+    const oldLength = this.length(list);
+    if (length === oldLength) return;
+    const at = list * headerWords;
+    this.headers = this.blocks.meter.grow(this.headers, at + headerWords);
+    const capacity = oldLength === 0 ? 0 : capacityOf(this.headers[at + 1] >> offsetBits);
+    // A list shrinks late, so that adding and removing one element does not copy it each time.
+    if (length > capacity || length <= capacity / 4) this.move(at, oldLength, length);
+    this.headers[at + 2] = length;
+  }
+
+  private move(at: number, oldLength: number, length: number): void {
+    const { blocks, headers } = this;
+    const oldPage = headers[at];
+    const oldStart = headers[at + 1] & offsetMask;
+    const oldClass = headers[at + 1] >> offsetBits;
+    if (length > 0) {
+      const sizeClass = sizeClassOf(length);
+      blocks.allocate(sizeClass);
+      const from = blocks.words[oldPage];
+      const to = blocks.words[blocks.page];
+      const { offset } = blocks;
+      for (let n = Math.min(oldLength, length) - 1; n >= 0; n--)
+        to[offset + n] = from[oldStart + n];
+      headers[at] = blocks.page;
+      headers[at + 1] = offset | (sizeClass << offsetBits);
+    }
+    if (oldLength > 0) blocks.free(oldPage, oldStart, oldClass);
+  }
+}
