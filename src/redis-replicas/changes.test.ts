@@ -37,7 +37,7 @@ test("changes: a key is sent with its state at the end of the entry", async () =
   expect(await sent("flushdb")).toEqual(["FLUSHDB ASYNC"]);
 });
 
-test("changes: a large value is sent as edits, also for commands of the fast path", async () => {
+test("changes: a large value is sent as edits", async () => {
   const { sent } = await open([
     ["rpush", "l", ...many],
     ["sadd", "s", ...many],
@@ -54,6 +54,23 @@ test("changes: a large value is sent as edits, also for commands of the fast pat
   const renamed = (await sent("rename z y")).join().replace(/\w{32}-\d+/g, "TEMP");
   expect(renamed).toBe("RENAME z TEMP,RENAME TEMP y,UNLINK z");
   expect(await sent("del s")).toEqual(["UNLINK s"]);
+});
+
+test("changes: the fast path hides no change", { tags: "addon" }, async () => {
+  const { node, sent } = await open([
+    ["rpush", "l", ...many],
+    ["sadd", "s", ...many],
+  ]);
+  const completed = (): number => node.node.engine.counters().fastPathCommands;
+  for (const line of ["RPUSH l a", "SADD s a", "SREM s a"]) {
+    // After a command that it has refused, the addon is skipped for a while.
+    const before = completed();
+    await until(async () => {
+      expect(await sent("set key value")).toEqual(["SET key value"]);
+      return completed() > before + 1;
+    });
+    expect(await sent(line.toLowerCase())).toEqual([line]);
+  }
 });
 
 test("changes: a large stream is sent as edits, except after XSETID", async () => {
