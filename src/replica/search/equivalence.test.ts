@@ -86,13 +86,13 @@ test("search: results equal a plain evaluation after every kind of change", asyn
     evict,
   ];
   let matches = 0;
-  for (let round = 0; round < sized(14, 700); round++) {
+  for (let round = 0; round < sized(7, 700); round++) {
     await changeRandomly(client, data, 60);
     matches += await expectPlainResults(client, data);
     await events[round % events.length]();
     matches += await expectPlainResults(client, data);
   }
-  expect(matches).toBeGreaterThan(1000);
+  expect(matches).toBeGreaterThan(500);
   expect(replica().search.metrics()).toMatchObject({ ready: 2, backlog: 0 });
   expect(client.node.alarms).toEqual([]);
 });

@@ -154,6 +154,7 @@ export class Indexer implements ChangeObserver {
     const { budget } = this;
     budget.reset();
     resident.budget = budget;
+    this.documents.bypassesCache = true;
     try {
       while (budget.used < unitsMax) {
         const due = indexes.filter((local) => local.hasWork(nowMs) && !local.isStale);
@@ -164,6 +165,7 @@ export class Indexer implements ChangeObserver {
       return budget.used;
     } finally {
       resident.budget = outer;
+      this.documents.bypassesCache = false;
     }
   }
 

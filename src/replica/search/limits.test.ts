@@ -30,7 +30,10 @@ test("limits: a query waits for a long build, while other commands run", async (
   const { client, restart } = await openSearchNode();
   await client.setUp(...times(3000, (n) => ["HSET", `k:${n}`, "g", n % 3]));
   await client.send("FT.CREATE i PREFIX 1 k: SCHEMA g TAG");
-  await restart();
+  // The build must not finish while the test is still waiting for the restart.
+  const resume = stallIndexing();
+  await restart().finally(resume);
+  expect(client.node.node.status().rebuildsSearch).toBe(true);
   const order: string[] = [];
   const query = client.send("FT.SEARCH i @g:{1} LIMIT 0 0").finally(() => order.push("query"));
   const info = await client.info("i");
@@ -43,6 +46,7 @@ test("limits: a query waits for a long build, while other commands run", async (
   expect(order).toEqual(["read", "query"]);
   expect(await client.send("FT.SEARCH late * LIMIT 0 0")).toEqual([3000]);
   expect(await client.info("i")).toMatchObject({ indexing: 0, percent_indexed: 1 });
+  expect(client.node.node.status().rebuildsSearch).toBeUndefined();
 });
 
 test("limits: a query fails with LOADING if the index stays behind", async () => {
@@ -145,8 +149,8 @@ test("limits: near the memory limit, only writes that add to an index are refuse
   expect(await client.node.exec(["HSET", "k:new", "t", "word"])).toMatch(/^-EXECABORT.*OOM/);
   expect(await client.send("HSET other t word")).toBe(1);
   expect(await client.send("DEL", ...times(20, (n) => `k:${n}`))).toBe(20);
-  expect(await client.keys("i", "*")).toHaveLength(20);
   expect(await client.send("HSET k:new t word")).toBe(1);
+  expect(await client.keys("i", "*")).toHaveLength(21);
 });
 
 test("limits: a document with too much data or a wrong value fails alone", async () => {
@@ -162,6 +166,23 @@ test("limits: a document with too much data or a wrong value fails alone", async
   expect((await client.info("i")).hash_indexing_failures).toBe(3);
   await client.send("HSET number n 12");
   expect(await client.info("i")).toMatchObject({ num_docs: 2, hash_indexing_failures: 2 });
+});
+
+test("limits: a build leaves the cache as it is", async () => {
+  const { client, restart, replica } = await openSearchNode();
+  await client.setUp(
+    "FT.CREATE i SCHEMA g TAG",
+    ...times(200, (n) => ["HSET", `k:${n}`, "g", "a"]),
+  );
+  await restart();
+  expect(await client.keys("i", "@g:{a}")).toHaveLength(200);
+  expect(replica().databases.resident.entries.count).toBeLessThan(20);
+});
+
+test("limits: a command cannot have any number of options", async () => {
+  const { client } = await openSearchNode();
+  const options = times(60_000, () => "NOCONTENT");
+  expect(await client.send("FT.SEARCH i *", ...options)).toMatch(/too many options/);
 });
 
 test("limits: expired documents come back if the clock is set back", async () => {

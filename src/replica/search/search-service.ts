@@ -141,11 +141,12 @@ export class SearchService implements SearchContext {
   /** @returns true if the index is current or discarded afterwards. */
   private catchUp(local: LocalIndex): boolean {
     const { databases } = this.deps;
-    const units = this.indexer.advance(
-      [local],
-      this.canWait ? catchUpUnits : catchUpUnitsWithoutWait,
-    );
-    databases.budget.pay(units);
+    const { budget } = databases;
+    // The reads of a transaction share one budget, and therefore also this allowance.
+    const unitsMax = this.canWait
+      ? catchUpUnits
+      : Math.max(1, catchUpUnitsWithoutWait - budget.used);
+    budget.pay(this.indexer.advance([local], unitsMax));
     return !local.hasWork(databases.nowMs);
   }
 
@@ -218,18 +219,26 @@ export class SearchService implements SearchContext {
   private admitsKeys(requests: readonly Request[], wait: DiskWait | undefined, prefix: string) {
     const { indexer } = this;
     const affected = new Set<LocalIndex>();
+    let grows = false;
     for (const { spec, db, args } of requests) {
       if (spec === null || !isWrite(spec) || db !== 0) continue;
-      const grows = spec.flags.includes("denyoom") || spec.runsScripts === true;
+      const mayGrow = spec.flags.includes("denyoom") || spec.runsScripts === true;
       for (const key of keysOf(spec, args))
         for (const local of indexer.prefixes.find(key, 0, key.length)) {
-          if (grows && indexer.isFull && local.index !== null)
-            throw errorReply(`${prefix}OOM`, "SEARCH_MEMORY_FULL");
+          grows ||= mayGrow && local.index !== null;
           affected.add(local);
         }
     }
-    const mayWrite = (): boolean => !indexer.lagging.some((local) => affected.has(local));
-    return mayWrite() || wait === undefined || !this.park(wait, mayWrite);
+    // A deletion that the indexer has not processed yet may already have made room.
+    const mayGetRoom = (): boolean =>
+      indexer.isOutdated || indexer.all.some((local) => local.isBuilt && local.backlogLength > 0);
+    const isDecided = (): boolean =>
+      grows && indexer.isFull
+        ? !mayGetRoom()
+        : !indexer.lagging.some((local) => affected.has(local));
+    if (!isDecided() && wait !== undefined && this.park(wait, isDecided)) return false;
+    if (grows && indexer.isFull) throw errorReply(`${prefix}OOM`, "SEARCH_MEMORY_FULL");
+    return true;
   }
 
   /** Starts the deletion for FT.DROPINDEX DD. @returns true once it has succeeded. */
@@ -250,7 +259,8 @@ export class SearchService implements SearchContext {
     return false;
   }
 
-  private startDeletion(local: LocalIndex, { userName }: Client, wait: DiskWait): void {
+  private startDeletion(local: LocalIndex, client: Client, wait: DiskWait): void {
+    const { userName } = client;
     const { databases, machine } = this.deps;
     const listing = { local, keyspaceId: databases.ids[0], listedAt: machine.appliedIndex };
     const finish = (error: unknown): void => {
@@ -259,6 +269,9 @@ export class SearchService implements SearchContext {
       wait.resume();
       this.deletion = null;
     };
+    // The command itself is audited only if the deletion succeeds.
+    const detail = { documentsToDelete: local.index?.documents.count ?? 0 };
+    client.audited?.({ event: "command", what: "ft.dropindex", detail });
     wait.isWaiting = true;
     deleteDocuments(this.engine(), listing, { userName }).then(() => finish(null), finish);
   }

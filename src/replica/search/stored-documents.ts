@@ -53,6 +53,8 @@ function nextFieldExpiry(hash: HashView, nowMs: number): number {
 export class StoredDocuments implements DocumentReader {
   /** The latest expiry that a read has seen take effect, in ms since 1970. */
   expiredThroughMs = 0;
+  /** True during indexing, which must not displace the records that clients are using. */
+  bypassesCache = false;
   private readonly deps: StoredDocumentsDeps;
   private readonly named: NamedRecords;
 
@@ -82,9 +84,10 @@ export class StoredDocuments implements DocumentReader {
       this.expiredThroughMs = Math.max(this.expiredThroughMs, expireAt);
       return null;
     } finally {
-      // A query may read more documents than fit into the cache.
       databases.collections.reset();
-      if (wasLoaded && !hasPages(entries, id)) resident.release(id, countBefore);
+      // A query keeps what it has loaded, unless it reads more than fits into the cache.
+      const isKept = !this.bypassesCache && !resident.isOverfull;
+      if (wasLoaded && !isKept && !hasPages(entries, id)) entries.remove(id);
     }
   }
 

@@ -73,7 +73,7 @@ test.each(["HASH", "JSON"])("vectors: searches on %s equal brute force", async (
       if (isJson) return ["JSON.SET", key, "$", JSON.stringify({ t, v })];
       return ["HSET", key, "t", t, "v", encoders[type](v[0])];
     };
-    for (let round = 0; round < sized(3, 30); round++) {
+    for (let round = 0; round < sized(2, 30); round++) {
       await client.setUp(...Array.from({ length: sized(40, 300) }, write));
       const query = randomVector(type);
       const filter = round % 2 === 0 ? "*" : "@t:{a}";

@@ -123,7 +123,8 @@ for storage in ["hash", "json"]:
     again = RedisVectorStore.from_existing_index(name, Words(), redis_url=URL)
     same(len(again.similarity_search("red", k=9)), 3)
 
-history = RedisChatMessageHistory("session-1", redis_url=URL)
+# This class cannot parse the RESP3 reply of FT.INFO, in which the definition is a map.
+history = RedisChatMessageHistory("session-1", redis_url=f"{URL}?protocol=2")
 if WRITES:
     history.add_user_message("forgotten")
     history.clear()

@@ -15,11 +15,14 @@ const argumentBytesMax = 2 << 20;
 const commandBytesMax = 32 << 20;
 /** No keyword is longer than this. */
 const keywordBytesMax = 32;
+/** Bounds the time to parse repeated options. The largest schema needs less than a tenth of it. */
+const keywordTestsMax = 500_000;
 
 export class ArgumentReader {
   private readonly args: Args;
   private at = 0;
   private bytes = 0;
+  private keywordTests = 0;
 
   constructor(args: Args) {
     this.args = args;
@@ -36,6 +39,8 @@ export class ArgumentReader {
 
   /** Consumes the next argument if it is this upper-case keyword. */
   take(keyword: string): boolean {
+    if (++this.keywordTests > keywordTestsMax)
+      throw new CommandError("ERR the command has too many options");
     const isNext = this.hasMore && this.args.is(this.at, keyword.toLowerCase());
     if (isNext) this.at++;
     return isNext;

@@ -111,7 +111,10 @@ export class Pipeline {
     const rows = taken.map((row) => {
       view.budget.pay((layout.columns.size + 1) * price.kept);
       const properties = layout.propertiesOf(row);
-      for (const [, value] of properties) payForValue(view.budget, value);
+      for (const [name, value] of properties) {
+        payForValue(view.budget, name);
+        payForValue(view.budget, value);
+      }
       return properties;
     });
     const isLast = progress.position === this.input.length;

@@ -6,9 +6,9 @@
 import type { Budget } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import { metresFrom, type Point, parsePoint } from "../text/numbers.ts";
-import { toLowerCase, toUpperCase } from "../text/tokenizer.ts";
+import { caseByteUnits, toLowerCase, toUpperCase } from "../text/tokenizer.ts";
 import { dateOf, dayOfYear, formatTime, parseTime } from "./dates.ts";
-import { numberOrNaN, toNumber, toText, type Value } from "./values.ts";
+import { bytesOfValue, numberOrNaN, toNumber, toText, type Value } from "./values.ts";
 
 interface BuiltInFunction {
   readonly argumentsMin: number;
@@ -34,6 +34,14 @@ const numeric = (compute: (value: number) => number): BuiltInFunction =>
 
 const textual = (compute: (text: string) => Value): BuiltInFunction =>
   define(1, 1, ([value]) => compute(toText(value)));
+
+function caseConversion(convert: (text: string) => string): BuiltInFunction {
+  return define(1, 1, ([value], budget) => {
+    const text = toText(value);
+    budget.pay(text.length * caseByteUnits);
+    return convert(text);
+  });
+}
 
 /** A function of a time in seconds since 1970. It returns null for any other value. */
 function temporal(compute: (date: Date) => number): BuiltInFunction {
@@ -68,17 +76,16 @@ function substring([value, offset, length]: readonly Value[]): string {
 function format([template, ...values]: readonly Value[], budget: Budget): string {
   const pattern = toText(template);
   budget.pay(pattern.length * stepUnits);
+  if (values.reduce<number>((sum, value) => sum + bytesOfValue(value), 0) > formattedBytesMax)
+    throw new CommandError("ERR the result of format is too long");
   let next = 0;
-  const text = pattern.replace(/%([\s\S]?)/g, (_, letter: string) => {
+  return pattern.replace(/%([\s\S]?)/g, (_, letter: string) => {
     if (letter === "%") return "%";
     if (letter !== "s") throw new CommandError("Unknown format specifier passed");
     if (next === values.length) throw new CommandError("Not enough arguments for format");
     const value = values[next++];
     return value === null ? "(null)" : toText(value);
   });
-  if (text.length > formattedBytesMax)
-    throw new CommandError("ERR the result of format is too long");
-  return text;
 }
 
 /** Splits at any of the separators, and strips the given characters from each part. */
@@ -132,8 +139,8 @@ export const builtInFunctions: ReadonlyMap<string, BuiltInFunction> = new Map(
     log2: numeric(Math.log2),
     sqrt: numeric(Math.sqrt),
 
-    lower: textual(toLowerCase),
-    upper: textual(toUpperCase),
+    lower: caseConversion(toLowerCase),
+    upper: caseConversion(toUpperCase),
     strlen: textual((text) => text.length),
     startswith: define(2, 2, ([text, start]) => Number(toText(text).startsWith(toText(start)))),
     contains: define(2, 2, contains),

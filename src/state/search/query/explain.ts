@@ -10,10 +10,10 @@ import { childrenOf, type Query, type QueryNode, type TermsNode } from "./syntax
 
 function termLines({ fields, terms, isStemmed }: TermsNode, schema: Schema): string[] {
   const texts = terms.map((term) => (typeof term === "string" ? term : `PATTERN{${term.text}}`));
-  const scope = `@${fields.map(({ name }) => name).join("|")}`;
+  const scope = fields === schema.textFields ? "" : `@${fields.map(({ name }) => name).join("|")}`;
   if (fields[0]?.type === "TAG") return [`TAG:${scope} {`, ...texts.map((tag) => `  ${tag}`), "}"];
   const stem = isStemmed ? ` +${stemOf(texts[0])}(expanded)` : "";
-  return [`${fields === schema.textFields ? "" : `${scope}:`}${texts[0]}${stem}`];
+  return [`${scope === "" ? "" : `${scope}:`}${texts[0]}${stem}`];
 }
 
 /** The line of a leaf, or the title of a node with children. */

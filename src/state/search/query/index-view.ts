@@ -10,7 +10,7 @@ import type { DocumentTable } from "../index/document-table.ts";
 import type { SearchIndex } from "../index/search-index.ts";
 import { type Field, hasFlag, type Schema } from "../schema/schema.ts";
 import { BitSet } from "../structures/bit-set.ts";
-import { toLowerCase } from "../text/tokenizer.ts";
+import { caseByteUnits, toLowerCase } from "../text/tokenizer.ts";
 
 /** The cost of opening a document, and of reading a string from the index. */
 const documentUnits = 600;
@@ -72,7 +72,9 @@ export class IndexView {
   sortKeyOf(field: Field, value: Scalar): Scalar {
     const keepsCase = hasFlag(field, "UNF") || hasFlag(field, "CASESENSITIVE");
     const isFolded = typeof value === "string" && hasFlag(field, "SORTABLE") && !keepsCase;
-    return isFolded ? toLowerCase(value) : value;
+    if (!isFolded) return value;
+    this.budget.pay(value.length * caseByteUnits);
+    return toLowerCase(value);
   }
 }
 

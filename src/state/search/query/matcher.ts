@@ -74,10 +74,7 @@ export class Matcher {
       case "and":
         return this.intersection(node, candidates);
       case "or":
-        return node.children.reduce(
-          (found, child) => found.addAll(this.match(child, candidates)),
-          view.newSet(),
-        );
+        return this.union(node.children, candidates);
       case "not":
         return view.newSet().addAll(candidates).deleteAll(this.match(node.child, candidates));
       case "terms":
@@ -115,13 +112,20 @@ export class Matcher {
     return found;
   }
 
+  private union(children: readonly QueryNode[], candidates: BitSet): BitSet {
+    const found = this.view.newSet();
+    this.view.budget.pay((children.length * found.capacity) / 128);
+    for (const child of children) found.addAll(this.match(child, candidates));
+    return found;
+  }
+
   private intersection(node: AndNode, candidates: BitSet): BitSet {
     const ranked = node.children.map((child) => ({ child, rank: this.rankOf(child) }));
     ranked.sort((one, other) => one.rank - other.rank);
     const found = ranked.reduce((left, { child }) => this.match(child, left), candidates);
     if (node.proximity === null) return found;
     const check = new ProximityCheck(this.view, this.expander, node, node.proximity);
-    return this.filter(found, 0, (doc) => check.holdsFor(doc));
+    return this.filter(found, numberUnits, (doc) => check.holdsFor(doc));
   }
 
   /** Rare terms come first. Clauses whose cost grows with the number of candidates come last. */

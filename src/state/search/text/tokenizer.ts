@@ -34,6 +34,9 @@ function convertCase(text: string, convert: (text: string) => string): string {
 const lower = (text: string): string => text.toLowerCase();
 const upper = (text: string): string => text.toUpperCase();
 
+/** The cost of converting the case of one byte, in the worst case. */
+export const caseByteUnits = 4;
+
 export const toLowerCase = (text: string): string => convertCase(text, lower);
 export const toUpperCase = (text: string): string => convertCase(text, upper);
 

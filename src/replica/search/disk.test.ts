@@ -1,0 +1,54 @@
+// Goal: builds and queries read the disk without blocking the main thread, a repeated attempt
+// leaves no trace, and a corrupted record affects only its own document.
+import { expect, test } from "vitest";
+import { rotStore } from "../../node/testing/corruption.ts";
+import { MemoryPageCache } from "../../platform/testing/memory-page-cache.ts";
+import { float32, type Plain } from "./testing/client.ts";
+import { openSearchNode } from "./testing/rig.ts";
+
+test("disk: builds, queries and cursors wait for cold records", async () => {
+  const { client, disk, restart, replica } = await openSearchNode();
+  const write = (_: unknown, n: number) => [
+    "HSET",
+    `k${n}`,
+    "v",
+    float32(n),
+    "note",
+    `${n}`.padEnd(900),
+  ];
+  await client.setUp(...Array.from({ length: 60 }, write));
+  await restart();
+  const makeCold = async (): Promise<MemoryPageCache> => {
+    await client.node.node.engine.evictAll();
+    disk.pageCache = new MemoryPageCache();
+    return disk.pageCache;
+  };
+  await client.send("FT.CREATE i SCHEMA v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2");
+  const caches = [await makeCold()];
+  expect(await client.keys("i", "*")).toHaveLength(60);
+  caches.push(await makeCold());
+  const nearest = await client.keys("i", "*=>[KNN 2 @v $q]", "PARAMS", 2, "q", float32(7.4));
+  expect(nearest).toEqual(["k7", "k8"]);
+  caches.push(await makeCold());
+  const first = await client.send("FT.AGGREGATE i * LOAD 1 @note WITHCURSOR COUNT 30");
+  const [page, id] = first as [Plain[], number];
+  expect(replica().search.metrics().cursors).toBe(1);
+  const [rest] = (await client.send("FT.CURSOR READ i", id)) as [Plain[]];
+  const notes = [...page.slice(1), ...rest.slice(1)].map((row) => Number((row as string[])[1]));
+  expect(notes).toEqual(Array.from({ length: 60 }, (_, n) => n));
+  for (const { blockingReads, fetches } of caches)
+    expect([blockingReads, fetches > 0]).toEqual([0, true]);
+});
+
+test("disk: a build skips a corrupted document, and raises an alarm", async () => {
+  const { client, disk, restart } = await openSearchNode();
+  await client.setUp("FT.CREATE i SCHEMA t TEXT", "HSET good t word");
+  await client.send("HSET bad t", "word ".repeat(1000));
+  await client.node.node.engine.checkpoint();
+  rotStore(disk);
+  await restart();
+  expect(await client.keys("i", "word")).toEqual(["good"]);
+  expect(client.node.alarms).toEqual([expect.stringMatching(/^record-damaged/)]);
+  await client.setUp("DEL bad", "HSET bad t word");
+  expect(await client.keys("i", "word")).toEqual(["bad", "good"]);
+});
