@@ -1,11 +1,20 @@
 /**
- * Metrics of the Redis replicas that follow this node. They are absent with `--redis-replicas off`.
+ * Metrics of the Redis replicas that follow this node. They are 0 with `--redis-replicas off`.
  * @module
  */
 import type { RedisReplicasStatus } from "../../../replica/api/redis-replicas-api.ts";
 import { counter, type Family, gauge, sample } from "./family.ts";
 
 type Samples = ReturnType<typeof sample>[];
+
+const unused: RedisReplicasStatus = {
+  replicas: [],
+  backlog: null,
+  fullResyncs: 0,
+  partialResyncs: 0,
+  refusedPartialResyncs: 0,
+  sentBytes: 0,
+};
 
 function family(
   kind: typeof gauge,
@@ -14,7 +23,7 @@ function family(
   read: (status: RedisReplicasStatus) => Samples,
 ): Family {
   return kind(`strongroom_redis_${name}`, help, ({ node: { status } }) =>
-    status.redisReplicas === undefined ? [] : read(status.redisReplicas),
+    read(status.redisReplicas ?? unused),
   );
 }
 
