@@ -8,6 +8,16 @@ import type { RedisClient } from "./client.ts";
 /** The record keys of additional routes have this key as a prefix. */
 export const recordKey = "strongroom:import";
 
+const recordKeys = /^strongroom:import(:\d+)?(:\{\d+\})?$/;
+const recordKeyBytesMax = 48;
+
+/** True if a route may keep its record under this name. */
+export function isRecordKey(database: number, key: Buffer): boolean {
+  if (database !== 0 || key.length > recordKeyBytesMax || key[0] !== recordKey.charCodeAt(0))
+    return false;
+  return recordKeys.test(key.toString("latin1"));
+}
+
 /** How much of a change the target has applied. */
 interface PartialChange {
   /** The number of its commands that are complete. */
@@ -47,6 +57,8 @@ export interface ImportRecord {
   readonly unconfirmed?: readonly string[];
   /** Without PSYNC: the process that has asked the owner to finish. See scan/ownership.ts. */
   readonly finisher?: string | undefined;
+  /** Without PSYNC: the position at which that process last showed that it is still waiting. */
+  readonly finisherPosition?: number | undefined;
   /** Without PSYNC: the owner's latest progress line. */
   readonly status?: string;
   /** Without PSYNC: true if the owner has reported data that it could not import unchanged. */

@@ -34,6 +34,16 @@ export async function withClient<Result>(
   }
 }
 
+/**
+ * A field of the reply to HELLO, such as "mode" or "role". No ACL rule can hide that command, so it
+ * replaces INFO where a service does. Empty if the server does not answer.
+ */
+export async function helloField(client: RedisClient, name: string): Promise<string> {
+  const [reply] = await client.exchange([["HELLO", "2"]]);
+  const words = Array.isArray(reply) ? reply.map(String) : [];
+  return words.includes(name) ? words[words.indexOf(name) + 1] : "";
+}
+
 type SlotsRow = [first: number, last: number, ...nodes: [host: Buffer | null, port: number][]];
 
 /** The shards are sorted by their first slot. @param seed - The address of `client`. */
@@ -88,7 +98,8 @@ export async function mastersOf(source: Endpoint): Promise<Shard[]> {
   const masters = await withClient(RedisClient.open(source, "source"), async (client) => {
     // A hosted service may refuse this section.
     const [info] = await client.exchange([["INFO", "cluster"]]);
-    const isCluster = /^cluster_enabled:1/m.test(String(info));
+    const enabled = /^cluster_enabled:(\d)/m.exec(String(info))?.[1];
+    const isCluster = enabled ? enabled === "1" : (await helloField(client, "mode")) === "cluster";
     return isCluster ? clusterShards(client, source) : [];
   });
   if (masters.length === 0) return [wholeShard(source)];

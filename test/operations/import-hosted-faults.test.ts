@@ -5,10 +5,15 @@
 // @module-tag valkey
 
 import { expect, test } from "vitest";
+import { ScanSource } from "../../src/import/scan/source.ts";
+import { readStream } from "../../src/import/scan/stream-by-type.ts";
+import { until } from "../../src/platform/testing/wait.ts";
+import { RawClient } from "../differential/client.ts";
 import {
   closers,
   ends,
   following,
+  importer,
   noStatistics,
   noTracking,
   notifying,
@@ -21,10 +26,12 @@ import { startPeer } from "../support/peers.ts";
 import { freePort } from "../support/server.ts";
 
 test.each([
-  ["disabled", ""],
-  ["enabled only for strings", "E$g"],
-])("hosted import: notifications that are %s are no feed", async (_, events) => {
-  const source = await startHosted("redis8", noTracking, "--notify-keyspace-events", events);
+  ["disabled", "", ""],
+  ["enabled only for strings", "E$g", ""],
+  ["testable only for strings", "E$g", "-@write +set +del"],
+])("hosted import: notifications that are %s are no feed", async (_, events, rights) => {
+  const rules = `${noTracking} ${rights}`;
+  const source = await startHosted("redis8", rules, "--notify-keyspace-events", events);
   await source.run("HSET a b c");
   await say(target, "SET own 1");
   expect(await ends(1, source.url, "--flush")).toContain("IMPORT_NO_CHANGE_FEED");
@@ -107,8 +114,8 @@ test("hosted import: large values are read in pages, also during a write pause",
   await ends(0, source.url, "--compare", "--method", "psync");
 });
 
-test("hosted import: a source that becomes a replica ends in no success", async () => {
-  const source = await startHosted("redis8");
+test.each(["", "-info"])("hosted import: a replica ends in no success (%s)", async (rules) => {
+  const source = await startHosted("redis8", rules);
   await source.run("SET a 1");
   const first = await following(source.url, "--flush");
   await source.run(`REPLICAOF 127.0.0.1 ${await freePort()}`);
@@ -118,15 +125,111 @@ test("hosted import: a source that becomes a replica ends in no success", async 
   await ends(0, source.url, "--finish", "--compare");
 });
 
-test("hosted import: a source that restarts empty does not empty the target", async () => {
+test("hosted import: a source that restarts without its data does not empty the target", async () => {
   const source = await startHosted("redis8");
-  await source.run("SET a 1");
+  await source.run("MSET a 1 b 1 c 1");
   const first = await following(source.url, "--flush");
+  first.signal("SIGSTOP");
   await source.stop();
   const hiding = ["--rename-command", "PSYNC", ""];
   closers.push((await startPeer("redis8", hiding, source.port)).stop);
-  expect((await first.ended).output).toContain("IMPORT_CHANGES_MISSING");
-  expect(await say(target, "EXISTS a")).toBe(":1");
+  // The application is faster than the import.
+  const client = await RawClient.open(source.port);
+  closers.push(() => client.close());
+  await say(client, "MSET a 2 d 1 e 1 f 1");
+  first.signal("SIGCONT");
+  await until(() => !first.alive || first.output.split("follows the source").length > 2);
+  expect(first.output).toContain("IMPORT_CHANGES_MISSING");
+  expect(await say(target, "EXISTS a b c")).toBe(":3");
+});
+
+test("hosted import: a writer of commands that Strongroom lacks is noticed", async () => {
+  const source = await startHosted("redis8");
+  const timer = setInterval(() => source.run("ARSET array 0 x"), 20);
+  closers.push(() => clearInterval(timer));
+  const output = await ends(1, source.url, "--flush", "--finish", "--skip-unsupported");
+  expect(output).toContain("IMPORT_SOURCE_CHANGES");
+});
+
+test("hosted import: a writer that was noticed cannot hide in its own pauses", async () => {
+  const source = await startHosted("redis8");
+  await source.run("SET a 1");
+  let timer = setInterval(() => source.run("INCR a"), 20);
+  closers.push(() => clearInterval(timer));
+  const child = importer(source.url, "--flush", "--finish");
+  await until(() => child.output.includes("checking that the writes have stopped"));
+  // Each check of the counters opens a connection. After three more, the cut-over has seen a write.
+  const connections = async () =>
+    Number(/connections_received:(\d+)/.exec(await say(source.client, "INFO stats"))?.[1]);
+  const before = await connections();
+  await expect.poll(connections).toBeGreaterThan(before + 2);
+  clearInterval(timer);
+  timer = setInterval(() => source.run("INCR a"), 3000);
+  expect((await child.ended).output).toContain("IMPORT_SOURCE_CHANGES");
+});
+
+test("hosted import: the request of a --finish that was killed lapses", async () => {
+  const source = await startHosted("redis8");
+  const first = await following(source.url, "--flush");
+  const timer = setInterval(() => source.run("INCR a"), 20);
+  closers.push(() => clearInterval(timer));
+  const record = () => say(target, "GET strongroom:import");
+  const finisher = importer(source.url, "--finish");
+  await expect.poll(record).toContain('"finisher":');
+  finisher.signal("SIGKILL");
+  clearInterval(timer);
+  // Now the import cannot answer the request, as during a long copy.
+  await source.run("CLIENT PAUSE 300000 ALL");
+  await expect.poll(record).not.toContain('"finisher":');
+  expect(first.alive).toBe(true);
+});
+
+test("hosted import: a key with the name of the progress record is not dropped silently", async () => {
+  const source = await startHosted("redis8");
+  await source.run("SET strongroom:import own", "SELECT 1", "SET strongroom:import other");
+  expect(await ends(1, source.url, "--flush", "--finish")).toContain("IMPORT_DATA_UNSUPPORTED");
+  const output = await ends(
+    0,
+    source.url,
+    "--flush",
+    "--finish",
+    "--skip-unsupported",
+    "--compare",
+  );
+  expect(output).toContain('skipped: key "strongroom:import" in database 0');
+  expect(output).toContain("compared 1 keys");
+});
+
+test("hosted import: a stream is not lost if a group is destroyed while it is read", async () => {
+  const { port, run } = await startHosted("redis8");
+  await run("XADD jobs 1-1 a b", "XGROUP CREATE jobs gone 0", "XGROUP CREATE jobs kept 0");
+  const source = await ScanSource.open({ host: "127.0.0.1", port, tls: null, login: [] });
+  closers.push(() => source.client.close());
+  const exchange = source.client.exchange.bind(source.client);
+  source.client.exchange = async (commands) => {
+    if (commands[0][0] === "XPENDING") await run("XGROUP DESTROY jobs gone");
+    return exchange(commands);
+  };
+  const { parts } = await readStream(source, Buffer.from("jobs"), () => {});
+  expect(String(Buffer.concat(parts)).match(/gone|kept/g)).toEqual(["kept"]);
+});
+
+test("hosted import: all masters of a cluster are found without INFO", async () => {
+  const nodes: Source[] = [];
+  for (const range of ["0 8000", "8001 16383"]) {
+    const bus = `${await freePort()}`;
+    const flags = ["--cluster-enabled", "yes", "--cluster-port", bus];
+    const one = await startHosted("redis8", "-info", ...flags);
+    await one.run(`CLUSTER ADDSLOTSRANGE ${range}`);
+    await nodes[0]?.run(`CLUSTER MEET 127.0.0.1 ${one.port} ${bus}`);
+    nodes.push(one);
+  }
+  for (const { client } of nodes)
+    await expect.poll(() => say(client, "CLUSTER INFO")).toContain("state:ok");
+  await nodes[0].run("SET b 1");
+  await nodes[1].run("SET a 1");
+  await ends(0, nodes[0].url, "--flush", "--finish");
+  expect(await say(target, "EXISTS a b")).toBe(":2");
 });
 
 test("hosted import: a cluster moves through a failover and a slot migration", async () => {

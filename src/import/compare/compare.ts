@@ -11,7 +11,7 @@ import { type RedisClient, replyText, sideError } from "../client.ts";
 import { Findings, type KeyPlace, keyText, quoted } from "../findings.ts";
 import type { RdbInput } from "../rdb/input.ts";
 import { type Entry, RdbScanner } from "../rdb/scanner.ts";
-import { parseRecord, recordKey } from "../record.ts";
+import { isRecordKey, parseRecord } from "../record.ts";
 import { checkStop, type ImportRequest } from "../report.ts";
 import { keyPagesOf, ScanSource, scanKeys } from "../scan/source.ts";
 import { owns, type Shard } from "../shards.ts";
@@ -194,7 +194,7 @@ class Comparison {
     for await (const keys of scanKeys(client)) {
       for (const key of keys) {
         if (this.keys.has({ key, database })) continue;
-        const mayBeRecord = String(key).startsWith(recordKey);
+        const mayBeRecord = isRecordKey(database, key);
         if (mayBeRecord && parseRecord((await client.exchange([["GET", key]]))[0])) continue;
         // A hash remains briefly after its last field has expired.
         const isListed = this.differences < linesMax;
@@ -227,7 +227,7 @@ class Comparison {
   }
 
   private async askBoth(source: RedisClient, queue: Queue, database: number, page: Buffer[]) {
-    const keys = page.filter((key) => owns(queue.group, key));
+    const keys = page.filter((key) => owns(queue.group, key) && !isRecordKey(database, key));
     await queue.client.call("SELECT", `${database}`);
     // In this order, a key that expires in between is absent from the source.
     const found = await summariesOf(queue.client, keys);

@@ -8,6 +8,7 @@ import { isJsonNext } from "../../state/commands/rdb/json.ts";
 import { isKnownVersion, rdbType, streamTypes } from "../../state/commands/rdb/payload.ts";
 import { timedHashVersion } from "../../state/commands/rdb/timed-hash.ts";
 import { type Findings, type KeyPlace, keyText, quoted } from "../findings.ts";
+import { isRecordKey } from "../record.ts";
 import { chunksOf, isCollection } from "./chunks.ts";
 import { countOf } from "./extent.ts";
 import { passModuleData, readModule, skipForeign, typeInWords } from "./foreign.ts";
@@ -239,7 +240,8 @@ export class RdbScanner {
         ? await input.read(isJsonNext)
         : type === rdbType.string || streamTypes.includes(type) || isCollection(entry);
     const isTaken = takes(key);
-    if (isTaken && isStored && database < databaseCount) return this.visitor.key(entry);
+    const hasPlace = database < databaseCount && !isRecordKey(database, key);
+    if (isTaken && isStored && hasPlace) return this.visitor.key(entry);
     const kind = isStored ? await this.skipStored(entry) : await skipForeign(input, type);
     if (kind === null) throw unreadable(`a value of type ${type}`);
     if (isTaken) findings.unsupported(kind, entry);
@@ -252,7 +254,8 @@ export class RdbScanner {
     else if (entry.type === rdbType.module) await readModule(input);
     else if (streamTypes.includes(entry.type)) await readStream(input, entry.type, () => null);
     else for await (const _ of chunksOf(input, entry));
-    return missingDatabase(databaseCount);
+    if (entry.database >= databaseCount) return missingDatabase(databaseCount);
+    return "a key with the name under which the import stores its progress";
   }
 }
 

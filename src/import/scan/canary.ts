@@ -10,11 +10,9 @@ import { owns, type Shard } from "../shards.ts";
 
 const canaryPrefix = `${recordKey}:canary`;
 
-/** True for the names that the import itself uses in the source and in the target. */
-export function isImportKey(key: Buffer): boolean {
-  const name = key.toString("latin1", 0, canaryPrefix.length);
-  return name === canaryPrefix || name === recordKey || name.startsWith(`${recordKey}:{`);
-}
+/** True for the canary key of any import. */
+export const isCanary = (key: Buffer): boolean =>
+  key.toString("latin1", 0, canaryPrefix.length) === canaryPrefix;
 
 /** A name in one of the master's slots. @param owner - Keeps two imports apart. */
 export function canaryKey(master: Shard, owner: string): string {

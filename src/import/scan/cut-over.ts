@@ -15,7 +15,10 @@ import { expiryDriftMs } from "./values.ts";
 
 /** The source must execute no write for this long before the last keys are copied. */
 export const quietMs = 1000;
-const waitsMax = 10;
+/** After a write, it must be quiet for this many such periods, since the writer may be slow. */
+const periodsAfterWrite = 5;
+/** A write after this many periods fails the cut-over. */
+const periodsMax = 10;
 /** A blocking command that times out counts as a write, so one copy may fail for no reason. */
 const copiesMax = 3;
 
@@ -78,14 +81,29 @@ async function isUnchanged(followers: readonly ScanFollower[], request: ImportRe
   }
 }
 
+/**
+ * Copies changes until the source has executed no write for some periods of `quietMs`.
+ * @returns its number of writes, or null if they do not stop.
+ */
+async function awaitQuiet(followers: readonly ScanFollower[], report: Report, periods: number) {
+  let writes = await countWrites(followers);
+  for (let period = 1, left = periods; left > 0; period++) {
+    checkStop(report);
+    await Promise.all([delay(quietMs), forAll(followers, (each) => each.copyChanges(true))]);
+    const earlier = writes;
+    writes = await countWrites(followers);
+    if (writes !== earlier && period >= periodsMax) return null;
+    left = writes === earlier ? left - 1 : periodsAfterWrite;
+  }
+  return writes;
+}
+
 /** @returns false if the source keeps receiving writes. @throws FeedGap, IMPORT_* errors. */
 export async function cutOver(followers: readonly ScanFollower[], request: ImportRequest) {
-  for (let waits = 0, copies = 0; waits < waitsMax && copies < copiesMax; waits++) {
-    checkStop(request.report);
-    const writes = await countWrites(followers);
-    await Promise.all([delay(quietMs), forAll(followers, (each) => each.copyChanges(true))]);
-    if ((await countWrites(followers)) !== writes) continue;
-    copies++;
+  for (let copies = 0; copies < copiesMax; copies++) {
+    const periods = copies === 0 ? 1 : periodsAfterWrite;
+    const writes = await awaitQuiet(followers, request.report, periods);
+    if (writes === null) return false;
     await forAll(followers, (follower) => follower.settle());
     await replaceLibraries(followers);
     if (followers.some(({ first }) => first.calls === null)) await delay(quietMs);

@@ -11,7 +11,7 @@ import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
 import { ReplyError, type Value } from "../../resp/values.ts";
 import { RedisClient } from "../client.ts";
 import { owns, type Shard, withClient } from "../shards.ts";
-import { canaryCommands, canaryKey, isImportKey } from "./canary.ts";
+import { canaryCommands, canaryKey, isCanary } from "./canary.ts";
 
 /** A proxy may deliver events this much later than replies. */
 const canaryMsMax = 2000;
@@ -70,6 +70,11 @@ export class ChangeFeed {
       withTimeout(keepAliveScheduler, canaryMsMax, client.exchange(commands), () => null),
     );
     if (replies === null || replies[0] instanceof ReplyError) return null;
+    // The events of a type that the user may not write cannot be tested. Before Redis 8, no ACL
+    // category includes the commands of modules.
+    const isDenied = (n: number) =>
+      replies[n] instanceof ReplyError && replies[n].code === "NOPERM";
+    if (commands.some(([name], n) => name !== "json.set" && isDenied(n))) return false;
     const accepted = commands.filter((_, n) => !(replies[n] instanceof ReplyError));
     for (let waitedMs = 0; waitedMs < canaryMsMax; waitedMs += canaryPollMs) {
       await this.catchUp();
@@ -123,6 +128,6 @@ export class ChangeFeed {
 
   private add(key: Buffer): void {
     this.hasReported = true;
-    if (owns(this.master, key) && !isImportKey(key)) this.dirty.add(key.toString("latin1"));
+    if (owns(this.master, key) && !isCanary(key)) this.dirty.add(key.toString("latin1"));
   }
 }

@@ -12,10 +12,10 @@ import type { RedisClient } from "../client.ts";
 import type { Findings } from "../findings.ts";
 import type { RdbInput } from "../rdb/input.ts";
 import { type LoaderOptions, RdbLoader } from "../rdb/loader.ts";
+import { isRecordKey } from "../record.ts";
 import { checkStop, type Report, stoppable } from "../report.ts";
 import { owns, type Shard } from "../shards.ts";
 import { keyCounts, requireDatabase, type Target } from "../target.ts";
-import { isImportKey } from "./canary.ts";
 import type { ChangeFeed } from "./feed.ts";
 import { keyPagesOf, ScanSource, scanKeys } from "./source.ts";
 import { gapBetween, type SourceStatus, statusOf } from "./status.ts";
@@ -27,6 +27,8 @@ const waitingKeysMax = 200_000;
 /** A key that takes longer to copy is large. It then rests for a multiple of that time. */
 const largeKeyMs = 20;
 const restFactor = 10;
+/** This many keys of the target show whether the source has lost its data. */
+const sampleKeys = 500;
 
 /** The feed may have missed changes. The message says why, and contains no user data. */
 export class FeedGap extends Error {}
@@ -59,7 +61,8 @@ export class ScanFollower {
   /** By database and name, with the milliseconds that the last copy of each took. */
   private readonly streams = new Map<number, Map<string, number>>();
   private readonly largeKeys = new Map<string, { copyMs: number; restsUntilMs: number }>();
-  private writes: number;
+  /** The status at the last check. */
+  private latest: SourceStatus;
   /** 0 until all keys have been copied once. */
   private fullCopyMs = 0;
   private pruneMs = 0;
@@ -69,7 +72,7 @@ export class ScanFollower {
     this.parts = parts;
     this.first = first;
     this.hasSeveralDatabases = hasSeveralDatabases;
-    this.writes = first.calls?.writes ?? 0;
+    this.latest = first;
     this.values = new ValueSource(parts.source, parts.findings);
   }
 
@@ -92,7 +95,7 @@ export class ScanFollower {
     // Only the statistics reveal SWAPDB.
     if (calls === null) return this.hasSeveralDatabases;
     // A proxy may accept CLIENT TRACKING without delivering anything.
-    return this.isTracking && !feed.hasReported && this.writes !== calls.writes;
+    return this.isTracking && !feed.hasReported && this.latest.calls?.writes !== calls.writes;
   }
 
   /** The estimated duration of `settle`. */
@@ -126,11 +129,11 @@ export class ScanFollower {
       source.client.close(),
     );
     await feed?.catchUp();
-    const gap = gapBetween(this.first, status, feed !== null && !this.isTracking);
+    const gap = gapBetween(this.latest, status, feed !== null && !this.isTracking);
     if (gap !== null) throw new FeedGap(gap);
     if (feed?.isFlushed) throw new FeedGap("the source has flushed a database");
-    this.writes = status.calls?.writes ?? 0;
-    return this.writes;
+    this.latest = status;
+    return status.calls?.writes ?? 0;
   }
 
   /** Checks that the source still sends notifications. This changes its number of writes. */
@@ -209,7 +212,25 @@ export class ScanFollower {
     await Promise.all(this.parts.clients.map((client) => client.call("PING")));
   }
 
+  /** True if the master lacks more than half of a sample of its keys in the target. */
+  async lacksMostKeys(): Promise<boolean> {
+    let sampled = 0;
+    let lacking = 0;
+    for await (const { count, extra } of this.targetPages()) {
+      sampled += count;
+      lacking += extra.length;
+      if (sampled >= sampleKeys) break;
+    }
+    return 2 * lacking > sampled;
+  }
+
   private async prune(): Promise<void> {
+    for await (const { client, extra } of this.targetPages())
+      for (const key of extra) await client.send("UNLINK", key);
+  }
+
+  /** Pages of the target's keys in the master's slots: their number, and those that it lacks. */
+  private async *targetPages() {
     const { source, master, clients, report } = this.parts;
     for (const client of clients)
       for (const database of (await keyCounts(client)).keys()) {
@@ -218,10 +239,10 @@ export class ScanFollower {
         await client.call("SELECT", `${database}`);
         for await (const page of scanKeys(client)) {
           checkStop(report);
-          const keys = page.filter((key) => owns(master, key) && !isImportKey(key));
+          const keys = page.filter((key) => owns(master, key) && !isRecordKey(database, key));
           const asking = exists ? keys.map((key) => ["EXISTS", key]) : [];
           const replies = await source.client.callAll(asking);
-          for (const [n, key] of keys.entries()) if (!replies[n]) await client.send("UNLINK", key);
+          yield { client, count: keys.length, extra: keys.filter((_, n) => !replies[n]) };
         }
         if (exists) this.databases.add(database);
       }
@@ -255,7 +276,9 @@ export class ScanFollower {
         return null;
       });
     this.copied += loaded.size;
-    const absent = batch.keys.filter(({ key }) => !loaded.has(key.toString("latin1")));
+    const absent = batch.keys.filter(
+      ({ key }) => !loaded.has(key.toString("latin1")) && !isRecordKey(database, key),
+    );
     if (absent.length === 0 || database >= this.parts.target.databaseCount) return streams;
     await selectIn(client, database);
     for (const { key } of absent) await client.send("UNLINK", key);

@@ -90,6 +90,8 @@ class ScanImport implements Plan, ScanTask {
     const { report } = request;
     let record = request.filled === "flush" ? null : await scanRecordIn(target);
     if (record?.source !== this.source) record = null;
+    if (record?.phase === "finishing")
+      report.note("an earlier command has made the cut-over, so later writes are not copied");
     if (record !== null) record = await deferToOwner(target, route, request, record);
     if (record?.phase !== "finishing") {
       if (!(await this.probeFeeds()) && !request.finishes)

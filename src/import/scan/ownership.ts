@@ -15,6 +15,9 @@ export const heartbeatMs = 200;
 /** If a record does not change for this long, its process has ended. */
 const stallMsMax = 5000;
 
+/** A process that has asked for the cut-over has ended if it misses this many heartbeats. */
+const missedBeatsMax = 50;
+
 const connectionPrefix = "strongroom-import-";
 
 /** Replaces the record atomically. `change` may be called several times. */
@@ -29,6 +32,14 @@ export async function updateRecord(
     const condition = text === null ? ["NX"] : ["IFEQ", text];
     if (await client.call("SET", recordKey, recordText(record), ...condition)) return record;
   }
+}
+
+/**
+ * The process that is waiting for the cut-over. Hazard: after it was killed, the operator may let
+ * the application write again, so its request must not end the import much later.
+ */
+export function finisherOf({ finisher, finisherPosition = 0, position }: ImportRecord) {
+  return position - finisherPosition <= missedBeatsMax ? finisher : undefined;
 }
 
 /** Marks a connection to the target, so that a process that takes over can close it. */
@@ -49,11 +60,19 @@ export async function fenceOthers(client: RedisClient, owner: string): Promise<v
   await client.exchange(others.map(([, id]) => ["CLIENT", "KILL", "ID", id]));
 }
 
+/** Makes, renews or withdraws the request for the cut-over. */
+function changeRequest(client: RedisClient, route: Route, change: Pick<ImportRecord, "finisher">) {
+  return updateRecord(client, route, (present) => {
+    if (present === null) throw takenOver();
+    return { ...present, ...change, finisherPosition: present.position };
+  });
+}
+
 /** Polls the record. Returns it once `isDone` accepts it, or once its process has ended. */
 async function watchRecord(
   client: RedisClient,
   route: Route,
-  { report }: ImportRequest,
+  { report, owner }: ImportRequest,
   isDone: (record: ImportRecord) => boolean,
 ): Promise<ImportRecord> {
   for (let last = -1, stalledMs = 0; ; stalledMs += heartbeatMs / 2) {
@@ -62,6 +81,8 @@ async function watchRecord(
     if (record.position !== last) stalledMs = 0;
     last = record.position;
     if (record.phase === "finishing" || isDone(record) || stalledMs >= stallMsMax) return record;
+    if (record.finisher === owner && record.finisherPosition !== record.position)
+      await changeRequest(client, route, {});
     checkStop(report);
     await delay(heartbeatMs / 2);
   }
@@ -81,11 +102,6 @@ export async function deferToOwner(
 ): Promise<ImportRecord> {
   const { owner, report, finishes } = request;
   let record = found;
-  const ask = (client: RedisClient, finisher: string | undefined) =>
-    updateRecord(client, route, (present) => {
-      if (present === null) throw takenOver();
-      return { ...present, finisher };
-    });
   const isAnswered = ({ finisher, status = "" }: ImportRecord): boolean => {
     report.progress(`waiting for the running import: ${status}`);
     return finisher === undefined;
@@ -96,10 +112,10 @@ export async function deferToOwner(
       if (record.position !== found.position) throw takenOver();
       return;
     }
-    await ask(client, owner);
+    await changeRequest(client, route, { finisher: owner });
     record = await watchRecord(client, route, request, isAnswered).catch(async (error) => {
       // Nobody would learn the result, and the application may resume its writes.
-      if (report.stopping) await ask(client, undefined);
+      if (report.stopping) await changeRequest(client, route, { finisher: undefined });
       throw error;
     });
     if (record.phase !== "finishing" && record.finisher === undefined)

@@ -7,15 +7,15 @@ import { setTimeout as delay } from "node:timers/promises";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Endpoint, RedisClient } from "../client.ts";
 import type { Findings } from "../findings.ts";
-import type { ImportRecord } from "../record.ts";
+import { type ImportRecord, readRecord } from "../record.ts";
 import { checkStop, type ImportRequest, SharedReport } from "../report.ts";
 import { mastersOf, type Shard } from "../shards.ts";
-import { keyCounts, type Route, type Target, takenOver, together } from "../target.ts";
+import { type Route, type Target, takenOver, together } from "../target.ts";
 import { checkMasters, cutOver, forAll, quietMs, replaceLibraries } from "./cut-over.ts";
 import { ChangeFeed } from "./feed.ts";
 import { ScanFollower } from "./follower.ts";
-import { fenceOthers, heartbeatMs, nameConnection, updateRecord } from "./ownership.ts";
-import { ScanSource, scanKeys } from "./source.ts";
+import { fenceOthers, finisherOf, heartbeatMs, nameConnection, updateRecord } from "./ownership.ts";
+import { ScanSource } from "./source.ts";
 
 const copyIntervalMs = 100;
 const checkIntervalMs = 1000;
@@ -98,32 +98,32 @@ export class ScanSession {
     const { task, followers } = this;
     const { owner, finishes } = task.request;
     const stream = followers.map(({ first }) => first.runId).join();
-    const isEmptied = await this.isSourceEmptied();
+    await this.checkRestart(keeper, stream);
     await updateRecord(keeper, task.route, (present) => {
       if (task.isOwner && present?.owner !== owner) throw takenOver();
-      // The target may now have the only copy of the data.
-      if (isEmptied && present !== null && present.stream !== stream)
-        throw new StrongroomError("IMPORT_CHANGES_MISSING", "it has restarted without its keys");
       this.finisher = task.isOwner ? present?.finisher : undefined;
       if (!finishes && !this.finisher && followers.some(({ parts }) => parts.feed === null))
         throw new StrongroomError("IMPORT_NO_CHANGE_FEED");
       const position = (present?.position ?? 0) + 1;
       const { phase, finisher } = this;
-      return { source: task.source, phase, owner, position, database: 0, stream, finisher };
+      const asked = { finisher, finisherPosition: position };
+      return { source: task.source, phase, owner, position, database: 0, stream, ...asked };
     });
     task.isOwner = true;
     for (const client of followers[0].parts.clients) await fenceOthers(client, owner);
   }
 
-  /** True if the source has no keys, but the target has some besides the record. */
-  private async isSourceEmptied(): Promise<boolean> {
-    for (const { parts } of this.followers) {
-      if ((await parts.source.databases()).length > 1) return false;
-      await parts.source.select(0);
-      for await (const keys of scanKeys(parts.source.client)) if (keys.length > 0) return false;
-    }
-    const counts = await Promise.all(this.followers[0].parts.clients.map(keyCounts));
-    return counts.flatMap((each) => [...each.values()]).reduce((sum, keys) => sum + keys, 0) > 1;
+  /**
+   * Hazard: if a master has restarted without its data, the target may have the only copy. Running
+   * clients create new keys at once, so such a master need not be empty.
+   * @param stream - The run ids of the masters.
+   */
+  private async checkRestart(keeper: RedisClient, stream: string): Promise<void> {
+    const earlier = await readRecord(keeper, this.task.route.recordKey);
+    if (earlier === null || earlier.stream === stream) return;
+    for (const follower of this.followers)
+      if (await follower.lacksMostKeys())
+        throw new StrongroomError("IMPORT_CHANGES_MISSING", "it now lacks most of its keys");
   }
 
   /** Updates the record. @throws IMPORT_TAKEN_OVER if it belongs to another process. */
@@ -138,8 +138,8 @@ export class ScanSession {
   private async beat(keeper: RedisClient): Promise<void> {
     while (this.phase !== "finishing") {
       checkStop(this.report);
-      const record = await this.update(keeper, ({ phase }) =>
-        phase === "finishing" ? {} : { phase: this.phase },
+      const record = await this.update(keeper, (present) =>
+        present.phase === "finishing" ? {} : { phase: this.phase, finisher: finisherOf(present) },
       ).catch((error) => {
         // The process that asked for the cut-over may have deleted the record already.
         if (this.phase !== "finishing") throw error;

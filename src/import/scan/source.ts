@@ -8,7 +8,7 @@ import { ReplyError, type Value } from "../../resp/values.ts";
 import { type Endpoint, RedisClient, replyText, sideError } from "../client.ts";
 import { owns, type Shard } from "../shards.ts";
 import { keyCountsIn } from "../target.ts";
-import { isImportKey } from "./canary.ts";
+import { isCanary } from "./canary.ts";
 
 const pageKeys = 2000;
 const databasesMax = 256;
@@ -134,7 +134,7 @@ export async function* keyPagesOf(source: ScanSource, master: Shard) {
   for (const database of await source.databases()) {
     await source.select(database);
     for await (const page of scanKeys(source.client)) {
-      yield { database, keys: page.filter((key) => owns(master, key) && !isImportKey(key)) };
+      yield { database, keys: page.filter((key) => owns(master, key) && !isCanary(key)) };
       await source.select(database);
     }
   }

@@ -5,11 +5,15 @@
  */
 import { commandNamed } from "../../state/commands/table.ts";
 import { sideError } from "../client.ts";
+import { helloField } from "../shards.ts";
 import { callCountsIn } from "../usage.ts";
 import type { ScanSource } from "./source.ts";
 
 /** After these commands the feed may have missed any change. CONFIG SET can switch it off. */
-const disruptive = ["flushall", "flushdb", "swapdb", "replicaof", "slaveof", "config|resetstat"];
+const disruptive = [
+  ...["flushall", "flushdb", "sflush", "trimslots", "cluster|flushslot", "swapdb"],
+  ...["replicaof", "slaveof", "config|resetstat"],
+];
 const reconfiguring = "config|set";
 
 /** Writes that the command table does not list under these names. */
@@ -33,14 +37,29 @@ function isWrite(name: string): boolean {
   return otherWrites.test(name) || (commandNamed(name)?.flags.includes("write") ?? false);
 }
 
-function callsIn(info: string): SourceStatus["calls"] {
+/** Asks the source which of the commands that Strongroom lacks are writes, as a module's may be. */
+async function foreignWrites(source: ScanSource, names: readonly string[]): Promise<string[]> {
+  const foreign = names.filter((name) => commandNamed(name) === undefined);
+  // Without arguments, the reply would describe all commands.
+  if (foreign.length === 0) return [];
+  const [rows] = await source.client.exchange([["COMMAND", "INFO", ...foreign]]);
+  const flagsOf = (row: unknown) => (Array.isArray(row) && Array.isArray(row[2]) ? row[2] : []);
+  if (!Array.isArray(rows)) return [];
+  return foreign.filter((_, n) => flagsOf(rows[n]).some((flag) => String(flag) === "write"));
+}
+
+async function callsIn(source: ScanSource, info: string): Promise<SourceStatus["calls"]> {
   const counts = [...callCountsIn(info)];
+  if (counts.length === 0) return null;
+  const foreign = await foreignWrites(
+    source,
+    counts.map(([name]) => name),
+  );
   const sum = (includes: (name: string) => boolean): number =>
     counts.reduce((total, [name, calls]) => (includes(name) ? total + calls : total), 0);
-  if (counts.length === 0) return null;
   return {
     all: sum(() => true),
-    writes: sum(isWrite),
+    writes: sum((name) => isWrite(name) || foreign.includes(name)),
     disruptions: sum((name) => disruptive.includes(name)),
     reconfigurations: sum((name) => name === reconfiguring),
   };
@@ -50,7 +69,8 @@ function callsIn(info: string): SourceStatus["calls"] {
 export async function statusOf(source: ScanSource, isCluster: boolean): Promise<SourceStatus> {
   const sections = ["server", "replication", "commandstats"].map((name) => source.info(name));
   const [server, replication, statistics] = await Promise.all(sections);
-  if (/^role:(slave|replica)/m.test(replication))
+  const role = /^role:(\w+)/m.exec(replication)?.[1] ?? (await helloField(source.client, "role"));
+  if (role === "slave" || role === "replica")
     throw sideError("source", "it is a replica, which may lack writes; use the primary's address");
   const nodes = isCluster ? String(await source.client.call("CLUSTER", "NODES")) : "";
   // The epoch and the slots follow the node's id, address, flags, master and two timestamps.
@@ -58,7 +78,7 @@ export async function statusOf(source: ScanSource, isCluster: boolean): Promise<
   return {
     runId: /^run_id:(\w+)/m.exec(server)?.[1] ?? "",
     slots: own.split(" ").slice(6).join(" "),
-    calls: callsIn(statistics),
+    calls: await callsIn(source, statistics),
   };
 }
 

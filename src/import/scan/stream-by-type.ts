@@ -9,7 +9,7 @@ import { rdbType } from "../../state/commands/rdb/payload.ts";
 import { encodeLength, encodeLong, encodeString } from "../../state/commands/rdb/strings.ts";
 import { idOf } from "../../state/keyspace/streams/ids.ts";
 import type { RdbValue } from "../rdb/records.ts";
-import { ask, pageElements, version } from "./by-type.ts";
+import { ask, KeyChanged, pageElements, version } from "./by-type.ts";
 import { fieldOf, type ScanSource } from "./source.ts";
 
 /** Redis's default for `stream-node-max-entries`, and for both limits of idempotent producers. */
@@ -116,8 +116,15 @@ async function readGroup(source: ScanSource, key: Buffer, group: Value): Promise
  */
 export async function readStream(source: ScanSource, key: Buffer, lose: () => void) {
   const groups: Buffer[] = [];
-  for (const group of (await ask(source, "XINFO", "GROUPS", key)) as Value[])
-    groups.push(await readGroup(source, key, group));
+  for (const group of (await ask(source, "XINFO", "GROUPS", key)) as Value[]) {
+    try {
+      groups.push(await readGroup(source, key, group));
+    } catch (error) {
+      // Tracking does not report XGROUP DESTROY, so the stream must not count as deleted. If it is
+      // gone, the commands below notice that.
+      if (!(error instanceof KeyChanged)) throw error;
+    }
+  }
   const nodes: Buffer[] = [];
   let length = 0;
   const read = (from: string) => ask(source, "XRANGE", key, from, "+", "COUNT", `${pageElements}`);
