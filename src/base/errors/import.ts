@@ -82,8 +82,8 @@ export const importErrors = {
     kept: "the source was not changed, and the target keeps what was already imported",
     todo:
       "set `notify-keyspace-events` to EA in the service's settings, and let the import's user " +
-      "subscribe to all channels and write keys that begin with strongroom:import. Or stop all " +
-      "writes for the whole copy, and repeat the command with --finish",
+      "subscribe to all channels and write keys of all types that begin with strongroom:import. " +
+      "Or stop all writes for the whole copy, and repeat the command with --finish",
   },
   IMPORT_COMMANDS_MISSING: {
     retryable: false,
@@ -134,7 +134,8 @@ export const importErrors = {
     kept: "nothing was changed",
     todo:
       "import into an empty node, or repeat the command with --flush to delete all data of the " +
-      "target first; for an RDB file, --merge keeps the other keys",
+      "target first; for an RDB file, --merge keeps the other keys. If an earlier command has " +
+      "completed this import, do not repeat it, because --flush would delete newer writes",
   },
   IMPORT_TAKEN_OVER: {
     retryable: false,
@@ -149,8 +150,8 @@ export const importErrors = {
     what: "the source is still receiving writes, so the target cannot replace it yet",
     kept: "the target has all writes so far, and the import can continue",
     todo:
-      "stop the application or run `CLIENT PAUSE 300000 WRITE` on the source, then repeat the " +
-      "command",
+      "stop all writers, including workers that wait for jobs, or run `CLIENT PAUSE 300000 " +
+      "WRITE` on the source, then repeat the command",
   },
   IMPORT_INTERRUPTED: {
     retryable: true,
