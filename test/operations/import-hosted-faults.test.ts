@@ -23,7 +23,7 @@ import {
   target,
 } from "../support/import.ts";
 import { startPeer } from "../support/peers.ts";
-import { freePort } from "../support/server.ts";
+import { freePort, Server } from "../support/server.ts";
 
 test.each([
   ["disabled", "", ""],
@@ -213,6 +213,29 @@ test("hosted import: a stream is not lost if a group is destroyed while it is re
   const { parts } = await readStream(source, Buffer.from("jobs"), () => {});
   expect(String(Buffer.concat(parts)).match(/gone|kept/g)).toEqual(["kept"]);
 });
+
+test.each(["", "-dump -memory"])(
+  "hosted import: JSON documents move, and search indexes are named (%s)",
+  async (rules) => {
+    // These builds of Redis and Valkey have no modules, so another node is the source.
+    const source = await new Server().start();
+    const client = await RawClient.open(source.port);
+    closers.push(
+      () => source.kill(),
+      () => client.close(),
+    );
+    await say(client, 'JSON.SET doc $ {"a":[1.5,1e300,9007199254740993],"b":"\\u00e9"}');
+    await say(client, "FT.CREATE people ON JSON SCHEMA $.b AS b TAG");
+    expect(await say(client, `ACL SETUSER default ${rules}`.trim())).toBe("+OK");
+    const words = [`redis://127.0.0.1:${source.port}`, "--method", "scan"];
+    const first = await following(...words, "--flush");
+    await say(client, "JSON.ARRAPPEND doc $.a null");
+    await say(client, "EXPIRE doc 9000");
+    await ends(0, ...words, "--finish", "--compare");
+    expect(await say(target, "JSON.GET doc")).toBe(await say(client, "JSON.GET doc"));
+    expect((await first.ended).output).toContain('left out: the search index "people"');
+  },
+);
 
 test("hosted import: all masters of a cluster are found without INFO", async () => {
   const nodes: Source[] = [];
