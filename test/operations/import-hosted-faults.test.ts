@@ -125,7 +125,7 @@ test.each(["", "-info"])("hosted import: a replica ends in no success (%s)", asy
   await ends(0, source.url, "--finish", "--compare");
 });
 
-test("hosted import: a source that restarts without its data does not empty the target", async () => {
+test("hosted import: a source that has lost its data does not empty the target", async () => {
   const source = await startHosted("redis8");
   await source.run("MSET a 1 b 1 c 1");
   const first = await following(source.url, "--flush");
@@ -184,7 +184,7 @@ test("hosted import: the request of a --finish that was killed lapses", async ()
   expect(first.alive).toBe(true);
 });
 
-test("hosted import: a key with the name of the progress record is not dropped silently", async () => {
+test("hosted import: a key named like the progress record is reported", async () => {
   const source = await startHosted("redis8");
   await source.run("SET strongroom:import own", "SELECT 1", "SET strongroom:import other");
   expect(await ends(1, source.url, "--flush", "--finish")).toContain("IMPORT_DATA_UNSUPPORTED");
