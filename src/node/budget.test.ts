@@ -29,7 +29,7 @@ afterEach(() => node.node.close());
 
 test.each([
   ["trims", repeated(10, "zremrangebyrank sorted 0 399")],
-  ["searches", repeated(30, "lrem list 0 none")],
+  ["searches", repeated(200, "lrem list 0 none")],
   ["small commands", repeated(5000, "incr n")],
   [
     "copies of a copy",
@@ -80,7 +80,7 @@ test("budget: many small commands in a transaction work, also on one long string
 
 test("budget: expensive commands that arrive together do not crowd each other out", async () => {
   await open(2_000_000);
-  const searches = numbers(100).map(() => node.run("lrem", "list", "0", "none"));
+  const searches = numbers(300).map(() => node.run("lrem", "list", "0", "none"));
   expect(new Set(await Promise.all(searches))).toEqual(new Set([":0\r\n"]));
   const script = () => node.run("eval", "for n = 1, 3e5 do end return 1", "0");
   await script();
@@ -94,8 +94,8 @@ test("budget: a read ends, and the reads of a transaction share one budget", asy
     const reply = await node.exec(...write, ["srandmember", "long", "-1000000"], slow);
     expect(reply).toMatch(/^\*\d\r\n(:1\r\n)?(-ERR \[REQUEST_TOO_LONG\][^\r]*\r\n){2}$/);
   }
-  const replies = await node.exec(...repeated(100, "lpos list none"));
-  expect(replies.split("$-1").length).toBeLessThan(30);
+  const replies = await node.exec(...repeated(500, "lpos list none"));
+  expect(replies.split("$-1").length).toBeLessThan(150);
   expect(await node.run("lpos", "list", "4999")).toBe(":4999\r\n");
 });
 

@@ -20,7 +20,7 @@ export const searchErrors = {
   SEARCH_MEMORY_FULL: {
     retryable: false,
     what: "the search indexes and their cursors are close to `search-bytes-max`",
-    kept: "this command changed nothing; deletes and queries without a cursor still work",
+    kept: "this command changed nothing, and deletes and queries without a cursor still work",
     todo: "delete documents, drop an index, close cursors, or raise `search-bytes-max`",
   },
   SEARCH_TIMED_OUT: {
