@@ -32,24 +32,20 @@ const fewerCollections = [
  * starts many processes, mostly for properties that quicker tests check as well.
  */
 const onlyInLongRun = [
-  "test/keys/{mutators,migration,rewrite,kms,kms-cloud}.test.ts",
+  "test/backup/{commands,s3}.test.ts",
+  "test/clients/{examples,large,search-libraries,sentinel}.test.ts",
+  "test/cluster/{groups,recovery,redis-replicas}.test.ts",
+  "test/console/{cluster,data,data-cluster,reverse-proxy}.test.ts",
+  "test/differential/{config-file,replicas,restarts/restarts}.test.ts",
+  "test/durability/{full,pages,rollback}.test.ts",
+  "test/etcd/{hostile,members,recovery,space}.test.ts",
   "test/faults/faults.test.ts",
-  "test/install/chart.test.ts",
-  "test/operations/company-network.test.ts",
-  "test/console/data-cluster.test.ts",
-  "test/clients/sentinel.test.ts",
-  "test/clients/search-libraries.test.ts",
-  "test/console/{cluster,data-cluster,reverse-proxy}.test.ts",
-  "test/install/{package,bundle}.test.ts",
-  "test/poison/cluster.test.ts",
-  "test/etcd/recovery.test.ts",
-  "test/operations/import-{sources,hosted-faults}.test.ts",
-  "test/operations/json.test.ts",
-  "test/clients/examples.test.ts",
+  "test/install/{bundle,chart,package}.test.ts",
+  "test/keys/{keys,kms,kms-cloud,migration,mutators,rewrite}.test.ts",
+  "test/operations/{company-network,json,places,reload}.test.ts",
+  "test/operations/import-{hosted-faults,sources}.test.ts",
+  "test/poison/{cluster,single}.test.ts",
   "test/queues/clients.test.ts",
-  "test/durability/pages.test.ts",
-  "test/differential/replicas.test.ts",
-  "test/cluster/redis-replicas.test.ts",
 ];
 
 const timeoutMs = sized(300_000, 3_600_000);

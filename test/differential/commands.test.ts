@@ -38,7 +38,8 @@ function isAged(line: string, reply: string, recorded: string, elapsedSeconds: n
   return /^H?TTL /.test(line) && growth < 0 && -growth <= elapsedSeconds;
 }
 
-for (const family of families)
+// The Redis of the tests is built without modules.
+for (const family of families.filter((name) => name !== "json"))
   test(`commands: the recorded replies for ${family} match this Redis`, async () => {
     for (const resp3 of [false, true]) {
       await redis.client.call("HELLO", resp3 ? "3" : "2");
