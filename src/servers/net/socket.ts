@@ -170,13 +170,15 @@ export class SocketTransport implements Transport {
     return Math.max(sent, 0);
   }
 
-  private readonly written = (): void => {
+  private readonly written = (error?: Error | null): void => {
     this.pool.give(this.lent[this.lentAt++]);
     if (this.lentAt === this.lent.length) {
       this.lent.length = 0;
       this.lentAt = 0;
     }
-    if (this.socket.writableLength === 0) this.connection?.drained();
+    // A failed write also empties the queue, but the client's remaining commands must not run.
+    const hasFailed = Boolean(error) || this.socket.destroyed;
+    if (!hasFailed && this.socket.writableLength === 0) this.connection?.drained();
   };
 
   pause(): void {

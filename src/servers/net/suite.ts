@@ -153,6 +153,22 @@ function bounds(name: string, rig: Rig): void {
     expect(left).toBe(0);
   });
 
+  test(`${name}: the waiting reads of a client that has left do not run`, async () => {
+    const greedy = await rig.open();
+    const other = await rig.open();
+    await exchange(greedy, "SETRANGE big 65535 x\r\n", ":65536\r\n");
+    const reads = async (): Promise<number> => {
+      other.write(encode("INFO", "commandstats"));
+      const [reply] = await once(other.resume(), "data");
+      return Number(/cmdstat_get:calls=(\d+)/.exec(String(reply))?.[1] ?? 0);
+    };
+    greedy.pause().write("GET big\r\n".repeat(5000));
+    await expect.poll(reads).toBeGreaterThan(0);
+    greedy.destroy();
+    await until(() => rig.clients < 2);
+    expect(await reads()).toBeLessThan(2500);
+  });
+
   test(`${name}: 300 connections are served, and one more is refused`, async () => {
     await rig.listening.close();
     await rig.serve({ settings: { maxclients: 300 } });
