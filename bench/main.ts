@@ -79,6 +79,8 @@ const { values } = parseArgs({
     "cache-bytes": { type: "string" },
     profile: { type: "string" },
     chart: { type: "string" },
+    documents: { type: "string", multiple: true, default: ["100000", "1000000"] },
+    "without-redis": { type: "boolean", default: false },
     beside: { type: "string", multiple: true, default: [] },
     load: { type: "string", multiple: true, default: [] },
   },
@@ -120,6 +122,12 @@ else if (values.only === "big-keys")
 else if (values.only === "queues")
   await (await import("./queues.ts")).run(options.rounds, Number(values.seconds ?? 2));
 else if (values.only === "eviction") await (await import("./eviction.ts")).run();
-else
+else if (values.only === "search-writes")
+  await (await import("./search.ts")).measureWrites(Number(values.seconds ?? 20));
+else if (values.only === "search") {
+  const { measureQueries } = await import("./search.ts");
+  for (const count of values.documents)
+    await measureQueries(Number(count), !values["without-redis"]);
+} else
   for (const [name, run] of Object.entries(parts))
     if (values.only === undefined || values.only === name) await run();

@@ -187,7 +187,7 @@ export async function makeOurs(
   ]);
 }
 
-async function makeRedis(
+export async function makeRedis(
   name: string,
   folder: string,
   fsync: string,

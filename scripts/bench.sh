@@ -4,7 +4,7 @@ set -eu
 here=$(dirname -- "$0")
 sh "$here/install.sh" --tools
 sh "$here/apt.sh" redis-server redis-tools
-sh "$here/conda.sh" valkey-server=9.1.0 kvrocks=2.14.0 ||
-  echo "strongroom: the parts 'common' and 'large' cannot run without Valkey and kvrocks" >&2
+sh "$here/conda.sh" valkey-server=9.1.0 kvrocks=2.14.0 redis-server=8.8.0 ||
+  echo "strongroom: the comparisons with Valkey, kvrocks and Redis 8.8 cannot run" >&2
 sh "$here/build.sh"
 exec sh "$here/run.sh" "$here/../bench/main.ts" "$@"

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 /* Must match src/platform/native/native.ts, which refuses an addon of another version. */
-#define ADDON_VERSION 20
+#define ADDON_VERSION 21
 
 napi_value int_value(napi_env env, int64_t value) {
   napi_value result = NULL;
@@ -224,6 +224,7 @@ NAPI_MODULE_INIT() {
       {"relocateRecords", slots_follow_many}, {"encodeRecords", records_encode_many},
       {"cachePrefetchKeys", entries_touch_keys},
       {"evictMany", entries_evict_many}, {"dotProducts", vectors_dot_products},
+      {"screenRows", vectors_screen_rows},
       {"fastScan", fast_scan},     {"fastRead", fast_read},
       {"fastEncode", fast_encode}, {"fastApply", fast_apply},
       {"pageOffset", io_page_offset}, {"pkcs11", pkcs11_call},

@@ -143,6 +143,7 @@ napi_value fast_encode(napi_env env, napi_callback_info info);
 napi_value fast_apply(napi_env env, napi_callback_info info);
 napi_value entries_evict_many(napi_env env, napi_callback_info info);
 napi_value vectors_dot_products(napi_env env, napi_callback_info info);
+napi_value vectors_screen_rows(napi_env env, napi_callback_info info);
 void entry_cache_free(struct entry_cache *cache);
 napi_value records_encode_many(napi_env env, napi_callback_info info);
 /* Must run before the first crc32. */

@@ -404,7 +404,7 @@ export class GroupEngine implements Engine {
     const attempt = isScript ? undefined : wait;
     this.permissions.begin(user, client);
     if (isScript) this.beginReadScript(spec, args, client);
-    else if (spec.group === "search") search.canWait = wait !== undefined;
+    else if (spec.group === "search") search.wait = wait;
     this.setReadTime();
     const { databases } = machine;
     databases.beginCommand(true);
@@ -433,7 +433,8 @@ export class GroupEngine implements Engine {
     }
     if (attempt !== undefined) cold.end(attempt);
     this.keyEvents.deliver(null);
-    if (failure !== null && !search.postpones(failure, wait)) throw readError(failure);
+    const isPostponed = spec.group === "search" && search.postpones(failure, wait);
+    if (failure !== null && !isPostponed) throw readError(failure);
     this.trim();
   }
 

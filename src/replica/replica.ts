@@ -22,7 +22,7 @@ import { Databases } from "../state/keyspace/databases.ts";
 import { ResidentSet } from "../state/keyspace/resident/resident.ts";
 import { queuesRow } from "../state/keyspace/slots/state.ts";
 import { StateMachine } from "../state/machine/machine.ts";
-import { portableDotProducts } from "../state/search/vectors/quantization.ts";
+import { portableKernels } from "../state/search/vectors/kernels.ts";
 import type { ClusterLog } from "../storage/log/cluster-log.ts";
 import type { GroupLog } from "../storage/log/group-log.ts";
 import type { SegmentStore } from "../storage/store/segments/store.ts";
@@ -347,9 +347,9 @@ export class Replica implements ReplicaParts {
   private makeSearch(source: RecordLoader, catalog: NodeKeyCatalog): SearchService {
     const { databases, store, machine, state, jobs } = this;
     const { settings, scheduler, alarm, nativeEntries } = this.node;
-    const dotProducts = nativeEntries?.dotProducts ?? portableDotProducts;
+    const kernels = nativeEntries ?? portableKernels;
     const data = { databases, store, source, catalog, machine, state };
-    const system = { jobs, settings, scheduler, alarm, dotProducts, clock: this.guard.steady };
+    const system = { jobs, settings, scheduler, alarm, kernels, clock: this.guard.steady };
     return new SearchService({ ...data, ...system }, () => this.engine);
   }
 

@@ -23,6 +23,12 @@ export const searchErrors = {
     kept: "this command changed nothing, and deletes and queries without a cursor still work",
     todo: "delete documents, drop an index, close cursors, or raise `search-bytes-max`",
   },
+  SEARCH_OVERLOADED: {
+    retryable: true,
+    what: "the node receives more vector queries than it can answer",
+    kept: "nothing was changed, and no partial result was returned",
+    todo: "retry later, send fewer queries at a time, or use an HNSW field instead of a FLAT one",
+  },
   SEARCH_TIMED_OUT: {
     retryable: false,
     what: "the query needs more work than its timeout allows",

@@ -99,7 +99,7 @@ export interface EntriesNative {
   fastRead(...call: FastCall): number;
   fastEncode(...call: [...FastCall, batch: Uint8Array]): number;
   fastApply(...call: FastCall): number;
-  /** The inner loop of vector search. See `DotProducts` in src/state/search/vectors. */
+  /** The inner loops of vector search. See `VectorKernels` in src/state/search/vectors. */
   readonly dotProducts: (
     query: Int16Array,
     codes: Int8Array,
@@ -107,6 +107,13 @@ export interface EntriesNative {
     count: number,
     products: Int32Array,
   ) => void;
+  readonly screenRows: (
+    planes: Int32Array,
+    signs: Int32Array,
+    numbers: Float32Array,
+    weights: Float64Array,
+    rows: Int32Array,
+  ) => number;
   /** Evicts clean entries like `ResidentSet.evict`. Stops before an entry that it cannot remove. */
   evictMany(
     tables: readonly Int32Array[],
@@ -313,7 +320,7 @@ export interface NativeAddon extends NativeIo, NativeHeap, NativeSocketCalls, En
   pageOffset(bytes: Uint8Array): number;
 }
 
-const version = 20;
+const version = 21;
 
 /** "-musl" if this process uses the C library of Alpine Linux, which needs its own build. */
 function librarySuffix(): string {

@@ -13,7 +13,7 @@ import type { ChangeObserver } from "../../state/keyspace/resident/ports.ts";
 import { SearchIndex } from "../../state/search/index/search-index.ts";
 import { IndexCatalog } from "../../state/search/schema/catalog.ts";
 import { Schema } from "../../state/search/schema/schema.ts";
-import type { DotProducts } from "../../state/search/vectors/quantization.ts";
+import type { VectorKernels } from "../../state/search/vectors/kernels.ts";
 import { LocalIndex, passLength } from "./local-index.ts";
 import { indexToCompact, indexToDiscard, isNearLimit } from "./memory-policy.ts";
 import { PrefixTable } from "./prefix-table.ts";
@@ -23,7 +23,7 @@ export interface IndexerDeps extends StoredDocumentsDeps {
   readonly settings: { readonly searchBytesMax: number };
   readonly clock: Pick<Clock, "monotonicMs">;
   readonly alarm: Alarm;
-  readonly dotProducts: DotProducts;
+  readonly kernels: VectorKernels;
 }
 
 /** The keys in one step of a build, and the cost of reading the name of one. */
@@ -130,8 +130,8 @@ export class Indexer implements ChangeObserver {
   }
 
   private restart(local: LocalIndex): LocalIndex {
-    const { databases, dotProducts } = this.deps;
-    local.restart(new SearchIndex(local.schema, databases.resident.entries.secret, dotProducts));
+    const { databases, kernels } = this.deps;
+    local.restart(new SearchIndex(local.schema, databases.resident.entries.secret, kernels));
     return local;
   }
 

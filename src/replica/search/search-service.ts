@@ -21,6 +21,7 @@ import {
   type SearchSettings,
 } from "../../state/search/api.ts";
 import { IndexView } from "../../state/search/query/index-view.ts";
+import { ScanPending } from "../../state/search/query/vector-search.ts";
 import type { SearchMetrics } from "../api/api.ts";
 import { readInternalLocally } from "../api/call.ts";
 import type { DiskWait } from "../api/disk-wait.ts";
@@ -31,6 +32,7 @@ import { deleteDocuments } from "./document-deletion.ts";
 import { Indexer, type IndexerDeps } from "./indexer.ts";
 import { type LocalIndex, passLength } from "./local-index.ts";
 import { hasRoomForCursor, totalBytes } from "./memory-policy.ts";
+import { ScanQueue } from "./scan-queue.ts";
 import { WaitingClients } from "./waiting-clients.ts";
 
 interface SearchDeps extends IndexerDeps {
@@ -55,12 +57,14 @@ const errorReply = (prefix: string, code: StrongroomError["code"]): CommandError
 
 export class SearchService implements SearchContext {
   readonly settings: SearchSettings;
-  /** Set by the engine for each search command. False inside a transaction. */
-  canWait = false;
+  /** Set by the engine for each search command. Undefined inside a transaction. */
+  wait: DiskWait | undefined;
   private readonly deps: SearchDeps;
   private readonly indexer: Indexer;
   private readonly waiting: WaitingClients;
   private readonly job: Job;
+  private readonly scans = new ScanQueue();
+  private readonly scanJob: Job;
   private readonly engine: () => CommandEngine;
   /** The outcome of a deletion for DD, while its client is repeating the command. */
   private deletion: { readonly wait: DiskWait; readonly error: unknown } | null = null;
@@ -74,6 +78,10 @@ export class SearchService implements SearchContext {
     this.waiting = new WaitingClients(deps.clock, deps.scheduler);
     const options = { isDue: () => this.isDue, backoff: 1000, alarm: "search-indexing-failed" };
     this.job = deps.jobs.whileServing("search-indexing", options, (signal) => this.run(signal));
+    const scanOptions = { isDue: () => !this.scans.isEmpty, alarm: options.alarm };
+    this.scanJob = deps.jobs.whileServing("vector-scans", scanOptions, (signal) =>
+      this.scans.run(deps.scheduler, signal),
+    );
   }
 
   /** See `Indexer.isRebuilding`. */
@@ -84,6 +92,7 @@ export class SearchService implements SearchContext {
   /** Frees the indexes, and lets the waiting clients fail. */
   close(): void {
     this.indexer.close();
+    this.scans.resumeAll();
     this.waiting.resumeReady();
   }
 
@@ -143,9 +152,8 @@ export class SearchService implements SearchContext {
     const { databases } = this.deps;
     const { budget } = databases;
     // The reads of a transaction share one budget, and therefore also this allowance.
-    const unitsMax = this.canWait
-      ? catchUpUnits
-      : Math.max(1, catchUpUnitsWithoutWait - budget.used);
+    const unitsMax =
+      this.wait !== undefined ? catchUpUnits : Math.max(1, catchUpUnitsWithoutWait - budget.used);
     budget.pay(this.indexer.advance([local], unitsMax));
     return !local.hasWork(databases.nowMs);
   }
@@ -153,15 +161,16 @@ export class SearchService implements SearchContext {
   private open(local: LocalIndex): IndexView {
     if (!this.catchUp(local)) throw new IndexNotReady(local.name);
     if (local.index === null) throw errorReply("ERR", "SEARCH_INDEX_DISCARDED");
-    local.uses++;
-    return new IndexView(local.index, this.indexer.documents);
+    const scans = this.wait === undefined ? null : this.scans.scansOf(this.wait);
+    if (!scans?.length) local.uses++;
+    return new IndexView(local.index, this.indexer.documents, scans);
   }
 
   private status(local: LocalIndex): IndexStatus {
     const isCurrent = this.catchUp(local);
     const { index, isBuilt, unscanned } = local;
     // After the build, the counts must include every acknowledged write.
-    if (!isCurrent && isBuilt && this.canWait) throw new IndexNotReady(local.name);
+    if (!isCurrent && isBuilt && this.wait !== undefined) throw new IndexNotReady(local.name);
     if (index === null) return { index, progress: 0 };
     return { index, progress: isCurrent ? 1 : Math.min(0.99, 1 - unscanned / passLength) };
   }
@@ -171,9 +180,27 @@ export class SearchService implements SearchContext {
       throw errorReply("OOM", "SEARCH_MEMORY_FULL");
   }
 
-  /** Makes a read wait if it has failed only because its index is not ready, and may still wait. */
+  /**
+   * Ends an attempt of a search command.
+   * @param error - What the attempt has thrown, or null.
+   * @returns true if the command waits for its index or for a scan, and will be repeated.
+   */
   postpones(error: unknown, wait: DiskWait | undefined): boolean {
-    if (wait === undefined || !(error instanceof IndexNotReady)) return false;
+    this.wait = undefined;
+    if (wait === undefined) return false;
+    const isWaiting = this.waitsForIndex(error, wait) || this.waitsForScan(error, wait);
+    if (!isWaiting) this.scans.release(wait);
+    return isWaiting;
+  }
+
+  private waitsForScan(error: unknown, wait: DiskWait): boolean {
+    if (!(error instanceof ScanPending) || !this.scans.add(error.scan, wait)) return false;
+    this.scanJob.tick();
+    return true;
+  }
+
+  private waitsForIndex(error: unknown, wait: DiskWait): boolean {
+    if (!(error instanceof IndexNotReady)) return false;
     const { databases } = this.deps;
     return this.park(wait, () => this.localNamed(error.index)?.hasWork(databases.nowMs) !== true);
   }

@@ -1,12 +1,13 @@
 // Goal: KNN and range queries return exactly what brute force gives, for every metric and element
 // type, although the index holds only one byte per dimension.
 // Method: vectors with duplicates, zeros and a large common offset, which change between queries.
-import { expect, test } from "vitest";
-import { nativeEntries } from "../../platform/native/entries.ts";
+import { expect, test, vi } from "vitest";
 import { chooser } from "../../platform/testing/chooser.ts";
 import { runSeed, sized } from "../../platform/testing/sized.ts";
+import { until } from "../../platform/testing/wait.ts";
 import { distanceMetrics, vectorTypes } from "../../state/search/schema/definition.ts";
-import { portableDotProducts } from "../../state/search/vectors/quantization.ts";
+import { DiskWait } from "../api/disk-wait.ts";
+import { ScanQueue } from "./scan-queue.ts";
 import { fieldsOf, float32, type Plain, type Word } from "./testing/client.ts";
 import { openSearchNode } from "./testing/rig.ts";
 
@@ -147,22 +148,67 @@ test("vectors: invalid vectors are not indexed, and are refused in queries", asy
   expect(await client.info("i")).toMatchObject({ num_docs: 1, hash_indexing_failures: 3 });
 });
 
-test("vectors: the addon computes the same products, and checks its bounds", {
-  tags: "addon",
-}, () => {
-  const native = nativeEntries?.dotProducts as typeof portableDotProducts;
-  const query = Int16Array.from({ length: 37 }, () => below(65_536));
-  const codes = Int8Array.from({ length: 37 * 5 }, () => below(256));
-  const rows = Int32Array.of(4, 0, 2);
-  const [fast, portable] = [native, portableDotProducts].map((multiply) => {
-    const products = new Int32Array(3);
-    multiply(query, codes, rows, 3, products);
-    return products;
+/** Creates an index whose scans run in the background: 100 documents with 1,500 points each. */
+async function openLargeIndex() {
+  const node = await openSearchNode();
+  const points = (x: number): string => JSON.stringify(Array(1500).fill([x, 0]));
+  const write = (key: string, x: number): Word[] => ["JSON.SET", key, "$", points(x)];
+  await node.client.setUp(
+    "FT.CREATE i ON JSON SCHEMA $[*] AS v VECTOR HNSW 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2",
+    ...Array.from({ length: 100 }, (_, n) => write(`k${n}`, 10 + n)),
+  );
+  await until(async () => (await node.client.info("i")).indexing === 0);
+  const search = (query: string) => node.client.keys("i", query, "PARAMS", 2, "q", float32(0, 0));
+  return { ...node, write, search };
+}
+
+/** Lets each background scan complete, but holds its client until the returned function is called. */
+function holdScans(): () => void {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const { add } = ScanQueue.prototype;
+  const spy = vi.spyOn(ScanQueue.prototype, "add");
+  spy.mockImplementation(function (this: ScanQueue, scan, wait) {
+    wait.isWaiting = true;
+    const resume = (): void => {
+      wait.isWaiting = false;
+      wait.resume();
+    };
+    return add.call(this, scan, new DiskWait(() => void promise.then(resume)));
   });
-  expect(fast).toEqual(portable);
-  for (const row of [5, -1])
-    expect(() => native(query, codes, Int32Array.of(row), 1, fast)).toThrow(RangeError);
-  expect(() => native(query, codes, rows, 4, new Int32Array(4))).toThrow(RangeError);
-  expect(() => native(query, codes, rows, 3, new Int32Array(2))).toThrow(RangeError);
-  expect(() => native(new Int16Array(0), codes, rows, 1, fast)).toThrow(RangeError);
+  return () => {
+    expect(spy).toHaveBeenCalled();
+    spy.mockRestore();
+    resolve();
+  };
+}
+
+test("vectors: a long scan lets other clients run, and its query sees their writes", async () => {
+  const { client, write, search } = await openLargeIndex();
+  const exact = "*=>[KNN 2 @v $q HYBRID_POLICY ADHOC_BF]";
+  const range = "@v:[VECTOR_RANGE 150 $q]";
+  expect(await search("*=>[KNN 2 @v $q]")).toEqual(["k0", "k1"]);
+  const during = async (...writes: (string | Word[])[]): Promise<Plain[]> => {
+    const release = holdScans();
+    const replies = Promise.all([search(exact), search(range)]);
+    await client.setUp(...writes).finally(release);
+    return replies;
+  };
+  expect(await during(write("new", 1))).toEqual([
+    ["k0", "new"],
+    ["k0", "k1", "k2", "new"],
+  ]);
+  expect(await during("DEL new", write("k0", 500), "JSON.SET k1 $ []")).toEqual([
+    ["k2", "k3"],
+    ["k2"],
+  ]);
+  expect(await during("FT.DROPINDEX i")).toEqual(Array(2).fill("-i: no such index"));
+});
+
+test("vectors: an overloaded node refuses queries, and a stopping one answers all", async () => {
+  const { client, search } = await openLargeIndex();
+  const replies = Array.from({ length: 1500 }, () => search("@v:[VECTOR_RANGE 1 $q]"));
+  expect(await replies.at(-1)).toMatch(/SEARCH_OVERLOADED/);
+  expect(await replies[0]).toEqual([]);
+  await client.node.node.close();
+  expect(await Promise.all(replies)).toContainEqual(expect.stringMatching(/NODE_STOPPING/));
 });

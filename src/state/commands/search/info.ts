@@ -10,7 +10,11 @@ import type { Reply } from "../../../resp/reply.ts";
 import { price } from "../../keyspace/budget.ts";
 import { cursorsMax } from "../../search/aggregation/cursors.ts";
 import type { IndexHandle, IndexStatus } from "../../search/api.ts";
-import type { FieldDefinition, IndexDefinition } from "../../search/schema/definition.ts";
+import {
+  defaultEfRuntime,
+  type FieldDefinition,
+  type IndexDefinition,
+} from "../../search/schema/definition.ts";
 import { defineSearchCommand, replyText } from "./define.ts";
 
 /** A number that is a double in RESP3 and a string in RESP2, even if it is whole. */
@@ -54,7 +58,7 @@ function describeVector({ vector }: FieldDefinition): Section {
   const { algorithm, elementType, dimensions, metric, tuning } = vector;
   const common = { algorithm, data_type: elementType, dim: dimensions, distance_metric: metric };
   if (algorithm === "FLAT") return common;
-  const { M = 16, EF_CONSTRUCTION = 200, EF_RUNTIME = 10 } = tuning;
+  const { M = 16, EF_CONSTRUCTION = 200, EF_RUNTIME = defaultEfRuntime } = tuning;
   return { ...common, M, ef_construction: EF_CONSTRUCTION, ef_runtime: EF_RUNTIME };
 }
 

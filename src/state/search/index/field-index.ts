@@ -9,7 +9,7 @@ import { BitSet } from "../structures/bit-set.ts";
 import type { BlockAllocator } from "../structures/block-allocator.ts";
 import { ByteStrings } from "../structures/byte-strings.ts";
 import type { MemoryMeter } from "../structures/memory-meter.ts";
-import type { DotProducts } from "../vectors/quantization.ts";
+import type { VectorKernels } from "../vectors/kernels.ts";
 import { VectorColumn } from "../vectors/vector-column.ts";
 import { InvertedIndex } from "./inverted-index.ts";
 import { NumberColumn } from "./number-column.ts";
@@ -28,10 +28,10 @@ export class FieldIndex {
   private readonly stored: ByteStrings | null = null;
   private readonly meter: MemoryMeter;
 
-  constructor(field: Field, blocks: BlockAllocator, secret: HashSecret, dotProducts: DotProducts) {
+  constructor(field: Field, blocks: BlockAllocator, secret: HashSecret, kernels: VectorKernels) {
     const { type, vector } = field;
     this.meter = blocks.meter;
-    if (vector !== undefined) this.vectors = new VectorColumn(vector, blocks.meter, dotProducts);
+    if (vector !== undefined) this.vectors = new VectorColumn(vector, blocks.meter, kernels);
     else if (type === "NUMERIC") this.numbers = new NumberColumn(blocks, 1);
     else if (type === "GEO") this.numbers = new NumberColumn(blocks, 2);
     else {

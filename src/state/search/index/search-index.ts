@@ -16,7 +16,7 @@ import type { Field, Schema } from "../schema/schema.ts";
 import { BitSet } from "../structures/bit-set.ts";
 import { BlockAllocator } from "../structures/block-allocator.ts";
 import { MemoryMeter } from "../structures/memory-meter.ts";
-import type { DotProducts } from "../vectors/quantization.ts";
+import type { VectorKernels } from "../vectors/kernels.ts";
 import { DocumentTable } from "./document-table.ts";
 import { FieldIndex } from "./field-index.ts";
 
@@ -61,12 +61,12 @@ export class SearchIndex {
   private readonly budget = new Budget();
 
   /** @param secret - Keys the hash tables. */
-  constructor(schema: Schema, secret: HashSecret, dotProducts: DotProducts) {
+  constructor(schema: Schema, secret: HashSecret, kernels: VectorKernels) {
     const blocks = new BlockAllocator(this.memory);
     this.schema = schema;
     this.secret = secret;
     this.documents = new DocumentTable(blocks, secret);
-    this.fields = schema.fields.map((field) => new FieldIndex(field, blocks, secret, dotProducts));
+    this.fields = schema.fields.map((field) => new FieldIndex(field, blocks, secret, kernels));
     this.memory.bytes += fieldBytes * schema.fields.length;
   }
 

@@ -11,6 +11,7 @@ import type { SearchIndex } from "../index/search-index.ts";
 import { type Field, hasFlag, type Schema } from "../schema/schema.ts";
 import { BitSet } from "../structures/bit-set.ts";
 import { caseByteUnits, toLowerCase } from "../text/tokenizer.ts";
+import type { VectorScan } from "../vectors/vector-scan.ts";
 
 /** The cost of opening a document, and of reading a string from the index. */
 const documentUnits = 600;
@@ -22,9 +23,15 @@ export class IndexView {
   readonly index: SearchIndex;
   readonly schema: Schema;
   readonly documents: DocumentTable;
+  /**
+   * The background scans that earlier attempts of this query have started. Null if the query cannot
+   * wait for one.
+   */
+  readonly scans: VectorScan[] | null;
   private readonly reader: DocumentReader;
 
-  constructor(index: SearchIndex, reader: DocumentReader) {
+  constructor(index: SearchIndex, reader: DocumentReader, scans: VectorScan[] | null) {
+    this.scans = scans;
     this.index = index;
     this.schema = index.schema;
     this.documents = index.documents;

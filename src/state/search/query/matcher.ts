@@ -107,7 +107,7 @@ export class Matcher {
 
   private inVectorRange(node: VectorRangeNode, candidates: BitSet): BitSet {
     const range = this.rangeOf(node);
-    const found = range.search.inRange(candidates.toArray(), node.radius);
+    const found = range.search.inRange(candidates, node.radius);
     range.found.addAll(found);
     return found;
   }

@@ -30,6 +30,7 @@ export class QueryResults {
   readonly view: IndexView;
   /** The matching documents, in an order that may differ between nodes. */
   readonly docs: Int32Array;
+  private readonly found: BitSet;
   /** The vector clauses by the names under which results contain their distances. */
   private readonly distances = new Map<string, RangeResult>();
   private readonly knn: VectorSearch | null = null;
@@ -47,14 +48,15 @@ export class QueryResults {
       return false;
     });
     let found: BitSet = matcher.match(filter, view.documents.searchable);
-    view.budget.pay(found.count() * resultUnits);
     if (knn !== null) {
       this.knn = new VectorSearch(view, knn);
-      const nearest = this.knn.nearest(found.toArray(), knn.k);
+      const nearest = this.knn.nearest(found, knn.k, knn.effort);
       found = view.newSet();
       for (const doc of nearest) found.add(doc);
       this.nameDistance(knn.distanceName, { search: this.knn, found });
     }
+    view.budget.pay(found.count() * resultUnits);
+    this.found = found;
     this.docs = found.toArray();
     if (scorer !== null) this.scores = new ScoreCalculator(matcher, scorer).scores(filter, found);
   }
@@ -87,7 +89,7 @@ export class QueryResults {
   /** The approximate memory that these results may use, for a cursor that keeps them. */
   get bytes(): number {
     const perDocument = this.docs.BYTES_PER_ELEMENT + 48 * this.distances.size;
-    const sets = (this.distances.size * this.view.documents.searchable.capacity) / 8;
+    const sets = ((1 + this.distances.size) * this.view.documents.searchable.capacity) / 8;
     return this.docs.length * perDocument + sets + (this.scores?.byteLength ?? 0);
   }
 
@@ -119,7 +121,7 @@ export class QueryResults {
     if (count === 0) return [];
     // This reads only the nearest documents, instead of all that lie in the range.
     if (range && range.search !== this.knn && !isDescending && this.allLieIn(range))
-      return range.search.nearest(this.docs, count);
+      return range.search.nearest(this.found, count, Infinity);
     const compare: Comparator<{ doc: number; key: Scalar }> = (one, other) =>
       compareSortKeys(one.key, other.key, isDescending, budget) ||
       documents.compare(one.doc, other.doc);

@@ -64,6 +64,8 @@ export interface VectorRangeNode extends VectorClause {
 
 export interface KnnClause extends VectorClause {
   readonly k: number;
+  /** The value of EF_RUNTIME, which raises the recall. Infinity asks for an exact search. */
+  readonly effort: number;
 }
 
 export type QueryNode =

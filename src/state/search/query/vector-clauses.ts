@@ -4,7 +4,7 @@
  * @module
  */
 import { CommandError } from "../../keyspace/errors.ts";
-import type { VectorOptions } from "../schema/definition.ts";
+import { defaultEfRuntime, type VectorOptions } from "../schema/definition.ts";
 import type { Field } from "../schema/schema.ts";
 import { quote, unsupported } from "../text/scanner.ts";
 import { normalize } from "../vectors/distance.ts";
@@ -13,8 +13,8 @@ import { numberIn, type QueryScanner } from "./query-scanner.ts";
 import type { KnnClause, QueryNode } from "./syntax-tree.ts";
 
 /**
- * Parameters that trade recall for speed in Redis. The search here is exact, which satisfies every
- * value, so they are only validated.
+ * Parameters that trade recall for speed. Only EF_RUNTIME and HYBRID_POLICY have an effect, because
+ * ranges are exact here, and filters are applied during the scan.
  */
 const tuningChecks: Readonly<Record<string, (value: string) => unknown>> = {
   ef_runtime: (value) => numberIn("EF_RUNTIME", value, 1),
@@ -93,5 +93,14 @@ export function parseKnn(scanner: QueryScanner): KnnClause {
   }
   for (const [name, value] of scanner.attributes()) attributes.set(name, value);
   const distanceName = distanceNameIn(scanner, attributes) ?? `__${field.name}_score`;
-  return { field, vector, k, distanceName };
+  return { field, vector, k, distanceName, effort: effortOf(field, attributes) };
+}
+
+function effortOf(field: Field, attributes: ReadonlyMap<string, string>): number {
+  const { algorithm, tuning } = field.vector as VectorOptions;
+  const isBruteForce = attributes.get("hybrid_policy")?.toLowerCase() === "adhoc_bf";
+  if (algorithm === "FLAT" || isBruteForce) return Infinity;
+  const requested = attributes.get("ef_runtime");
+  if (requested !== undefined) return numberIn("EF_RUNTIME", requested, 1);
+  return tuning.EF_RUNTIME || defaultEfRuntime;
 }

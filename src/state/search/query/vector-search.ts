@@ -1,22 +1,41 @@
 /**
- * Exact nearest-neighbour and range search for one query vector, by filtering and refining. A scan
- * of the quantized vectors bounds every distance. Only the documents for which these bounds leave
- * the answer open are read, and their distances are computed from the original vectors.
+ * Nearest-neighbour and range search for one query vector, by filtering and refining. A scan of the
+ * quantized vectors bounds the distances. Only the documents for which these bounds leave the
+ * answer open are read, and their distances are computed from the original vectors.
  * @module
  */
-import { price } from "../../keyspace/budget.ts";
+import { isDeepStrictEqual } from "node:util";
+import { StrongroomError } from "../../../base/errors.ts";
+import { CommandError } from "../../keyspace/errors.ts";
 import { vectorsOf } from "../documents/field-values.ts";
 import type { BitSet } from "../structures/bit-set.ts";
 import { TopK } from "../structures/top-k.ts";
+import type { VectorGoal } from "../vectors/candidates.ts";
 import { distanceOf } from "../vectors/distance.ts";
 import type { VectorColumn } from "../vectors/vector-column.ts";
+import { type ScanRequest, VectorScan } from "../vectors/vector-scan.ts";
 import type { IndexView } from "./index-view.ts";
 import type { VectorClause } from "./syntax-tree.ts";
 
-/** A document with a bound for its distance. */
-interface Bounded {
-  readonly doc: number;
-  readonly bound: number;
+/**
+ * The query needs a scan that should run in the background. The engine repeats the query after the
+ * scan, and replies with this error only if too many scans are waiting.
+ */
+export class ScanPending extends CommandError {
+  readonly scan: VectorScan;
+
+  constructor(scan: VectorScan) {
+    super(`ERR ${new StrongroomError("SEARCH_OVERLOADED").explain()}`);
+    this.scan = scan;
+  }
+}
+
+/** A scan of less work (about 2 ms) is not worth a second attempt of its query. */
+const backgroundUnitsMin = 400_000;
+
+function isSameRequest(one: ScanRequest, other: ScanRequest): boolean {
+  if (one.column !== other.column || one.effort !== other.effort) return false;
+  return isDeepStrictEqual([one.goal, one.vector], [other.goal, other.vector]);
 }
 
 export class VectorSearch {
@@ -44,26 +63,29 @@ export class VectorSearch {
     return distance;
   }
 
-  /** Returns the documents among `docs` whose distance is at most `radius`. */
-  inRange(docs: Int32Array, radius: number): BitSet {
+  /**
+   * Returns the documents among `docs` whose distance is at most `radius`.
+   * @throws ScanPending, OverBudget
+   */
+  inRange(docs: BitSet, radius: number): BitSet {
     const { view } = this;
-    const found = view.newSet();
-    const undecided = view.newSet();
-    this.column.scan(this.clause.vector, docs, view.budget, (doc, lower, upper) => {
-      if (upper <= radius) found.add(doc);
-      else if (lower <= radius) undecided.add(doc);
-    });
-    const open = undecided.deleteAll(found).toArray();
+    const { possible, certain } = this.scan(docs, { radius }, Infinity);
+    const found = view.newSet().addAll(certain);
+    const open = possible.copy().deleteAll(certain).toArray();
     view.prefetch(open);
     for (const doc of open) if (this.distanceOf(doc) <= radius) found.add(doc);
     return found;
   }
 
-  /** Returns the `k` nearest documents among `docs`, nearest first. */
-  nearest(docs: Int32Array, k: number): number[] {
+  /**
+   * Returns the `k` nearest documents among `docs`, nearest first.
+   * @param effort - See `KnnClause.effort`.
+   * @throws ScanPending, OverBudget
+   */
+  nearest(docs: BitSet, k: number, effort: number): number[] {
     const { view } = this;
     if (k === 0) return [];
-    const candidates = this.candidates(docs, k);
+    const candidates = this.scan(docs, { k }, effort).possible.toArray();
     view.prefetch(candidates);
     const order = (one: number, other: number): number =>
       this.distanceOf(one) - this.distanceOf(other) || view.documents.compare(one, other);
@@ -72,35 +94,27 @@ export class VectorSearch {
     return best.sorted();
   }
 
-  /**
-   * The documents that may be among the k nearest: those whose lower bound does not exceed the k-th
-   * smallest upper bound.
-   */
-  private candidates(docs: Int32Array, k: number): Int32Array {
-    const { view } = this;
-    const { budget } = view;
-    const lowerBounds: Bounded[] = [];
-    // A document with several vectors must count only once towards the k upper bounds.
-    const upperBounds = new Map<number, number>();
-    let cutoff = Infinity;
-    const tighten = (): void => {
-      budget.pay(upperBounds.size * price.search);
-      cutoff = Float64Array.from(upperBounds.values()).sort()[k - 1] ?? Infinity;
-      for (const [doc, bound] of upperBounds) if (bound > cutoff) upperBounds.delete(doc);
-    };
-    let sizeMax = 2 * k + 16;
-    this.column.scan(this.clause.vector, docs, budget, (doc, lower, upper) => {
-      if (lower > cutoff) return;
-      budget.pay(price.search);
-      lowerBounds.push({ doc, bound: lower });
-      if (upper >= Math.min(cutoff, upperBounds.get(doc) ?? Infinity)) return;
-      if (upperBounds.set(doc, upper).size < sizeMax) return;
-      tighten();
-      sizeMax = 2 * upperBounds.size + 16;
-    });
-    tighten();
-    const candidates = view.newSet();
-    for (const { doc, bound } of lowerBounds) if (bound <= cutoff) candidates.add(doc);
-    return candidates.toArray();
+  private scan(filtered: BitSet, goal: VectorGoal, effort: number) {
+    const { view, clause, column } = this;
+    const { budget, scans } = view;
+    const request = { column, vector: clause.vector, goal, effort };
+    const docs = view.newSet().addAll(filtered).retainAll(view.index.of(clause.field).present);
+    const earlier = scans?.find((scan) => isSameRequest(scan.request, request));
+    if (earlier?.hasStopped === false) throw new ScanPending(earlier);
+    budget.hold(earlier?.bytes ?? 0);
+    earlier?.update(docs, budget);
+    // Without a result, too many neighbours have changed. Another wait might end the same way.
+    const result = earlier?.finish(budget);
+    if (result) return result;
+    const scan = new VectorScan(request, docs);
+    budget.pay(scan.units);
+    budget.need(scan.expectedUnits, 0);
+    // A second attempt repeats the work so far, so the scan must take longer than that.
+    const isLong = scan.expectedUnits > Math.max(backgroundUnitsMin, budget.used);
+    if (scans === null || earlier !== undefined || !isLong)
+      return scan.finish(budget) as NonNullable<typeof result>;
+    scan.unitsMax = budget.left;
+    scans.push(scan);
+    throw new ScanPending(scan);
   }
 }

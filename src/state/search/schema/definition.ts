@@ -11,6 +11,8 @@ export type VectorType = (typeof vectorTypes)[number];
 export const distanceMetrics = ["L2", "IP", "COSINE"] as const;
 type DistanceMetric = (typeof distanceMetrics)[number];
 
+export const defaultEfRuntime = 10;
+
 export interface VectorOptions {
   readonly algorithm: "FLAT" | "HNSW";
   readonly elementType: VectorType;

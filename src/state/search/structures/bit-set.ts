@@ -1,13 +1,12 @@
 /**
  * A set of small integers, with one bit for each. Queries represent sets of documents this way, so
- * that Boolean operators process 32 documents per step. Two sets that are combined must have the
- * same capacity.
+ * that Boolean operators process 32 documents per step.
  * @module
  */
 import type { MemoryMeter } from "./memory-meter.ts";
 
 /** Counts the set bits of a word. */
-function popCount(word: number): number {
+export function popCount(word: number): number {
   const pairs = word - ((word >>> 1) & 0x5555_5555);
   const nibbles = (pairs & 0x3333_3333) + ((pairs >>> 2) & 0x3333_3333);
   return Math.imul((nibbles + (nibbles >>> 4)) & 0x0f0f_0f0f, 0x0101_0101) >>> 24;
@@ -42,16 +41,35 @@ export class BitSet {
     this.words[member >> 5] &= ~(1 << member);
   }
 
-  addAll(other: BitSet): this {
+  /** Ignores the members that exceed this set's capacity. */
+  addAll({ words: others }: BitSet): this {
     const { words } = this;
-    for (let at = 0; at < words.length; at++) words[at] |= other.words[at];
+    const end = Math.min(words.length, others.length);
+    for (let at = 0; at < end; at++) words[at] |= others[at];
     return this;
   }
 
-  deleteAll(other: BitSet): this {
+  deleteAll({ words: others }: BitSet): this {
     const { words } = this;
-    for (let at = 0; at < words.length; at++) words[at] &= ~other.words[at];
+    const end = Math.min(words.length, others.length);
+    for (let at = 0; at < end; at++) words[at] &= ~others[at];
     return this;
+  }
+
+  /** Keeps only the members that the other set has too. */
+  retainAll({ words: others }: BitSet): this {
+    const { words } = this;
+    const end = Math.min(words.length, others.length);
+    for (let at = 0; at < end; at++) words[at] &= others[at];
+    words.fill(0, end);
+    return this;
+  }
+
+  /** @param capacity - Must not be less than this set's. */
+  copy(capacity = this.capacity): BitSet {
+    const copy = new BitSet(capacity);
+    copy.words.set(this.words);
+    return copy;
   }
 
   count(): number {

@@ -28,7 +28,7 @@ export class TopK<T> {
     };
   }
 
-  /** Of two equal items, the one that was added first comes first. @throws OverBudget */
+  /** Equal items keep their insertion order. @throws OverBudget */
   add(item: T): void {
     if (this.k === 0) return;
     if (this.threshold !== undefined && this.compare(item, this.threshold) >= 0) return;

@@ -13,28 +13,6 @@ interface Quantized {
   readonly error: number;
 }
 
-/**
- * Computes the dot product of `query` with each of the first `count` rows that `rows` lists, and
- * stores them in `products`. Row n starts at `codes[n * query.length]`. The addon has a version
- * that uses SIMD instructions.
- */
-export type DotProducts = (
-  query: Int16Array,
-  codes: Int8Array,
-  rows: Int32Array,
-  count: number,
-  products: Int32Array,
-) => void;
-
-export const portableDotProducts: DotProducts = (query, codes, rows, count, products) => {
-  for (let n = 0; n < count; n++) {
-    const start = rows[n] * query.length;
-    let sum = 0;
-    for (let at = 0; at < query.length; at++) sum = (sum + query[at] * codes[start + at]) | 0;
-    products[n] = sum;
-  }
-};
-
 /** The largest integer in a stored vector. */
 export const storedCodeMax = 127;
 

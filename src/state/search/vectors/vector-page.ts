@@ -10,8 +10,11 @@
  *     IP, COSINE:  1 - q·c     -  c·r    -   (q - c)·r
  * @module
  */
+import type { VectorOptions } from "../schema/definition.ts";
 import { dotProduct } from "./distance.ts";
-import { type DotProducts, quantize, queryCodeMax, storedCodeMax } from "./quantization.ts";
+import type { VectorKernels } from "./kernels.ts";
+import { quantize, queryCodeMax, storedCodeMax } from "./quantization.ts";
+import { SignCodes, type SignQuery } from "./sign-codes.ts";
 
 /** Each row has a scale, a length, an error, and its own part of the distance. */
 const numbersPerRow = 4;
@@ -19,81 +22,124 @@ const numbersPerRow = 4;
 const relativeTolerance = 3e-7;
 const absoluteTolerance = 1e-37;
 
-/** The buffers of one scan, which all its pages share. */
-export class PageScan {
-  readonly query: Float64Array;
-  readonly queryCodes: Int16Array;
-  readonly dotProducts: DotProducts;
+/** A query vector, prepared for the center of the current page, and the buffers for its results. */
+export class PageQuery {
+  readonly kernels: VectorKernels;
+  /** Null in an exact search. */
+  readonly signs: SignQuery | null;
+  /** The weight of the dot product in a distance. */
+  readonly multiplier: number;
+  readonly codes: Int16Array;
+  center: Float64Array | null = null;
+  /** The quantization of q - c. */
+  offset = { scale: 0, length: 0, error: 0 };
+  /** The part of a distance that depends only on the query, and the size of its terms. */
+  own = 0;
+  size = 0;
   /** The rows to examine, as positions in the page. */
   readonly rows: Int32Array;
-  count = 0;
   readonly products: Int32Array;
   /** The results: the exact distance of each of `rows` lies between these bounds. */
   readonly lower: Float64Array;
   readonly upper: Float64Array;
+  private readonly vector: Float64Array;
 
-  constructor(query: Float64Array, rowsPerPage: number, dotProducts: DotProducts) {
-    this.query = query;
-    this.queryCodes = new Int16Array(query.length);
-    this.dotProducts = dotProducts;
-    this.rows = new Int32Array(rowsPerPage);
-    this.products = new Int32Array(rowsPerPage);
-    this.lower = new Float64Array(rowsPerPage);
-    this.upper = new Float64Array(rowsPerPage);
+  constructor(vector: Float64Array, layout: PageLayout, signs: SignQuery | null) {
+    this.vector = vector;
+    this.kernels = layout.kernels;
+    this.signs = signs;
+    this.multiplier = layout.options.metric === "L2" ? 2 : 1;
+    this.codes = new Int16Array(vector.length);
+    this.rows = new Int32Array(layout.rowsPerPage);
+    this.products = new Int32Array(layout.rowsPerPage);
+    this.lower = new Float64Array(layout.rowsPerPage);
+    this.upper = new Float64Array(layout.rowsPerPage);
+  }
+
+  prepare(center: Float64Array): void {
+    const { vector, multiplier } = this;
+    const isEuclidean = multiplier === 2;
+    this.center = center;
+    this.offset = quantize(vector, center, queryCodeMax(vector.length), this.codes, 0);
+    this.own = isEuclidean ? this.offset.length ** 2 : 1 - dotProduct(vector, center);
+    // The terms of a distance may cancel, so the rounding error depends on their sizes.
+    this.size = this.offset.length + (isEuclidean ? 0 : Math.sqrt(dotProduct(center, center)));
+    this.signs?.prepare(vector, center, multiplier);
   }
 }
 
+/** What all pages of a column have in common. */
+export interface PageLayout {
+  readonly options: VectorOptions;
+  readonly rowsPerPage: number;
+  readonly kernels: VectorKernels;
+}
+
+/** In `VectorPage.docs`, a row that is not in use. */
+export const noDocument = -1;
+
 export class VectorPage {
-  private readonly center: Float64Array;
+  readonly center: Float64Array;
+  /** Null in a FLAT field. */
+  readonly signs: SignCodes | null;
+  /** The document of each row. */
+  readonly docs: Int32Array;
+  /** The column's version when each row was written, and the highest of them. */
+  readonly versions: Float64Array;
+  version = 0;
   private readonly isEuclidean: boolean;
   private readonly codes: Int8Array;
   private readonly numbers: Float64Array;
 
-  constructor(center: Float64Array, rows: number, isEuclidean: boolean) {
+  constructor(center: Float64Array, { options, rowsPerPage }: PageLayout) {
     this.center = center;
-    this.isEuclidean = isEuclidean;
-    this.codes = new Int8Array(rows * center.length);
-    this.numbers = new Float64Array(rows * numbersPerRow);
+    this.signs = options.algorithm === "HNSW" ? new SignCodes(center.length, rowsPerPage) : null;
+    this.docs = new Int32Array(rowsPerPage).fill(noDocument);
+    this.versions = new Float64Array(rowsPerPage);
+    this.isEuclidean = options.metric === "L2";
+    this.codes = new Int8Array(rowsPerPage * center.length);
+    this.numbers = new Float64Array(rowsPerPage * numbersPerRow);
   }
 
-  static bytesPerRow(dimensions: number): number {
-    return dimensions + 8 * numbersPerRow;
+  static bytesPerRow({ algorithm, dimensions }: VectorOptions): number {
+    const signBytes = algorithm === "HNSW" ? SignCodes.bytesPerRow(dimensions) : 0;
+    return dimensions + 8 * numbersPerRow + 12 + signBytes;
   }
 
-  put(row: number, vector: Float64Array): void {
+  put(row: number, doc: number, vector: Float64Array, version: number): void {
     const { center, numbers, codes } = this;
     const start = row * center.length;
     const { scale, length, error } = quantize(vector, center, storedCodeMax, codes, start);
     let along = 0;
     for (let n = 0; n < center.length; n++) along += center[n] * (vector[n] - center[n]);
+    const own = this.isEuclidean ? length * length : -along;
     const at = row * numbersPerRow;
     numbers[at] = scale;
     numbers[at + 1] = length;
     numbers[at + 2] = error;
-    numbers[at + 3] = this.isEuclidean ? length * length : -along;
+    numbers[at + 3] = own;
+    this.signs?.put(row, vector, center, own);
+    this.docs[row] = doc;
+    this.versions[row] = version;
+    this.version = version;
   }
 
-  /** Fills in `scan.lower` and `scan.upper`. */
-  estimate(scan: PageScan): void {
-    const { center, numbers, isEuclidean } = this;
-    const { query, rows, count, products, lower, upper } = scan;
-    const offset = quantize(query, center, queryCodeMax(query.length), scan.queryCodes, 0);
-    const queryPart = isEuclidean ? offset.length ** 2 : 1 - dotProduct(query, center);
-    const factor = isEuclidean ? 2 : 1;
-    // The terms of a distance may cancel, so the rounding error depends on their sizes.
-    const centerLength = isEuclidean ? 0 : Math.sqrt(dotProduct(center, center));
-    const querySize = offset.length + centerLength;
-    scan.dotProducts(scan.queryCodes, this.codes, rows, count, products);
+  /** Fills in the bounds of the first `count` rows of a query that is prepared for this page. */
+  estimate(query: PageQuery, count: number): void {
+    const { numbers } = this;
+    const { rows, products, lower, upper, multiplier, own, size: querySize } = query;
+    const { scale: queryScale, length: queryLength, error: queryError } = query.offset;
+    query.kernels.dotProducts(query.codes, this.codes, rows, count, products);
     for (let n = 0; n < count; n++) {
       const at = rows[n] * numbersPerRow;
       const length = numbers[at + 1];
       const error = numbers[at + 2];
-      const product = products[n] * offset.scale * numbers[at];
-      const estimate = queryPart + numbers[at + 3] - factor * product;
+      const product = products[n] * queryScale * numbers[at];
+      const estimate = own + numbers[at + 3] - multiplier * product;
       const size = querySize + length;
       const slack =
-        factor * (offset.length * error + offset.error * (length + error)) +
-        relativeTolerance * (Math.abs(estimate) + 2 - factor) +
+        multiplier * (queryLength * error + queryError * (length + error)) +
+        relativeTolerance * (Math.abs(estimate) + 2 - multiplier) +
         (1e-11 * size * size + absoluteTolerance);
       lower[n] = estimate - slack;
       upper[n] = estimate + slack;
