@@ -239,6 +239,8 @@ test("groups: slots move while clients write, also if a leader dies meanwhile", 
   expect(await ask(asked, "slots")).toMatch(/ 0 .* 8192 .*\n.* 1 .* 8192 /);
   over = true;
   await writing;
+  const plan = await ask(asked, "balance", "--by", "bytes", "--dry-run");
+  expect(plan).toMatch(/ 0 +8192 +[\d.]+ KiB.*\n +1 +8192 +[\d.]+ KiB/);
   for (const [name, values] of written) {
     const found = (await writer.lrange(name, 0, -1)).filter((n) => !open.has(`${name} ${n}`));
     expect([name, found]).toEqual([name, values]);

@@ -13,7 +13,9 @@ import { keepAliveTime } from "../../platform/process/scheduler.ts";
 import type { AdminClient, SlotGroup } from "../../servers/admin/client.ts";
 import { retryOutages } from "../admin/outage.ts";
 import type { CliContext } from "../context.ts";
-import type { PlannedMove } from "./balance.ts";
+import type { PlannedMove } from "./plan.ts";
+
+export const forceHelp = "migrate even if the groups have different users, functions or settings";
 
 const pollMs = 300;
 /**
@@ -24,6 +26,8 @@ const attemptsMax = 5;
 
 interface Migration extends PlannedMove {
   readonly force: boolean;
+  /** True if an earlier command has started it, so that it may be complete by now. */
+  readonly isResumed?: boolean;
 }
 
 type Outcome = "running" | "done" | StrongroomError;
@@ -40,7 +44,7 @@ function isDone(groups: readonly SlotGroup[], { target, slots }: Migration): boo
  * @returns its number, or null if an earlier attempt has completed it.
  */
 function begin(context: Context, connect: Connect, wanted: Migration, isRepeated: boolean) {
-  let wasSent = isRepeated;
+  let wasSent = isRepeated || wanted.isResumed === true;
   const step = async (): Promise<number | null> => {
     const client = await connect();
     const { groups } = await client.getSlots();
@@ -75,8 +79,17 @@ function outcomeIn(groups: readonly SlotGroup[], wanted: Migration, number: numb
   return "running";
 }
 
-/** Resolves when the target owns the slots. @throws the reason for the last failure. */
-export async function migrate(context: Context, connect: Connect, wanted: Migration) {
+/**
+ * Resolves when the target owns the slots.
+ * @param progressed - Receives the fraction of the keys that the current attempt has copied.
+ * @throws the reason for the last failure.
+ */
+export async function migrate(
+  context: Context,
+  connect: Connect,
+  wanted: Migration,
+  progressed: (share: number) => void = () => {},
+) {
   /** The reason why the last migration was rolled back. Other errors have already been retried. */
   let undone: StrongroomError | null = null;
   const policy: RetryPolicy = {
@@ -89,7 +102,12 @@ export async function migrate(context: Context, connect: Connect, wanted: Migrat
   await retry(keepAliveTime, policy, async () => {
     const number = await begin(context, connect, wanted, undone !== null);
     if (number === null) return;
-    const look = async () => outcomeIn((await (await connect()).getSlots()).groups, wanted, number);
+    const look = async (): Promise<Outcome> => {
+      const { groups } = await (await connect()).getSlots();
+      const share = groups.find(({ group }) => group === wanted.source)?.move?.copiedShare;
+      if (share !== undefined) progressed(share);
+      return outcomeIn(groups, wanted, number);
+    };
     let outcome = await retryOutages(context, look);
     while (outcome === "running") {
       await delay(pollMs);

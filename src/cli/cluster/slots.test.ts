@@ -1,6 +1,6 @@
 // Goal: an operator sees the slots of each group, and a balance moves no more slots than necessary.
 import { expect, test } from "vitest";
-import { lastSlots, planBalance } from "./balance.ts";
+import { lastSlots, planBySlots } from "./plan.ts";
 import { renderGroups } from "./slots.ts";
 
 test("slots: the table shows owners, and why a move has failed", () => {
@@ -29,7 +29,7 @@ test("slots: a balance gives a new group its share, and then has nothing to do",
     { group: 1, slots: "8192-16383" },
     { group: 2, slots: "none" },
   ];
-  expect(planBalance(groups)).toEqual([
+  expect(planBySlots(groups)).toEqual([
     { source: 0, target: 2, slots: "5461-8191" },
     { source: 1, target: 2, slots: "13653-16383" },
   ]);
@@ -38,5 +38,5 @@ test("slots: a balance gives a new group its share, and then has nothing to do",
     { group: 1, slots: "8192-13652" },
     { group: 2, slots: "5461-8191,13653-16383" },
   ];
-  expect(planBalance(balanced)).toEqual([]);
+  expect(planBySlots(balanced)).toEqual([]);
 });

@@ -1,5 +1,5 @@
 /**
- * `strongroom cluster slots`, `move` and `balance`: the groups of a cluster and their hash slots.
+ * `strongroom cluster slots`, `move` and `remove-group`: a cluster's groups and their hash slots.
  * @module
  */
 import type { Command } from "commander";
@@ -8,13 +8,13 @@ import { formatSlots, parseSlots, slotCount } from "../../base/slots.ts";
 import type { SlotGroup, SlotMove } from "../../servers/admin/client.ts";
 import { retryOutages } from "../admin/outage.ts";
 import { print } from "../admin/print.ts";
+import { Progress } from "../admin/progress.ts";
 import { addTarget, clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
 import { renderTable } from "../table.ts";
-import { lastSlots, type PlannedMove, planBalance, sizeOf } from "./balance.ts";
-import { migrate } from "./migration.ts";
-
-const forceHelp = "migrate even if the groups have different users, functions or settings";
+import { addBalance } from "./balance.ts";
+import { forceHelp, migrate } from "./migration.ts";
+import { lastSlots, type PlannedMove, sizeOf } from "./plan.ts";
 
 export function renderGroups(groups: readonly SlotGroup[]): string[] {
   const rows = groups.map(({ group, slots, leader, move }) => [
@@ -29,14 +29,21 @@ export function renderGroups(groups: readonly SlotGroup[]): string[] {
 
 function describe(move: SlotMove | undefined): string {
   if (move === undefined) return "-";
-  const { state, target, slots, problem } = move;
+  const { state, target, slots, problem, copiedShare } = move;
   if (problem !== "") return `failed: ${problem}`;
-  return `${slots} to group ${target}${state === "ended" ? "" : `: ${state}`}`;
+  const percent = copiedShare === undefined ? "" : `, ${Math.floor(100 * copiedShare)} %`;
+  return `${slots} to group ${target}${state === "ended" ? "" : `: ${state}${percent}`}`;
 }
 
-function carryOut(context: CliContext, options: Options, move: PlannedMove): Promise<void> {
-  const force = options.force === true;
-  return migrate(context, () => clientOf(context, options), { ...move, force });
+async function carryOut(context: CliContext, options: Options, move: PlannedMove): Promise<void> {
+  const wanted = { ...move, force: options.force === true };
+  const progress = new Progress(context);
+  const show = (share: number) => progress.show(share, "copying the keys");
+  try {
+    await migrate(context, () => clientOf(context, options), wanted, show);
+  } finally {
+    progress.end();
+  }
 }
 
 function numberOf(options: Options, name: string): number {
@@ -140,19 +147,5 @@ export function addSlots(cluster: Command, context: CliContext): void {
       await carryOut(context, options, move);
       print(context, options, move, () => [`group ${target} now owns the slots ${move.slots}`]);
     });
-  addTarget(cluster.command("balance"))
-    .summary("divide the slots evenly among the groups")
-    .description(
-      "Migrates slots until every group owns the same number. They stay available to clients.",
-    )
-    .option("--force", forceHelp)
-    .addHelpText("after", "\nExample:\n  $ strongroom cluster balance --data-dir rooms")
-    .action(async (options: Options) => {
-      const moves = planBalance((await (await clientOf(context, options)).getSlots()).groups);
-      for (const move of moves) {
-        context.err(`moving ${sizeOf(move.slots)} slots from ${move.source} to ${move.target}`);
-        await carryOut(context, options, move);
-      }
-      print(context, options, { moves }, () => ["the slots are evenly divided"]);
-    });
+  addBalance(cluster, context);
 }

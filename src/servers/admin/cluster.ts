@@ -88,10 +88,10 @@ function membersOf(cluster: ClusterMembership): FoundMember[] {
 }
 
 /** Null if the node does not respond in time. */
-async function statusOf(
+export async function statusOf(
   backend: AdminBackend,
   cluster: ClusterMembership,
-  { member, otherGroup }: FoundMember,
+  { member, otherGroup }: Omit<FoundMember, "shown">,
 ): Promise<NodeStatus | null> {
   if (member.incarnation === cluster.self.incarnation) return backend.status();
   const status = cluster.statusOf(member, otherGroup).catch(() => null);

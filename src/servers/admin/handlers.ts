@@ -59,6 +59,7 @@ import { type MutationLimits, Mutations } from "./mutations.ts";
 import { checkPreconditions, type GateKind, type KeyringFileProbe } from "./preconditions.ts";
 import { isOperator, principalOf } from "./rights.ts";
 import { sampleSlots } from "./slot-sample.ts";
+import { measureSlots } from "./slot-sizes.ts";
 import { beginMigration, removeGroup, slotGroups } from "./slots.ts";
 import { Streams, watchRewrite } from "./streams.ts";
 
@@ -441,7 +442,7 @@ function shared<T>(work: () => Promise<T>): () => Promise<T> {
 
 type Surveying = Pick<
   Implementation,
-  "getHealth" | "getLoad" | "sampleSlots" | "listBackup" | "getCertificate"
+  "getHealth" | "getLoad" | "sampleSlots" | "measureSlots" | "listBackup" | "getCertificate"
 >;
 
 function surveying(
@@ -459,6 +460,7 @@ function surveying(
         .map((sample) => toMessage(LoadSampleSchema, sample)),
     }),
     sampleSlots: answering(shared(() => sampleSlots(backend))),
+    measureSlots: answering(({ cursor }) => measureSlots(backend, cursor)),
     listBackup: answering(async (_request, context: HandlerContext | undefined) => {
       const listed = await list();
       return context !== undefined && isOperator(principalOf(context))

@@ -11,11 +11,13 @@ import type {
 } from "../../proto/strongroom/admin/v1/admin_pb.ts";
 import type { OutgoingMigration } from "../../state/keyspace/slots/state.ts";
 import type { AdminBackend } from "./backend.ts";
+import { statusOf } from "./cluster.ts";
 
 /** @throws CLUSTER_NONE. */
-export async function slotGroups({
-  cluster,
-}: AdminBackend): Promise<MessageInitShape<typeof SlotGroupSchema>[]> {
+export async function slotGroups(
+  backend: AdminBackend,
+): Promise<MessageInitShape<typeof SlotGroupSchema>[]> {
+  const { cluster } = backend;
   const groups = cluster?.groups ?? null;
   if (cluster === null || groups === null) throw new StrongroomError("CLUSTER_NONE");
   await groups.refresh();
@@ -29,11 +31,17 @@ export async function slotGroups({
         .state()
         .catch(() => null);
       const move = state?.outgoing ?? null;
+      const place = group === groups.own ? {} : { otherGroup: group };
+      const isCopying = move?.state === "copying" && leader !== null;
+      const status = isCopying
+        ? await statusOf(backend, cluster, { member: leader, ...place })
+        : null;
+      const copiedShare = status?.cluster?.movedShare;
       return {
         group,
         slots: formatSlots(state?.owned ?? slots),
         leader: leader?.clientAddress ?? "",
-        ...(move === null ? {} : { move: messageOf(move) }),
+        ...(move === null ? {} : { move: { ...messageOf(move), copiedShare } }),
       };
     }),
   );
