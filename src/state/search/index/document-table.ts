@@ -22,8 +22,8 @@ interface DocumentStatistics {
 }
 
 /** The numbers in the row of a document. */
-const column = { serial: 0, index: 1, ordinal: 2, score: 3, length: 4, frequencyMax: 5 } as const;
-const columnCount = 6;
+const column = { serial: 0, index: 1, ordinal: 2, frequencyMax: 3 } as const;
+const columnCount = 4;
 /** The memory of one id in the backlog. */
 const queuedBytes = 8;
 
@@ -40,6 +40,9 @@ export class DocumentTable {
    */
   private lengthSum = 0;
   private rows = new Float64Array(0);
+  /** Scoring reads these for every match, and compact arrays stay in the CPU's cache. */
+  private scores = new Float64Array(0);
+  private lengths = new Float64Array(0);
   /** The documents that have changed since they were indexed, oldest first. */
   private readonly backlog = new Queue<number>();
   private readonly queued = new BitSet();
@@ -65,6 +68,8 @@ export class DocumentTable {
       this.searchable.reserve(doc + 1, meter);
       this.queued.reserve(doc + 1, meter);
       this.rows = meter.grow(this.rows, (doc + 1) * columnCount);
+      this.scores = meter.grow(this.scores, doc + 1);
+      this.lengths = meter.grow(this.lengths, doc + 1);
       this.rows[doc * columnCount + column.serial] = ++this.lastSerial;
     }
     this.enqueue(doc);
@@ -97,8 +102,8 @@ export class DocumentTable {
     const at = doc * columnCount;
     rows[at + column.index] = modified.index;
     rows[at + column.ordinal] = modified.ordinal;
-    rows[at + column.score] = statistics.score;
-    rows[at + column.length] = statistics.length;
+    this.scores[doc] = statistics.score;
+    this.lengths[doc] = statistics.length;
     rows[at + column.frequencyMax] = statistics.frequencyMax;
     this.lengthSum += Math.round(statistics.length * 1024);
     this.searchable.add(doc);
@@ -117,11 +122,11 @@ export class DocumentTable {
   }
 
   lengthOf(doc: number): number {
-    return this.rows[doc * columnCount + column.length];
+    return this.lengths[doc];
   }
 
   scoreOf(doc: number): number {
-    return this.rows[doc * columnCount + column.score];
+    return this.scores[doc];
   }
 
   frequencyMaxOf(doc: number): number {

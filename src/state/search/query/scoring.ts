@@ -67,14 +67,18 @@ export const scorers: ReadonlyMap<string, Scorer> = new Map(
   }),
 );
 
+/**
+ * The weighted frequency of the current clause in each document, which is zero between clauses. All
+ * queries share it, because allocating it takes longer than scoring.
+ */
+let sharedFrequencies = new Float64Array(0);
+
 /** The cost of scoring one posting or one result. */
 const scoreUnits = 6;
 
 export class ScoreCalculator {
   private readonly matcher: Matcher;
   private readonly scorer: Scorer;
-  /** The weighted frequency of the current clause in each document. Zero between clauses. */
-  private frequencies: Float64Array | null = null;
 
   constructor(matcher: Matcher, scorer: Scorer) {
     this.matcher = matcher;
@@ -95,8 +99,10 @@ export class ScoreCalculator {
     const results = docs.toArray();
     budget.pay(results.length * scoreUnits);
     let best = 0;
-    for (const doc of results) best = Math.max(best, sums[doc] * documents.scoreOf(doc));
-    for (const doc of results) sums[doc] = scorer.finish(sums[doc], documents.scoreOf(doc), best);
+    for (let n = 0; n < results.length; n++)
+      best = Math.max(best, sums[results[n]] * documents.scoreOf(results[n]));
+    for (let n = 0; n < results.length; n++)
+      sums[results[n]] = scorer.finish(sums[results[n]], documents.scoreOf(results[n]), best);
     return sums;
   }
 
@@ -155,8 +161,9 @@ export class ScoreCalculator {
     const { view, expander } = this.matcher;
     const { fields, postingCount } = expander.expand(node);
     view.budget.pay(price.visit + postingCount * scoreUnits);
-    this.frequencies ??= this.newColumn();
-    const { frequencies } = this;
+    const { capacity } = view.documents.searchable;
+    if (sharedFrequencies.length < capacity) sharedFrequencies = new Float64Array(capacity);
+    const frequencies = sharedFrequencies;
     const containing = new Int32Array(postingCount);
     let count = 0;
     for (const { field, inverted, terms } of fields) {
