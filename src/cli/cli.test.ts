@@ -20,7 +20,7 @@ import { systemRandom } from "../platform/crypto/random.ts";
 import { NodeDisk } from "../platform/disk/disk.ts";
 import { UntrustedDisk } from "../platform/disk/untrusted.ts";
 import { systemClock } from "../platform/process/clock.ts";
-import { readRunFile } from "../servers/admin/run-file.ts";
+import { readRunFile, writeRunFile } from "../servers/admin/run-file.ts";
 import { NodeDouble, nodeStatus as status } from "../servers/admin/testing/double.ts";
 import type { CliContext } from "./context.ts";
 import { isInside } from "./key-file.ts";
@@ -325,6 +325,57 @@ test("status and rotate-dek: find the running node by its directory", async () =
   expect(err.join("\n")).toMatch(/\[ADMIN_NOT_RUNNING\]/);
 });
 
+test("status: finds the only running node from any folder, but a change never guesses", async () => {
+  const folder = process.cwd();
+  process.chdir(mkdtempSync(join(home, "elsewhere")));
+  onTestFinished(() => process.chdir(folder));
+  const killed = stateFolderOf(join(home, ".strongroom"), join(home, "killed"));
+  context.disk.makeDirectory(killed);
+  writeRunFile(context.disk, killed, home, { pid: 2 ** 30, url: "http://127.0.0.1:1" });
+  const check = async (): Promise<void> => {
+    expect(await strongroom("status")).toBe(0);
+    expect(await strongroom("rotate-dek")).toBe(1);
+    expect(err.at(-1)).toContain(`the running nodes use ${dataDir}`);
+    mkdirSync("data");
+    expect(await strongroom("status")).toBe(1);
+  };
+  await whileServing(check, "--kek", "file:/k");
+});
+
+test("serve: the data never lies inside the folder of an unpacked tarball", async () => {
+  context.environment.STRONGROOM_PROGRAM_DIR = home;
+  expect(await strongroom(...serveArguments(), "--kek", "file:/k")).toBe(1);
+  expect(err.join()).toMatch(/CONFIG_INVALID.*inside the program's folder/);
+  const folder = process.cwd();
+  context.environment.STRONGROOM_PROGRAM_DIR = mkdtempSync(join(home, "unpacked"));
+  process.chdir(context.environment.STRONGROOM_PROGRAM_DIR);
+  onTestFinished(() => process.chdir(folder));
+  expect(settingsOf(context, {})["data-dir"]).toBe(join(home, ".local/share/strongroom/data"));
+  process.chdir(home);
+  expect(settingsOf(context, {})["data-dir"]).toBe("data");
+});
+
+test.each([
+  ["stauts", "`strongroom status`?"],
+  ["start", "`strongroom serve`?"],
+  ["restor", "`strongroom backup restore`?"],
+  ["keys-rotate", "`strongroom keys rotate`?"],
+  ["stop", "SIGTERM"],
+  ["--port", "strongroom serve"],
+  ["zebra", "strongroom --help"],
+])("help: the unknown command %s gets a hint", async (word, hint) => {
+  expect(await strongroom(word)).toBe(2);
+  expect(err[1]).toContain(hint);
+});
+
+test("help: every command and every option of serve has a section", async () => {
+  await strongroom("--help");
+  await strongroom("serve", "--help");
+  expect(out.join("\n")).not.toMatch(/^(Commands|Other options):/m);
+  expect(await strongroom("version", "--json")).toBe(0);
+  expect(JSON.parse(out.at(-1) as string)).toMatchObject({ version: "1.2.3", featureLevelMin: 1 });
+});
+
 test("verify: reports counts and corruption, and fails on corruption", async () => {
   mkdirSync(dataDir);
   expect(await strongroom("verify", "--data-dir", dataDir, "--kek", "file:/k")).toBe(0);
@@ -377,7 +428,7 @@ test("help: every command has an example, and serve lists the settings", async (
   for (const command of ["serve", "keygen", "status", "rotate-dek", "verify"]) {
     out = [];
     expect(await strongroom(command, "--help")).toBe(0);
-    expect(out.join("\n")).toMatch(/Examples?:\n {2}\$ strongroom/);
+    expect(out.join("\n")).toMatch(/Examples?:\n( {2}\w.*\n)? {2}\$ strongroom/);
   }
   out = [];
   await strongroom("serve", "--help");

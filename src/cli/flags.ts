@@ -4,6 +4,7 @@
  */
 import { type Command, Option } from "commander";
 import { formatDuration } from "../base/duration.ts";
+import { bySection } from "./settings/sections.ts";
 import { environmentName, type Setting } from "./settings/spec.ts";
 import { settingNames, settingTable } from "./settings/table.ts";
 
@@ -51,14 +52,21 @@ export function collect(value: string, before: string[] | undefined): string[] {
  * them.
  * @param isShown - False for a flag that the command accepts, but does not list in its help.
  */
-export function addSettingFlags(command: Command, isShown = (_name: string) => true): void {
-  for (const name of settingNames) {
-    const row: Setting = settingTable[name];
-    const option = new Option(`--${name}${argumentOf(row)}`, describe(row));
-    if (row.kind === "list") option.argParser(collect);
-    if (row.hidden === true || !isShown(name)) option.hideHelp();
-    command.addOption(option);
-  }
+export function addSettingFlags(
+  command: Command,
+  isShown = (_name: string): boolean => true,
+): void {
+  // A short list needs no headings.
+  const hasSections = settingNames.every(isShown);
+  for (const [heading, names] of bySection(settingNames))
+    for (const name of names) {
+      const row: Setting = settingTable[name];
+      const option = new Option(`--${name}${argumentOf(row)}`, describe(row));
+      if (row.kind === "list") option.argParser(collect);
+      if (row.hidden === true || !isShown(name)) option.hideHelp();
+      if (hasSections) option.helpGroup(heading);
+      command.addOption(option);
+    }
 }
 
 /** The values from the command line, keyed by setting name. */

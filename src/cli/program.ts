@@ -10,6 +10,7 @@ import { crashStatus } from "../platform/process/exit.ts";
 import { isService } from "../platform/process/systemd.ts";
 import { settingsInToken } from "../servers/admin/join-token.ts";
 import { inGroups } from "./admin/groups.ts";
+import { preferLocalNode } from "./admin/local-node.ts";
 import { addPlaces, clientOf } from "./admin/target.ts";
 import { addAudit } from "./audit.ts";
 import { addOfflineCommands } from "./backup/offline.ts";
@@ -35,11 +36,15 @@ import { type ServedNode, type ServeParts, serve } from "./serve/serve.ts";
 import type { StopRequest } from "./serve/stop.ts";
 import { checkEnvironment } from "./settings/environment.ts";
 import type { FileEntry } from "./settings/file.ts";
+import { checkOutsideProgram } from "./settings/program-folder.ts";
 import { settingsOf } from "./settings/read.ts";
 import { takeRedisFlags } from "./settings/redis-flags.ts";
+import { basicsHeading } from "./settings/sections.ts";
 import { renderStatus } from "./status.ts";
+import { unknownCommand } from "./suggestions.ts";
 import { addUpgrade } from "./upgrade.ts";
 import { type VerifyParts, verify } from "./verify/command.ts";
+import { addVersion } from "./version.ts";
 
 export interface Parts<Node extends ServedNode>
   extends ServeParts<Node>,
@@ -110,6 +115,8 @@ function addJoin<Node extends ServedNode>(cluster: Command, on: Invocation<Node>
 
 function addServeFlags(command: Command, examples: string): void {
   command
+    .optionsGroup(basicsHeading)
+    .helpOption("-h, --help", "show this text")
     .option("--config <path>", "configuration file")
     .option(
       "--default-key-file",
@@ -123,6 +130,7 @@ function addServeFlags(command: Command, examples: string): void {
 function runNode<Node extends ServedNode>(on: Invocation<Node>, options: Options): Promise<number> {
   const reread = () => settingsOf(on.context, options, on.redisFlags);
   const settings = reread();
+  checkOutsideProgram(on.context, settings["data-dir"]);
   checkEnvironment(on.context.environment, settings.kek);
   const useDefaultKeyFile = options.defaultKeyFile === true;
   const request = { settings, reread, useDefaultKeyFile, version: on.version };
@@ -131,10 +139,36 @@ function runNode<Node extends ServedNode>(on: Invocation<Node>, options: Options
 
 const serveExamples = `
 Examples:
+  Try it out, with a key file in your home directory:
+  $ strongroom serve --default-key-file
+
+  With your own key file and a continuous backup:
   $ strongroom keygen --out ~/strongroom.kek
-  $ strongroom serve --data-dir rooms --kek file:$HOME/strongroom.kek
-  $ STRONGROOM_REQUIREPASS=… strongroom serve --config strongroom.conf --cache-bytes 1gb
-  $ strongroom serve redis.conf --kek file:$HOME/strongroom.kek --rename-command FLUSHALL ""`;
+  $ strongroom serve --data-dir rooms --kek file:$HOME/strongroom.kek --backup s3://BUCKET/rooms
+
+  For other machines, with TLS, a password and a key in AWS KMS:
+  $ STRONGROOM_REQUIREPASS=… strongroom serve --kek aws:KEY_ARN --bind '*' --port 0 \\
+      --tls-port 6380 --tls-cert server.crt --tls-key server.key
+
+  With the configuration file of a Redis server:
+  $ strongroom serve redis.conf --kek file:$HOME/strongroom.kek --rename-command FLUSHALL ""
+
+  As one of the first three nodes of a cluster:
+  $ strongroom serve --config node.conf --etcd https://etcd.example:2379 --founders 3`;
+
+/** The commands in the order of the help text, by their heading. */
+const commandSections: Readonly<Record<string, readonly string[]>> = {
+  "Run a node:": ["serve", "keygen", "status", "health", "console", "version"],
+  "Data:": ["import", "backup", "erase", "verify", "queues", "access-keys"],
+  "Keys and audit:": ["keys", "rotate-dek", "encryption", "audit"],
+  "Clusters and maintenance:": ["cluster", "upgrade", "forget"],
+};
+
+const programExamples = `
+Examples:
+  $ strongroom serve --default-key-file    start a node; connect with: redis-cli -p 6380
+  $ strongroom console                     open its web console
+  $ strongroom backup --help               list the subcommands of a command`;
 
 function addKeygen(program: Command, context: CliContext): void {
   program
@@ -156,7 +190,8 @@ function addStatus(program: Command, context: CliContext): void {
   addPlaces(program.command("status"))
     .summary("show the status of the running node")
     .description(
-      "Shows the state, keys, log, store and memory of the node that uses the data directory.",
+      "Shows the state, keys, log, store and memory of the node that uses the data directory. " +
+        "If only one node is running, this command finds it from any folder.",
     )
     .option("--json", "print JSON")
     .addHelpText("after", "\nExample:\n  $ strongroom status --data-dir rooms --json")
@@ -231,6 +266,8 @@ export function build<Node extends ServedNode>(on: Invocation<Node>, end: Run): 
   const program = new Command("strongroom")
     .description("A Redis-compatible database that encrypts everything it stores.")
     .version(on.version)
+    .addHelpText("after", programExamples)
+    .hook("preAction", (_program, command) => preferLocalNode(on.context, command))
     .showHelpAfterError("(for details: strongroom COMMAND --help)")
     .configureOutput({
       writeOut: (text) => on.context.out(text.trimEnd()),
@@ -264,7 +301,18 @@ export function build<Node extends ServedNode>(on: Invocation<Node>, end: Run): 
   addJoin(cluster, on, end);
   addRecover(cluster, on.context, on.stop);
   addStoppedCommands(cluster, on.context, on.parts);
+  addVersion(program, on.context, on.version);
+  arrangeCommands(program);
   return program;
+}
+
+function arrangeCommands(program: Command): void {
+  const commands = program.commands as Command[];
+  const order = Object.values(commandSections).flat();
+  commands.sort((one, other) => order.indexOf(one.name()) - order.indexOf(other.name()));
+  for (const [heading, names] of Object.entries(commandSections))
+    for (const command of commands) if (names.includes(command.name())) command.helpGroup(heading);
+  program.commandsGroup("Help:").helpCommand("help [command]", "show the help for a command");
 }
 
 /**
@@ -282,6 +330,11 @@ export async function run<Node extends ServedNode>(
     const program = build({ ...on, redisFlags: lines }, (ended) => {
       status = ended;
     });
+    const unknown = unknownCommand(program, argv[0] ?? "");
+    if (unknown !== null) {
+      for (const line of unknown) on.context.err(line);
+      return exitStatus.usage;
+    }
     await program.parseAsync(rest, { from: "user" });
     return status;
   } catch (error) {

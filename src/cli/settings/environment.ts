@@ -4,6 +4,7 @@
  * for a Service whose name starts with `strongroom`; these are not settings.
  * @module
  */
+import { editDistance } from "../../base/edit-distance.ts";
 import { splitSpec } from "../../crypto/kek/spec.ts";
 import { invalid } from "./parse.ts";
 import { environmentName } from "./spec.ts";
@@ -17,7 +18,7 @@ const prefix = "STRONGROOM_";
  * Variables that are not settings, including those used by this repository's tests and benchmarks.
  */
 const otherSecrets = ["PKCS11_PIN", "SOURCE_PASSWORD", "TO_PASSWORD"].map((name) => prefix + name);
-const others = [`${prefix}CONFIG`, `${prefix}NATIVE`, ...otherSecrets];
+const others = [`${prefix}CONFIG`, `${prefix}NATIVE`, `${prefix}PROGRAM_DIR`, ...otherSecrets];
 const ofTests = [
   ...["BENCH_DIR", "FAULT_SECONDS", "MUTATOR", "OTHER_KEK", "SEED", "SEEDS"],
   ...["TEST_DIR", "TEST_KEK", "TEST_KEK_2", "TEST_KEYS", "TEST_LONG", "TEST_MINUTES"],
@@ -41,22 +42,8 @@ export function isServiceVariable(name: string, value: string): boolean {
   return name.endsWith("_PORT") && /^(tcp|udp|sctp):\/\//.test(value);
 }
 
-/** Number of characters to insert, delete or replace (Levenshtein distance). */
-function distance(a: string, b: string): number {
-  let row = Array.from({ length: b.length + 1 }, (_, at) => at);
-  for (const [i, letter] of [...a].entries()) {
-    const next = [i + 1];
-    for (let j = 0; j < b.length; j++) {
-      const replaced = row[j] + (letter === b[j] ? 0 : 1);
-      next.push(Math.min(replaced, row[j + 1] + 1, next[j] + 1));
-    }
-    row = next;
-  }
-  return row[b.length];
-}
-
 function nearestTo(name: string): string {
-  const ranked = suggested.map((one) => ({ one, far: distance(name, one) }));
+  const ranked = suggested.map((one) => ({ one, far: editDistance(name, one) }));
   return ranked.reduce((best, next) => (next.far < best.far ? next : best)).one;
 }
 

@@ -12,6 +12,7 @@ import type { CliContext } from "../context.ts";
 import { givenFlags } from "../flags.ts";
 import type { FileEntry } from "./file.ts";
 import type { Include } from "./from-file.ts";
+import { defaultDataDir } from "./program-folder.ts";
 import { resolveSettings, type Settings } from "./resolve.ts";
 
 /**
@@ -65,7 +66,9 @@ export function settingsOf(
   const sources = { flags: givenFlags(options), redisFlags, environment: context.environment };
   const all = resolveSettings({ ...sources, ...(file && { file }), include: includeFiles });
   const settings = fitDefaults(all, memoryBytes(context.disk));
-  return { ...settings, "state-dir": stateDirIn(context, settings["state-dir"]) };
+  const dataDir = all.origins.has("data-dir") ? settings["data-dir"] : defaultDataDir(context);
+  const stateDir = stateDirIn(context, settings["state-dir"]);
+  return { ...settings, "data-dir": dataDir, "state-dir": stateDir };
 }
 
 /** Replaces the defaults that would not fit into the memory of a small machine or container. */

@@ -52,14 +52,38 @@ function runningIn(
   return null;
 }
 
+function isAlive(pid: number): boolean {
+  try {
+    return pid > 0 && process.kill(pid, 0);
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * The data directories of the nodes that are running with this state directory.
+ * @throws STATE_DIR_UNUSABLE.
+ */
+export function runningDataDirs(disk: Disk, stateDir: string): string[] {
+  if (stateDir === "") return [];
+  return whereStateUsable(stateDir, () => stateFolders(disk, stateDir)).flatMap((folder) => {
+    const run = readRunFile(disk, folder);
+    return run?.path !== undefined && isAlive(run.pid) ? [run.path] : [];
+  });
+}
+
 /**
  * @throws ADMIN_NOT_RUNNING, STATE_DIR_UNUSABLE, DATA_DIR_UNUSABLE; ADMIN_UNAUTHENTICATED if the
  *   token cannot be read.
  */
 export function findNode(disk: Disk, stateDir: string, dataDir: string): AdminTarget {
   const running = whereUsable(dataDir, () => runningIn(disk, stateDir, dataDir));
-  if (running === null)
-    throw new StrongroomError("ADMIN_NOT_RUNNING", `${dataDir}, state directory ${stateDir}`);
+  if (running === null) {
+    const others = runningDataDirs(disk, stateDir).join(", ");
+    const hint = others === "" ? "" : `, where the running nodes use ${others}`;
+    const detail = `${dataDir}, state directory ${stateDir}${hint}`;
+    throw new StrongroomError("ADMIN_NOT_RUNNING", detail);
+  }
   const { url, certificate: pinned } = running.run;
   const host = /^(https?):\/\/(\[[0-9a-f:.]+\]|[\w.-]+):\d{1,5}$/.exec(url);
   const clear = host?.[1] === "http";

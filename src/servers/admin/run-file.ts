@@ -7,7 +7,7 @@
  * @module
  */
 import { statSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import type { Disk } from "../../base/ports.ts";
 
 interface RunFile {
@@ -44,7 +44,8 @@ export function identityOf(directory: string): string | null {
 
 /** Writes the run file. Only the holder of the folder's lock may call it. */
 export function writeRunFile(disk: Disk, folder: string, dataDir: string, run: RunFile): void {
-  const content = { version: runFileVersion, directory: identityOf(dataDir), ...run };
+  const place = { directory: identityOf(dataDir), path: resolve(dataDir) };
+  const content = { version: runFileVersion, ...place, ...run };
   disk.replaceFile(nodeFile(folder), Buffer.from(`${JSON.stringify(content, null, 2)}\n`));
 }
 
@@ -57,16 +58,18 @@ export function removeRunFile(disk: Disk, folder: string): void {
 export interface FoundRunFile extends RunFile {
   /** The result of `identityOf` for the node's data directory. */
   readonly directory: string;
+  /** Its absolute path. */
+  readonly path?: string;
 }
 
 function isRunFile(value: unknown): value is FoundRunFile {
   if (typeof value !== "object" || value === null) return false;
-  const { version, pid, url, directory, certificate } = value as Record<string, unknown>;
+  const { version, pid, url, directory, path, certificate } = value as Record<string, unknown>;
   return (
     version === runFileVersion &&
     Number.isSafeInteger(pid) &&
     [url, directory].every((text) => typeof text === "string") &&
-    (certificate === undefined || typeof certificate === "string")
+    [path, certificate].every((text) => text === undefined || typeof text === "string")
   );
 }
 
