@@ -40,7 +40,7 @@ const onlyInLongRun = [
   "test/durability/{full,pages,rollback}.test.ts",
   "test/etcd/{hostile,members,recovery,space}.test.ts",
   "test/faults/faults.test.ts",
-  "test/install/{bundle,chart,package}.test.ts",
+  "test/install/{bundle,chart,demo,package}.test.ts",
   "test/keys/{keys,kms,kms-cloud,migration,mutators,rewrite}.test.ts",
   "test/operations/{company-network,json,places,reload}.test.ts",
   "test/operations/import-{hosted-faults,sources}.test.ts",

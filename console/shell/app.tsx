@@ -39,10 +39,14 @@ export function App() {
   const [problem, setProblem] = useState<Problem | null>();
   useEffect(() => {
     const takeToken = (): boolean => {
-      const token = /^#token=(.+)/.exec(location.hash)?.[1];
-      if (token === undefined) return false;
+      const fragment = new URLSearchParams(location.hash.slice(1));
+      const token = fragment.get("token");
+      const user = fragment.get("user");
+      if (!token) return false;
       history.replaceState(null, "", `${location.pathname}${location.search}`);
       logIn({ token })
+        // If the user needs a password, the pages that show data ask for it.
+        .then(() => user && logIn({ user, password: "" }).catch(() => {}))
         .then(() => null, problemOf)
         .then(setProblem, reportError);
       return true;

@@ -43,6 +43,7 @@ export function addConsole(program: Command, context: CliContext): void {
         "can be used once, and logs you in as an operator. To see keys and values, also log in " +
         "as an ACL user.",
     )
+    .option("--user <name>", "also log in as this ACL user, which must not need a password")
     .option("--no-open", "only print the address")
     .addHelpText("after", "\nExample:\n  $ strongroom console --data-dir rooms --no-open")
     .action(async (options: Options) => {
@@ -51,7 +52,9 @@ export function addConsole(program: Command, context: CliContext): void {
       const { token, validMs, publicUrl } = await createLoginToken(target);
       // An explicit --url is the address that the caller can reach.
       const isPublic = publicUrl !== "" && options.url === undefined;
-      const url = `${isPublic ? publicUrl : `${target.url}/`}#token=${token}`;
+      const user = typeof options.user === "string" ? { user: options.user } : {};
+      const fragment = new URLSearchParams({ token, ...user });
+      const url = `${isPublic ? publicUrl : `${target.url}/`}#${fragment}`;
       print(context, options, { url, validMs }, () => [url]);
       if (options.json !== true)
         context.err(`This address can be used once, within ${validMs / 60_000} minutes.`);
