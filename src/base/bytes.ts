@@ -47,6 +47,9 @@ export class ByteReader {
   u64(): bigint {
     return this.buffer.readBigUInt64BE(this.take(8));
   }
+  f64(): number {
+    return this.buffer.readDoubleBE(this.take(8));
+  }
   /** Reads a u64, which must be a safe integer. */
   safe64(): number {
     return readSafe64(this.buffer, this.take(8));

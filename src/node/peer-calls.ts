@@ -13,6 +13,7 @@ import { erasureCalls } from "../key-management/erasure/operations.ts";
 import { proofCall } from "../key-management/members.ts";
 import { KeyRequests } from "../key-management/requests.ts";
 import type { Replica } from "../replica/replica.ts";
+import { searchCalls } from "../replica/search/groups/calls.ts";
 import { statusCall } from "../replica/status.ts";
 
 const replicaCalls = [
@@ -30,5 +31,6 @@ const replicaCalls = [
 export function serveReplicaCalls(replica: Replica): void {
   const { peers } = replica.node;
   peers.serve(replica, replicaCalls);
+  peers.serve(replica.search.groups.local, searchCalls);
   peers.serve(new KeyRequests(replica), [rewriteCall]);
 }

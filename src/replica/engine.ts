@@ -404,7 +404,7 @@ export class GroupEngine implements Engine {
     const attempt = isScript ? undefined : wait;
     this.permissions.begin(user, client);
     if (isScript) this.beginReadScript(spec, args, client);
-    else if (spec.group === "search") search.wait = wait;
+    else if (spec.group === "search") search.beginRead(client, wait);
     this.setReadTime();
     const { databases } = machine;
     databases.beginCommand(true);

@@ -346,11 +346,12 @@ export class Replica implements ReplicaParts {
 
   private makeSearch(source: RecordLoader, catalog: NodeKeyCatalog): SearchService {
     const { databases, store, machine, state, jobs } = this;
-    const { settings, scheduler, alarm, nativeEntries } = this.node;
+    const { settings, scheduler, alarm, nativeEntries, peers, primitives } = this.node;
     const kernels = nativeEntries ?? portableKernels;
     const data = { databases, store, source, catalog, machine, state };
     const system = { jobs, settings, scheduler, alarm, kernels, clock: this.guard.steady };
-    return new SearchService({ ...data, ...system }, () => this.engine);
+    const cluster = { peers, primitives, groups: this.node.cluster?.groups ?? null };
+    return new SearchService({ ...data, ...system, ...cluster }, () => this.engine);
   }
 
   get hasQueues(): boolean {

@@ -40,7 +40,7 @@ const orders: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["members.ts"],
     ["collections.ts"],
     ["stored-rows.ts"],
-    ["api.ts", "streams"],
+    ["api.ts", "index-rows.ts", "streams"],
     ["resident"],
     ["removal.ts"],
     ["implied-events.ts"],

@@ -35,4 +35,28 @@ export const searchErrors = {
     kept: "nothing was changed, and no partial result was returned",
     todo: "narrow the query, request fewer results, or raise TIMEOUT or `search-timeout`",
   },
+  SEARCH_GROUP_UNAVAILABLE: {
+    retryable: true,
+    what: "a search command needs every group of the cluster, but one of them has not answered",
+    kept: "no partial result was returned, and no definition was changed",
+    todo: "try again; if it keeps failing, `strongroom cluster doctor` shows which group is down",
+  },
+  SEARCH_GROUPS_DIFFER: {
+    retryable: true,
+    what: "the groups disagree about the search index, or about the owners of the hash slots",
+    kept: "no partial result was returned, and no definition was changed",
+    todo: "try again; if it keeps failing, run `strongroom cluster doctor`",
+  },
+  SEARCH_CHANGE_UNCONFIRMED: {
+    retryable: true,
+    what: "not every group has confirmed the change to the search index",
+    kept: "if the change was made, the next search command copies it to the remaining groups",
+    todo: "repeat the command; if the change was already made, its error says so",
+  },
+  SEARCH_RESULT_TOO_LARGE: {
+    retryable: false,
+    what: "the groups would have to send too much data to answer this query",
+    kept: "nothing was changed, and no partial result was returned",
+    todo: "request fewer results or fields, or read them in pages with FT.AGGREGATE WITHCURSOR",
+  },
 } as const satisfies Record<string, ErrorRow>;

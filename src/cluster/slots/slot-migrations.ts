@@ -115,6 +115,8 @@ export class SlotMigrations implements LocalGroup {
     this.isMigrating = true;
     try {
       await this.requireNoRedisReplicas(target);
+      // The target then indexes the keys as they arrive.
+      await this.replica.search.groups.shareDefinitions(target);
       const migration = await beginMigration(this.deps, target, slots);
       void this.run(() => runMigration(this.deps, migration));
       return migration.number;

@@ -1,5 +1,5 @@
 /**
- * Two groups of one node each in this process. Group 0 begins with all slots.
+ * Several groups in this process, which begin with one node each. Group 0 begins with all slots.
  * @module
  */
 
@@ -13,16 +13,22 @@ import { leaderOf, TestCluster } from "./nodes.ts";
 
 export class TestGroups {
   readonly peers = new LocalPeers();
-  readonly clusters = [new TestCluster(this.peers), new TestCluster(this.peers)];
-  /** By group. Their names are `g0` and `g1`. */
+  readonly clusters: TestCluster[] = [];
+  /** By group. Their names are `g0`, `g1` and so on. */
   readonly nodes: TestNode[] = [];
 
   async open(options: Partial<NodeOptions> = {}, deps: NodeDeps = {}): Promise<this> {
-    for (const [own, cluster] of this.clusters.entries()) {
-      cluster.groups = this.viewOf(own);
-      this.nodes[own] = await leaderOf([await cluster.open(`g${own}`, options, deps)]);
-    }
+    await this.add(options, deps);
+    await this.add(options, deps);
     return this;
+  }
+
+  /** Starts another group. */
+  async add(options: Partial<NodeOptions> = {}, deps: NodeDeps = {}): Promise<void> {
+    const cluster = new TestCluster(this.peers);
+    const own = this.clusters.push(cluster) - 1;
+    cluster.groups = this.viewOf(own);
+    this.nodes[own] = await leaderOf([await cluster.open(`g${own}`, options, deps)]);
   }
 
   private viewOf(own: number): ClusterGroups {

@@ -49,7 +49,7 @@ function exportGroup(system: NodeSystem, cut: Cut, encoder: RdbEncoder, deps: Re
     await replica.store.compactor.stop();
     if (replica.hasQueues)
       deviate(source, "no-queues", "an RDB file has no SQS queues, unlike `backup restore`");
-    if (replica.databases.indexes.all.size > 0)
+    if (replica.databases.indexes.all.size > 1)
       source.warn("an RDB file has no search indexes; run FT.CREATE again after loading it");
     const timeMs = Math.max(cut.timeMs, replica.machine.timeMs);
     using erased = erasedLater(replica, cut.erasures);

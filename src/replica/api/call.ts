@@ -20,6 +20,8 @@ import type { Client, CommandEngine, QueuedCommand, WatchToken } from "./engine-
 export interface CallOptions {
   /** See `Client.userName`. */
   readonly userName?: string | undefined;
+  /** See `user` in `Engine.write`. */
+  readonly user?: string | null;
   /**
    * Creates the error for a write whose outcome the log does not report in time. The write may
    * still be applied. By default, the call waits until the outcome is known.
@@ -53,9 +55,10 @@ export function call(
   options: CallOptions = {},
 ): Promise<Value> {
   const writes = isWrite(spec);
+  const { user = null } = options;
   return run(engine, writes, options, (client, wait) => {
-    if (writes) return engine.write(client, spec, db, args, null, wait);
-    engine.read(spec, db, args, client.reply, null, null, wait);
+    if (writes) return engine.write(client, spec, db, args, user, wait);
+    engine.read(spec, db, args, client.reply, client, user, wait);
     if (!wait.isWaiting) client.completed(1);
   });
 }

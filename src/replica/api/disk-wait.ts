@@ -39,9 +39,19 @@ export class DiskWait {
    * The commands that the client has pipelined after this one. Their records are fetched together.
    */
   readonly upcoming: () => Iterable<NamedCommand>;
+  /**
+   * Returns a number that changes with each new command of the client. It lets the engine keep a
+   * result for the next attempt, although the client may give a command up instead of repeating it.
+   */
+  readonly commandNumber: () => number;
 
-  constructor(resume: () => void, upcoming: () => Iterable<NamedCommand> = () => []) {
+  constructor(
+    resume: () => void,
+    upcoming: () => Iterable<NamedCommand> = () => [],
+    commandNumber: () => number = () => 0,
+  ) {
     this.resume = resume;
     this.upcoming = upcoming;
+    this.commandNumber = commandNumber;
   }
 }

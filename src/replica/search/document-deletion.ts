@@ -11,6 +11,7 @@ import {
   indexedKeys,
   indexedKeysArgs,
 } from "../../state/commands/search/dropindex.ts";
+import type { Databases } from "../../state/keyspace/databases.ts";
 import type { SearchIndex } from "../../state/search/index/search-index.ts";
 import { type CallOptions, call, unlessError } from "../api/call.ts";
 import type { CommandEngine } from "../api/engine-api.ts";
@@ -20,20 +21,33 @@ import type { LocalIndex } from "./local-index.ts";
 const batchKeysMax = 500;
 const batchBytesMax = 128 * 1024;
 
-interface Listing {
-  /** Must be current at the time of the call. */
+export interface Listing {
   readonly local: LocalIndex;
+  readonly index: SearchIndex;
   readonly keyspaceId: number;
   /** The last applied log entry. Keys that change later are kept. */
   readonly listedAt: number;
+  /** See `IndexView.ownedSlots`. The other keys are copies that a slot migration relies on. */
+  readonly ownedSlots: Uint8Array | null;
+}
+
+/** @param local - Must be current. */
+export function listingOf(
+  local: LocalIndex,
+  replica: { databases: Pick<Databases, "ids">; machine: { readonly appliedIndex: number } },
+  ownedSlots: Uint8Array | null,
+): Listing {
+  const position = { keyspaceId: replica.databases.ids[0], listedAt: replica.machine.appliedIndex };
+  return { local, index: local.index as SearchIndex, ...position, ownedSlots };
 }
 
 /** The keys of the documents that are searchable now. They are looked up as they are needed. */
-function* batchesOf({ documents }: SearchIndex): Generator<Buffer[]> {
-  const { lastSerial } = documents;
+function* batchesOf({ documents }: SearchIndex, slots: Uint8Array | null): Generator<Buffer[]> {
+  const { lastSerial, searchable } = documents;
+  const listed = slots === null ? searchable : documents.inSlots(searchable, slots);
   let keys: Buffer[] = [];
   let bytes = 0;
-  for (const doc of documents.searchable.toArray()) {
+  for (const doc of listed.toArray()) {
     if (!documents.existedAt(doc, lastSerial)) continue;
     const key = Buffer.from(documents.keyOf(doc));
     bytes += key.length;
@@ -48,11 +62,11 @@ function* batchesOf({ documents }: SearchIndex): Generator<Buffer[]> {
 /** @throws CommandError if a batch is refused, or if the index changes in the meantime. */
 export async function deleteDocuments(
   engine: CommandEngine,
-  { local, keyspaceId, listedAt }: Listing,
+  { local, index, keyspaceId, listedAt, ownedSlots }: Listing,
   options: CallOptions,
 ): Promise<void> {
-  const { name, text: definition, index } = local;
-  for (const keys of batchesOf(index as SearchIndex)) {
+  const { name, text: definition } = local;
+  for (const keys of batchesOf(index, ownedSlots)) {
     const args = indexedKeysArgs({ name, definition, keyspaceId, listedAt, keys });
     unlessError(await call(engine, indexedKeys as CommandSpec, 0, args, options));
     if (local.index !== index) throw indexChanged();

@@ -82,7 +82,8 @@ export class Indexer implements ChangeObserver {
 
   /** True while an index is being built, unless it is a new one that no client relies on yet. */
   get isRebuilding(): boolean {
-    if (this.seen.version < 0) return this.deps.databases.indexes.knownSize > 0;
+    // One row holds the version of the definitions.
+    if (this.seen.version < 0) return this.deps.databases.indexes.knownSize > 1;
     return this.all.some(({ index, isBuilt, isNew }) => index !== null && !isBuilt && !isNew);
   }
 

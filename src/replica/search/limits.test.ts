@@ -2,8 +2,6 @@
 // never produce a partial answer.
 import { expect, test, vi } from "vitest";
 import { until } from "../../platform/testing/wait.ts";
-import { SlotState } from "../../state/keyspace/slots/state.ts";
-import { beginMigration } from "../../state/keyspace/slots/steps.ts";
 import { Indexer } from "./indexer.ts";
 import { type Plain, SearchClient, type Word } from "./testing/client.ts";
 import { openSearchNode } from "./testing/rig.ts";
@@ -224,21 +222,14 @@ test("DD: deletes nothing if the index has been replaced in the meantime", async
   expect([await client.send("EXISTS a:1"), await client.send("FT._LIST")]).toEqual([1, ["i"]]);
 });
 
-test("limits: indexes exist only in database 0 of a group that has all slots", async () => {
+test("limits: indexes exist only in database 0", async () => {
   const { client } = await openSearchNode();
-  const { slots } = client.node.node.engine;
   const other = new SearchClient(client.node, null, 1);
   const create = "FT.CREATE i SCHEMA g TAG";
-  const migrate = () =>
-    slots.change(
-      beginMigration(new SlotState(slots.rows), 1, new Uint8Array(16_384).fill(1, 0, 9)),
-    );
   expect(await other.send(create)).toBe("-Cannot create index on db != 0");
   await client.send(create);
-  await expect(migrate()).rejects.toThrow(/search indexes/);
   await other.send("FLUSHDB");
   expect(await client.send("FT._LIST")).toEqual(["i"]);
   await client.send("FLUSHDB");
-  await migrate();
-  expect(await client.send(create)).toMatch(/owns all hash slots/);
+  expect(await client.send("FT._LIST")).toEqual([]);
 });

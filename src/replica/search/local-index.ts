@@ -2,6 +2,7 @@
  * The state of one index on this node: being built, current, behind, or discarded.
  * @module
  */
+import { slotIn } from "../../state/commands/slot.ts";
 import { Cursors } from "../../state/search/aggregation/cursors.ts";
 import { keyBytesMax, type SearchIndex } from "../../state/search/index/search-index.ts";
 import type { Schema } from "../../state/search/schema/schema.ts";
@@ -84,7 +85,7 @@ export class LocalIndex {
   note(buffer: Buffer, start: number, end: number): void {
     if (this.index === null || this.isStale || end - start > keyBytesMax) return;
     try {
-      this.index.documents.enqueueKey(buffer, start, end);
+      this.index.documents.enqueueKey(buffer, start, end, slotIn(buffer, start, end));
       this.isStale = this.backlogLength > backlogMax;
     } catch {
       // An allocation has failed.

@@ -28,14 +28,15 @@ import type { DiskWait } from "../api/disk-wait.ts";
 import type { Client, CommandEngine, QueuedCommand } from "../api/engine-api.ts";
 import type { StateView } from "../api/replica-state.ts";
 import { keysOf } from "../read/named-records.ts";
-import { deleteDocuments } from "./document-deletion.ts";
+import { deleteDocuments, listingOf } from "./document-deletion.ts";
+import { ClusterSearch, type ClusterSearchDeps } from "./groups/cluster-search.ts";
 import { Indexer, type IndexerDeps } from "./indexer.ts";
 import { type LocalIndex, passLength } from "./local-index.ts";
 import { hasRoomForCursor, totalBytes } from "./memory-policy.ts";
 import { ScanQueue } from "./scan-queue.ts";
 import { WaitingClients } from "./waiting-clients.ts";
 
-interface SearchDeps extends IndexerDeps {
+interface SearchDeps extends IndexerDeps, Omit<ClusterSearchDeps, "clock"> {
   readonly settings: IndexerDeps["settings"] & SearchSettings;
   readonly machine: { readonly timeMs: number; readonly appliedIndex: number };
   readonly state: StateView;
@@ -57,8 +58,9 @@ const errorReply = (prefix: string, code: StrongroomError["code"]): CommandError
 
 export class SearchService implements SearchContext {
   readonly settings: SearchSettings;
-  /** Set by the engine for each search command. Undefined inside a transaction. */
-  wait: DiskWait | undefined;
+  readonly groups: ClusterSearch;
+  /** That of the running search command. Undefined inside a transaction. */
+  private wait: DiskWait | undefined;
   private readonly deps: SearchDeps;
   private readonly indexer: Indexer;
   private readonly waiting: WaitingClients;
@@ -75,6 +77,7 @@ export class SearchService implements SearchContext {
     this.engine = engine;
     this.settings = deps.settings;
     this.indexer = new Indexer(deps);
+    this.groups = new ClusterSearch(deps, engine, (name) => this.localNamed(name));
     this.waiting = new WaitingClients(deps.clock, deps.scheduler);
     const options = { isDue: () => this.isDue, backoff: 1000, alarm: "search-indexing-failed" };
     this.job = deps.jobs.whileServing("search-indexing", options, (signal) => this.run(signal));
@@ -126,6 +129,12 @@ export class SearchService implements SearchContext {
       this.job.progressed();
       this.waiting.resumeReady();
     } while (this.hasWork);
+  }
+
+  /** Called by the engine before each attempt of a search command. */
+  beginRead(client: Client | null, wait: DiskWait | undefined): void {
+    this.wait = wait;
+    this.groups.beginRead(client, wait);
   }
 
   handleOf(name: string): IndexHandle {
@@ -183,10 +192,11 @@ export class SearchService implements SearchContext {
   /**
    * Ends an attempt of a search command.
    * @param error - What the attempt has thrown, or null.
-   * @returns true if the command waits for its index or for a scan, and will be repeated.
+   * @returns true if the command waits for its index, a scan or other groups, and will be repeated.
    */
   postpones(error: unknown, wait: DiskWait | undefined): boolean {
     this.wait = undefined;
+    if (this.groups.postpones(error, wait)) return true;
     if (wait === undefined) return false;
     const isWaiting = this.waitsForIndex(error, wait) || this.waitsForScan(error, wait);
     if (!isWaiting) this.scans.release(wait);
@@ -229,12 +239,14 @@ export class SearchService implements SearchContext {
     user: string | null,
     wait?: DiskWait,
   ): boolean {
+    if (this.groups.takesChange(client, spec, db, args, wait)) return false;
     if (deletesDocuments(spec, args)) return this.hasDeleted(client, args, user, wait);
     return !this.restrictsWrites || this.admitsKeys([{ spec, db, args }], wait, "");
   }
 
   /** Like `admitsWrite`, for a transaction. */
   admitsTransaction(requests: readonly Request[], wait?: DiskWait): boolean {
+    this.groups.admitTransaction(requests);
     if (requests.some(({ spec, args }) => deletesDocuments(spec, args)))
       throw new CommandError(
         `${transactionRefused}FT.DROPINDEX DD is not allowed in a transaction`,
@@ -288,8 +300,7 @@ export class SearchService implements SearchContext {
 
   private startDeletion(local: LocalIndex, client: Client, wait: DiskWait): void {
     const { userName } = client;
-    const { databases, machine } = this.deps;
-    const listing = { local, keyspaceId: databases.ids[0], listedAt: machine.appliedIndex };
+    const listing = listingOf(local, this.deps, null);
     const finish = (error: unknown): void => {
       this.deletion = { wait, error };
       wait.isWaiting = false;

@@ -21,6 +21,7 @@ import { queueCommands } from "./queues/index.ts";
 import { scriptingCommands } from "./scripting/index.ts";
 import { indexedKeys } from "./search/dropindex.ts";
 import { searchCommands } from "./search/index.ts";
+import { indexRows } from "./search/index-rows.ts";
 import { backupRows } from "./server/backup-rows.ts";
 import { encodingLimits } from "./server/encoding-limits.ts";
 import { erasedKeys, erasureRows, forgetEvaluated } from "./server/erasure.ts";
@@ -63,6 +64,7 @@ const internal: readonly CommandSpec[] = [
   forgetEvaluated,
   wakeKeys,
   indexedKeys,
+  indexRows,
   ...queueCommands,
 ];
 

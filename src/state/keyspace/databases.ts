@@ -10,6 +10,7 @@ import type { Budget } from "./budget.ts";
 import { Draws } from "./draws.ts";
 import { databasesDefault, databasesMax, EncodingLimits } from "./encoding-limits.ts";
 import { ImpliedEvents, type KeyEventListener } from "./implied-events.ts";
+import { dropAllIndexes } from "./index-rows.ts";
 import { InternalDatabase, internalKeyspace } from "./internal-database.ts";
 import { type HashSecret, hashSecret } from "./pages/hash.ts";
 import { AccessRecorder } from "./resident/access.ts";
@@ -177,9 +178,10 @@ export class Databases implements Keyspace, SharedState {
     this.droppedKeyspaces.push(this.ids[database]);
     this.ids[database] = this.nextId++;
     this.resident.eviction.keyspaceDropped();
-    for (const { name, to } of dropCopies(new SlotState(this.slots.all))) this.slots.set(name, to);
-    if (database === 0)
-      for (const name of [...this.indexes.all.keys()].sort()) this.indexes.set(name, "");
+    const slots = new SlotState(this.slots.all);
+    for (const { name, to } of dropCopies(slots)) this.slots.set(name, to);
+    // The drop spreads to the other groups, which emptying a group without slots must not cause.
+    if (database === 0 && slots.owned.includes(1)) dropAllIndexes(this.indexes);
     this.remapped();
     this.remappedKeys?.(database, database);
   }

@@ -59,7 +59,8 @@ export class SearchClient {
     const spec = withoutContainer(commandNamed(String(name)) as CommandSpec, args);
     return new Promise((resolve, reject) => {
       const completed = (): void => resolve();
-      const client = { reply, closed: false, hasDeferredReads: true, completed, readReady() {} };
+      const state = { reply, userName: user ?? "default", closed: false, hasDeferredReads: true };
+      const client = { ...state, completed, readReady() {} };
       const attempt = (): void => {
         try {
           if (isWrite(spec)) engine.write(client, spec, db, args, user, wait);

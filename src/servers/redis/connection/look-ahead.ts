@@ -20,6 +20,7 @@ interface Reader {
   readonly session: Session;
   /** True if a read would run immediately. */
   readonly readsAtOnce: boolean;
+  readonly totals: { readonly commands: number };
 }
 
 export class LookAhead {
@@ -37,7 +38,11 @@ export class LookAhead {
     this.server = server;
     this.parser = parser;
     this.reader = reader;
-    this.diskWait = new DiskWait(resume, () => this.upcoming());
+    this.diskWait = new DiskWait(
+      resume,
+      () => this.upcoming(),
+      () => reader.totals.commands,
+    );
   }
 
   /**

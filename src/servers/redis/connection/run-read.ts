@@ -19,14 +19,17 @@ export function runRead(
   db: number,
   wait?: DiskWait,
 ): boolean {
-  if (server.monitors.size > 0) {
+  const isMonitored = server.monitors.size > 0;
+  // A query may have to wait for its index or for other groups, so it is shown once it has run.
+  const isShownFirst = isMonitored && entry.spec!.group !== "search";
+  if (isShownFirst) {
     // A command that has to wait for the disk runs again, and must be shown only once.
     if (wait !== undefined)
       server.engine.prepareRead(entry.spec!, db, args, client.scriptUser, wait);
     if (wait?.isWaiting) return false;
     showCommand(server, client, entry, args, db);
   }
-  const attempt = server.monitors.size > 0 ? undefined : wait;
+  const attempt = isShownFirst ? undefined : wait;
   const calls = server.callsToTime(entry);
   const beginMs = calls > 0 ? server.host.clock.monotonicMs() : 0;
   try {
@@ -37,6 +40,7 @@ export function runRead(
     client.reply.error(text);
   }
   if (wait?.isWaiting) return false;
+  if (isMonitored && !isShownFirst) showCommand(server, client, entry, args, db);
   if (calls > 0) server.timed(client, entry, args, beginMs, calls);
   return true;
 }

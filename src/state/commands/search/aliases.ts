@@ -8,7 +8,7 @@
  */
 import { CommandError } from "../../keyspace/errors.ts";
 import type { ArgumentReader } from "./arguments.ts";
-import { defineSearchCommand, replyText, type SearchCall } from "./define.ts";
+import { defineListCommand, defineSearchCommand, replyTexts, type SearchCall } from "./define.ts";
 
 function parseAlias(reader: ArgumentReader) {
   return { alias: reader.name("the alias"), name: reader.name("the index") };
@@ -73,16 +73,15 @@ export const ftAliasdel = defineSearchCommand({
   },
 });
 
-export const ftAliaslist = defineSearchCommand({
+export const ftAliaslist = defineListCommand({
   name: "ft.aliaslist",
   arity: 2,
   summary: "Lists the aliases of a search index",
   complexity: "O(aliases)",
   arguments: "index",
   parse: (reader) => reader.name("the index"),
-  run(call, index, reply) {
-    const aliases = call.catalog.aliasesOf(call.handleOf(index).name);
-    reply.set(aliases.length);
-    for (const alias of aliases) replyText(reply, alias);
-  },
+  indexOf: () => null,
+  list: (call, index) => call.catalog.aliasesOf(call.handleOf(index).name),
+  combine: ([aliases]) => aliases,
+  write: replyTexts,
 });

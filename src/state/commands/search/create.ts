@@ -7,7 +7,6 @@
  * @module
  */
 import { CommandError } from "../../keyspace/errors.ts";
-import { SlotState } from "../../keyspace/slots/state.ts";
 import {
   type IndexDefinition,
   searchLimits,
@@ -54,12 +53,6 @@ function parseDefinition(reader: ArgumentReader): IndexDefinition {
   return { ...options, prefixes, fields: parseFields(reader, options.keyType) };
 }
 
-/** A query sees only the keys of its own group, so that group must have all keys. */
-function hasAllKeys(slots: SlotState): boolean {
-  const isLeaving = slots.outgoing?.state === "copying";
-  return !isLeaving && !slots.owned.includes(0);
-}
-
 export const ftCreate = defineSearchCommand({
   name: "ft.create",
   code: 0x0f01,
@@ -74,10 +67,6 @@ export const ftCreate = defineSearchCommand({
     call.requireAccess(name, definition);
     // An index with the name of an alias would capture the queries that use the alias.
     if (call.catalog.resolve(name) !== undefined) throw new CommandError("Index already exists");
-    if (!hasAllKeys(new SlotState(keyspace.slots.all)))
-      throw new CommandError(
-        "ERR a search index needs a group that owns all hash slots and is not migrating any",
-      );
     // Compiling the definition validates its paths and its filter.
     new Schema(definition, keyspace.budget);
     call.catalog.put(name, definition);

@@ -6,9 +6,18 @@
  */
 import { StrongroomError } from "../../../base/errors.ts";
 import type { Reply } from "../../../resp/reply.ts";
+import { ValueReply } from "../../../resp/values.ts";
 import { OverBudget, price } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
-import type { IndexHandle, SearchContext } from "../../search/api.ts";
+import {
+  type IndexHandle,
+  PartsNeeded,
+  type PartsRequest,
+  type Round,
+  type SearchContext,
+} from "../../search/api.ts";
+import type { IndexView } from "../../search/query/index-view.ts";
+import { PartReader, PartWriter } from "../../search/query/parts.ts";
 import { IndexCatalog } from "../../search/schema/catalog.ts";
 import type { IndexDefinition } from "../../search/schema/definition.ts";
 import type { Args } from "../args.ts";
@@ -29,16 +38,30 @@ const catalogChangeUnits = 200_000;
 
 export const unknownIndex = (): CommandError => new CommandError("Unknown index name");
 
+/** The conditions under which a group's leader computes its part of a command. */
+interface PartScope {
+  readonly request: PartsRequest;
+  /** See `IndexView.ownedSlots`. */
+  readonly ownedSlots: Uint8Array | null;
+  readonly bytesMax: number;
+}
+
 /** One call of a search command. */
 export class SearchCall {
   readonly context: CommandContext;
   readonly catalog: IndexCatalog;
+  /** Null unless the call computes this group's part for a node that has asked for it. */
+  readonly scope: PartScope | null;
   private readonly spec: CommandSpec;
   private readonly args: Args;
 
-  constructor(context: CommandContext, spec: CommandSpec, args: Args) {
+  constructor(context: CommandContext, spec: CommandSpec, args: Args, scope: PartScope | null) {
+    const rows = context.keyspace.indexes;
+    // The part of a write is a dry run.
+    const isDryRun = scope !== null && spec.code !== 0;
     this.context = context;
-    this.catalog = new IndexCatalog(context.keyspace.indexes);
+    this.catalog = new IndexCatalog(isDryRun ? { all: rows.all, set: () => {} } : rows);
+    this.scope = scope;
     this.spec = spec;
     this.args = args;
   }
@@ -53,6 +76,45 @@ export class SearchCall {
     const { search } = this.context;
     if (search === undefined) throw new CommandError("ERR search is not available in this context");
     return search;
+  }
+
+  /** The dialect of a query without DIALECT. It is that of the node which the client has asked. */
+  get defaultDialect(): number {
+    return this.scope?.request.dialect ?? this.search.settings.searchDialect;
+  }
+
+  /** Like `handle.open`, but hides the documents in slots that the group does not own. */
+  open(handle: IndexHandle): IndexView {
+    const view = handle.open();
+    view.ownedSlots = this.scope?.ownedSlots ?? null;
+    return view;
+  }
+
+  /** Ends this attempt of a read. It is repeated once the groups have answered. */
+  askGroups(request: Pick<PartsRequest, "index" | "detail" | "group">): never {
+    const { spec, args, context, defaultDialect: dialect } = this;
+    const words = Array.from({ length: args.count }, (_, n) => Buffer.from(args.bytes(n)));
+    const db = context.db.number;
+    throw new PartsNeeded({ command: spec.name, args: words, db, dialect, ...request });
+  }
+
+  /** Returns the command's first round, after asking for it if necessary. */
+  firstRound(index: string | null): Round {
+    const round = this.search.groups.rounds()[0] ?? this.askGroups({ index, detail: null });
+    if (round.basis === this.catalog.basisOf(index)) return round;
+    const changed = new StrongroomError("SEARCH_GROUPS_DIFFER", "the index has just changed");
+    throw new CommandError(`TRYAGAIN ${changed.explain()}`);
+  }
+
+  readerOf(part: Buffer): PartReader {
+    return new PartReader(part, this.context.keyspace.budget);
+  }
+
+  /** Encodes the `detail` of a request. */
+  encode(value: Parameters<PartWriter["write"]>[0]): Buffer {
+    const out = new PartWriter(this.context.keyspace.budget);
+    out.write(value);
+    return out.bytes;
   }
 
   /** True if the user may run this command on every key that the index can contain. */
@@ -129,6 +191,38 @@ interface SearchDefinition<Parsed>
   readonly code?: number;
   parse(reader: ArgumentReader): Parsed;
   run(call: SearchCall, parsed: Parsed, reply: Reply): void;
+  /** For a read: writes this group's part. */
+  part?(call: SearchCall, parsed: Parsed, out: PartWriter): void;
+  /** Replaces `run` if the cluster has several groups. It asks for the parts, and merges them. */
+  merge?(call: SearchCall, parsed: Parsed, reply: Reply): void;
+}
+
+type PartRunner = (context: CommandContext, request: never, scope: PartScope) => Buffer;
+
+const partRunners = new Map<CommandSpec, PartRunner>();
+
+/**
+ * Computes this group's part of a search command. For a write, it only makes the checks.
+ * @param request - The result of the command's `parse`.
+ * @throws CommandError
+ */
+export function runPart(
+  spec: CommandSpec,
+  context: CommandContext,
+  request: unknown,
+  scope: PartScope,
+): Buffer {
+  return (partRunners.get(spec) as PartRunner)(context, request as never, scope);
+}
+
+/** The search command or subcommand with this full name. */
+export function searchCommandNamed(name: string): CommandSpec | undefined {
+  return partRunners.keys().find((spec) => spec.name === name);
+}
+
+/** True for FT.CREATE and the other commands that change definitions. */
+export function changesDefinitions(spec: CommandSpec | null): boolean {
+  return spec?.group === "search" && spec.code !== 0 && partRunners.has(spec);
 }
 
 /** The result of a search command's `parse`. */
@@ -141,6 +235,8 @@ export function defineSearchCommand<Parsed>({
   code = 0,
   parse,
   run,
+  part,
+  merge = run,
   ...described
 }: SearchDefinition<Parsed>): CommandSpec<SearchRequest<Parsed>> {
   const isWrite = code !== 0;
@@ -154,12 +250,23 @@ export function defineSearchCommand<Parsed>({
     ...(isWrite ? { logsUser: true } : { isLocal: true, touches: false }),
     parse: (args) => ({ args, parsed: parse(new ArgumentReader(args)) }),
     run(context, { args, parsed }, reply) {
-      const { budget } = context.keyspace;
-      for (let n = 0; n < args.count; n++)
-        budget.pay(args.length(n) * (isWrite ? definitionByteUnits : price.examinedByte));
-      if (isWrite) budget.pay(catalogChangeUnits);
-      run(new SearchCall(context, spec as CommandSpec, args), parsed, reply);
+      const call = begin(context, args, null);
+      (!isWrite && call.search.groups.areSeveral ? merge : run)(call, parsed, reply);
     },
+  });
+  const begin = (context: CommandContext, args: Args, scope: PartScope | null): SearchCall => {
+    const { budget } = context.keyspace;
+    for (let n = 0; n < args.count; n++)
+      budget.pay(args.length(n) * (isWrite ? definitionByteUnits : price.examinedByte));
+    if (isWrite) budget.pay(catalogChangeUnits);
+    return new SearchCall(context, spec as CommandSpec, args, scope);
+  };
+  partRunners.set(spec as CommandSpec, (context, request: SearchRequest<Parsed>, scope) => {
+    const call = begin(context, request.args, scope);
+    const out = new PartWriter(context.keyspace.budget, scope.bytesMax);
+    if (isWrite) run(call, request.parsed, new ValueReply());
+    else part?.(call, request.parsed, out);
+    return out.bytes;
   });
   return spec;
 }
@@ -167,4 +274,40 @@ export function defineSearchCommand<Parsed>({
 /** Writes a string that has one character per byte. */
 export function replyText(reply: Reply, text: string): void {
   reply.bulk(Buffer.from(text, "latin1"));
+}
+
+/**
+ * Defines a read whose result is a list of strings.
+ * @param combine - Computes the cluster's list from those of the groups.
+ */
+export function defineListCommand<Parsed>({
+  indexOf,
+  list,
+  combine,
+  write,
+  ...definition
+}: Omit<SearchDefinition<Parsed>, "run" | "part" | "merge"> & {
+  /** See `PartsRequest.index`. */
+  indexOf(parsed: Parsed): string | null;
+  list(call: SearchCall, parsed: Parsed): string[];
+  combine(lists: string[][], call: SearchCall): string[];
+  write(reply: Reply, list: string[]): void;
+}): CommandSpec<SearchRequest<Parsed>> {
+  return defineSearchCommand<Parsed>({
+    ...definition,
+    run: (call, parsed, reply) => write(reply, list(call, parsed)),
+    part: (call, parsed, out) => out.write(list(call, parsed)),
+    merge(call, parsed, reply) {
+      const { parts } = call.firstRound(indexOf(parsed));
+      const lists = (): string[][] => parts.map((part) => call.readerOf(part).read<string[]>());
+      const combined = call.withinTimeout(null, () => combine(lists(), call));
+      write(reply, combined);
+    },
+  });
+}
+
+/** Writes a set of strings that have one character per byte. */
+export function replyTexts(reply: Reply, texts: readonly string[]): void {
+  reply.set(texts.length);
+  for (const text of texts) replyText(reply, text);
 }

@@ -57,7 +57,7 @@ export function checkForDeletion(found: (name: string) => void): CommandSpec {
   const check: typeof ftDropindex = {
     ...ftDropindex,
     run(context, { args, parsed: index }) {
-      const call = new SearchCall(context, ftDropindex as CommandSpec, args);
+      const call = new SearchCall(context, ftDropindex as CommandSpec, args, null);
       const handle = call.handleOf(index, unknownIndexToDrop);
       handle.open();
       found(handle.name);

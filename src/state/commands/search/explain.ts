@@ -7,27 +7,30 @@
  */
 import type { Reply } from "../../../resp/reply.ts";
 import { explainQuery } from "../../search/query/explain.ts";
-import { defineSearchCommand, replyText } from "./define.ts";
-import { SearchOptions } from "./search.ts";
+import { defineListCommand, replyText } from "./define.ts";
+import { SearchOptions } from "./search-syntax.ts";
 
 function defineExplain(
   name: string,
   summary: string,
   write: (reply: Reply, lines: string[]) => void,
 ) {
-  return defineSearchCommand({
+  return defineListCommand({
     name,
     arity: -3,
     summary,
     complexity: "O(1)",
     arguments: "index query option?*",
     parse: (reader) => new SearchOptions(reader).request,
-    run(call, request, reply) {
+    indexOf: ({ index }) => index,
+    list(call, request) {
       const { schema } = request.handleIn(call);
       const { budget } = call.context.keyspace;
       const explain = (): string[] => explainQuery(request.compile(call, schema), schema, budget);
-      write(reply, [...call.withinTimeout(request.timeoutMs, explain), ""]);
+      return [...call.withinTimeout(request.timeoutMs, explain), ""];
     },
+    combine: ([lines]) => lines,
+    write,
   });
 }
 

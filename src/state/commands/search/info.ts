@@ -9,13 +9,15 @@
 import type { Reply } from "../../../resp/reply.ts";
 import { price } from "../../keyspace/budget.ts";
 import { cursorsMax } from "../../search/aggregation/cursors.ts";
-import type { IndexHandle, IndexStatus } from "../../search/api.ts";
+
+import type { IndexHandle } from "../../search/api.ts";
 import {
   defaultEfRuntime,
   type FieldDefinition,
   type IndexDefinition,
 } from "../../search/schema/definition.ts";
-import { defineSearchCommand, replyText } from "./define.ts";
+import { defineSearchCommand, replyText, type SearchCall } from "./define.ts";
+import { combineStatistics, type IndexStatistics, statisticsOf } from "./index-statistics.ts";
 
 /** A number that is a double in RESP3 and a string in RESP2, even if it is whole. */
 class Double {
@@ -87,53 +89,52 @@ function describeDefinition(definition: IndexDefinition): Section {
   };
 }
 
-function describeSize({ index }: IndexStatus): Section {
-  const fields = index?.schema.fields.map((field) => index.of(field)) ?? [];
-  const sum = (of: (field: (typeof fields)[number]) => number | undefined): number =>
-    fields.reduce((total, field) => total + (of(field) ?? 0), 0);
-  const documents = index?.documents.count ?? 0;
-  const postings = sum(({ inverted }) => inverted?.postingCount);
-  const vectorBytes = sum(({ vectors }) => vectors?.bytes);
+function describeSize(statistics: IndexStatistics): Section {
+  const { documents, postings, bytes, vectorBytes } = statistics.counts;
   return {
     num_docs: documents,
-    max_doc_id: index?.documents.keys.ids.end ?? 0,
-    num_terms: sum(({ inverted }) => (inverted?.sequences ? inverted.terms.ids.size : 0)),
+    max_doc_id: statistics.counts.ids,
+    num_terms: statistics.counts.terms,
     num_records: postings,
-    inverted_sz_mb: megabytes((index?.memory.bytes ?? 0) - vectorBytes),
+    inverted_sz_mb: megabytes(bytes - vectorBytes),
     vector_index_sz_mb: megabytes(vectorBytes),
-    total_index_memory_sz_mb: megabytes(index?.memory.bytes ?? 0),
+    total_index_memory_sz_mb: megabytes(bytes),
     records_per_doc_avg: new Double(postings / documents || 0),
   };
 }
 
-function describeErrors({ index }: IndexStatus): Section {
-  const failure = index?.lastFailure ?? null;
+function describeErrors({ counts, lastFailure, isDiscarded }: IndexStatistics): Section {
   return {
-    "indexing failures": index?.failureCount ?? 0,
-    "last indexing error": failure?.reason ?? "N/A",
-    "last indexing error key": failure ? index?.documents.keys.strings.text(failure.doc) : "N/A",
-    "background indexing status": index === null ? "OOM failure" : "OK",
+    "indexing failures": counts.failures,
+    "last indexing error": lastFailure?.reason ?? "N/A",
+    "last indexing error key": lastFailure?.key ?? "N/A",
+    "background indexing status": isDiscarded ? "OOM failure" : "OK",
   };
 }
 
-function describe(handle: IndexHandle, resp3: boolean): Section {
-  const status = handle.status();
+function describe(handle: IndexHandle, statistics: IndexStatistics, resp3: boolean): Section {
   const { definition } = handle.schema;
+  const { counts } = statistics;
   return {
     index_name: handle.name,
     index_options: definition.hints,
     index_definition: describeDefinition(definition),
     attributes: definition.fields.map((field) => describeField(field, resp3)),
-    ...describeSize(status),
-    hash_indexing_failures: status.index?.failureCount ?? 0,
-    indexing: Number(status.index !== null && status.progress < 1),
-    percent_indexed: new Double(status.progress),
-    number_of_uses: handle.uses,
+    ...describeSize(statistics),
+    hash_indexing_failures: counts.failures,
+    indexing: Number(statistics.isBuilding),
+    percent_indexed: new Double(statistics.progress),
+    number_of_uses: statistics.uses,
     cleaning: 0,
-    cursor_stats: { index_capacity: cursorsMax, index_total: handle.cursors.size },
+    cursor_stats: { index_capacity: cursorsMax, index_total: counts.cursors },
     stopwords_list: definition.stopWords,
-    "Index Errors": describeErrors(status),
+    "Index Errors": describeErrors(statistics),
   };
+}
+
+function answer(call: SearchCall, handle: IndexHandle, statistics: IndexStatistics, reply: Reply) {
+  call.context.keyspace.budget.pay((call.catalog.textOf(handle.name)?.length ?? 0) * price.visit);
+  write(reply, describe(handle, statistics, reply.resp3));
 }
 
 export const ftInfo = defineSearchCommand({
@@ -145,7 +146,14 @@ export const ftInfo = defineSearchCommand({
   parse: (reader) => reader.name("the index"),
   run(call, index, reply) {
     const handle = call.handleOf(index);
-    call.context.keyspace.budget.pay((call.catalog.textOf(handle.name)?.length ?? 0) * price.visit);
-    write(reply, describe(handle, reply.resp3));
+    answer(call, handle, statisticsOf(handle, null), reply);
+  },
+  part(call, index, out) {
+    out.write(JSON.stringify(statisticsOf(call.handleOf(index), call.scope?.ownedSlots ?? null)));
+  },
+  merge(call, index, reply) {
+    const { parts } = call.firstRound(index);
+    const all = parts.map((part) => JSON.parse(call.readerOf(part).read<string>()));
+    answer(call, call.handleOf(index), all.reduce(combineStatistics), reply);
   },
 });

@@ -5,18 +5,24 @@
  * https://redis.io/docs/latest/commands/ft._list/
  * @module
  */
-import { defineSearchCommand } from "./define.ts";
+import { defineListCommand } from "./define.ts";
 
-export const ftList = defineSearchCommand({
+export const ftList = defineListCommand({
   name: "ft._list",
   arity: 1,
   summary: "Lists the search indexes",
   complexity: "O(indexes)",
   parse: () => null,
-  run(call, _, reply) {
+  indexOf: () => null,
+  list(call) {
     const isVisible = (name: string): boolean =>
       call.userName === null || call.mayAccess(call.search.handleOf(name).schema.definition);
-    const names = call.catalog.names.filter(isVisible);
+    return call.catalog.names.filter(isVisible);
+  },
+  // The user's rules may differ between groups.
+  combine: ([first, ...others]) =>
+    first.filter((name) => others.every((names) => names.includes(name))),
+  write(reply, names) {
     reply.set(names.length);
     for (const name of names) reply.simple(name);
   },

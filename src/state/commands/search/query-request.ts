@@ -94,7 +94,7 @@ export class QueryRequest {
   }
 
   dialectIn(call: SearchCall): number {
-    return this.dialect ?? call.search.settings.searchDialect;
+    return this.dialect ?? call.defaultDialect;
   }
 
   /** Parses the query, and adds the restrictions from the options. @throws CommandError */

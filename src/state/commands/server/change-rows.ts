@@ -1,8 +1,9 @@
 /**
- * Defines the writes that change replicated text rows: the ACL users, and a group's slots. Clients
- * cannot call them. The arguments for each row are its name, its expected value and its new value.
- * An empty value means that the row does not exist. If a row has changed in the meantime, the write
- * has no effect, and the proposer decides again.
+ * Defines the writes that change replicated text rows: the ACL users, a group's slots, and the
+ * index definitions that it copies from another group. Clients cannot call them. The arguments for
+ * each row are its name, its expected value and its new value. An empty value means that the row
+ * does not exist. If a row has changed in the meantime, the write has no effect, and the proposer
+ * decides again.
  * @module
  */
 import { StrongroomError } from "../../../base/errors.ts";
@@ -24,11 +25,9 @@ function parse(args: Args): readonly RowChange[] {
   return changes;
 }
 
-/** @param check - Throws a CommandError if the changes are not allowed in the current state. */
 export function changeRows(
   about: Pick<CommandSpec, "name" | "code" | "summary">,
   rowsOf: (keyspace: Keyspace) => TextRows,
-  check: (keyspace: Keyspace, changes: readonly RowChange[]) => void = () => {},
 ): CommandSpec<readonly RowChange[]> {
   return defineCommand<readonly RowChange[]>({
     ...about,
@@ -42,7 +41,6 @@ export function changeRows(
       const rows = rowsOf(keyspace);
       for (const { name, from } of changes)
         if ((rows.all.get(name) ?? "") !== from) throw new CommandError(rowsChanged);
-      check(keyspace, changes);
       for (const { name, to } of changes) rows.set(name, to);
       reply.ok();
     },

@@ -6,9 +6,9 @@
 import { type Budget, price } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import { elementsOf, type Scalar, type Value } from "../expressions/values.ts";
-import type { IndexView } from "../query/index-view.ts";
 import { quote } from "../text/scanner.ts";
 import { type Accumulator, type ReducerContext, reducerNamed } from "./reducers.ts";
+import type { PartialGroup, RowSource } from "./row-source.ts";
 import { type Column, noDocument, type Row, RowLayout, valueIn } from "./rows.ts";
 import type { GroupStep } from "./steps.ts";
 import { ValueTable } from "./value-table.ts";
@@ -35,7 +35,10 @@ function keysOf(values: readonly Value[], budget: Budget): Scalar[][] {
 export class Grouping {
   /** The properties of the resulting rows. */
   readonly layout = new RowLayout(null);
-  private readonly view: IndexView;
+  private readonly budget: Budget;
+  private readonly ids: ValueTable;
+  /** In the order in which the groups first appear. */
+  private readonly groups: { key: readonly Scalar[]; accumulators: Accumulator[] }[] = [];
   private readonly columns: readonly Column[];
   private readonly reducers: readonly (() => Accumulator)[];
 
@@ -43,14 +46,14 @@ export class Grouping {
   constructor(
     step: GroupStep,
     input: RowLayout,
-    view: IndexView,
+    { budget, secret }: RowSource,
     random: ReducerContext["random"],
   ) {
-    const { budget, index } = view;
     let scopes = 0;
-    const seen = new ValueTable(index.secret, budget);
+    const seen = new ValueTable(secret, budget);
     const context = { layout: input, budget, seen, random, newScope: () => scopes++ };
-    this.view = view;
+    this.budget = budget;
+    this.ids = new ValueTable(secret, budget);
     this.columns = step.properties.map((name) => input.use(name));
     this.reducers = step.reducers.map(({ name, args }) => reducerNamed(name)(args, context));
     for (const name of [...step.properties, ...step.reducers.map(({ alias }) => alias)]) {
@@ -60,26 +63,41 @@ export class Grouping {
     }
   }
 
-  /** Returns one row per group, in the order in which the groups first appear. */
-  run(rows: Iterable<Row>): Row[] {
-    const { columns, reducers } = this;
-    const { budget, index } = this.view;
-    const ids = new ValueTable(index.secret, budget);
-    const groups: { key: Scalar[]; accumulators: Accumulator[] }[] = [];
-    for (const row of rows) {
-      const values = columns.map((column) => valueIn(row, column));
-      for (const key of keysOf(values, budget)) {
-        const id = ids.idOf(key);
-        if (id === groups.length) {
-          budget.pay(reducers.length * accumulatorUnits);
-          budget.hold((reducers.length + 1) * accumulatorBytes);
-          groups.push({ key, accumulators: reducers.map((create) => create()) });
-        }
-        budget.pay(reducers.length * reduceUnits);
-        for (const accumulator of groups[id].accumulators) accumulator.add(row);
-      }
+  private accumulatorsOf(key: readonly Scalar[]): Accumulator[] {
+    const { budget, groups, reducers } = this;
+    const id = this.ids.idOf(key);
+    if (id === groups.length) {
+      budget.pay(reducers.length * accumulatorUnits);
+      budget.hold((reducers.length + 1) * accumulatorBytes);
+      groups.push({ key, accumulators: reducers.map((create) => create()) });
     }
-    return groups.map(({ key, accumulators }) => {
+    budget.pay(reducers.length * reduceUnits);
+    return groups[id].accumulators;
+  }
+
+  add(rows: Iterable<Row>): void {
+    for (const row of rows) {
+      const values = this.columns.map((column) => valueIn(row, column));
+      for (const key of keysOf(values, this.budget))
+        for (const accumulator of this.accumulatorsOf(key)) accumulator.add(row);
+    }
+  }
+
+  /** Adds the rows that another instance has seen, from its `partialGroups`. */
+  merge(partialGroups: Iterable<PartialGroup>): void {
+    for (const [key, ...states] of partialGroups)
+      for (const [n, accumulator] of this.accumulatorsOf(key as Scalar[]).entries())
+        accumulator.merge(states[n]);
+  }
+
+  *partialGroups(): Generator<PartialGroup> {
+    for (const { key, accumulators } of this.groups)
+      yield [key, ...accumulators.map((each) => each.state())];
+  }
+
+  /** Returns one row per group. */
+  results(): Row[] {
+    return this.groups.map(({ key, accumulators }) => {
       return { doc: noDocument, values: [...key, ...accumulators.map((each) => each.result())] };
     });
   }

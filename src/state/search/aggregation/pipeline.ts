@@ -15,21 +15,19 @@ import {
   payForValue,
   type Value,
 } from "../expressions/values.ts";
-import type { IndexView } from "../query/index-view.ts";
-import type { QueryResults } from "../query/results.ts";
+import { sortKeyOf } from "../query/index-view.ts";
 import { type Comparator, TopK } from "../structures/top-k.ts";
 import type { Parameters } from "../text/scanner.ts";
 import { Grouping } from "./grouping.ts";
+import type { Attribute, PartialGroup, RowSource } from "./row-source.ts";
 import { type Column, noDocument, type Row, RowLayout, valueIn } from "./rows.ts";
 import type { GroupStep, SortStep, Step, StreamingStep } from "./steps.ts";
 
-interface PipelineOptions {
+export interface PipelineOptions {
   readonly steps: readonly Step[];
   readonly parameters: Parameters;
   /** ADDSCORES: rows have the property `__score`. */
   readonly addsScores: boolean;
-  /** True in dialect 3. See `valueAt`. */
-  readonly allMatches: boolean;
   /** Returns an integer in [0, bound). */
   readonly random: (bound: number) => number;
 }
@@ -53,17 +51,14 @@ interface Progress {
   readonly arrived: number[];
 }
 
-/** Up to this many results enter the pipeline in a defined order. Sorting more costs too much. */
-const orderedMax = 10_000;
 const rowUnits = 30;
 const rowBytes = 96;
 
 export class Pipeline {
-  private readonly view: IndexView;
-  private readonly results: QueryResults;
+  readonly source: RowSource;
+  /** The attributes that the pipeline loads, and those that it needs before its first page. */
+  readonly attributes: { readonly all: ReadonlySet<Attribute>; immediate: readonly Attribute[] };
   private readonly options: PipelineOptions;
-  /** Documents with a higher serial number were created after the query. */
-  private readonly serial: number;
   private layout: RowLayout;
   /** The input of `operators`: the query's documents, or the output of a GROUPBY or SORTBY. */
   private input: Int32Array | readonly Row[];
@@ -71,21 +66,21 @@ export class Pipeline {
   private progress: Progress = { position: 0, arrived: [] };
   /** The size of `input` before MAX, or null if a FILTER follows. */
   private total: number | null;
+  /** See `RowSource.omitted`. It is 0 after the step that would have dropped these results. */
+  private omitted: number;
 
   /** @throws CommandError if a step is invalid, or if the budget is spent. */
-  constructor(results: QueryResults, options: PipelineOptions) {
-    const { view, docs } = results;
-    this.view = view;
-    this.results = results;
+  constructor(source: RowSource, options: PipelineOptions) {
+    const layout = new RowLayout(source);
+    this.source = source;
     this.options = options;
-    this.serial = view.documents.lastSerial;
-    this.input =
-      docs.length > orderedMax ? docs : Int32Array.from(results.first(docs.length, null));
-    this.total = docs.length;
-    this.layout = new RowLayout(results, options.allMatches);
-    for (const name of results.distanceNames)
-      this.layout.define(name, { load: (doc) => results.distanceOf(name, doc) });
-    if (options.addsScores) this.layout.define("__score", { load: (doc) => results.scoreOf(doc) });
+    this.input = source.docs;
+    this.omitted = source.omitted;
+    this.total = source.docs.length + source.omitted;
+    this.layout = layout;
+    this.attributes = { all: layout.attributes, immediate: [] };
+    for (const name of source.distanceNames) layout.define(name, layout.from(`distance:${name}`));
+    if (options.addsScores) layout.define("__score", layout.from("score"));
     for (const [n, step] of options.steps.entries()) {
       if (step.kind === "group") this.group(step);
       else if (step.kind === "sort") this.sort(step, options.steps[n + 1]);
@@ -95,25 +90,26 @@ export class Pipeline {
 
   /** The approximate memory that a cursor holds by keeping this pipeline. */
   get bytes(): number {
-    const { input, results } = this;
-    if (input instanceof Int32Array) return results.bytes + input.byteLength;
+    const { input, source } = this;
+    if (input instanceof Int32Array) return source.bytes;
     const sizeOf = ({ values }: Row): number =>
       values.reduce<number>((sum, value) => sum + bytesOfValue(value ?? null), rowBytes);
-    return input.reduce((sum, row) => sum + sizeOf(row), results.bytes);
+    return input.reduce((sum, row) => sum + sizeOf(row), source.bytes);
   }
 
   /** Computes the next rows, without advancing. @param count - May be Infinity. */
   read(count: number): Page {
-    const { view, layout } = this;
+    const { source, layout } = this;
+    const { budget } = source;
     const progress = { ...this.progress, arrived: [...this.progress.arrived] };
     const taken = this.stream(progress).take(count).toArray();
-    if (layout.showsDocuments) view.prefetch(taken.map(({ doc }) => doc));
+    if (layout.showsDocuments) source.prefetch(taken.map(({ doc }) => doc));
     const rows = taken.map((row) => {
-      view.budget.pay((layout.columns.size + 1) * price.kept);
+      budget.pay((layout.columns.size + 1) * price.kept);
       const properties = layout.propertiesOf(row);
       for (const [name, value] of properties) {
-        payForValue(view.budget, name);
-        payForValue(view.budget, value);
+        payForValue(budget, name);
+        payForValue(budget, value);
       }
       return properties;
     });
@@ -124,15 +120,30 @@ export class Pipeline {
     return { total: this.total ?? rows.length, rows, isLast, commit };
   }
 
+  /** The documents that pass all steps, and the number that SORTBY or LIMIT has left out. */
+  remainingDocuments(): { docs: number[]; omitted: number } {
+    const rows = Iterator.from(this.allRows());
+    const docs = rows.map(({ doc }) => doc).toArray();
+    return { docs, omitted: (this.total ?? docs.length) - docs.length };
+  }
+
+  /** Runs a further GROUPBY, and returns the states of its reducers instead of their results. */
+  partialGroups(step: GroupStep): Iterable<PartialGroup> {
+    const grouping = new Grouping(step, this.layout, this.source, this.options.random);
+    grouping.add(this.allRows());
+    return grouping.partialGroups();
+  }
+
   /** Passes the remaining input through the operators. */
   private *stream(progress: Progress): Generator<Row> {
-    const { input, operators, view } = this;
+    const { input, operators, source } = this;
     const { arrived } = progress;
+    const upcoming = (): Iterable<number> => documentsOf(input, progress.position - 1);
     while (progress.position < input.length) {
       const item = input[progress.position++];
       const row = typeof item === "number" ? { doc: item, values: [] } : copyOf(item);
-      view.budget.pay(rowUnits + operators.length * price.visit + row.values.length);
-      if (row.doc !== noDocument && !view.documents.existedAt(row.doc, this.serial)) continue;
+      source.budget.pay(rowUnits + operators.length * price.visit + row.values.length);
+      if (row.doc !== noDocument && !source.exists(row.doc, upcoming)) continue;
       let outcome = "keep";
       for (let n = 0; n < operators.length && outcome === "keep"; n++) {
         arrived[n] = (arrived[n] ?? 0) + 1;
@@ -145,8 +156,9 @@ export class Pipeline {
 
   /** The input for a step that needs all rows. The step's properties must have been resolved. */
   private allRows(): Iterable<Row> {
-    const { input, layout, view } = this;
-    if (layout.usesDocuments && input instanceof Int32Array) view.prefetch(input);
+    const { input, layout, source } = this;
+    if (layout.hasDocuments) this.attributes.immediate = [...layout.usedAttributes];
+    if (layout.usesDocuments && input instanceof Int32Array) source.prefetch(input);
     return this.stream({ position: 0, arrived: [] });
   }
 
@@ -154,18 +166,22 @@ export class Pipeline {
     this.input = rows;
     this.operators = [];
     this.total = total;
+    this.omitted = 0;
   }
 
   private group(step: GroupStep): void {
-    const grouping = new Grouping(step, this.layout, this.view, this.options.random);
-    const rows = grouping.run(this.allRows());
+    const grouping = new Grouping(step, this.layout, this.source, this.options.random);
+    grouping.add(this.allRows());
+    if (this.layout.hasDocuments) grouping.merge(this.source.partialGroups());
+    const rows = grouping.results();
     this.layout = grouping.layout;
     this.restart(rows, rows.length);
   }
 
   /** @param next - If it is a LIMIT, only the rows up to its end are kept. */
   private sort({ keys, max }: SortStep, next: Step | undefined): void {
-    const { budget, documents } = this.view;
+    const { source } = this;
+    const { budget } = source;
     const columns = keys.map(({ name }) => this.layout.use(name));
     const compare: Comparator<{ row: Row; values: Value[] }> = (one, other) => {
       for (const [n, { isDescending }] of keys.entries()) {
@@ -173,7 +189,7 @@ export class Pipeline {
         if (order !== 0) return order;
         budget.pay(price.comparison);
       }
-      return one.row.doc === noDocument ? 0 : documents.compare(one.row.doc, other.row.doc);
+      return one.row.doc === noDocument ? 0 : source.compare(one.row.doc, other.row.doc);
     };
     const needed = next?.kind === "limit" ? next.offset + next.count : Infinity;
     const best = new TopK(Math.min(max, needed), compare, budget);
@@ -184,23 +200,25 @@ export class Pipeline {
       best.add({ row, values: columns.map((column) => this.sortKeyOf(row, column)) });
     }
     const rows = best.sorted().map(({ row }) => row);
-    this.restart(rows, total);
+    this.restart(rows, total + this.omitted);
   }
 
   private sortKeyOf(row: Row, column: Column): Value {
     const value = valueIn(row, column);
     const { field } = column;
-    return field === undefined || isList(value) ? value : this.view.sortKeyOf(field, value);
+    if (field === undefined || isList(value)) return value;
+    return sortKeyOf(field, value, this.source.budget);
   }
 
   private addStreaming(step: StreamingStep): void {
     const { layout, operators } = this;
     if (step.kind === "load") {
       if (!layout.hasDocuments) throw new CommandError("LOAD cannot be applied after GROUPBY");
-      if (step.projections === "all") layout.loadsAll = true;
+      if (step.projections === "all") layout.loadAll();
       else for (const { name, alias } of step.projections) layout.load(name, alias);
     } else if (step.kind === "limit") {
       const { offset, count } = step;
+      this.omitted = 0;
       operators.push((_, arrived) => {
         if (arrived >= offset + count) return "stop";
         return arrived < offset ? "drop" : "keep";
@@ -219,18 +237,21 @@ export class Pipeline {
     }
   }
 
-  private compile(source: string): (row: Row) => Value {
-    const { view, layout } = this;
-    const { properties, evaluate } = compileExpression(
-      source,
-      this.options.parameters,
-      view.budget,
-    );
+  private compile(text: string): (row: Row) => Value {
+    const { source, layout, options } = this;
+    const { properties, evaluate } = compileExpression(text, options.parameters, source.budget);
     const columns = new Map(properties.values().map((name) => [name, layout.use(name)]));
     return (row) => {
       const get = (name: string): Value => valueIn(row, columns.get(name) as Column);
-      return evaluate({ budget: view.budget, get });
+      return evaluate({ budget: source.budget, get });
     };
+  }
+}
+
+function* documentsOf(input: Int32Array | readonly Row[], start: number): Generator<number> {
+  for (let at = start; at < input.length; at++) {
+    const item = input[at];
+    yield typeof item === "number" ? item : item.doc;
   }
 }
 

@@ -4,7 +4,7 @@
  * are exact, whereas Redis estimates them.
  * @module
  */
-import { type Budget, sortingUnits } from "../../keyspace/budget.ts";
+import { type Budget, price, sortingUnits } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import {
   compareSortKeys,
@@ -20,10 +20,16 @@ import { type Row, type RowLayout, valueIn } from "./rows.ts";
 import type { ValueTable } from "./value-table.ts";
 
 /** The state of one reducer for one group. */
-export interface Accumulator {
-  add(row: Row): void;
+interface Fold<Input> {
+  add(input: Input): void;
   result(): Value;
+  /** Summarizes the input so far, for `merge` on another node. */
+  state(): readonly Value[];
+  /** Has the same effect as adding the input that another instance has seen. */
+  merge(state: readonly Value[]): void;
 }
+
+export type Accumulator = Fold<Row>;
 
 export interface ReducerContext {
   /** The properties of the incoming rows. */
@@ -48,27 +54,22 @@ export const propertyName = (text: string): string => text.replace(/^@/, "");
 /** A reducer of the values of its first argument. @param count - The number of its arguments. */
 function ofValues(
   count: number,
-  create: (args: readonly string[], context: ReducerContext) => () => ValueFold,
+  create: (args: readonly string[], context: ReducerContext) => () => Fold<Scalar>,
 ): Reducer {
   return (args, context) => {
     if (args.length !== count) throw badArguments();
     const column = context.layout.use(propertyName(args[0]));
     const createFold = create(args, context);
     return () => {
-      const { add, result } = createFold();
+      const { add, result, state, merge } = createFold();
       const addRow = (row: Row): void => {
         const value = valueIn(row, column);
         payForValue(context.budget, value);
         for (const element of elementsOf(value)) if (element !== null) add(element);
       };
-      return { add: addRow, result };
+      return { add: addRow, result, state, merge };
     };
   };
-}
-
-interface ValueFold {
-  add(value: Scalar): void;
-  result(): Value;
 }
 
 /** Running statistics of the numeric values, with Welford's method for the variance. */
@@ -91,13 +92,43 @@ class Statistics {
     this.mean += difference / this.count;
     this.squares += difference * (number - this.mean);
   };
+
+  state(): number[] {
+    return [this.count, this.sum, this.min, this.max, this.mean, this.squares];
+  }
+
+  /** Combines the variances with the formula of Chan, Golub and LeVeque. */
+  merge([count, sum, min, max, mean, squares]: readonly number[]): void {
+    if (count === 0) return;
+    const difference = mean - this.mean;
+    const share = count / (this.count + count);
+    this.squares += squares + (this.count === 0 ? 0 : difference ** 2 * this.count * share);
+    this.mean += difference * share;
+    this.count += count;
+    this.sum += sum;
+    this.min = Math.min(this.min, min);
+    this.max = Math.max(this.max, max);
+  }
 }
 
 function statistic(read: (statistics: Statistics) => number): Reducer {
   return ofValues(1, () => () => {
     const statistics = new Statistics();
-    return { add: statistics.add, result: () => read(statistics) };
+    return {
+      add: statistics.add,
+      result: () => read(statistics),
+      state: () => statistics.state(),
+      merge: (state) => statistics.merge(state as number[]),
+    };
   });
+}
+
+/** The state and the merge of a reducer that keeps all its values. */
+function keeping(values: readonly Scalar[], add: (value: Scalar) => void) {
+  const merge = (state: readonly Value[]): void => {
+    for (const value of state) add(value as Scalar);
+  };
+  return { add, state: () => values, merge };
 }
 
 function distinct(finish: (values: Scalar[]) => Value): Reducer {
@@ -107,7 +138,7 @@ function distinct(finish: (values: Scalar[]) => Value): Reducer {
     const add = (value: Scalar): void => {
       if (context.seen.add([scope, value])) values.push(value);
     };
-    return { add, result: () => finish(values) };
+    return { ...keeping(values, add), result: () => finish(values) };
   });
 }
 
@@ -123,24 +154,36 @@ const quantile = ofValues(2, (args, { budget }) => {
       const sorted = Float64Array.from(numbers.filter((number) => !Number.isNaN(number))).sort();
       return sorted[Math.max(0, Math.ceil(fraction * sorted.length) - 1)] ?? Number.NaN;
     };
-    return { add: (value) => numbers.push(numberOrNaN(value)), result };
+    return { ...keeping(numbers, (value) => numbers.push(numberOrNaN(value))), result };
   };
 });
 
 /** Reservoir sampling. */
-const randomSample = ofValues(2, (args, { random }) => {
+const randomSample = ofValues(2, (args, { random, budget }) => {
   const size = parseNumber(args[1]);
   if (!Number.isInteger(size) || size < 0 || size > sampleMax)
     throw new CommandError(`The sample size must be between 0 and ${sampleMax}`);
   return () => {
-    const sample: Scalar[] = [];
+    let sample: Scalar[] = [];
     let count = 0;
     const add = (value: Scalar): void => {
       const at = count < size ? count : random(count + 1);
       if (at < size) sample[at] = value;
       count++;
     };
-    return { add, result: () => sample };
+    // Each draw comes from a side in proportion to the number of values that it has left.
+    const merge = ([otherCount, otherSample]: readonly Value[]): void => {
+      const sides = [sample, [...(otherSample as Scalar[])]];
+      const left = [count, otherCount as number];
+      count = left[0] + left[1];
+      budget.pay(Math.min(size, count) * price.search);
+      sample = Array.from({ length: Math.min(size, count) }, () => {
+        const side = random(left[0] + left[1]) < left[0] ? 0 : 1;
+        left[side]--;
+        return sides[side].splice(random(sides[side].length), 1)[0];
+      });
+    };
+    return { add, result: () => sample, state: () => [count, sample], merge };
   };
 });
 
@@ -148,7 +191,10 @@ const count: Reducer = (args) => {
   if (args.length > 0) throw new CommandError("Count accepts 0 values only");
   return () => {
     let rows = 0;
-    return { add: () => rows++, result: () => rows };
+    const merge = ([other]: readonly Value[]): void => {
+      rows += other as number;
+    };
+    return { add: () => rows++, result: () => rows, state: () => [rows], merge };
   };
 };
 
@@ -161,13 +207,18 @@ const firstValue: Reducer = (args, { layout, budget }) => {
   const sortColumn = order === undefined ? null : layout.use(propertyName(order));
   const isDescending = direction.toUpperCase() === "DESC";
   return () => {
-    let best: { row: Row; key: Value } | null = null;
+    let best: { key: Value; value: () => Value } | null = null;
+    const isBetter = (key: Value): boolean =>
+      best === null || compareSortKeys(key, best.key, isDescending, budget) < 0;
     const add = (row: Row): void => {
       const key = sortColumn === null ? null : valueIn(row, sortColumn);
-      if (best === null || compareSortKeys(key, best.key, isDescending, budget) < 0)
-        best = { row, key };
+      if (isBetter(key)) best = { key, value: () => valueIn(row, column) };
     };
-    return { add, result: () => (best === null ? null : valueIn(best.row, column)) };
+    const merge = ([key, value]: readonly Value[]): void => {
+      if (isBetter(key)) best = { key, value: () => value };
+    };
+    const result = (): Value => best?.value() ?? null;
+    return { add, result, state: () => [best?.key ?? null, result()], merge };
   };
 };
 

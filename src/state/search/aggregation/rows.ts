@@ -4,11 +4,10 @@
  * reads only the documents that it needs.
  * @module
  */
-import { allAttributes, scalarAt, valueAt } from "../documents/document.ts";
-import type { Value } from "../expressions/values.ts";
-import { textOf } from "../query/index-view.ts";
-import { type QueryResults, unknownProperty } from "../query/results.ts";
+import type { Scalar, Value } from "../expressions/values.ts";
+import { unknownProperty } from "../query/results.ts";
 import { type Field, hasFlag } from "../schema/schema.ts";
+import type { Attribute, Loader, RowSource } from "./row-source.ts";
 
 /** The `doc` of a row that GROUPBY has produced. */
 export const noDocument = -1;
@@ -22,7 +21,9 @@ export interface Row {
 export interface Column {
   readonly slot: number;
   /** Absent if a step of the pipeline computes the value. */
-  readonly load?: (doc: number) => Value;
+  readonly load?: Loader;
+  /** What `load` loads. */
+  readonly attribute?: Attribute;
   readonly readsDocument?: boolean;
   /** The field of the schema that the column shows, if any. */
   readonly field?: Field | undefined;
@@ -40,23 +41,23 @@ export function valueIn(row: Row, { slot, load }: Column): Value {
 export class RowLayout {
   /** The properties of a reply, in order. */
   readonly columns = new Map<string, Column>();
-  /** True after `LOAD *`. */
-  loadsAll = false;
   /** True once a step uses a column that is read from documents. */
   usesDocuments = false;
+  /** The attributes of all columns, and of those that a step reads. */
+  readonly attributes = new Set<Attribute>();
+  readonly usedAttributes = new Set<Attribute>();
   /** Null after GROUPBY, when rows no longer belong to documents. */
-  private readonly results: QueryResults | null;
-  /** True in dialect 3. See `valueAt`. */
-  private readonly allMatches: boolean;
+  private readonly source: RowSource | null;
+  /** Null before `LOAD *`. */
+  private all: Loader | null = null;
   private slots = 0;
 
-  constructor(results: QueryResults | null, allMatches = false) {
-    this.results = results;
-    this.allMatches = allMatches;
+  constructor(source: RowSource | null) {
+    this.source = source;
   }
 
   get hasDocuments(): boolean {
-    return this.results !== null;
+    return this.source !== null;
   }
 
   /** Adds a column. Earlier steps keep the old column if the name already exists. */
@@ -71,11 +72,12 @@ export class RowLayout {
    * @throws CommandError if there is no such property.
    */
   use(name: string): Column {
-    const field = this.results?.view.schema.field(name);
-    const isLoadable = field !== undefined || name === "__key" || this.loadsAll;
+    const field = this.source?.schema.field(name);
+    const isLoadable = field !== undefined || name === "__key" || this.all !== null;
     if (!this.columns.has(name) && !isLoadable) throw unknownProperty(name);
     const column = this.columns.get(name) ?? this.define(name, this.sourceOf(name, false));
     this.usesDocuments ||= column.readsDocument === true;
+    if (column.attribute !== undefined) this.usedAttributes.add(column.attribute);
     return column;
   }
 
@@ -86,31 +88,35 @@ export class RowLayout {
     else this.columns.set(alias, computed);
   }
 
+  /** Implements `LOAD *`. */
+  loadAll(): void {
+    this.all = this.from("all").load;
+  }
+
+  /** Describes a column that shows an attribute of the documents. */
+  from(attribute: Attribute): { readonly attribute: Attribute; readonly load: Loader } {
+    this.attributes.add(attribute);
+    return { attribute, load: (this.source as RowSource).loader(attribute) };
+  }
+
   /** @param isExplicit - True for LOAD, which shows a JSON value as it is in the document. */
   private sourceOf(name: string, isExplicit: boolean): Omit<Column, "slot"> {
-    if (this.results === null) throw unknownProperty(name);
-    const { view } = this.results;
-    if (name === "__key") return { load: (doc) => view.documents.keys.strings.text(doc) };
-    const field = view.schema.field(name);
-    const isJson = view.schema.definition.keyType === "JSON";
+    if (this.source === null) throw unknownProperty(name);
+    const { schema, budget } = this.source;
+    if (name === "__key") return this.from("key");
+    const field = schema.field(name);
+    const isJson = schema.definition.keyType === "JSON";
     if (field !== undefined && !(isJson && isExplicit)) {
       const isStored = ["NUMERIC", "TAG"].includes(field.type) || hasFlag(field, "SORTABLE");
-      return { field, readsDocument: !isStored, load: (doc) => view.valueOf(field, doc) };
+      return { field, readsDocument: !isStored, ...this.from(`field:${name}`) };
     }
-    const location = view.schema.locationOf(name, view.budget);
-    if (location === null) return {};
-    const load = (doc: number): Value =>
-      view.read(doc, (document) => {
-        if (this.allMatches) return textOf(valueAt(document, location, view.budget, true));
-        const value = scalarAt(document, location, view.budget);
-        return typeof value === "number" ? value : textOf(value);
-      });
-    return { field, readsDocument: true, load };
+    if (schema.locationOf(name, budget) === null) return {};
+    return { field, readsDocument: true, ...this.from(`stored:${name}`) };
   }
 
   /** True if `propertiesOf` reads the row's document. */
   get showsDocuments(): boolean {
-    return this.loadsAll || this.columns.values().some((column) => column.readsDocument);
+    return this.all !== null || this.columns.values().some((column) => column.readsDocument);
   }
 
   /** The names and values of a row in a reply. A document's missing values are left out. */
@@ -120,12 +126,10 @@ export class RowLayout {
       const value = valueIn(row, column);
       if (value !== null || column.load === undefined) properties.push([name, value]);
     }
-    if (!this.loadsAll || this.results === null) return properties;
-    const { view } = this.results;
-    const all = view.read(row.doc, (stored) => allAttributes(stored, view.budget, this.allMatches));
-    for (const [bytes, value] of all ?? []) {
-      const name = textOf(bytes) as string;
-      if (!this.columns.has(name)) properties.push([name, textOf(value)]);
+    const all = (this.all?.(row.doc) ?? []) as readonly Scalar[];
+    for (let at = 0; at < all.length; at += 2) {
+      const name = all[at] as string;
+      if (!this.columns.has(name)) properties.push([name, all[at + 1]]);
     }
     return properties;
   }

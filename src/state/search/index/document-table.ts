@@ -43,6 +43,8 @@ export class DocumentTable {
   /** Scoring reads these for every match, and compact arrays stay in the CPU's cache. */
   private scores = new Float64Array(0);
   private lengths = new Float64Array(0);
+  /** The hash slot of each key. */
+  private slots = new Uint16Array(0);
   /** The documents that have changed since they were indexed, oldest first. */
   private readonly backlog = new Queue<number>();
   private readonly queued = new BitSet();
@@ -59,8 +61,15 @@ export class DocumentTable {
     return this.keys.strings.bytes(doc);
   }
 
+  /** Returns the documents whose keys lie in the given slots. @param slots - One byte per slot. */
+  inSlots(docs: BitSet, slots: Uint8Array): BitSet {
+    const found = new BitSet(docs.capacity);
+    for (const doc of docs.toArray()) if (slots[this.slots[doc]] === 1) found.add(doc);
+    return found;
+  }
+
   /** Adds the key `buffer[start, end)` to the backlog. */
-  enqueueKey(buffer: Buffer, start: number, end: number): void {
+  enqueueKey(buffer: Buffer, start: number, end: number, slot: number): void {
     const { keys, meter } = this;
     const known = keys.ids.size;
     const doc = keys.add(buffer, start, end);
@@ -71,6 +80,8 @@ export class DocumentTable {
       this.scores = meter.grow(this.scores, doc + 1);
       this.lengths = meter.grow(this.lengths, doc + 1);
       this.rows[doc * columnCount + column.serial] = ++this.lastSerial;
+      this.slots = meter.grow(this.slots, doc + 1);
+      this.slots[doc] = slot;
     }
     this.enqueue(doc);
   }

@@ -56,7 +56,7 @@ export class SearchIndex {
   failureCount = 0;
   /** The most recent failure. It is forgotten with its document, because it names a key. */
   lastFailure: { readonly doc: number; readonly reason: string } | null = null;
-  private readonly failed = new BitSet();
+  readonly failed = new BitSet();
   private readonly fields: readonly FieldIndex[];
   private readonly budget = new Budget();
 

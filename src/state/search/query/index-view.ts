@@ -28,6 +28,11 @@ export class IndexView {
    * wait for one.
    */
   readonly scans: VectorScan[] | null;
+  /**
+   * One byte per hash slot, which is 1 if the group owns it. Null unless the group may also have
+   * keys of other slots, as it does during a slot migration.
+   */
+  ownedSlots: Uint8Array | null = null;
   private readonly reader: DocumentReader;
 
   constructor(index: SearchIndex, reader: DocumentReader, scans: VectorScan[] | null) {
@@ -41,6 +46,14 @@ export class IndexView {
   /** The budget of the current read. */
   get budget(): Budget {
     return this.reader.budget;
+  }
+
+  /** The documents that a query may return. Each call may compute them again. */
+  get visible(): BitSet {
+    const { ownedSlots, documents } = this;
+    if (ownedSlots === null) return documents.searchable;
+    this.budget.pay(documents.count);
+    return documents.inSlots(documents.searchable, ownedSlots);
   }
 
   /** Creates an empty set of documents, and charges for a few passes over it. */
@@ -74,15 +87,15 @@ export class IndexView {
       textOf(valueAt(document, field.location, this.budget));
     return indexed.storedText(doc) ?? this.read(doc, fromDocument);
   }
+}
 
-  /** The value by which a field is sorted. As in Redis, SORTABLE ignores case unless it has UNF. */
-  sortKeyOf(field: Field, value: Scalar): Scalar {
-    const keepsCase = hasFlag(field, "UNF") || hasFlag(field, "CASESENSITIVE");
-    const isFolded = typeof value === "string" && hasFlag(field, "SORTABLE") && !keepsCase;
-    if (!isFolded) return value;
-    this.budget.pay(value.length * caseByteUnits);
-    return toLowerCase(value);
-  }
+/** The value by which a field is sorted. As in Redis, SORTABLE ignores case unless it has UNF. */
+export function sortKeyOf(field: Field, value: Scalar, budget: Budget): Scalar {
+  const keepsCase = hasFlag(field, "UNF") || hasFlag(field, "CASESENSITIVE");
+  const isFolded = typeof value === "string" && hasFlag(field, "SORTABLE") && !keepsCase;
+  if (!isFolded) return value;
+  budget.pay(value.length * caseByteUnits);
+  return toLowerCase(value);
 }
 
 /** Converts a value from a document. @throws CommandError if it is too long for a string. */

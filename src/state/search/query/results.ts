@@ -7,7 +7,7 @@ import { compareSortKeys, type Scalar } from "../expressions/values.ts";
 import type { BitSet } from "../structures/bit-set.ts";
 import { type Comparator, TopK } from "../structures/top-k.ts";
 import { quote } from "../text/scanner.ts";
-import type { IndexView } from "./index-view.ts";
+import { type IndexView, sortKeyOf } from "./index-view.ts";
 import { Matcher, type RangeResult } from "./matcher.ts";
 import { ScoreCalculator, type Scorer } from "./scoring.ts";
 import { type Query, someNode } from "./syntax-tree.ts";
@@ -47,7 +47,7 @@ export class QueryResults {
       if (node.kind === "vector-range") this.nameDistance(node.distanceName, matcher.rangeOf(node));
       return false;
     });
-    let found: BitSet = matcher.match(filter, view.documents.searchable);
+    let found: BitSet = matcher.match(filter, view.visible);
     if (knn !== null) {
       this.knn = new VectorSearch(view, knn);
       const nearest = this.knn.nearest(found, knn.k, knn.effort);
@@ -104,7 +104,7 @@ export class QueryResults {
     const { view } = this;
     const field = view.schema.field(name);
     if (field === undefined) return this.distanceOf(name, doc);
-    return view.sortKeyOf(field, view.valueOf(field, doc));
+    return sortKeyOf(field, view.valueOf(field, doc), view.budget);
   }
 
   /** Returns the first `count` documents. @throws CommandError */

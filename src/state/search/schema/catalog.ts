@@ -1,9 +1,11 @@
 /**
  * Reads and changes the replicated rows that hold the index definitions and their aliases. Indexes
- * and aliases have separate rows, but an index hides an alias of the same name.
+ * and aliases have separate rows, but an index hides an alias of the same name. Each change
+ * raises a version number, from which the groups of a cluster tell whose rows are the newest.
  * @module
  */
 import { CommandError } from "../../keyspace/errors.ts";
+import { raiseIndexVersion, versionRow } from "../../keyspace/index-rows.ts";
 import type { TextRows } from "../../keyspace/stored-rows.ts";
 import { type IndexDefinition, searchLimits } from "./definition.ts";
 
@@ -15,6 +17,20 @@ export class IndexCatalog {
 
   constructor(rows: TextRows) {
     this.rows = rows;
+  }
+
+  get version(): number {
+    return Number(this.rows.all.get(versionRow) ?? 0);
+  }
+
+  /**
+   * A string that is equal in two groups if they agree on what a read depends on.
+   * @param index - The index or alias that the read uses, or null if it uses all of them.
+   */
+  basisOf(index: string | null): string {
+    if (index === null) return JSON.stringify([this.version, this.names]);
+    const name = this.resolve(index);
+    return name === undefined ? "" : `${this.textOf(name)}${name}`;
   }
 
   /** The names of all indexes, in sorted order. */
@@ -60,13 +76,13 @@ export class IndexCatalog {
       throw new CommandError(`ERR there are already ${indexesMax} indexes; drop one first`);
     if (bytes + text.length > catalogBytesMax)
       throw new CommandError(`ERR all index definitions may have at most ${catalogBytesMax} bytes`);
-    this.rows.set(indexRow + name, text);
+    this.set(indexRow + name, text);
   }
 
   /** Removes an index and its aliases. */
   drop(name: string): void {
     for (const alias of this.aliasesOf(name)) this.deleteAlias(alias);
-    this.rows.set(indexRow + name, "");
+    this.set(indexRow + name, "");
   }
 
   /** Creates or redirects an alias. @throws CommandError, without a change, at the limit. */
@@ -74,11 +90,16 @@ export class IndexCatalog {
     const { aliasesMax } = searchLimits;
     if (this.targetOf(alias) === undefined && this.namesAfter(aliasRow).length >= aliasesMax)
       throw new CommandError(`ERR there are already ${aliasesMax} aliases; delete one first`);
-    this.rows.set(aliasRow + alias, indexRow + name);
+    this.set(aliasRow + alias, indexRow + name);
   }
 
   deleteAlias(alias: string): void {
-    this.rows.set(aliasRow + alias, "");
+    this.set(aliasRow + alias, "");
+  }
+
+  private set(row: string, text: string): void {
+    this.rows.set(row, text);
+    raiseIndexVersion(this.rows);
   }
 
   private namesAfter(kind: string): string[] {

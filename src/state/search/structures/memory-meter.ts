@@ -4,7 +4,13 @@
  * @module
  */
 
-type NumberArray = Uint8Array | Int32Array | Uint32Array | Float32Array | Float64Array;
+type NumberArray =
+  | Uint8Array
+  | Uint16Array
+  | Int32Array
+  | Uint32Array
+  | Float32Array
+  | Float64Array;
 
 const lengthMin = 16;
 const growth = 1.5;

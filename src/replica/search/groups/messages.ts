@@ -1,0 +1,31 @@
+/**
+ * The requests and results of the peer calls in calls.ts.
+ * @module
+ */
+import type { PartsRequest } from "../../../state/search/api.ts";
+
+/** A client's command. Each leader looks the user up, and applies its own rules for that user. */
+export interface GroupCommand extends PartsRequest {
+  /** Null for a command of the node itself. */
+  readonly userName: string | null;
+  /** The largest part that the leader may send. */
+  readonly bytesMax: number;
+}
+
+export interface GroupAnswer {
+  /** The slots that the group owned when it computed the answer. */
+  readonly slots: string;
+  /** The result of `IndexCatalog.basisOf` at that time. */
+  readonly basis: string;
+  readonly part: Buffer;
+  /** The error reply, in which case the part is empty. */
+  readonly error: string | null;
+}
+
+/** Identifies a group's definitions. The higher version is newer, and the digest breaks a tie. */
+export interface CatalogStamp {
+  readonly version: number;
+  readonly digest: string;
+}
+
+export type CatalogRows = readonly (readonly [name: string, text: string])[];
