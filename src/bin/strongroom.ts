@@ -213,6 +213,7 @@ const parts: Parts<StrongroomNode & ServedNode> = {
     const stopping = (): boolean => stop.reason !== null;
     return convertDirectory(how, nodeOptions(settings), { alarm, stopping });
   },
+  withHome: async (...all) => (await import("./cluster.ts")).withHome(...all),
   closeLogs: async (settings, group) => (await import("./cluster.ts")).closeLogs(settings, group),
   lockDirectory: (dataDir, disk) => lockForReading(disk, dataDir),
   untrustedDisk: (dataDir) => new UntrustedDisk(dataDir),

@@ -64,6 +64,7 @@ const parts: Parts<ServedNode> = {
     return verified;
   },
   convertDirectory: () => Promise.reject(new Error("not used")),
+  withHome: () => Promise.reject(new Error("not used")),
   closeLogs: () => Promise.reject(new Error("not used")),
   untrustedDisk: (dataDir) => new UntrustedDisk(dataDir),
   lockDirectory: () => (locked ? null : { release: () => events.push("release") }),

@@ -17,6 +17,7 @@ import { addOfflineCommands } from "./backup/offline.ts";
 import { addBackupPrune } from "./backup/prune.ts";
 import { addCluster } from "./cluster/commands.ts";
 import { addRecover } from "./cluster/recover.ts";
+import { addRemoveGroup } from "./cluster/remove-group.ts";
 import { addStoppedCommands, type StoppedParts } from "./cluster/stopped.ts";
 import { addJoinToken } from "./cluster/token.ts";
 import { addConsole } from "./console.ts";
@@ -299,7 +300,8 @@ export function build<Node extends ServedNode>(on: Invocation<Node>, end: Run): 
   addAccessKeys(program, on.context);
   const cluster = addCluster(program, on.context, report);
   addJoin(cluster, on, end);
-  addRecover(cluster, on.context, on.stop);
+  addRemoveGroup(cluster, on.context, on.parts);
+  addRecover(cluster, on);
   addStoppedCommands(cluster, on.context, on.parts);
   addVersion(program, on.context, on.version);
   arrangeCommands(program);

@@ -29,7 +29,8 @@ interface Outcome {
 
 async function askNodes(context: CliContext, options: Options) {
   const client = await clientOf(context, options);
-  const inCluster = (await client.getStatus()).groups.length > 0;
+  const { groups } = await client.getStatus();
+  const inCluster = groups.length > 0;
   const { node } = await client.status();
   const found = inCluster ? await allMembers(context, options) : [{ ...node, group: 0 }];
   const all = found.map(({ nodeId, group, featureLevel, featureLevelMax }): NodeLevels => {
@@ -38,7 +39,8 @@ async function askNodes(context: CliContext, options: Options) {
   // The list may still include the previous process of a node that has just restarted.
   const isOld = (one: NodeLevels): boolean =>
     one.level === 0 && all.some((other) => other.nodeId === one.nodeId && other.level > 0);
-  return { nodes: all.filter((one) => !isOld(one)), inCluster };
+  const hidden = groups.find((group) => !all.some((one) => one.group === group));
+  return { nodes: all.filter((one) => !isOld(one)), inCluster, hidden };
 }
 
 function render({ nodes, level, changed }: Outcome): string[] {
@@ -58,10 +60,15 @@ function render({ nodes, level, changed }: Outcome): string[] {
 }
 
 async function upgrade(context: CliContext, options: Options): Promise<void> {
-  const { nodes, inCluster } = await askNodes(context, options);
+  const { nodes, inCluster, hidden } = await askNodes(context, options);
   const level = Math.min(...nodes.map(({ levelMax }) => levelMax));
   if (options.check === true)
     return print(context, options, { nodes, level, changed: false }, render);
+  if (hidden !== undefined)
+    throw new StrongroomError(
+      "UPGRADE_REFUSED",
+      `no node of group ${hidden} is known to be running`,
+    );
   const best = Math.max(...nodes.map(({ levelMax }) => levelMax));
   const late = nodes.find(({ levelMax }) => levelMax < best);
   if (late !== undefined) {

@@ -9,7 +9,7 @@ import { TestGroups } from "./testing/groups.ts";
 import { closeAll, inStep, leaderOf, recover, TestCluster } from "./testing/nodes.ts";
 
 const groups: ClusterGroups = {
-  markLost: async () => {},
+  directory: null,
   own: 1,
   firstSlots: "0-99",
   foundingProblem: null,
@@ -19,7 +19,7 @@ const groups: ClusterGroups = {
   publish: () => {},
   refresh: async () => {},
   keyring: async () => null,
-  close: () => {},
+  close: async () => {},
 };
 
 test("groups: the first slots are in the log before any write of a client", async () => {

@@ -10,12 +10,14 @@ import { retry } from "../base/retry.ts";
 import { TurnQueue } from "../base/turn-queue.ts";
 import { activeKey, type KeyringFileDocument } from "../control/document.ts";
 import type { NodeContext } from "../replica/node-context.ts";
+import type { GroupDirectory } from "../storage/log/cluster-directory.ts";
 import type { ClusterRoot } from "../storage/log/cluster-log.ts";
 import { awaitsRecovery } from "../storage/log/cluster-recovery.ts";
 import { acceptDocument, compareDocuments, encodeDocument, isRefusal } from "./document.ts";
 
 /** The interval between reads of a document that should not have changed. */
 export const checkMs = 1000;
+const retryMs = 250;
 const retryDeadlineMs = 5000;
 
 export class KeyringPublisher {
@@ -51,19 +53,36 @@ export class KeyringPublisher {
   }
 
   /**
-   * Resolves once the shared document matches this node's. @throws the same errors as `publish`.
+   * Resolves once the shared document matches this node's, in the home and in the directory, whose
+   * copy holds wrapped keys too and gives the other groups the peer key.
+   * @throws the same errors as `publish`; DIRECTORY_UNREACHABLE, DIRECTORY_CONFLICT.
    */
   async published(): Promise<void> {
+    const { directory } = this;
     const isShared = (): boolean => this.shared === this.node.keeper.document;
     const refused = new StrongroomError(
       "LOG_UNREACHABLE",
       "etcd does not accept the keyring document",
     );
-    const retryIf = (error: Error): boolean => error === refused;
-    await retry(this.node, { backoff: checkMs, deadlineMs: retryDeadlineMs, retryIf }, async () => {
+    const uncopied = new StrongroomError(
+      directory?.isSeparate ? "DIRECTORY_UNREACHABLE" : "LOG_UNREACHABLE",
+      "the keyring document has not been copied",
+    );
+    const retryIf = (error: Error): boolean => error === refused || error === uncopied;
+    const policy = { backoff: retryMs, deadlineMs: retryDeadlineMs, retryIf };
+    await retry(this.node, policy, async () => {
       if (!isShared()) await this.publish();
       if (!isShared()) throw refused;
+      if (directory === null) return;
+      const wanted = this.good as Buffer;
+      await directory.copy();
+      if (directory.document?.equals(wanted) === true) return;
+      throw directory.problem?.code === "DIRECTORY_CONFLICT" ? directory.problem : uncopied;
     });
+  }
+
+  private get directory(): GroupDirectory | null {
+    return this.node.cluster?.groups?.directory ?? null;
   }
 
   private async check(document: KeyringFileDocument): Promise<void> {
@@ -77,6 +96,7 @@ export class KeyringPublisher {
     } else if (!seen.equals(wanted)) {
       if (await this.isNewer(seen, document)) return;
       if (!(await root.replaceKeyring(seen, wanted))) return;
+      void this.directory?.copy();
     }
     this.good = wanted;
     this.shared = document;

@@ -209,7 +209,7 @@ export class Membership implements ClusterRole {
     this.shareList();
     const meet = async (): Promise<void> => {
       await groups.refresh();
-      await this.trust.settled();
+      await this.trust.settled("directory");
       // The first read finds the accepted groups, and the second one their members.
       await groups.refresh();
       await groups.refresh();

@@ -19,8 +19,8 @@ function cluster(running = [0, 1]) {
     },
   });
   const owned = () => rows.map((one) => one.get("owned"));
-  const markLost = vi.fn(async () => {});
-  return { rows, owned, deps: { groups: [0, 1, 2], running, sideOf, markLost } };
+  const fence = vi.fn(async () => {});
+  return { rows, owned, deps: { groups: [0, 1, 2], running, sideOf, fence } };
 }
 
 test("remove group: an heir takes the slots of a lost group, and only once", async () => {
@@ -29,7 +29,7 @@ test("remove group: an heir takes the slots of a lost group, and only once", asy
   await removeGroup(deps, 2, true, 0);
   await removeGroup(deps, 2, true, 1);
   expect(owned()).toEqual(["0-199", "200-16383"]);
-  expect(deps.markLost.mock.calls).toEqual([[2]]);
+  expect(deps.fence.mock.calls).toEqual([[2]]);
   expect(rows.map((one) => readGroupList(one).get(2)?.removed)).toEqual([true, true]);
 });
 

@@ -24,8 +24,8 @@ interface RemovalDeps {
   readonly groups: readonly number[];
   /** The groups with at least one running node. */
   readonly running: readonly number[];
-  /** `ClusterGroups.markLost`. */
-  readonly markLost: (group: number) => Promise<void>;
+  /** Ensures that no node of the group can lead again. See `fenceGroup`. */
+  readonly fence: (group: number) => Promise<void>;
   readonly sideOf: (group: number) => Side;
 }
 
@@ -106,7 +106,8 @@ async function changeAll(sides: readonly Side[], changesOf: (state: SlotState) =
  * @param force - Do not contact the group itself, because its nodes are gone. The other groups must
  *   still own all slots, unless there is an heir.
  * @param heir - The group that takes the remaining slots, without their keys.
- * @throws GROUP_REMOVAL_REFUSED, SLOTS_GROUP_UNKNOWN, CLUSTER_NO_LEADER, PEER_UNREACHABLE.
+ * @throws GROUP_REMOVAL_REFUSED, SLOTS_GROUP_UNKNOWN, CLUSTER_NO_LEADER, PEER_UNREACHABLE, and the
+ *   errors of `fence`.
  */
 export async function removeGroup(
   deps: RemovalDeps,
@@ -132,11 +133,12 @@ export async function removeGroup(
   if (heir !== undefined) requireQuiet(await read(), lost, group);
   else if (lost.includes(1))
     refuse("the other groups do not own all slots; if its data is lost, add --give-slots-to");
+  const changesOwners = isMigrating || lost.includes(1);
+  // If a node of the group does come back, it must not serve these slots as well.
+  if (changesOwners) await deps.fence(group);
   const removal = new Map([[group, { ...listed[0], removed: true }]]);
   await changeAll(others, ({ rows }) => listChanges(rows, removal));
-  if (!isMigrating && !lost.includes(1)) return;
-  // If a node of the group does come back, it must not serve these slots as well.
-  await deps.markLost(group);
+  if (!changesOwners) return;
   await changeAll(others, (state) => lastStep(state, group, lost));
   if (heir === undefined) return;
   const side = deps.sideOf(heir);

@@ -41,7 +41,7 @@ function trusting() {
   const accepts = async (group: number): Promise<boolean> => {
     nowMs += 10_000;
     trust.reread(group);
-    await trust.settled();
+    await trust.settled("directory");
     return trust.keysOf(group) !== null;
   };
   return { trust, accepts };

@@ -22,6 +22,7 @@ import type { GroupList, ListedGroup } from "../state/keyspace/slots/group-list.
 import type { GroupTrust } from "../storage/log/cluster-groups.ts";
 import type { LivenessKeys, LivenessMac } from "../storage/log/cluster-log.ts";
 import { awaitsRecovery } from "../storage/log/cluster-recovery.ts";
+import { DirectoryGuard } from "./directory-guard.ts";
 import {
   type AcceptedDocument,
   acceptDocument,
@@ -46,6 +47,8 @@ const livenessDomain = Buffer.from("strongroom/1/life\0");
 interface TrustedGroup extends GroupKeys, ListedGroup {
   readonly generation: number;
   readonly historyId: string;
+  /** The number of groups under which it took its first slots, or 0 if it took none. */
+  readonly dividedAmong: number;
 }
 
 /** Tracks the reads of one group's document. */
@@ -58,6 +61,7 @@ interface Reading {
 
 export class ClusterTrust implements NodeTrust, GroupTrust {
   readonly livenessKeys: LivenessKeys;
+  readonly directory: DirectoryGuard;
   private readonly system: NodeSystem;
   private readonly parts: ClusterParts;
   private readonly kekSet: KekSet;
@@ -66,7 +70,8 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
   /** Null until the node has applied the log. */
   private list: GroupList | null = null;
   private readonly readings = new Map<number, Reading>();
-  private readonly turns = new TurnQueue();
+  /** A directory that is not responding must not delay the reads from the home. */
+  private readonly turns = { home: new TurnQueue(), directory: new TurnQueue() };
   private readonly alarmedMs = new Map<string, number>();
   private readonly listeners: (() => void)[] = [];
   private closed = false;
@@ -78,6 +83,7 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
     this.kekSet = kekSet;
     this.own = this.parts.root.place.group;
     this.livenessKeys = this.livenessKeysFor(this.own);
+    this.directory = new DirectoryGuard(system, kekSet, this);
     this.parts.groups?.trust(this);
   }
 
@@ -85,6 +91,7 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
   use({ keeper, keystore }: Pick<NodeContext, "keeper" | "keystore">): void {
     const update = (): void => {
       const { document } = keeper;
+      this.directory.use(document, keystore);
       const active = peerKeyIdOf(document);
       const known = this.groups.get(this.own);
       // While the node is replaying the log, it may know a document that is newer than its file.
@@ -103,6 +110,7 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
       floor: activeKey(document, "peer"),
       generation: document.generation,
       historyId: document.historyId,
+      dividedAmong: dividedAmong(group, document),
       active: peerKeyIdOf(document),
       secrets,
     });
@@ -147,6 +155,10 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
 
   get listed(): readonly number[] {
     return [...(this.list ?? [])].flatMap(([group, { removed }]) => (removed ? [] : [group]));
+  }
+
+  get removed(): readonly number[] {
+    return [...(this.list ?? [])].flatMap(([group, { removed }]) => (removed ? [group] : []));
   }
 
   get floors(): Readonly<Record<number, number>> {
@@ -201,11 +213,11 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
     if (clock.monotonicMs() < reading.nextMs || (group !== this.own && this.list === null)) return;
     this.readings.set(group, reading);
     reading.nextMs = Number.POSITIVE_INFINITY;
-    void this.turns.run(async () => {
+    void this.turns[group === this.own ? "home" : "directory"].run(async () => {
       const isNew = await this.read(group, reading).catch((error: Error) => {
         if (!isStrongroomError(error)) throw error;
         // An unresponsive etcd is reported by other alarms.
-        if (!this.closed && !error.code.startsWith("LOG_")) this.report(error, group);
+        if (!this.closed && !/^(LOG|DIRECTORY)_/.test(error.code)) this.report(error, group);
         return null;
       });
       reading.nextMs = clock.monotonicMs() + (isNew === null ? refusedRereadMs : rereadMs);
@@ -241,6 +253,25 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
     }
   }
 
+  /**
+   * Checks a document of any group that did not come from this node's home.
+   * @returns null if it is missing or refused. @throws a retryable KEK_* error.
+   */
+  async authenticate(group: number, bytes: Buffer | null): Promise<KeyringFileDocument | null> {
+    if (bytes === null) return null;
+    const deps = { keks: this.kekSet.keks, primitives: this.system.primitives };
+    // This node may hold a restored copy, with another history and another peer key.
+    const lenient = group === this.own ? { historyId: "", floor: 0 } : {};
+    try {
+      const accepted = await acceptDocument(bytes, { ...this.expected(group), ...lenient }, deps);
+      accepted.secret.fill(0);
+      return accepted.document;
+    } catch (error) {
+      if (!isRefusal(error)) throw error;
+      return null;
+    }
+  }
+
   private expected(group: number): ExpectedDocument {
     const listed = this.list?.get(group);
     const known = this.groups.get(group);
@@ -257,25 +288,37 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
   /** @throws CLUSTER_DOCUMENT_REFUSED. */
   private take(group: number, { document, secret }: AcceptedDocument): boolean {
     const active = peerKeyIdOf(document);
+    const objection = this.objectionTo(group, document);
+    const known = this.groups.get(group);
+    const isNew = active > (known?.active ?? 0) && active >= this.expected(group).floor;
+    if (objection === null && isNew && !this.closed) {
+      this.put(group, document, new Map([[active, secret]]));
+      return true;
+    }
+    secret.fill(0);
+    if (objection === null) return false;
+    throw new StrongroomError("CLUSTER_DOCUMENT_REFUSED", objection);
+  }
+
+  /** The reason why an authentic document contradicts the other groups, or null. */
+  private objectionTo(group: number, document: KeyringFileDocument): string | null {
     const cluster = document.cluster.toString("hex");
     // Otherwise, someone with a group's old peer key could present it as a new group.
     const twin = [...this.groups, ...(this.list ?? [])].find(
       ([number, one]) => number !== group && one.cluster === cluster,
     );
-    const known = this.groups.get(group);
-    const isNew = active > (known?.active ?? 0) && active >= this.expected(group).floor;
-    if (twin === undefined && isNew && !this.closed) {
-      this.put(group, document, new Map([[active, secret]]));
-      return true;
-    }
-    secret.fill(0);
-    if (twin === undefined) return false;
-    throw new StrongroomError("CLUSTER_DOCUMENT_REFUSED", `it has the keys of group ${twin[0]}`);
+    if (twin !== undefined) return `it has the keys of group ${twin[0]}`;
+    // Founders that used another directory may have taken slots that already have an owner.
+    const among = dividedAmong(group, document);
+    const other = [...this.groups].find(([, one]) => ![0, among].includes(one.dividedAmong));
+    if (among === 0 || other === undefined) return null;
+    const [number, { dividedAmong: expected }] = other;
+    return `it took its slots with --groups ${among}, but group ${number} with ${expected}`;
   }
 
-  /** Resolves when all scheduled document reads have finished. */
-  settled(): Promise<void> {
-    return this.turns.run(async () => {});
+  /** Resolves when all scheduled reads of documents from this etcd have finished. */
+  settled(from: "home" | "directory"): Promise<void> {
+    return this.turns[from].run(async () => {});
   }
 
   report(problem: StrongroomError, group = this.own): void {
@@ -295,6 +338,10 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
     for (const { secrets } of this.groups.values())
       for (const secret of secrets.values()) secret.fill(0);
   }
+}
+
+function dividedAmong(group: number, { groups = 0 }: KeyringFileDocument): number {
+  return group < groups ? groups : 0;
 }
 
 /** The peer keys that a rotation has added, but not activated yet. */

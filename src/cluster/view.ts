@@ -10,7 +10,7 @@ import type { Position } from "../control/positions.ts";
 import type { NodeStatus } from "../replica/api/api.ts";
 import { positionCall } from "../replica/api/ask-positions.ts";
 import type { Comparison, Examination } from "../replica/api/doctor-api.ts";
-import type { ClusterMembership, ClusterParts } from "../replica/api/peer-api.ts";
+import type { ClusterMembership, ClusterParts, GroupRemoval } from "../replica/api/peer-api.ts";
 import { definePeerCall } from "../replica/api/peer-call.ts";
 import type { Peers } from "../replica/api/peers.ts";
 import type {
@@ -24,14 +24,17 @@ import { statusCall } from "../replica/status.ts";
 import type { RowChange } from "../state/keyspace/stored-rows.ts";
 import type { ClusterGroups } from "../storage/log/cluster-groups.ts";
 import type { ClusterLog, KnownNode, Member } from "../storage/log/cluster-log.ts";
+import { awaitsRecovery } from "../storage/log/cluster-recovery.ts";
 import { compareReplicas } from "./doctor/comparison.ts";
 import { examineNodes } from "./doctor/examination.ts";
+import { fenceGroup, requireCurrentHome } from "./homes.ts";
 import type { Membership } from "./membership.ts";
 import { digestCall, type PeerService } from "./peer-service.ts";
 import { Recovery } from "./recovery/recovery.ts";
 import { removeGroup } from "./remove-group.ts";
 import { differences } from "./slots/environment.ts";
 import type { RemoteSide } from "./slots/group-calls.ts";
+import type { ClusterTrust } from "./trust.ts";
 
 /** See `SharedUsers.change`. A repeated change would report a conflict. */
 export const changeUsersCall = definePeerCall(
@@ -60,16 +63,20 @@ export class MemberView implements ClusterMembership {
   service: PeerService | null = null;
   private readonly recovery: Recovery;
   private readonly root: ClusterParts["root"];
+  private readonly trust: ClusterTrust;
   private present: ClusterLog | null = null;
   private membership: Membership | null = null;
   private readonly listeners: (() => void)[] = [];
 
-  constructor(parts: Pick<ClusterParts, "root" | "peers" | "groups">) {
+  constructor(parts: Pick<ClusterParts, "root" | "peers" | "groups">, trust: ClusterTrust) {
+    this.trust = trust;
     this.root = parts.root;
     this.peers = parts.peers;
     this.groups = parts.groups ?? null;
     this.recovery = new Recovery({
       recovery: parts.root.recovery,
+      directory: parts.groups?.directory ?? null,
+      guard: trust.directory,
       present: () => ({ node: this.own.replica.node, log: this.log }),
       peers: parts.peers,
     });
@@ -191,7 +198,31 @@ export class MemberView implements ClusterMembership {
     return differences(await first.environment(), await second.environment());
   }
 
-  async removeGroup(group: number, force: boolean, heir?: number): Promise<void> {
+  async checkHome(group: number, document: Buffer, replacesGroup = false): Promise<void> {
+    const { trust, groups, root } = this;
+    const found = await trust.authenticate(group, document);
+    const listed = await trust.authenticate(group, (await groups?.keyring(group)) ?? null);
+    const known = listed === null ? [] : [listed];
+    if (group !== root.place.group || replacesGroup) return requireCurrentHome(found, known);
+    const own = this.own.replica.node.keeper.document;
+    // A command that is repeated after its recovery has succeeded finds an older generation.
+    const isDone = !awaitsRecovery(await root.recovery.inspect());
+    requireCurrentHome(found, isDone ? [{ ...own, generation: 0 }] : [own, ...known]);
+  }
+
+  private async fence(group: number, isHomeClosed: boolean): Promise<void> {
+    const { groups, trust } = this;
+    if (groups?.directory == null) return;
+    const check = async (document: Buffer): Promise<void> => {
+      // Nobody has said that this etcd is the group's home, so the directory must confirm it.
+      if ((await trust.authenticate(group, await groups.keyring(group))) === null)
+        throw new StrongroomError("HOME_MISMATCH", "the directory does not know the group");
+      await this.checkHome(group, document);
+    };
+    await fenceGroup(groups.directory, group, check, isHomeClosed);
+  }
+
+  async removeGroup(group: number, { force, heir, isHomeClosed }: GroupRemoval): Promise<void> {
     // The other groups close their links to this node before the last one has answered.
     if (group === this.groups?.own)
       throw new StrongroomError(
@@ -203,7 +234,7 @@ export class MemberView implements ClusterMembership {
     const deps = {
       groups: all.map((one) => one.group),
       running: running.map((one) => one.group),
-      markLost: async (number: number) => this.groups?.markLost(number),
+      fence: (number: number) => this.fence(number, isHomeClosed),
       sideOf: (number: number) => this.slotsOf(number),
     };
     await removeGroup(deps, group, force, heir);

@@ -36,6 +36,13 @@ export interface KeyringFileDocument {
    * unknown.
    */
   readonly historyId: string;
+  /** The history id of the copy whose place this one has taken in a recovery, if any. */
+  readonly replaces?: string | undefined;
+  /**
+   * The number of groups among which the slots were divided when this group was founded. Absent
+   * for a single node, and for a restored or attached group.
+   */
+  readonly groups?: number | undefined;
   /**
    * A single node's log is durable at least up to this entry, so a shorter log is an old copy.
    * Absent in a cluster, or if unknown.

@@ -73,6 +73,10 @@ export function parseKeyringFile(bytes: Buffer): ReadKeyringFile {
     logDigest: Buffer.from(text(root, "log_digest", /^[0-9a-f]{64}$/), "hex"),
     generation: index(root, "generation"),
     historyId: Object.hasOwn(root, "history_id") ? text(root, "history_id", /^[0-9a-f]{32}$/) : "",
+    replaces: Object.hasOwn(root, "replaces")
+      ? text(root, "replaces", /^[0-9a-f]{32}$/)
+      : undefined,
+    groups: Object.hasOwn(root, "groups") ? integer(root, "groups", 1, 1000) : undefined,
     durableIndex: Object.hasOwn(root, "durable_index") ? index(root, "durable_index") : undefined,
     featureLevel: integer(root, "feature_level", 1, 0xffff_ffff),
     storageCutover: index(root, "storage_cutover_index"),

@@ -55,6 +55,8 @@ export function keyringFileText(
     log_digest: Buffer.from(document.logDigest).toString("hex"),
     generation: document.generation,
     ...(document.historyId !== "" && { history_id: document.historyId }),
+    replaces: document.replaces,
+    groups: document.groups,
     durable_index: document.durableIndex,
     feature_level: document.featureLevel,
     storage_envelope_active: document.storageCutover > 0,
@@ -129,7 +131,7 @@ export function verifyKeyringFile(read: ReadKeyringFile, macs: MacSource): Keyri
 
 /**
  * Builds the document for a state, with this node's epochs. Returns null until the state has a key.
- * @param former - The node's previous document. It supplies the generation, the history id and,
+ * @param former - The node's previous document. It supplies the fields that are not replicated and,
  *   with encryption off, the index key in case the state no longer has it.
  */
 export function documentOf(
@@ -158,6 +160,8 @@ export function documentOf(
     logDigest: state.keyringDigest,
     generation: former?.generation ?? 0,
     historyId: former?.historyId ?? "",
+    replaces: former?.replaces,
+    groups: former?.groups,
     durableIndex: former?.durableIndex,
     featureLevel: state.featureLevel,
     storageCutover: state.storageCutover,

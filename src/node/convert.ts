@@ -48,7 +48,8 @@ async function flushAs({ flusher, store, log, node }: Replica, generation: numbe
   assert(store.durable.appliedIndex === log.last, "the store is missing a log entry");
   const historyId = generation === 0 ? "" : newHistoryId(node.random);
   const { keeper } = node;
-  await keeper.write({ ...keeper.document, generation, historyId, durableIndex: undefined });
+  const cleared = { durableIndex: undefined, replaces: undefined, groups: undefined };
+  await keeper.write({ ...keeper.document, generation, historyId, ...cleared });
 }
 
 /**

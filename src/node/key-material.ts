@@ -245,7 +245,8 @@ async function withLineage(
   if (root === undefined) return own;
   const shared = await checkGroup(options, own, { ...deps, root });
   const generation = Math.max(own.generation, firstGeneration);
-  return { ...own, generation, historyId: own.historyId || (shared?.historyId ?? "") };
+  const historyId = own.historyId || (shared?.historyId ?? "");
+  return { ...own, generation, historyId, replaces: shared?.replaces, groups: shared?.groups };
 }
 
 /** @param found - Null if the node would create a database. @throws CLUSTER_OTHER. */
@@ -330,13 +331,16 @@ async function awaitFounding(options: NodeOptions, deps: KeyMaterialDeps): Promi
   assert(joining !== undefined);
   requireCluster(options, null);
   const { peerAddress, root, groups } = joining.cluster;
+  const directory = groups?.directory ?? null;
   const create = async (): Promise<{ document: Buffer; entry: Buffer }> => {
+    const count = await directory?.recordCount();
     const problem = groups?.foundingProblem ?? null;
     if (problem !== null) throw new StrongroomError("CONFIG_INVALID", problem);
     const keystore = new Keystore(primitives);
     try {
       const keys = await makeKeys(options, deps, keystore);
-      const made = { ...keys, generation: firstGeneration, historyId: newHistoryId(deps.random) };
+      const historyId = newHistoryId(deps.random);
+      const made = { ...keys, generation: firstGeneration, historyId, groups: count };
       const macs = macSource(keystore, primitives);
       const entry = foundingEntry(made, keyringGroup(options.dataDir).group, { ...joining, macs });
       return { document: encodeDocument(made, root.place, { keystore, primitives }), entry };
@@ -349,7 +353,7 @@ async function awaitFounding(options: NodeOptions, deps: KeyMaterialDeps): Promi
   const objection = known?.isEmptied === true ? emptied : null;
   const { founders } = options;
   const founding = { recovery: root.recovery, peerAddress, founders, objection, create };
-  const shared = await awaitDocument({ ...joining, ...founding });
+  const shared = await awaitDocument({ ...joining, ...founding, directory });
   // As on a single node, a new database may replace one whose directory was deleted.
   if (objection === null) known?.forget();
   return shared;

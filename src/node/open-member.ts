@@ -82,7 +82,7 @@ export class MemberOpening {
     this.closers = closers;
     closers.push(() => trust.close());
     closers.push(() => cluster.groups?.close());
-    this.view = new MemberView(cluster);
+    this.view = new MemberView(cluster, trust);
     closers.push(() => cluster.root.close());
     closers.push(() => cluster.peers.network?.close());
     closers.push(() => this.release());
@@ -136,8 +136,10 @@ export class MemberOpening {
     this.view.entered(log);
     // The group may have rotated its peer key while this node was away.
     this.trust.reread();
-    await this.trust.settled();
+    await this.trust.settled("home");
     requirePeerKey(this.trust.keysOf()?.active ?? 0, node.options);
+    // This stops the log here if the group has been recovered in another etcd.
+    await node.cluster?.groups?.directory?.copy();
     await log.refresh();
     await requireOwnId(node, log);
     await node.cluster?.root.enroll(log.self);

@@ -7,6 +7,7 @@ import { formatSlots } from "../../src/base/slots.ts";
 import { GrpcConnection } from "../../src/platform/net/grpc.ts";
 import { systemClock as clock } from "../../src/platform/process/clock.ts";
 import { systemScheduler as scheduler } from "../../src/platform/process/scheduler.ts";
+import type { DirectoryTrust } from "../../src/storage/log/cluster-directory.ts";
 import type { LivenessKeys } from "../../src/storage/log/cluster-log.ts";
 import { type EtcdGroups, openEtcdGroups } from "../../src/storage/log/etcd/groups.ts";
 import { EtcdCluster } from "../support/etcd.ts";
@@ -21,7 +22,7 @@ beforeAll(async () => {
   etcd = await EtcdCluster.start();
 });
 afterAll(async () => {
-  for (const groups of opened) groups.close();
+  for (const groups of opened) await groups.close();
   await etcd.stop();
 });
 
@@ -31,11 +32,20 @@ const anyLiveness: LivenessKeys = {
   report: () => {},
 };
 
+const directory: DirectoryTrust = {
+  permit: async () => ({ document: false, leader: true }),
+  livenessKeys: anyLiveness,
+  conflict: null,
+  foundingCount: 0,
+  removed: [],
+  report: () => {},
+};
+
 async function open(group: number, count: number): Promise<EtcdGroups> {
   const servers = { connect: (url: string) => new GrpcConnection(url), endpoints: etcd.endpoints };
   const groups = await openEtcdGroups({ servers, root, clock, scheduler, group, count });
   // Every liveness record is accepted. hostile.test.ts has the real keys.
-  groups.trust({ livenessKeysOf: () => anyLiveness, listed: [] });
+  groups.trust({ livenessKeysOf: () => anyLiveness, listed: [], directory });
   opened.push(groups);
   return groups;
 }
@@ -76,6 +86,7 @@ test("groups: all nodes see the slots and the leader of each group", async () =>
 
   // A node that is not the leader has stale information.
   zero.publish("none", "somebody else");
+  await zero.directory.copy();
   await zero.refresh();
   expect(seen(zero)).toEqual(both);
 

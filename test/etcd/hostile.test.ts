@@ -254,7 +254,7 @@ test("hostile etcd: a replaced peer key opens no link, liveness record or group"
   for (const node of [a, restarted]) {
     const { trust, cluster: parts } = replicaOf(node).node;
     await parts?.groups?.refresh();
-    await (trust as ClusterTrust).settled();
+    await (trust as ClusterTrust).settled("directory");
     await parts?.groups?.refresh();
     const seen = groupsOf(node).map(({ group, slots, members }) => {
       return [group, formatSlots(slots), members.length];

@@ -60,7 +60,7 @@ const orders: Readonly<Record<string, readonly (readonly string[])[]>> = {
     [""],
   ],
   "src/storage": [["log", "store"]],
-  "src/storage/log/etcd": [["client"], ["format"], ["group"], ["leader"], [""]],
+  "src/storage/log/etcd": [["client"], ["format"], ["group"], ["leader", "directory"], [""]],
   "src/storage/store/segments": [
     ["format", "index"],
     ["worker"],

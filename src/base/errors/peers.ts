@@ -175,6 +175,78 @@ export const peerErrors = {
       "is not in use, and run `strongroom cluster recover`; empty its directory only if you " +
       "have replaced its group by a restore on purpose",
   },
+  RECOVERY_GROUP_RUNNING: {
+    retryable: false,
+    what: "the directory shows nodes of this group that are running in another etcd",
+    kept: "those nodes were not disturbed, and the log in this node's etcd stays closed",
+    todo:
+      "to move the group, stop all of its nodes and start them with the same --etcd; for a " +
+      "restore drill, use an --etcd-root that is not in use",
+  },
+  RECOVERY_GROUP_EXISTS: {
+    retryable: false,
+    what: "the directory knows other or newer data of this group than these nodes have",
+    kept: "that group was not disturbed, and these nodes keep their data",
+    todo:
+      "start the nodes that have the group's latest data; for a restore drill, use an " +
+      "--etcd-root that is not in use; to give up that data, add --replace-group",
+  },
+  RECOVERY_GROUP_REMOVED: {
+    retryable: false,
+    what: "this group was removed from the cluster, and its slots belong to another group",
+    kept: "nothing was changed, and this node keeps its data",
+    todo: "to read the data, start the nodes with an --etcd-root that is not in use, and recover",
+  },
+  RECOVERY_HOME_CHANGED: {
+    retryable: false,
+    what: "the group's last leader used another etcd, whose log may have newer writes",
+    kept: "nothing was changed, and this node keeps its data",
+    todo:
+      "check --etcd; to move the group, add --old-home URL, or --home-destroyed if that etcd is " +
+      "permanently gone (see docs/operations/several-etcds.md)",
+  },
+  DIRECTORY_UNREACHABLE: {
+    retryable: true,
+    what: "the directory etcd is not responding, or refuses this node",
+    kept: "each group keeps serving its own slots, and all acknowledged writes are durable",
+    todo:
+      "check --directory-etcd and its certificates and login; if it has lost its data, start an " +
+      "empty etcd at the same addresses, which the nodes fill again",
+  },
+  DIRECTORY_CONFLICT: {
+    retryable: false,
+    what: "the directory shows that this group also exists in another etcd",
+    kept: "both sides keep their data, but clients may be sent to either of them",
+    todo:
+      "stop the nodes that have the wrong --etcd, --group or --etcd-root; if the named key " +
+      "belongs to them, delete it in the directory (see docs/operations/several-etcds.md)",
+  },
+  DIRECTORY_INCOMPLETE: {
+    retryable: true,
+    what: "this node's directory lacks groups that belong to the cluster",
+    kept: "this group keeps serving its own slots, but cannot redirect clients to those groups",
+    todo: "give all nodes the same --directory-etcd, and check that those groups have a leader",
+  },
+  HOME_MISMATCH: {
+    retryable: false,
+    what: "the named etcd does not hold the group's latest log",
+    kept: "no slot has changed its owner, and no log has been continued",
+    todo:
+      "pass the --etcd that the group's nodes used last; if that etcd has permanently lost its " +
+      "data, pass --home-destroyed instead",
+  },
+  HOME_IN_USE: {
+    retryable: false,
+    what: "a node of the group is still running in that etcd",
+    kept: "its log was not closed, and nothing was changed",
+    todo: "stop all nodes of the group that use that etcd, and repeat the command",
+  },
+  GROUP_HOME_UNKNOWN: {
+    retryable: false,
+    what: "the group's log is in another etcd, where its nodes could still accept writes",
+    kept: "the group and its slots stay in the cluster",
+    todo: "add --home URL with that etcd, or --home-destroyed if it is permanently gone",
+  },
   RECOVERY_BACKUP_AHEAD: {
     retryable: false,
     what: "the backup contains writes that are missing from the node that would continue the log",

@@ -25,6 +25,7 @@ const outageCodes: readonly ErrorCode[] = [
   "CLUSTER_CUT_OFF",
   "CLUSTER_NO_LEADER",
   "CLUSTER_NOT_JOINED",
+  "DIRECTORY_UNREACHABLE",
   "LOG_CLOSED",
   "LOG_UNREACHABLE",
   "NODE_NOT_LEADER",

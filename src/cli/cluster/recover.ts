@@ -6,12 +6,20 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { Command } from "commander";
 import { StrongroomError } from "../../base/errors.ts";
+import { positionAt } from "../../control/positions.ts";
 import type { RecoveryProgress } from "../../replica/api/recovery-api.ts";
 import { print } from "../admin/print.ts";
 import { addTarget, clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
 import type { StopRequest } from "../serve/stop.ts";
 import { renderTable } from "../table.ts";
+import { addHomeFlags, closeNamedHome, type HomeParts, homeAccess } from "./home.ts";
+
+interface RecoverDeps {
+  readonly context: CliContext;
+  readonly stop: StopRequest;
+  readonly parts: HomeParts;
+}
 
 const pauseMs = 250;
 /** The remaining time is shown in steps of this many seconds. */
@@ -41,6 +49,7 @@ function progressLines(progress: RecoveryProgress, count: number, from: string):
   const { phase, leftMs, nodes, chosen } = progress;
   if (phase === "starting") return [`node ${chosen} continues the log; waiting for a leader`];
   if (phase === "closed") {
+    if (leftMs === 0) return ["checking that no node of the group is running in another etcd"];
     const seconds = Math.ceil(leftMs / 1000 / stepSeconds) * stepSeconds;
     return [`the log is closed; former leaders will stop serving reads within ${seconds} s`];
   }
@@ -66,15 +75,22 @@ function conclude(context: CliContext, options: Options, progress: RecoveryProgr
   if (phase === "later-entries") throw new StrongroomError("RECOVERY_LATER_ENTRIES");
 }
 
-async function recover(context: CliContext, options: Options, stop: StopRequest): Promise<void> {
+async function recover({ context, stop, parts }: RecoverDeps, options: Options): Promise<void> {
   const nodes = nodesOf(options);
   const from = String(options.from ?? "");
   if (options.from === "") throw new StrongroomError("CONFIG_INVALID", "--from: pass a node's id");
+  const access = homeAccess(context, options, options.oldHome);
   const client = await clientOf(context, options);
+  const replaceGroup = options.replaceGroup === true;
+  const end = access && (await closeNamedHome(parts, client, access, { replaceGroup }));
+  if (end !== null)
+    context.err(`the log in the old etcd is closed, and ends at entry ${end.index}`);
+  const oldHomeEnd = end ?? (options.homeDestroyed === true ? positionAt(0, 0n) : undefined);
   const requestId = context.random.bytes(16).toString("hex");
   const ignoreBackup = options.ignoreBackup === true;
+  const request = { requestId, nodes, from, ignoreBackup, replaceGroup, oldHomeEnd };
   for (let shown = ""; stop.reason === null; await delay(pauseMs)) {
-    const step: unknown = await client.recoverLog({ requestId, nodes, from, ignoreBackup });
+    const step: unknown = await client.recoverLog(request);
     const progress = step as RecoveryProgress;
     if (!["closed", "positions", "starting"].includes(progress.phase))
       return conclude(context, options, progress);
@@ -85,8 +101,8 @@ async function recover(context: CliContext, options: Options, stop: StopRequest)
   throw new StrongroomError("RECOVERY_INTERRUPTED", "the command was stopped");
 }
 
-export function addRecover(cluster: Command, context: CliContext, stop: StopRequest): void {
-  addTarget(cluster.command("recover"))
+export function addRecover(cluster: Command, deps: RecoverDeps): void {
+  const command = addTarget(cluster.command("recover"))
     .summary("continue with the newest data after etcd was lost or restored")
     .description(
       "Closes the log of the node's group, waits 33 seconds, compares the nodes' data, and " +
@@ -106,6 +122,11 @@ export function addRecover(cluster: Command, context: CliContext, stop: StopRequ
       "--ignore-backup",
       "continue even if the backup has newer writes than the nodes or cannot be read",
     )
+    .option(
+      "--replace-group",
+      "continue with restored or older data, although the directory knows other data of the group",
+    );
+  addHomeFlags(command, "old-home", "the etcd from which the group has moved; its log is closed")
     .addHelpText("after", "\nExample:\n  $ strongroom cluster recover --nodes 3 --data-dir rooms")
-    .action((options: Options) => recover(context, options, stop));
+    .action((options: Options) => recover(deps, options));
 }

@@ -6,7 +6,6 @@ import type { Command } from "commander";
 import { StrongroomError } from "../../base/errors.ts";
 import { formatSlots, parseSlots, slotCount } from "../../base/slots.ts";
 import type { SlotGroup, SlotMove } from "../../servers/admin/client.ts";
-import { retryOutages } from "../admin/outage.ts";
 import { print } from "../admin/print.ts";
 import { Progress } from "../admin/progress.ts";
 import { addTarget, clientOf, type Options } from "../admin/target.ts";
@@ -46,7 +45,7 @@ async function carryOut(context: CliContext, options: Options, move: PlannedMove
   }
 }
 
-function numberOf(options: Options, name: string): number {
+export function numberOf(options: Options, name: string): number {
   const text = String(options[name]);
   if (/^\d{1,5}$/.test(text)) return Number(text);
   throw new StrongroomError("CONFIG_INVALID", `--${name}: must be a whole number`);
@@ -67,40 +66,6 @@ function slotsOf(options: Options, groups: readonly SlotGroup[], source: number)
   }
 }
 
-function addRemoveGroup(cluster: Command, context: CliContext): void {
-  addTarget(cluster.command("remove-group"))
-    .summary("remove a group that has no slots")
-    .description(
-      "Permanently removes a group. Migrate its slots away first. Its number cannot be reused.",
-    )
-    .argument("<group>", "number of the group")
-    .option("--force", "do not contact the group itself, because its nodes are gone")
-    .option(
-      "--give-slots-to <group>",
-      "with --force, if the group's data is permanently lost: the group that takes over its " +
-        "slots, empty",
-    )
-    .addHelpText("after", "\nExample:\n  $ strongroom cluster remove-group 2 --data-dir rooms")
-    .action(async (given: string, options: Options) => {
-      const group = numberOf({ group: given }, "group");
-      const { groups } = await (await clientOf(context, options)).getStatus();
-      const other = groups.find((one) => one !== group);
-      const force = options.force === true;
-      const to = { "give-slots-to": options.giveSlotsTo };
-      const heir = options.giveSlotsTo === undefined ? {} : { heir: numberOf(to, "give-slots-to") };
-      if ("heir" in heir && !force)
-        throw new StrongroomError("CONFIG_INVALID", "--give-slots-to loses keys, so add --force");
-      const requestId = context.random.bytes(16).toString("hex");
-      await retryOutages(context, async () => {
-        const client = await clientOf(context, { ...options, group: other });
-        await client.removeGroup({ group, force, ...heir, requestId });
-      });
-      print(context, options, { group }, () => [
-        `group ${group} has been removed: stop its nodes and delete their data directories`,
-      ]);
-    });
-}
-
 async function showSlots(context: CliContext, options: Options): Promise<void> {
   const { groups } = await (await clientOf(context, options)).getSlots();
   if (options.keys !== true) return print(context, options, { groups }, () => renderGroups(groups));
@@ -116,7 +81,6 @@ async function showSlots(context: CliContext, options: Options): Promise<void> {
 }
 
 export function addSlots(cluster: Command, context: CliContext): void {
-  addRemoveGroup(cluster, context);
   addTarget(cluster.command("slots"))
     .summary("show which group owns which slots")
     .description("Shows the groups of the cluster, their hash slots and their latest migrations.")

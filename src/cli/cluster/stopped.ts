@@ -14,8 +14,9 @@ import { addSettingFlags } from "../flags.ts";
 import { settingsOf } from "../settings/read.ts";
 import type { Settings } from "../settings/resolve.ts";
 import { keksOf } from "../verify/command.ts";
+import type { HomeParts } from "./home.ts";
 
-export interface StoppedParts {
+export interface StoppedParts extends HomeParts {
   /** @returns the position of the data. */
   convertDirectory(how: "attach" | "detach", settings: Settings): Promise<Position>;
   /** @param group - Null selects all groups. */
@@ -39,8 +40,12 @@ async function close(context: CliContext, parts: StoppedParts, options: Options)
   // The group in a node's configuration file does not limit the command.
   const groups = await parts.closeLogs(settings, "group" in options ? settings.group : null);
   const unknown = `; etcd had no data for it under ${settings["etcd-root"]}: check --etcd-root`;
+  const describe = ({ group, wasKnown, isElsewhere }: ClosedLog): string =>
+    isElsewhere
+      ? `group ${group} has no log in this etcd under ${settings["etcd-root"]}, and was not closed`
+      : `the log of group ${group} is closed${wasKnown ? "" : unknown}`;
   print(context, options, { groups }, () => [
-    ...groups.map((one) => `the log of group ${one.group} is closed${one.wasKnown ? "" : unknown}`),
+    ...groups.map(describe),
     "Start all nodes. Then run `strongroom cluster recover --nodes N` on one node in each group.",
   ]);
 }
@@ -79,7 +84,7 @@ export function addStoppedCommands(cluster: Command, context: CliContext, parts:
   addFlags(cluster.command("close"), (name) => name.startsWith("etcd") || name === "group")
     .summary("prevent all nodes from using a restored etcd")
     .description(
-      "Closes the log of every group, or only the one given by --group. No node can become " +
+      "Closes the log of every group in this etcd, or only that of --group. No node can become " +
         "leader until `cluster recover` has found the newest data. Run it after restoring etcd, " +
         "before any node connects. It deletes no entries, and needs neither a node nor a KEK.",
     )

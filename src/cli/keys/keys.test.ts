@@ -37,6 +37,7 @@ const parts: Parts<ServedNode> = {
   untrustedDisk: unused,
   convertDirectory: unused,
   closeLogs: unused,
+  withHome: unused,
 };
 
 function context(): CliContext {

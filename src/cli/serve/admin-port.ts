@@ -133,7 +133,11 @@ function servicesOf(
     bucket: bucketOptionsOf(settings),
     data: { redis, auditPage: auditLog?.page ?? null },
     queues,
-    etcd: { etcdEndpoints: [...settings.etcd], etcdRoot: settings["etcd-root"] },
+    etcd: {
+      etcdEndpoints: [...settings.etcd],
+      directoryEndpoints: [...settings["directory-etcd"]],
+      etcdRoot: settings["etcd-root"],
+    },
     probe: keyringFileProbe(disk, resolve(settings["data-dir"], keyringFileFolder)),
     pages: {
       ...healthPages(backend, listens),

@@ -19,6 +19,9 @@ export const alarmMessages: Readonly<Record<string, string>> = {
   "control-noop": "a key change had no effect",
   "control-refused": "a key change was refused",
   "data-dir-gone": "the data directory was removed; the node is starting with an empty one",
+  "directory-conflict": "the directory contradicts this node's view of the cluster",
+  "directory-unreachable":
+    "the directory is not responding; this group continues, but learns nothing about the others",
   "disk-full": "the disk is full; the node is waiting for free space",
   "document-refused":
     "the keyring document in etcd is missing or not authentic; the node ignores it",

@@ -233,6 +233,13 @@ function connectionRisks(settings: Settings): Found {
       what: "etcd is reached without TLS, so anyone on the network can delete the log",
       todo: "use https:// in --etcd, with --etcd-ca, --etcd-cert and --etcd-key",
     },
+    settings["directory-etcd"].some(isPlainAndRemote) &&
+      !settings.etcd.some(isPlainAndRemote) && {
+        name: "etcd-without-tls",
+        level: "serious",
+        what: "the directory is reached without TLS, so anyone on the network can hide groups",
+        todo: "use https:// in --directory-etcd, with --directory-etcd-ca, -cert and -key",
+      },
     settings["audit-log"] === "off" && {
       name: "no-audit-log",
       level: "advisory",

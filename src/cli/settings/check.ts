@@ -9,6 +9,7 @@ import { cacheProblem } from "../../replica/api/memory-budget.ts";
 import { riskAreas } from "../../servers/admin/doctor/risks.ts";
 import { parsePublicUrl } from "../../servers/admin/public-url.ts";
 import { clusterAddresses } from "./cluster.ts";
+import { checkEtcdAccess, etcdAccess } from "./etcd-access.ts";
 import type { Settings } from "./resolve.ts";
 
 function invalid(text: string): StrongroomError {
@@ -35,6 +36,8 @@ export function checkSettings(settings: Settings): void {
   checkSqs(settings);
   checkSentinel(settings);
   if (settings.etcd.length > 0) checkCluster(settings);
+  else if (settings["directory-etcd"].length > 0)
+    throw invalid("directory-etcd needs etcd, which holds the log of this node's group");
   for (const spec of settings.kek)
     if (!isKekSpec(spec)) throw invalid(`kek must be one of ${kekForms}`);
 }
@@ -121,16 +124,8 @@ function checkCluster(settings: Settings): void {
         "cluster applies. Remove --appendfsync or --etcd",
     );
   clusterAddresses(settings);
-  for (const url of settings.etcd)
-    if (!/^https?:\/\/[^/\s@]+$/.test(url) || !URL.canParse(url))
-      throw invalid("etcd must be http(s)://HOST:PORT; repeat the setting for each member");
-  if ((settings["etcd-user"] === undefined) !== (settings["etcd-password"] === undefined))
-    throw invalid("etcd-user and etcd-password must be used together");
-  if ((settings["etcd-cert"] === undefined) !== (settings["etcd-key"] === undefined))
-    throw invalid("etcd-cert and etcd-key must be used together");
-  const hasFiles = settings["etcd-ca"] !== undefined || settings["etcd-cert"] !== undefined;
-  if (hasFiles && !settings.etcd.some((url) => url.startsWith("https:")))
-    throw invalid("etcd-ca and etcd-cert have no effect with http://: write etcd as https://…");
+  checkEtcdAccess(etcdAccess(settings, "etcd"));
+  checkEtcdAccess(etcdAccess(settings, "directory-etcd"));
 }
 
 /** Warnings for the log about risky settings. */

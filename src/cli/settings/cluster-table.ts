@@ -139,6 +139,43 @@ export const clusterSettings = {
     secret: true,
     help: "password for etcd; set it in the environment to hide it from the process list",
   },
+  "directory-etcd": {
+    kind: "list",
+    placeholder: "url",
+    default: [],
+    help: "etcd in which groups with different --etcd find each other; default: --etcd",
+  },
+  "directory-etcd-ca": {
+    kind: "text",
+    placeholder: "path",
+    default: undefined,
+    help: "CA certificates that verify --directory-etcd, PEM; default: the system's",
+  },
+  "directory-etcd-cert": {
+    kind: "text",
+    placeholder: "path",
+    default: undefined,
+    help: "client certificate for --directory-etcd, PEM",
+  },
+  "directory-etcd-key": {
+    kind: "text",
+    placeholder: "path",
+    default: undefined,
+    help: "private key of that certificate, PEM",
+  },
+  "directory-etcd-user": {
+    kind: "text",
+    placeholder: "name",
+    default: undefined,
+    help: "user name for --directory-etcd, which never gets the login for --etcd",
+  },
+  "directory-etcd-password": {
+    kind: "text",
+    placeholder: "password",
+    default: undefined,
+    secret: true,
+    help: "password for --directory-etcd; set it in the environment",
+  },
   "peer-port": {
     kind: "count",
     min: 1,

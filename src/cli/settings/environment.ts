@@ -18,7 +18,8 @@ const prefix = "STRONGROOM_";
  * Variables that are not settings, including those used by this repository's tests and benchmarks.
  */
 const otherSecrets = ["PKCS11_PIN", "SOURCE_PASSWORD", "TO_PASSWORD"].map((name) => prefix + name);
-const others = [`${prefix}CONFIG`, `${prefix}NATIVE`, `${prefix}PROGRAM_DIR`, ...otherSecrets];
+const plain = ["CONFIG", "NATIVE", "PROGRAM_DIR", "HOME_PASSWORD"].map((name) => prefix + name);
+const others = [...plain, ...otherSecrets];
 const ofTests = [
   ...["BENCH_DIR", "FAULT_SECONDS", "MUTATOR", "OTHER_KEK", "SEED", "SEEDS"],
   ...["TEST_DIR", "TEST_KEK", "TEST_KEK_2", "TEST_KEYS", "TEST_LONG", "TEST_MINUTES"],

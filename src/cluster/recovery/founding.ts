@@ -8,10 +8,13 @@
 import type { Alarm } from "../../base/alarm.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Clock, Scheduler } from "../../base/ports.ts";
+import type { GroupDirectory } from "../../storage/log/cluster-directory.ts";
 import type { LogCondition, LogRecovery } from "../../storage/log/cluster-recovery.ts";
+import { foundingObstacle } from "./directory-checks.ts";
 
 interface FoundingDeps {
   readonly recovery: LogRecovery;
+  readonly directory: GroupDirectory | null;
   readonly peerAddress: string;
   /** The number of nodes in the group. If undefined, this node never creates a database. */
   readonly founders: number | undefined;
@@ -87,6 +90,8 @@ async function tryToFound(deps: FoundingDeps, offers: Offers): Promise<string | 
   if (offered === null) return null;
   const count = offers.count(offered, clock.monotonicMs());
   if (count < founders) return `${count} of ${founders} founders are running`;
+  const obstacle = deps.directory && (await foundingObstacle(deps.directory));
+  if (obstacle !== null) return obstacle;
   const { document, entry } = await deps.create();
   await recovery.found(document, entry);
   return null;

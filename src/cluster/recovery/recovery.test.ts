@@ -79,6 +79,7 @@ async function founds(prepare: (storage: SharedStorage) => void, isOtherRunning 
   };
   await awaitDocument({
     recovery,
+    directory: null,
     peerAddress: "own",
     founders: 2,
     objection: null,

@@ -24,13 +24,23 @@ import type {
 } from "../../replica/api/recovery-api.ts";
 import type { NodeContext } from "../../replica/node-context.ts";
 import { statusCall } from "../../replica/status.ts";
+import type { GroupDirectory } from "../../storage/log/cluster-directory.ts";
 import type { ClusterLog, Member } from "../../storage/log/cluster-log.ts";
-import type { LogRecovery } from "../../storage/log/cluster-recovery.ts";
+import type { LogCondition, LogRecovery } from "../../storage/log/cluster-recovery.ts";
+import type { DirectoryGuard } from "../directory-guard.ts";
+import {
+  areOthersSilent,
+  type Listing,
+  requireLatest,
+  requireOwnGroup,
+} from "./directory-checks.ts";
 import { claimedGeneration, lineageOf } from "./log-match.ts";
 import type { Waiting } from "./waiting.ts";
 
 interface RecoveryDeps {
   readonly recovery: LogRecovery;
+  readonly directory: GroupDirectory | null;
+  readonly guard: Pick<DirectoryGuard, "rivalIn">;
   /** The node and its membership, which are replaced whenever it reopens its group. */
   readonly present: () => { readonly node: NodeContext; readonly log: ClusterLog };
   readonly peers: Peers;
@@ -63,12 +73,22 @@ type Progress = Omit<RecoveryProgress, "isNew">;
 
 /** A recovery that an operator has requested. */
 interface Job {
+  /** When the first step arrived, on the monotonic clock. */
+  readonly beganMs: number;
   /** The result of the recovery's most recent step. */
   phase: string;
   /** True once the job has seen the log closed. It never closes a reopened log again. */
   hasClosed: boolean;
   /** Set once the job has told a node to continue the log, because the reply may be lost. */
   ordered: { member: Member; progress: Progress; atMs: number } | null;
+}
+
+/** What a step has read before the positions. */
+interface ClosedLog {
+  readonly closure: string;
+  /** See `claimedGeneration`. */
+  readonly logGeneration: number;
+  readonly listing: Listing | null;
 }
 
 const nothing = { leftMs: 0, nodes: [], logLast: 0, chosen: "" } as const;
@@ -88,7 +108,9 @@ export class Recovery {
   /** `ClusterMembership.recover`. */
   step(request: RecoveryRequest): Promise<RecoveryProgress> {
     return this.turns.run(async () => {
-      const job = this.jobs.get(request.id) ?? { phase: "", hasClosed: false, ordered: null };
+      const beganMs = this.deps.present().node.clock.monotonicMs();
+      const fresh = { beganMs, phase: "", hasClosed: false, ordered: null };
+      const job = this.jobs.get(request.id) ?? fresh;
       this.jobs.delete(request.id);
       this.jobs.set(request.id, job);
       if (this.jobs.size > jobsMax) this.jobs.delete(this.jobs.keys().next().value as string);
@@ -113,9 +135,26 @@ export class Recovery {
     }
     // A mistyped id must not bring down a cluster.
     if (!job.hasClosed && request.from !== "") requireRunning(log, request.from);
+    const listing = await this.consultDirectory(request, seen);
     const closure = await this.deps.recovery.close();
     job.hasClosed = true;
-    return this.choose(request, job, closure, claimedGeneration(seen, node));
+    const logGeneration = claimedGeneration(seen, node);
+    return this.choose(request, job, { closure, logGeneration, listing });
+  }
+
+  /** @throws the errors of `requireOwnGroup` and `GroupDirectory.inspect`. */
+  private async consultDirectory(request: RecoveryRequest, seen: LogCondition) {
+    const { directory, guard } = this.deps;
+    if (directory === null) return null;
+    const listed = await directory.inspect();
+    const { node } = this.deps.present();
+    const own = node.keeper.document;
+    const listing = { ...listed, rival: await guard.rivalIn(listed.document, own) };
+    requireOwnGroup(listing, request, {
+      lacksLog: !seen.hasEntries || claimedGeneration(seen, node) < own.generation,
+      hasClosedCopy: !directory.isSeparate && lineageOf(seen, node) === "copy",
+    });
+    return listing;
   }
 
   private leftMs(closure: string): number {
@@ -125,20 +164,17 @@ export class Recovery {
     return Math.max(0, Math.ceil(endMs - clock.monotonicMs()));
   }
 
-  /** Performs the steps after the log is closed. @param logGeneration - See `claimedGeneration`. */
-  private async choose(
-    request: RecoveryRequest,
-    job: Job,
-    closure: string,
-    logGeneration: number,
-  ): Promise<Progress> {
+  /** Performs the steps after the log is closed. */
+  private async choose(request: RecoveryRequest, job: Job, closed: ClosedLog): Promise<Progress> {
+    const { closure, logGeneration, listing } = closed;
+    const isAlone = listing === null || areOthersSilent(listing, job.beganMs);
     const leftMs = this.leftMs(closure);
     const { log } = this.deps.present();
     await log.refresh();
     const all = await askPositions(this.deps.peers, runningNodes(log));
     const nodes = all.map((answer) => describe(answer, closure));
     const progress = { ...nothing, leftMs, nodes, logLast: log.last };
-    if (leftMs > 0) return { ...progress, phase: "closed" };
+    if (leftMs > 0 || !isAlone) return { ...progress, phase: "closed" };
     const answers = all.filter((one): one is Answer => one.report?.settledIn === closure);
     const counted = nodes.filter(({ state }) => state === "ready").length;
     // A running node that is not responding may have the newest data, no matter how many others
@@ -153,15 +189,18 @@ export class Recovery {
     // A copy of etcd from before an earlier recovery may end with entries that the recovery
     // discarded.
     const end = logGeneration < report.generation ? positionAt(0, 0n) : await endOf(log);
-    const objection = request.from === "" ? await this.objection(chosen, answers, end) : null;
+    // The other copy's log says nothing about the data that replaces it.
+    const oldEnd = request.replacesGroup ? undefined : request.oldHomeEnd;
+    const ends = oldEnd === undefined || oldEnd.index === 0 ? [end] : [end, oldEnd];
+    const objection = request.from === "" ? await this.objection(chosen, answers, ends) : null;
     if (objection !== null) return { ...progress, phase: objection };
-    const generation = Math.max(...answers.map((one) => one.report.generation));
+    const succession = successionOf(request, answers, closed);
     const starting = { ...progress, phase: "starting", chosen: member.nodeId } as const;
     const atMs = this.deps.present().node.clock.monotonicMs();
     job.ordered = { member, progress: starting, atMs };
     try {
       const { ignoresBackup = false } = request;
-      const order = { closure, position: report.position, generation, ignoresBackup };
+      const order = { closure, position: report.position, ...succession, ignoresBackup };
       await this.deps.peers.atNode(member, adoptCall, order);
       return starting;
     } catch (error) {
@@ -173,19 +212,19 @@ export class Recovery {
     }
   }
 
-  /** Null if the node's history includes the positions of all nodes and the end of the log. */
+  /** Null if the node's history includes the positions of all nodes and the ends of the logs. */
   private async objection(
     { member, report }: Answer,
     answers: readonly Answer[],
-    end: Position | null,
+    ends: readonly (Position | null)[],
   ): Promise<"fork" | "later-entries" | "positions" | null> {
-    if (end === null) return "positions";
-    const others = [...answers.map((one) => one.report.position), end];
+    if (!ends.every((end) => end !== null)) return "positions";
+    const others = [...answers.map((one) => one.report.position), ...ends];
     const [{ report: again }] = await askPositions(this.deps.peers, [member], others);
     if (again?.position.index !== report.position.index) return "positions";
     const lacking = again.contains.indexOf(false);
     if (lacking === -1) return null;
-    return lacking === answers.length ? "later-entries" : "fork";
+    return lacking >= answers.length ? "later-entries" : "fork";
   }
 
   private async starting({ member, progress, atMs }: NonNullable<Job["ordered"]>) {
@@ -195,6 +234,23 @@ export class Recovery {
     const isOver = serves || node.clock.monotonicMs() - atMs > startMsMax;
     return isOver ? { ...progress, phase: "done" as const } : progress;
   }
+}
+
+/** The history that the next generation follows. @throws RECOVERY_GROUP_EXISTS. */
+function successionOf(
+  request: RecoveryRequest,
+  answers: readonly Answer[],
+  { listing, logGeneration }: ClosedLog,
+): Pick<AdoptionOrder, "generation" | "replaces"> {
+  const generation = Math.max(...answers.map((one) => one.report.generation));
+  if (listing?.rival == null) return { generation };
+  const ofLog = Number.isFinite(logGeneration) ? logGeneration : 0;
+  requireLatest(listing, request, Math.max(generation, ofLog));
+  const { kind, document, isAuthentic } = listing.rival;
+  return {
+    generation: Math.max(generation, isAuthentic ? document.generation : 0),
+    ...(kind === "other-copy" && { replaces: document.historyId }),
+  };
 }
 
 /** The live members. A node that is reopening its group briefly appears twice. */

@@ -51,8 +51,8 @@ export class TestGroups {
       publish: () => {},
       refresh: async () => {},
       keyring: async () => null,
-      markLost: async () => {},
-      close: () => {},
+      directory: null,
+      close: async () => {},
     };
   }
 }

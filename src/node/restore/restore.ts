@@ -68,7 +68,7 @@ async function restoreGroup(
     await renew(replica, cut);
     // The new history id prevents a member from joining the group from which it was copied.
     const kind = request.cluster ? { historyId: newHistoryId(random) } : { generation: 0 };
-    await keeper.write({ ...keeper.document, ...kind });
+    await keeper.write({ ...keeper.document, ...kind, replaces: undefined, groups: undefined });
     source.progress(step, 1);
     let keys = 0;
     for (let number = 0; number < databaseCount; number++) keys += directory.count(number);

@@ -94,11 +94,24 @@ export interface ClusterMembership extends ClusterView {
   compareGroups(one: number, other: number): Promise<string[]>;
   /**
    * Removes a group without slots from the lists of all other groups.
-   * @param force - Do not contact the group itself.
-   * @param heir - The group that takes over the slots of a lost group, without their keys.
-   * @throws GROUP_REMOVAL_REFUSED, and the errors of `SlotCalls`.
+   * @throws GROUP_REMOVAL_REFUSED, GROUP_HOME_UNKNOWN, HOME_IN_USE, and the errors of `SlotCalls`.
    */
-  removeGroup(group: number, force: boolean, heir?: number): Promise<void>;
+  removeGroup(group: number, how: GroupRemoval): Promise<void>;
+  /**
+   * Checks that a keyring document comes from the etcd that holds a group's latest log.
+   * @param replacesGroup - True if this node's data is about to replace that of its group.
+   * @throws HOME_MISMATCH, DIRECTORY_UNREACHABLE.
+   */
+  checkHome(group: number, document: Buffer, replacesGroup?: boolean): Promise<void>;
+}
+
+export interface GroupRemoval {
+  /** Do not contact the group itself. */
+  readonly force: boolean;
+  /** The group that takes over the slots of a lost group, without their keys. */
+  readonly heir?: number | undefined;
+  /** True if the operator has closed the group's log in its own etcd, or that etcd is gone. */
+  readonly isHomeClosed: boolean;
 }
 
 /** Calls to the leader of any group. They can throw CLUSTER_NO_LEADER and SLOTS_GROUP_UNKNOWN. */

@@ -27,8 +27,10 @@ export interface AdoptionOrder {
   readonly closure: string;
   /** The position for which the node was chosen. */
   readonly position: Position;
-  /** The highest generation of all nodes that have answered. */
+  /** The highest generation of all nodes that have answered, and of the directory. */
   readonly generation: number;
+  /** The history id of the copy whose place the node takes, if any. */
+  readonly replaces?: string | undefined;
   readonly ignoresBackup: boolean;
 }
 
@@ -43,6 +45,13 @@ export interface RecoveryRequest {
   readonly from: string;
   /** Continue even if the backup has newer writes, or cannot be read. */
   readonly ignoresBackup?: boolean;
+  /** Continue even if the directory has another copy of the group, or a later recovery of it. */
+  readonly replacesGroup?: boolean;
+  /**
+   * If the group has moved: the last entry of the closed log in its former etcd. The index is 0 if
+   * that etcd has been destroyed.
+   */
+  readonly oldHomeEnd?: Position | undefined;
 }
 
 export interface RecoveryNode extends Position {

@@ -24,6 +24,8 @@ export const alarmEvents = [
   "control-noop",
   "control-refused",
   "data-dir-gone",
+  "directory-conflict",
+  "directory-unreachable",
   "disk-full",
   "document-refused",
   "entry-dropped",

@@ -37,6 +37,7 @@ const cluster: ClusterMembership = {
   stepAside: async () => {},
   compareGroups: async () => [],
   removeGroup: async () => {},
+  checkHome: async () => {},
   peers: new LocalPeers().at("a"),
   slotsOf: () => {
     throw new StrongroomError("CLUSTER_NONE");

@@ -33,6 +33,8 @@ type MemberInit = MessageInitShape<typeof ClusterMemberSchema>;
 /** The location of the cluster's log. */
 export interface EtcdPlace {
   readonly etcdEndpoints: string[];
+  /** Empty if the directory is in the same etcd. */
+  readonly directoryEndpoints: string[];
   readonly etcdRoot: string;
 }
 
@@ -158,7 +160,7 @@ export async function stoppedMembers(cluster: ClusterMembership): Promise<Member
 export async function describeCluster(
   backend: AdminBackend,
   runningOnly: boolean,
-  { etcdEndpoints, etcdRoot }: EtcdPlace = { etcdEndpoints: [], etcdRoot: "" },
+  place: EtcdPlace = { etcdEndpoints: [], directoryEndpoints: [], etcdRoot: "" },
 ) {
   const cluster = clusterOf(backend);
   const [running, stopped, { clusterId, active }] = await Promise.all([
@@ -168,8 +170,9 @@ export async function describeCluster(
   ]);
   const group = String(ownGroup(cluster).group);
   const peerKeyMin = String(active.peer);
-  const token = joinToken({ clusterId, group, peerKeyMin, etcdRoot, etcd: etcdEndpoints });
-  return { members: [...running, ...stopped], etcdEndpoints, etcdRoot, joinToken: token };
+  const { etcdRoot, etcdEndpoints: etcd, directoryEndpoints: directoryEtcd } = place;
+  const token = joinToken({ clusterId, group, peerKeyMin, etcdRoot, etcd, directoryEtcd });
+  return { members: [...running, ...stopped], ...place, joinToken: token };
 }
 
 /** @throws CLUSTER_NONE. */
@@ -203,14 +206,18 @@ export async function removeNode(backend: AdminBackend, nodeId: string): Promise
 /** Performs one step of a recovery. @throws CLUSTER_NONE, ADMIN_REQUEST_INVALID, RECOVERY_*. */
 export async function recoverLog(
   backend: AdminBackend,
-  { requestId: id, nodes, from, ignoreBackup: ignoresBackup }: RecoverLogRequest,
+  given: RecoverLogRequest,
 ): Promise<RecoverLogResponse> {
+  const { requestId: id, nodes, from, ignoreBackup: ignoresBackup, oldHomeEnd: end } = given;
   if (!/^[0-9a-f]{32}$/.test(id) || (nodes === 0 && from === ""))
     throw new StrongroomError(
       "ADMIN_REQUEST_INVALID",
       "request_id is required, together with either nodes or from",
     );
-  const request = { id, nodes, from, ignoresBackup };
+  if (end !== undefined && !/^[0-9a-f]{16}$/.test(end.session))
+    throw new StrongroomError("ADMIN_REQUEST_INVALID", "a session has 16 hexadecimal digits");
+  const oldHomeEnd = end && { index: Number(end.index), session: end.session };
+  const request = { id, nodes, from, ignoresBackup, replacesGroup: given.replaceGroup, oldHomeEnd };
   const { isNew, ...progress } = await clusterOf(backend).recover(request);
   // The audit log records the responses that have this field.
   const applied = { appliedIndex: 0, changed: progress.phase !== "intact", requestId: id };

@@ -542,6 +542,10 @@ export function adminHandlers(deps: HandlerDeps): Implementation {
       return { applied, leader: value };
     },
     recoverLog: answering((request) => recoverLog(backend, request)),
+    checkHome: answering(async ({ group, document, replaceGroup }) => {
+      await clusterOf(backend).checkHome(group, Buffer.from(document), replaceGroup);
+      return {};
+    }),
     removeGroup: async (request) => {
       const remove = () => removeGroup(backend, request);
       return { applied: (await changes.local(request, "free", remove)).applied };

@@ -16,6 +16,12 @@ test("token: it is one word with all settings", () => {
   expect(settingsInToken(token)).toEqual(settings);
 });
 
+test("token: it names the directory if the node has a separate one", () => {
+  const separate = { ...settings, directoryEtcd: ["http://c:1", "http://d:1"] };
+  expect(settingsInToken(joinToken(separate))).toEqual(separate);
+  expect(joinToken({ ...settings, directoryEtcd: [] })).toBe(token);
+});
+
 test("token: every truncation is refused", () => {
   for (let size = 0; size < token.length; size++)
     expect(() => settingsInToken(token.slice(0, size))).toThrow(/CONFIG_INVALID/);

@@ -8,6 +8,8 @@
 import { StrongroomError } from "../../base/errors.ts";
 
 const prefix = "join1.";
+/** Separates the addresses of the home from those of the directory, if there are any. */
+const directoryMark = "directory";
 
 /** The fields are named after the flags of `serve`. */
 interface JoinSettings {
@@ -16,10 +18,13 @@ interface JoinSettings {
   readonly peerKeyMin: string;
   readonly etcdRoot: string;
   readonly etcd: readonly string[];
+  readonly directoryEtcd?: readonly string[];
 }
 
-export function joinToken({ clusterId, group, peerKeyMin, etcdRoot, etcd }: JoinSettings): string {
-  const text = JSON.stringify([clusterId, group, peerKeyMin, etcdRoot, ...etcd]);
+export function joinToken(settings: JoinSettings): string {
+  const { clusterId, group, peerKeyMin, etcdRoot, etcd, directoryEtcd = [] } = settings;
+  const directory = directoryEtcd.length === 0 ? [] : [directoryMark, ...directoryEtcd];
+  const text = JSON.stringify([clusterId, group, peerKeyMin, etcdRoot, ...etcd, ...directory]);
   return prefix + Buffer.from(text).toString("base64url");
 }
 
@@ -28,8 +33,11 @@ export function settingsInToken(token: string): JoinSettings {
   const fields = token.startsWith(prefix) ? parsed(token.slice(prefix.length)) : null;
   if (!Array.isArray(fields) || fields.length < 5 || fields.some((one) => typeof one !== "string"))
     throw new StrongroomError("CONFIG_INVALID", "copy the whole token from `cluster token`");
-  const [clusterId, group, peerKeyMin, etcdRoot, ...etcd] = fields;
-  return { clusterId, group, peerKeyMin, etcdRoot, etcd };
+  const [clusterId, group, peerKeyMin, etcdRoot, ...urls] = fields;
+  const settings = { clusterId, group, peerKeyMin, etcdRoot };
+  const mark = urls.indexOf(directoryMark);
+  if (mark === -1) return { ...settings, etcd: urls };
+  return { ...settings, etcd: urls.slice(0, mark), directoryEtcd: urls.slice(mark + 1) };
 }
 
 function parsed(text: string): unknown {

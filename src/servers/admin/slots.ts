@@ -7,6 +7,7 @@ import { StrongroomError } from "../../base/errors.ts";
 import { formatSlots, parseSlots } from "../../base/slots.ts";
 import type {
   MoveSlotsRequest,
+  RemoveGroupRequest,
   SlotGroupSchema,
 } from "../../proto/strongroom/admin/v1/admin_pb.ts";
 import type { OutgoingMigration } from "../../state/keyspace/slots/state.ts";
@@ -76,10 +77,10 @@ export async function beginMigration(
 /** @throws CLUSTER_NONE, and the errors of `ClusterMembership.removeGroup`. */
 export async function removeGroup(
   { cluster }: AdminBackend,
-  { group, force, heir }: { group: number; force: boolean; heir?: number | undefined },
+  { group, force, heir, homeClosed: isHomeClosed }: RemoveGroupRequest,
 ) {
   if (cluster === null || cluster.groups === null) throw new StrongroomError("CLUSTER_NONE");
-  await cluster.removeGroup(group, force, heir);
+  await cluster.removeGroup(group, { force, heir, isHomeClosed });
 }
 
 function tableOf(text: string): Uint8Array {

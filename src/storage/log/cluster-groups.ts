@@ -4,6 +4,7 @@
  * knows for certain which slots the group owns.
  * @module
  */
+import type { DirectoryTrust, GroupDirectory } from "./cluster-directory.ts";
 import type { LivenessKeys, Member } from "./cluster-log.ts";
 
 export interface GroupSummary {
@@ -24,17 +25,21 @@ export interface GroupTrust {
   livenessKeysOf(group: number): LivenessKeys | null;
   /** The groups that belong to the cluster, even if the shared storage hides them. */
   readonly listed: readonly number[];
+  readonly directory: DirectoryTrust;
 }
 
 export interface ClusterGroups {
   /** Number of this node's group. */
   readonly own: number;
+  /** Null if the groups are not in etcd, as in some tests. */
+  readonly directory: GroupDirectory | null;
   /**
    * The slots that this group is assigned by its first log entry (see `base/slots.ts`). The value
-   * never changes. Null if the cluster started with only this group, which then owns all slots.
+   * never changes once the node has keys. Null if the cluster started with only this group, which
+   * then owns all slots.
    */
   readonly firstSlots: string | null;
-  /** Null if this node may create its group. Otherwise the reason, which concerns `firstSlots`. */
+  /** The reason why `--groups` forbids creating this group, as of `recordCount`; or null. */
   readonly foundingProblem: string | null;
   /** `all` is empty until this has been called. */
   trust(trust: GroupTrust): void;
@@ -54,11 +59,11 @@ export interface ClusterGroups {
    * call.
    */
   refresh(): Promise<void>;
-  /** The keyring document of any group. @throws LOG_UNREACHABLE, LOG_ACCESS_DENIED. */
-  keyring(group: number): Promise<Buffer | null>;
   /**
-   * Prevents all nodes of a group from becoming the leader. @throws the same errors as `keyring`.
+   * The keyring document of any group, as copied to the directory.
+   * @throws DIRECTORY_UNREACHABLE, LOG_UNREACHABLE, LOG_ACCESS_DENIED.
    */
-  markLost(group: number): Promise<void>;
-  close(): void;
+  keyring(group: number): Promise<Buffer | null>;
+  /** The node's log must be closed first. */
+  close(): Promise<void>;
 }

@@ -1,194 +1,183 @@
 /**
- * Reads the leaders, members and slots of all groups from etcd, a few times per second. The groups
- * themselves write their liveness records and leaders (`format/keys.ts`); the leader of each group
- * also writes the slots that the group owns. Hazard: these keys are untrusted, so only groups with
- * an accepted keyring document count, and the leader corrects its slots. See docs/formats/etcd.md.
+ * Reads the leaders, members and slots of all groups, a few times per second: those of this node's
+ * group from its home, and all others from the directory, to which `directory/directory.ts` copies
+ * them. Hazard: these keys are untrusted, so only groups with an accepted keyring document count,
+ * and the leader corrects its slots. See docs/formats/etcd.md.
  * @module
  */
 import { isStrongroomError } from "../../../base/errors.ts";
-import type { Clock, Scheduler } from "../../../base/ports.ts";
-import { Signal } from "../../../base/signal.ts";
 import { parseSlots, shareOfSlots, slotCount } from "../../../base/slots.ts";
 import { GrpcError } from "../../../platform/net/grpc.ts";
 import type { ClusterGroups, GroupSummary, GroupTrust } from "../cluster-groups.ts";
-import { EtcdChannel, type EtcdServers } from "./client/channel.ts";
+import type { EtcdChannel } from "./client/channel.ts";
 import type { Operation } from "./client/requests.ts";
 import type { KeyValue } from "./client/responses.ts";
-import { transactWithRetries } from "./client/retry.ts";
-import { ClusterKeys } from "./format/keys.ts";
+import { type DirectoryOptions, EtcdDirectory, operationsMax } from "./directory/directory.ts";
+import { Rounds } from "./directory/rounds.ts";
+import { ClusterKeys, type GroupKeys, nameIn } from "./format/keys.ts";
 import { GroupView } from "./group/view.ts";
-
-interface EtcdGroupsOptions {
-  readonly servers: EtcdServers;
-  /** Prefix of all the cluster's keys, without a trailing slash: `/strongroom/NAME`. */
-  readonly root: string;
-  readonly clock: Clock;
-  readonly scheduler: Scheduler;
-  /** Number of this node's group. */
-  readonly group: number;
-  /** Number of groups among which a new cluster divides its slots. */
-  readonly count: number;
-}
 
 const timeoutMs = 1500;
 /** Interval between reads, in general and while there is only one group. */
 const pauseMs = 400;
 const lonePauseMs = 2000;
-/** Below etcd's default limit for operations per transaction. */
-const operationsMax = 100;
+/** How much later than the original the copy of a liveness record may change. */
+const copyDelayMs = 1000;
 /** Exceeds the longest text representation of a set of slots. */
 const slotsBytesMax = 6 * slotCount;
 
-/** @throws LOG_UNREACHABLE, LOG_ACCESS_DENIED. */
-export async function openEtcdGroups(options: EtcdGroupsOptions): Promise<EtcdGroups> {
-  const channel = new EtcdChannel(options.servers);
+/**
+ * A separate directory need not respond, because only a founding and a recovery depend on it.
+ * @throws LOG_UNREACHABLE, LOG_ACCESS_DENIED.
+ */
+export async function openEtcdGroups(options: DirectoryOptions): Promise<EtcdGroups> {
+  const groups = new EtcdGroups(options);
+  const { directory } = groups;
   try {
-    const count = await firstCount(channel, options);
-    return new EtcdGroups(channel, options, count);
+    await (directory.isSeparate ? directory.readCount() : directory.recordCount());
+    return groups;
   } catch (error) {
-    channel.close();
+    await groups.close();
     throw error;
   }
 }
 
-/**
- * The number of groups that the cluster started with, as recorded by its first node; otherwise 0.
- */
-async function firstCount(channel: EtcdChannel, options: EtcdGroupsOptions): Promise<number> {
-  const key = new ClusterKeys(options.root).count;
-  const value = Buffer.from(String(options.count));
-  const get: Operation = { kind: "get", key };
-  // A full etcd refuses every transaction with a put, even if its comparison fails.
-  let { ranges } = await transactWithRetries(channel, options, { success: [get] });
-  if (ranges[0].found.length === 0)
-    ({ ranges } = await transactWithRetries(channel, options, {
-      compare: [{ key, revision: "created", is: "equal", to: 0 }],
-      success: [{ kind: "put", key, value }, get],
-      failure: [get],
-    }));
-  const found = ranges.at(-1)?.found[0]?.value.toString() ?? "";
-  return /^\d{1,5}$/.test(found) ? Number(found) : 0;
+/** @returns the keys that each operation has found, or null if etcd did not respond. */
+async function readAll(channel: EtcdChannel, gets: Operation[]): Promise<KeyValue[][] | null> {
+  const found: KeyValue[][] = [];
+  try {
+    for (let at = 0; at < gets.length; at += operationsMax) {
+      const success = gets.slice(at, at + operationsMax);
+      const { ranges } = await channel.transact({ success }, timeoutMs);
+      found.push(...ranges.map((range) => range.found));
+    }
+    return found;
+  } catch (error) {
+    if (!(error instanceof GrpcError)) throw error;
+    return null;
+  }
 }
 
-/**
- * The slots of a new group. The number in etcd is not authenticated, and a wrong one would give one
- * group's slots to another, so it is used only if the node's setting confirms it.
- */
-function firstSlotsOf({ group, count }: EtcdGroupsOptions, found: number): string | null {
-  const confirmed = found === count ? count : 1;
-  return confirmed === 1 && group === 0 ? null : shareOfSlots(group, confirmed);
-}
+const leaderAndRecords = ({ leader, livenessRecords }: GroupKeys): Operation[] => [
+  { kind: "get", key: leader },
+  { kind: "get", ...livenessRecords },
+];
 
 export class EtcdGroups implements ClusterGroups {
   readonly own: number;
-  readonly firstSlots: string | null;
-  readonly foundingProblem: string | null;
+  readonly directory: EtcdDirectory;
   all: readonly GroupSummary[] = [];
   private trusted: GroupTrust | null = null;
-  private readonly options: EtcdGroupsOptions;
+  private readonly options: DirectoryOptions;
   private readonly keys: ClusterKeys;
-  private readonly channel: EtcdChannel;
   private readonly views = new Map<number, GroupView>();
   private readonly listeners: (() => void)[] = [];
-  private readonly due: Signal;
+  private readonly rounds: Rounds;
   /** The slots of each trusted group, and the revisions that wrote them. */
   private slots: ReadonlyMap<number, Uint8Array> = new Map();
   private version = "";
   /** Number of groups that have published slots, trusted or not. */
   private claimed = 0;
-  private published: { readonly slots: string; readonly incarnation: string } | null = null;
-  private reading: Promise<void> = Promise.resolve();
-  /** A read that has not started yet. */
-  private next: Promise<void> | null = null;
+  /** The listed groups that have published no slots in this node's directory. */
+  private missing: readonly number[] = [];
   /** The groups as of the last time the listeners were called. */
   private reported = "";
-  private closed = false;
 
-  /** @param count - Number of groups that the cluster started with. */
-  constructor(channel: EtcdChannel, options: EtcdGroupsOptions, count: number) {
-    const { root, group, scheduler } = options;
-    this.channel = channel;
+  constructor(options: DirectoryOptions) {
+    const intervalMs = (): number => (this.claimed <= 1 ? lonePauseMs : pauseMs);
     this.options = options;
-    this.own = group;
-    this.firstSlots = firstSlotsOf(options, count);
-    const isSure = count === options.count || (count > 0 && group >= count);
-    const began = `--groups is ${options.count}, but etcd has ${count} in ${root}/groups`;
-    const advice = "use the same number for all nodes; if no group exists yet, delete that key";
-    this.foundingProblem = isSure ? null : `${began}: ${advice}`;
-    this.keys = new ClusterKeys(root);
-    this.due = new Signal(scheduler);
-    void this.repeat();
+    this.own = options.group;
+    this.keys = new ClusterKeys(options.root);
+    this.rounds = new Rounds(options.scheduler, intervalMs, () => this.read());
+    this.directory = new EtcdDirectory(options, {
+      pauseMs: intervalMs,
+      missing: () => this.missing,
+      published: () => void this.refresh(),
+    });
+  }
+
+  /**
+   * A restored or attached group has no number in its keyring file. The one in the directory is not
+   * authenticated, and a wrong one would give one group's slots to another, so it is used only if
+   * the node's setting confirms it.
+   */
+  get firstSlots(): string | null {
+    const { group, count } = this.options;
+    const confirmed = this.directory.count === count ? count : 1;
+    const among = this.trusted?.directory.foundingCount || confirmed;
+    return among === 1 && group === 0 ? null : shareOfSlots(group, among);
+  }
+
+  get foundingProblem(): string | null {
+    const { root, group, count } = this.options;
+    const found = this.directory.count;
+    if (found === count || (found > 0 && group >= found)) return null;
+    const began = `--groups is ${count}, but etcd has ${found} in ${root}/groups`;
+    return `${began}: use the same number for all nodes; if no group exists yet, delete that key`;
   }
 
   trust(trust: GroupTrust): void {
     this.trusted = trust;
-  }
-
-  private async repeat(): Promise<void> {
-    while (!this.closed) {
-      await this.due.wait(this.claimed <= 1 ? lonePauseMs : pauseMs);
-      await this.refresh();
-    }
+    this.directory.trust = trust.directory;
   }
 
   refresh(): Promise<void> {
-    this.next ??= this.reading.then(() => {
-      this.reading = this.next as Promise<void>;
-      this.next = null;
-      return this.read();
-    });
-    return this.next;
+    return this.rounds.run();
   }
 
-  /**
-   * A failed read changes nothing. A leader whose record cannot be read is eventually treated as
-   * unresponsive.
-   */
   private async read(): Promise<void> {
-    const { trusted } = this;
-    if (this.closed || trusted === null) return;
-    try {
-      const groups = [...this.views.keys()].sort((one, other) => one - other);
-      const success: Operation[] = [{ kind: "get", ...this.keys.slots }];
-      for (const group of groups) {
-        const { leader, livenessRecords } = this.keys.group(group);
-        success.push({ kind: "get", key: leader }, { kind: "get", ...livenessRecords });
-      }
-      const found: KeyValue[][] = [];
-      for (let at = 0; at < success.length; at += operationsMax) {
-        const part = success.slice(at, at + operationsMax);
-        const { ranges } = await this.channel.transact({ success: part }, timeoutMs);
-        found.push(...ranges.map((range) => [...range.found]));
-      }
-      this.load(trusted, groups, found as [KeyValue[], ...KeyValue[][]]);
-    } catch (error) {
-      if (!(error instanceof GrpcError)) throw error;
+    const { trusted, keys, own } = this;
+    if (trusted === null) return;
+    const { channel, homeChannel, isSeparate } = this.directory;
+    const others = [...this.views.keys()].filter((group) => group !== own);
+    const atHome = leaderAndRecords(keys.group(own));
+    const copies = others.flatMap((group) => leaderAndRecords(keys.copyOf(group)));
+    const gets: Operation[] = [{ kind: "get", ...keys.slots }, ...copies];
+    const [listed, home] = isSeparate
+      ? await Promise.all([readAll(channel, gets), readAll(homeChannel, atHome)])
+      : [await readAll(channel, [...gets, ...atHome])];
+    const ownState = isSeparate ? home : listed?.slice(gets.length);
+    if (this.rounds.isStopped) return;
+    if (ownState) this.loadView(own, ownState);
+    if (listed === null) this.keepOthers(trusted);
+    else {
+      for (const [n, group] of others.entries())
+        this.loadView(group, listed.slice(2 * n + 1, 2 * n + 3));
+      this.load(trusted, listed[0]);
     }
     this.report();
   }
 
-  /**
-   * @param found - The slots of all groups, then the leader and the liveness records of each group.
-   */
-  private load(
-    trusted: GroupTrust,
-    groups: readonly number[],
-    [written, ...states]: readonly [KeyValue[], ...KeyValue[][]],
-  ): void {
-    groups.forEach((group, n) => {
-      const [leader] = states[2 * n];
-      const keys = this.keys.group(group);
-      const livenessRecords = states[2 * n + 1].filter(({ key }) => !keys.isStray(key));
-      this.views.get(group)?.load({ leader, livenessRecords, lost: undefined, synced: [] });
+  private loadView(group: number, [[leader], found]: readonly KeyValue[][]): void {
+    const original = this.keys.group(group);
+    const place = group === this.own ? original : this.keys.copyOf(group);
+    // The MAC of a copy covers the name that the record has in its home.
+    const livenessRecords = found
+      .filter(({ key }) => !place.isStray(key))
+      .map((record) => ({ ...record, key: original.liveness(nameIn(record.key)) }));
+    this.views.get(group)?.load({ leader, livenessRecords, lost: undefined, synced: [] });
+  }
+
+  /** Without the directory, clients are redirected to the leaders that it showed last. */
+  private keepOthers({ listed }: GroupTrust): void {
+    const before = new Map(this.all.map((one) => [one.group, one]));
+    const named = [...new Set([...before.keys(), ...listed])].sort((a, b) => a - b);
+    this.all = named.map((group) => {
+      const kept = group === this.own ? undefined : before.get(group);
+      return kept ?? summaryOf(group, this.slots, this.views.get(group));
     });
+  }
+
+  /** @param written - The slots of all groups. */
+  private load(trusted: GroupTrust, written: readonly KeyValue[]): void {
     const claims = new Map<number, KeyValue>();
     for (const claim of written) {
       const group = this.keys.groupIn(claim.key);
       if (group !== null) claims.set(group, claim);
     }
-    if (claims.get(this.own)?.value.toString() !== this.published?.slots) this.published = null;
     const named = [...new Set([...claims.keys(), ...trusted.listed])].sort((a, b) => a - b);
     this.claimed = named.length;
+    this.missing = trusted.listed.filter((group) => !claims.has(group));
     this.updateViews(trusted, named);
     const owners = [...claims].filter(([group]) => this.views.has(group));
     const version = owners.map(([group, { modRevision }]) => `${group} ${modRevision}`).join();
@@ -206,7 +195,9 @@ export class EtcdGroups implements ClusterGroups {
       const keys = trusted.livenessKeysOf(group);
       if (keys === null) this.views.delete(group);
       else if (!this.views.has(group)) {
-        this.views.set(group, new GroupView(this.options.clock, { incarnation: "" }, keys));
+        const delayMs = group === this.own ? 0 : copyDelayMs;
+        const view = new GroupView(this.options.clock, { incarnation: "" }, keys, delayMs);
+        this.views.set(group, view);
         void this.refresh();
       }
     }
@@ -227,52 +218,18 @@ export class EtcdGroups implements ClusterGroups {
   }
 
   publish(slots: string, incarnation: string): void {
-    const { published } = this;
-    if (published?.slots === slots && published.incarnation === incarnation) return;
-    this.published = { slots, incarnation };
-    void this.write(slots, incarnation);
-  }
-
-  /** Only the current leader may write. After a failure, the next call to `publish` retries. */
-  private async write(slots: string, incarnation: string): Promise<void> {
-    const key = this.keys.slotsOf(this.own);
-    const { leader } = this.keys.group(this.own);
-    try {
-      const { succeeded } = await this.channel.transact(
-        {
-          compare: [{ key: leader, value: Buffer.from(incarnation) }],
-          success: [{ kind: "put", key, value: Buffer.from(slots) }],
-        },
-        timeoutMs,
-      );
-      if (!succeeded) this.published = null;
-      void this.refresh();
-    } catch (error) {
-      if (!(error instanceof GrpcError)) throw error;
-      this.published = null;
-    }
+    this.directory.publish(slots, incarnation);
   }
 
   async keyring(group: number): Promise<Buffer | null> {
-    const success: Operation[] = [{ kind: "get", key: this.keys.group(group).keyring }];
-    const { ranges } = await transactWithRetries(this.channel, this.options, { success });
-    return ranges[0]?.found[0]?.value ?? null;
+    const { transact, channel } = this.directory;
+    const success: Operation[] = [{ kind: "get", key: this.keys.copyOf(group).keyring }];
+    return (await transact(channel, { success })).ranges[0]?.found[0]?.value ?? null;
   }
 
-  async markLost(group: number): Promise<void> {
-    const { lost, leader } = this.keys.group(group);
-    await transactWithRetries(this.channel, this.options, {
-      success: [
-        { kind: "put", key: lost, value: Buffer.from("1") },
-        { kind: "put", key: leader, value: Buffer.alloc(0) },
-      ],
-    });
-  }
-
-  close(): void {
-    this.closed = true;
-    this.channel.close();
-    this.due.notify();
+  close(): Promise<void> {
+    this.rounds.stop();
+    return this.directory.close();
   }
 }
 

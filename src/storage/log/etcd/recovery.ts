@@ -114,6 +114,7 @@ export class EtcdRecovery implements LogRecovery {
         { kind: "put", key, value },
         { kind: "put", key: keys.keyring, value: document },
         { kind: "delete", key: keys.lost },
+        { kind: "delete", key: keys.moved },
         { kind: "put", key: keys.leader, value: nothing },
         { kind: "delete", ...keys.founders },
       ],

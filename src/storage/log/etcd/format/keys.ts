@@ -14,11 +14,14 @@ const incarnationName = /^[0-9a-f]{32}$/;
 /** The value of a `held` key while its node is waiting. */
 export const waitsMark = "waits";
 
-/** The keys that all groups of a cluster share. */
+/** The keys of a cluster: those in the directory, and those in the home of each group. */
 export class ClusterKeys {
   /** Number of groups that the cluster started with. */
   readonly count: Buffer;
   readonly slots: Required<EtcdKeyRange>;
+  readonly removed: Required<EtcdKeyRange>;
+  /** The keys of all groups whose home is this etcd. Their names start with a digit. */
+  readonly homes: Required<EtcdKeyRange>;
   private readonly root: string;
 
   /** @param root - Prefix of all keys, without a trailing slash. */
@@ -26,6 +29,8 @@ export class ClusterKeys {
     this.root = root;
     this.count = Buffer.from(`${root}/groups`);
     this.slots = below(`${root}/slots/`);
+    this.removed = below(`${root}/removed/`);
+    this.homes = { key: Buffer.from(`${root}/0`), end: Buffer.from(`${root}/:`) };
   }
 
   /** The slots that a group owns. */
@@ -42,12 +47,34 @@ export class ClusterKeys {
   group(group: number): GroupKeys {
     return new GroupKeys(`${this.root}/${group}`);
   }
+
+  /**
+   * The copies of a group's keys in the directory. Hazard: the directory may be the group's former
+   * home, where a copy under the original name would let a stale node lead the old log.
+   */
+  copyOf(group: number): GroupKeys {
+    return new GroupKeys(`${this.root}/copy/${group}`);
+  }
+
+  /** Identifies the etcd in which the last leader of a group had its log. */
+  homeOf(group: number): Buffer {
+    return Buffer.from(`${this.root}/copy/${group}/home`);
+  }
+
+  /** Exists once a group has been removed. */
+  removalOf(group: number): Buffer {
+    return Buffer.from(`${this.removed.key}${group}`);
+  }
 }
 
 export class GroupKeys {
   readonly keyring: Buffer;
   readonly leader: Buffer;
   readonly lost: Buffer;
+  /** Exists after `cluster recover --old-home` has closed this log. */
+  readonly moved: Buffer;
+  /** Exists after `cluster remove-group` has closed this log. */
+  readonly removed: Buffer;
   readonly livenessRecords: Required<EtcdKeyRange>;
   /** Client addresses of all nodes in the group, including stopped ones. */
   readonly nodes: Required<EtcdKeyRange>;
@@ -69,6 +96,8 @@ export class GroupKeys {
     this.founders = below(`${root}/founder/`);
     this.leader = Buffer.from(`${root}/leader`);
     this.lost = Buffer.from(`${root}/lost`);
+    this.moved = Buffer.from(`${root}/moved`);
+    this.removed = Buffer.from(`${root}/removed`);
     this.synced = below(`${root}/held/`);
     this.entries = below(`${root}/e/`);
     this.parts = `${root}/parts/`;

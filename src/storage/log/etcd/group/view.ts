@@ -54,10 +54,20 @@ export class GroupView {
   private named = { incarnation: "", ceilingMs: 0 };
   private readonly keys: LivenessKeys | null;
   private readonly clock: Clock;
+  private readonly delayMs: number;
   private readonly self: { readonly incarnation: string };
 
-  /** @param keys - If null, every readable liveness record counts as a member. */
-  constructor(clock: Clock, self: { readonly incarnation: string }, keys: LivenessKeys | null) {
+  /**
+   * @param keys - If null, every readable liveness record counts as a member.
+   * @param delayMs - How much later than the original a copy of a record may change.
+   */
+  constructor(
+    clock: Clock,
+    self: { readonly incarnation: string },
+    keys: LivenessKeys | null,
+    delayMs = 0,
+  ) {
+    this.delayMs = delayMs;
     this.keys = keys;
     this.clock = clock;
     this.self = self;
@@ -155,7 +165,8 @@ export class GroupView {
   }
 
   isAlive(liveness: SeenLiveness): boolean {
-    return this.clock.monotonicMs() - liveness.seenMs <= silenceFactor * liveness.validMs;
+    const silentMs = this.clock.monotonicMs() - liveness.seenMs;
+    return silentMs <= silenceFactor * liveness.validMs + this.delayMs;
   }
 
   member(incarnation: string): Member | null {

@@ -1,0 +1,64 @@
+/**
+ * `strongroom cluster remove-group` removes a group without slots, or one whose data is lost.
+ * @module
+ */
+import type { Command } from "commander";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { retryOutages } from "../admin/outage.ts";
+import { print } from "../admin/print.ts";
+import { addTarget, clientOf, type Options } from "../admin/target.ts";
+import type { CliContext } from "../context.ts";
+import { addHomeFlags, closeNamedHome, type HomeParts, homeAccess } from "./home.ts";
+import { numberOf } from "./slots.ts";
+
+async function remove(context: CliContext, parts: HomeParts, group: number, options: Options) {
+  const force = options.force === true;
+  const to = { "give-slots-to": options.giveSlotsTo };
+  const heir = options.giveSlotsTo === undefined ? {} : { heir: numberOf(to, "give-slots-to") };
+  if ("heir" in heir && !force)
+    throw new StrongroomError("CONFIG_INVALID", "--give-slots-to loses keys, so add --force");
+  const access = homeAccess(context, options, options.home);
+  const isDestroyed = options.homeDestroyed === true;
+  if ((access !== null || isDestroyed) && !force)
+    throw new StrongroomError("CONFIG_INVALID", "--home and --home-destroyed need --force");
+  const { groups } = await (await clientOf(context, options)).getStatus();
+  const connect = () => clientOf(context, { ...options, group: groups.find((n) => n !== group) });
+  const send = (homeClosed: boolean): Promise<unknown> => {
+    const requestId = context.random.bytes(16).toString("hex");
+    return retryOutages(context, async () =>
+      (await connect()).removeGroup({ group, force, ...heir, homeClosed, requestId }),
+    );
+  };
+  try {
+    await send(isDestroyed);
+  } catch (error) {
+    // The node asks for the home only after all of its other checks have passed.
+    if (access === null || !isStrongroomError(error, "GROUP_HOME_UNKNOWN")) throw error;
+    await closeNamedHome(parts, await connect(), access, group);
+    context.err(`the log of group ${group} is closed`);
+    await send(true);
+  }
+  print(context, options, { group }, () => [
+    `group ${group} has been removed: stop its nodes and delete their data directories`,
+  ]);
+}
+
+export function addRemoveGroup(cluster: Command, context: CliContext, parts: HomeParts): void {
+  const command = addTarget(cluster.command("remove-group"))
+    .summary("remove a group that has no slots")
+    .description(
+      "Permanently removes a group. Migrate its slots away first. Its number cannot be reused.",
+    )
+    .argument("<group>", "number of the group")
+    .option("--force", "do not contact the group itself, because its nodes are gone")
+    .option(
+      "--give-slots-to <group>",
+      "with --force, if the group's data is permanently lost: the group that takes over its " +
+        "slots, empty",
+    );
+  addHomeFlags(command, "home", "with --force: the group's own etcd, in which its log is closed")
+    .addHelpText("after", "\nExample:\n  $ strongroom cluster remove-group 2 --data-dir rooms")
+    .action((group: string, options: Options) =>
+      remove(context, parts, numberOf({ group }, "group"), options),
+    );
+}

@@ -1,0 +1,353 @@
+/**
+ * Copies the keyring document, the leader and the liveness records of this node's group from its
+ * home to the directory. Every node does so, and the leader adds the group's slots. Hazard: a slow
+ * node could overwrite newer copies. So it reads the directory before the home, and each write is
+ * conditional on the revisions that it has read. See docs/formats/etcd.md.
+ * @module
+ */
+import { crc32 } from "node:zlib";
+import { isStrongroomError, StrongroomError } from "../../../../base/errors.ts";
+import type { Clock, Scheduler } from "../../../../base/ports.ts";
+import { withTimeout } from "../../../../base/timeout.ts";
+import { TurnQueue } from "../../../../base/turn-queue.ts";
+import { GrpcError } from "../../../../platform/net/grpc.ts";
+import type {
+  CopyPermit,
+  DirectoryCondition,
+  DirectoryTrust,
+  GroupDirectory,
+} from "../../cluster-directory.ts";
+import { EtcdChannel, type EtcdServers, isFull } from "../client/channel.ts";
+import { examine, reclaim } from "../client/maintenance.ts";
+import { type EtcdTransaction, type Operation, writtenAt } from "../client/requests.ts";
+import type { KeyValue, TransactionResult } from "../client/responses.ts";
+import { transactWithRetries } from "../client/retry.ts";
+import { GrowingTimeout } from "../client/timeouts.ts";
+import { ClusterKeys, type GroupKeys } from "../format/keys.ts";
+import { etcdLogDefaults } from "../format/limits.ts";
+import { EtcdHome } from "./home.ts";
+import { RecordCopies, type Records, recordsMax } from "./records.ts";
+import { Rounds } from "./rounds.ts";
+
+export interface DirectoryOptions {
+  /** The home of this node's group. */
+  readonly servers: EtcdServers;
+  /** Defaults to the home. */
+  readonly directory?: EtcdServers | undefined;
+  /** Prefix of all the cluster's keys, without a trailing slash: `/strongroom/NAME`. */
+  readonly root: string;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  /** Number of this node's group. */
+  readonly group: number;
+  /** Number of groups among which a new cluster divides its slots. */
+  readonly count: number;
+}
+
+/** What the readers of the directory know about the other groups. */
+interface Neighbours {
+  /** The interval between copies. */
+  pauseMs(): number;
+  /** The groups of the cluster of which the directory has no slots. */
+  missing(): readonly number[];
+  /** Called after this node has published its slots. */
+  published(): void;
+}
+
+type Transact = (channel: EtcdChannel, transaction: EtcdTransaction) => Promise<TransactionResult>;
+type Snapshot = Awaited<ReturnType<EtcdDirectory["read"]>>;
+
+const timeoutMs = 1500;
+/** A typical size of a read, from which the growth of the timeout is derived. */
+const readBytes = 20_000;
+/** Below etcd's default limit for operations per transaction. */
+export const operationsMax = 100;
+/** A shorter outage is not a problem, and a new or emptied directory is filled within this time. */
+const graceMs = 10_000;
+const compactionMs = 30_000;
+/** How long a stopping node tries to remove the copy of its liveness record. */
+const lastCopyMs = 500;
+
+const get = (key: Buffer): Operation => ({ kind: "get", key });
+
+function recordsIn(found: readonly KeyValue[], { livenessRecords }: GroupKeys): Records {
+  return new Map(found.map((one) => [one.key.toString("latin1", livenessRecords.key.length), one]));
+}
+
+export class EtcdDirectory implements GroupDirectory {
+  readonly isSeparate: boolean;
+  readonly channel: EtcdChannel;
+  /** The same as `channel` unless the directory is separate. */
+  readonly homeChannel: EtcdChannel;
+  document: Buffer | null = null;
+  /** The number of groups that the cluster started with according to the directory, or 0. */
+  count = 0;
+  trust: DirectoryTrust | null = null;
+  private readonly options: DirectoryOptions;
+  private readonly neighbours: Neighbours;
+  private readonly keys: ClusterKeys;
+  private readonly original: GroupKeys;
+  private readonly copied: GroupKeys;
+  private readonly records: RecordCopies;
+  /** Checksums of the home's addresses. The directory must never supply an address. */
+  private readonly homeMarks: readonly string[];
+  private readonly rounds: Rounds;
+  private readonly turns = new TurnQueue();
+  private readonly timeout = new GrowingTimeout(timeoutMs);
+  private claim: { readonly slots: string; readonly incarnation: string } | null = null;
+  private failure: { readonly error: StrongroomError; readonly sinceMs: number } | null = null;
+  private rival: string | null = null;
+  /** The revision up to which the next compaction discards old values, and when it is due. */
+  private compaction = { revision: 0, dueMs: 0 };
+
+  constructor(options: DirectoryOptions, neighbours: Neighbours) {
+    const { servers, directory, root, group, scheduler } = options;
+    this.options = options;
+    this.neighbours = neighbours;
+    this.isSeparate = directory !== undefined;
+    this.homeChannel = new EtcdChannel(servers);
+    this.channel = directory === undefined ? this.homeChannel : new EtcdChannel(directory);
+    this.keys = new ClusterKeys(root);
+    this.original = this.keys.group(group);
+    this.copied = this.keys.copyOf(group);
+    this.records = new RecordCopies(this.original, this.copied);
+    this.homeMarks = servers.endpoints.map((url) => crc32(url).toString(16).padStart(8, "0"));
+    this.rounds = new Rounds(scheduler, neighbours.pauseMs, () => this.turns.run(this.round));
+  }
+
+  get problem(): StrongroomError | null {
+    const { failure, rival, options } = this;
+    if (failure !== null && options.clock.monotonicMs() - failure.sinceMs > graceMs)
+      return failure.error;
+    if (rival === null) return this.trust?.conflict ?? null;
+    return new StrongroomError("DIRECTORY_CONFLICT", `node ${rival} is running in another etcd`);
+  }
+
+  copy(): Promise<void> {
+    return this.rounds.run();
+  }
+
+  /** See `ClusterGroups.publish`. */
+  publish(slots: string, incarnation: string): void {
+    if (this.claim?.slots === slots && this.claim.incarnation === incarnation) return;
+    this.claim = { slots, incarnation };
+    void this.copy();
+  }
+
+  private readonly attempt: Transact = async (channel, transaction) => {
+    const { clock } = this.options;
+    const beganMs = clock.monotonicMs();
+    try {
+      const result = await channel.transact(transaction, this.timeout.msFor(readBytes));
+      this.timeout.answered(readBytes, clock.monotonicMs() - beganMs);
+      return result;
+    } catch (error) {
+      // The cap keeps a silent directory from delaying the start of a node for long.
+      if (this.timeout.doublings < 4) this.timeout.failed(error);
+      throw error instanceof GrpcError ? this.unreachable(channel, error) : error;
+    }
+  };
+
+  /** Retries for some seconds. @throws DIRECTORY_UNREACHABLE, and LOG_* for the home. */
+  readonly transact: Transact = (channel, transaction) =>
+    transactWithRetries(channel, this.options, transaction).catch((error) => {
+      const isOfDirectory = isStrongroomError(error) && channel !== this.homeChannel;
+      throw isOfDirectory ? this.unreachable(channel, error) : error;
+    });
+
+  private unreachable(channel: EtcdChannel, cause: Error): StrongroomError {
+    const code = channel === this.homeChannel ? "LOG_UNREACHABLE" : "DIRECTORY_UNREACHABLE";
+    return new StrongroomError(code, cause.message, { cause });
+  }
+
+  private async read(transact: Transact) {
+    const { keys, copied, original, options } = this;
+    const documentLeaderAndRecords = (of: GroupKeys): Operation[] => [
+      get(of.keyring),
+      get(of.leader),
+      { kind: "get", ...of.livenessRecords, limit: 2 * recordsMax },
+    ];
+    const start = options.clock.monotonicMs();
+    const { ranges, revision } = await transact(this.channel, {
+      success: [
+        ...documentLeaderAndRecords(copied),
+        ...[keys.count, keys.slotsOf(options.group), keys.homeOf(options.group)].map(get),
+        { kind: "get", ...keys.removed, keysOnly: true, limit: 1000 },
+      ],
+    });
+    const end = options.clock.monotonicMs();
+    const atHome = await transact(this.homeChannel, {
+      success: documentLeaderAndRecords(original),
+    });
+    const [document, leader, , count, slots, home] = ranges.map(({ found }) => found.at(0));
+    const [homeDocument, homeLeader] = atHome.ranges.map(({ found }) => found.at(0)?.value ?? null);
+    const originals = recordsIn(atHome.ranges[2].found, original);
+    this.records.load(recordsIn(ranges[2].found, copied), originals, { start, end });
+    this.document = document?.value ?? null;
+    const isRemoved = (group: number): boolean =>
+      ranges[6].found.some(({ key }) => key.equals(keys.removalOf(group)));
+    const incarnation = /^[0-9a-f]{32}$/.exec(homeLeader?.toString("latin1") ?? "")?.[0] ?? "";
+    return { revision, document, leader, count, slots, home, isRemoved, homeDocument, incarnation };
+  }
+
+  private readonly round = async (): Promise<void> => {
+    const { trust, claim } = this;
+    if (trust === null) return;
+    try {
+      const seen = await this.read(this.attempt);
+      const leads = claim !== null && claim.incarnation === seen.incarnation;
+      // The slots may change before this node leads again.
+      if (!leads && this.claim === claim) this.claim = null;
+      const permit = await trust.permit(seen.document?.value ?? null, seen.homeDocument);
+      if (this.rounds.isStopped) return;
+      this.rival = permit === null ? null : this.records.rival(trust.livenessKeys);
+      if (permit !== null) {
+        const slots = leads && permit.leader ? claim.slots : null;
+        await Promise.all([this.copyGroup(seen, permit, slots), this.copyRecords(seen, trust)]);
+      }
+      if (leads) this.maintain(seen.revision, false);
+      const missing = this.neighbours.missing();
+      if (missing.length === 0) this.failure = null;
+      else this.fail(new StrongroomError("DIRECTORY_INCOMPLETE", `groups ${missing.join(", ")}`));
+    } catch (error) {
+      if (!isStrongroomError(error)) throw error;
+      // An unresponsive home or KEK is reported by other alarms.
+      if (error.code === "DIRECTORY_UNREACHABLE") this.fail(error);
+      if (isFull(error.cause)) this.maintain(0, true);
+    }
+    if (!this.rounds.isStopped) trust.report(this.problem);
+  };
+
+  private fail(error: StrongroomError): void {
+    const { failure, options } = this;
+    const isSame = failure?.error.code === error.code;
+    this.failure = { error, sinceMs: isSame ? failure.sinceMs : options.clock.monotonicMs() };
+  }
+
+  /** Writes everything but the liveness records. @param slots - Null unless this node leads. */
+  private async copyGroup(seen: Snapshot, permit: CopyPermit, slots: string | null): Promise<void> {
+    const { keys, copied, options } = this;
+    const trust = this.trust as DirectoryTrust;
+    const compare = [
+      writtenAt(copied.keyring, seen.document?.modRevision ?? 0),
+      writtenAt(copied.leader, seen.leader?.modRevision ?? 0),
+    ];
+    const success: Operation[] = [];
+    const set = (key: Buffer, found: KeyValue | undefined, text: Buffer | string): void => {
+      const value = Buffer.from(text);
+      if (found?.value.equals(value) === true) return;
+      compare.push(writtenAt(key, found?.modRevision ?? 0));
+      success.push({ kind: "put", key, value });
+    };
+    const document = permit.document ? seen.homeDocument : null;
+    if (document !== null) set(copied.keyring, seen.document, document);
+    if (permit.leader) set(copied.leader, seen.leader, seen.incarnation);
+    if (slots !== null) {
+      set(keys.slotsOf(options.group), seen.slots, slots);
+      set(keys.homeOf(options.group), seen.home, this.homeMarks.join(" "));
+      if (seen.count === undefined)
+        set(keys.count, undefined, String(trust.foundingCount || options.count));
+      const unmarked = trust.removed.filter((group) => !seen.isRemoved(group));
+      for (const group of unmarked.slice(0, operationsMax / 2))
+        set(keys.removalOf(group), undefined, "");
+    }
+    if (success.length === 0) return;
+    if (!(await this.attempt(this.channel, { compare, success })).succeeded) {
+      // Clients are waiting for the slots of a migration, so the next call of `publish` retries.
+      if (slots !== null) this.claim = null;
+      return;
+    }
+    this.document = document ?? this.document;
+    if (slots !== null) this.neighbours.published();
+  }
+
+  /** A separate transaction, because the nodes compete for these keys, and a slow one loses. */
+  private async copyRecords(seen: Snapshot, trust: DirectoryTrust): Promise<void> {
+    const changes = this.records.changes(trust.livenessKeys).slice(0, operationsMax);
+    if (changes.length === 0) return;
+    const compare = changes.map(({ operation, revision }) => writtenAt(operation.key, revision));
+    // The permit applies only to the document that was read.
+    if (seen.document !== undefined)
+      compare.push(writtenAt(this.copied.keyring, seen.document.modRevision));
+    await this.attempt(this.channel, { compare, success: changes.map((one) => one.operation) });
+  }
+
+  /** Discards old values, because a directory that is nobody's home has no other maintenance. */
+  private maintain(revision: number, isFull: boolean): void {
+    const nowMs = this.options.clock.monotonicMs();
+    const { channel, compaction } = this;
+    if (!this.isSeparate || nowMs < compaction.dueMs) return;
+    this.compaction = { revision, dueMs: nowMs + compactionMs };
+    if (!isFull && compaction.revision === 0) return;
+    const work = isFull
+      ? reclaim(channel, this.keys.count)
+      : channel.compact(compaction.revision, compactionMs);
+    work.catch((error) => {
+      // If the etcd user lacks the permission, operators maintain etcd themselves.
+      if (!(error instanceof GrpcError)) throw error;
+    });
+  }
+
+  async inspect(): Promise<DirectoryCondition> {
+    const seen = await this.turns.run(() => this.read(this.transact));
+    const { closedFor } = await this.sharedHome(this.options.group).inspect();
+    const marks = seen.home?.value.toString("latin1").split(" ") ?? this.homeMarks;
+    return {
+      document: seen.document?.value ?? null,
+      documentKey: this.copied.keyring.toString(),
+      foreignMembers: this.records.foreignMembers,
+      isRemoved: closedFor === "removal" || seen.isRemoved(this.options.group),
+      hasOtherHome: !marks.some((mark) => this.homeMarks.includes(mark)),
+    };
+  }
+
+  async recordCount(): Promise<number> {
+    const key = this.keys.count;
+    const value = Buffer.from(String(this.options.count));
+    // A full etcd refuses every transaction with a put, even if its comparison fails.
+    let result = await this.transact(this.channel, { success: [get(key)] });
+    if (result.ranges[0].found.length === 0)
+      result = await this.transact(this.channel, {
+        compare: [writtenAt(key, 0)],
+        success: [{ kind: "put", key, value }, get(key)],
+        failure: [get(key)],
+      });
+    return this.takeCount(result);
+  }
+
+  /** Reads the number of groups once, if the directory responds. */
+  async readCount(): Promise<void> {
+    try {
+      this.takeCount(await this.attempt(this.channel, { success: [get(this.keys.count)] }));
+    } catch (error) {
+      if (!isStrongroomError(error)) throw error;
+    }
+  }
+
+  private takeCount({ ranges }: TransactionResult): number {
+    const found = ranges[0].found.at(0)?.value.toString() ?? "";
+    this.count = /^\d{1,5}$/.test(found) ? Number(found) : 0;
+    return this.count;
+  }
+
+  async markRemoved(group: number): Promise<void> {
+    const put = { kind: "put", key: this.keys.removalOf(group), value: Buffer.alloc(0) } as const;
+    await this.transact(this.channel, { success: [put] });
+  }
+
+  sharedHome(group: number): EtcdHome {
+    return new EtcdHome(this.homeChannel, this.keys.group(group), this.options);
+  }
+
+  examine(): ReturnType<GroupDirectory["examine"]> {
+    return examine(this.channel.servers, this.keys.count, etcdLogDefaults.quotaBytes);
+  }
+
+  /** The log must be closed first, so that the last copy removes this node's liveness record. */
+  async close(): Promise<void> {
+    if (this.trust !== null) await withTimeout(this.options.scheduler, lastCopyMs, this.copy());
+    this.rounds.stop();
+    this.channel.close();
+    this.homeChannel.close();
+  }
+}
