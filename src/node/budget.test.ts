@@ -144,3 +144,29 @@ test("budget: a node with little memory makes no string that it could not copy",
   expect(await node.run("setrange", "k", `${bytesMax - 1}`, "a")).toBe(`:${bytesMax}\r\n`);
   expect(await node.run("append", "k", "a".repeat(bytesMax))).toMatch(/\[STRING_TOO_LONG\]/);
 });
+
+const nested = (levels: number, text: string): string =>
+  "[".repeat(levels) + text + "]".repeat(levels);
+const document = (key: string, text: string): [string, ...string[]] => ["json.set", key, "$", text];
+const longArray = `[${"1,".repeat(250_000)}1]`;
+
+test.each([
+  ["a long document", [], repeated(200, "json.set stored $.z 2")],
+  [
+    "a document that it creates",
+    [document("new", longArray)],
+    repeated(50, "json.arrappend new $ 1"),
+  ],
+  ["negative indexes", [], repeated(30, `json.arrappend deep $${"[-1]".repeat(99)} 1`)],
+])(
+  "budget: a transaction with too many JSON edits is refused whole: %s",
+  async (_, first, edits) => {
+    await open(60_000_000);
+    await node.run(...document("stored", `{"a":${longArray}}`));
+    await node.run(...document("deep", nested(100, `"${"a".repeat(30_000)}"`)));
+    const reply = await node.exec(["set", "first", "1"], ...first, ...edits);
+    expect(reply).toMatch(/^-EXECABORT .*\[REQUEST_TOO_LONG\]/);
+    expect(await node.run("exists", "first", "new")).toBe(":0\r\n");
+    expect(await node.exec(...first, ...edits.slice(0, 2))).not.toContain("-");
+  },
+);

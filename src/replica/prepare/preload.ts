@@ -298,11 +298,15 @@ export class WritePreloader implements KeyPreload {
   private loadLight(writes: readonly Write[], bytes: number): boolean {
     const { sizes, limits } = this;
     let unitsLeft = this.budget.left - bytes * unitsPerByteMax;
+    let largestBytes = 0;
     return eachParsed(writes, ({ spec, db, args }, parsed) => {
       if (!mayBeLight(spec)) return false;
       this.loadKeys(spec, parsed, db, args);
       sizes.namedBytes += spec.cost.resultBytesMin?.(parsed) ?? 0;
       unitsLeft -= (args.count + 1) * unitsPerArgumentMax;
+      // The command may scan a value that an earlier one has brought, and that no key has yet.
+      if (isWide(spec)) unitsLeft -= largestBytes * unitsPerByteMax;
+      largestBytes = Math.max(largestBytes, argumentBytes(args));
       return isLight(sizes, unitsLeft, limits.memory.entryChangeMax);
     });
   }
@@ -343,6 +347,7 @@ export class WritePreloader implements KeyPreload {
   private end(outer: Budget): void {
     this.resident.budget = outer;
     this.turnUnits += this.budget.used;
+    this.dryRun.changes.endRequest();
   }
 
   /** Loads the keys of a write, and carries out its plan. */

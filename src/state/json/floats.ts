@@ -4,7 +4,7 @@
  * that format. Here a document stores those digits.
  * @module
  */
-import { type Budget, price } from "../keyspace/budget.ts";
+import type { Budget } from "../keyspace/budget.ts";
 import { CommandError } from "../keyspace/errors.ts";
 import { TextBuilder } from "./builder.ts";
 import { jsonPrice } from "./limits.ts";
@@ -80,7 +80,7 @@ function hasOnlyNumbers(text: Buffer, array: number, budget: Budget): boolean {
 
 /** Rounds the elements of each array that has only numbers. @throws CommandError; OverBudget */
 export function withFloatArrays(text: Buffer, format: FloatFormat, budget: Budget): Buffer {
-  budget.pay(text.length * price.examinedByte);
+  budget.pay(text.length * jsonPrice.scannedByte);
   const out = new TextBuilder(budget, text.length);
   let copied = 0;
   for (let at = 0; at < text.length; at = text[at] === quote ? stringEnd(text, at) : at + 1) {

@@ -2,8 +2,9 @@
  * Adds the white space that the options of JSON.GET ask for to canonical JSON text.
  * @module
  */
-import { price } from "../keyspace/budget.ts";
+
 import type { TextBuilder } from "./builder.ts";
+import { jsonPrice } from "./limits.ts";
 import { closes, colon, comma, opens, quote, stringEnd } from "./text.ts";
 
 export interface Layout {
@@ -16,7 +17,7 @@ export interface Layout {
 
 /** An empty array or object stays on one line. @throws OverBudget; CommandError */
 export function writeLaidOut(out: TextBuilder, text: Buffer, layout: Layout): void {
-  out.budget.pay(text.length * price.examinedByte);
+  out.budget.pay(text.length * jsonPrice.scannedByte);
   let depth = 0;
   let copied = 0;
   const copyTo = (end: number): void => {

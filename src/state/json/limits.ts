@@ -21,8 +21,13 @@ export const matchesMax = 1 << 20;
 
 /** Costs in units of work, in addition to those in `price`. */
 export const jsonPrice = {
+  /**
+   * Cost of finding the structure in a byte of JSON text. The loop branches on each byte, so it is
+   * several times slower than one that compares or counts bytes.
+   */
+  scannedByte: 4 * price.examinedByte,
   /** Cost of validating and copying a byte of a value. */
-  parsedByte: 2 * price.examinedByte,
+  parsedByte: 5 * price.examinedByte,
   /** Cost of compiling a byte of a path. */
   pathByte: 16,
   /** Cost of remembering the position of an object's member. */

@@ -3,7 +3,9 @@
  * valid and has no white space, so these functions check nothing.
  * @module
  */
+
 import { type Budget, price } from "../keyspace/budget.ts";
+import { jsonPrice } from "./limits.ts";
 
 export const quote = 0x22;
 export const backslash = 0x5c;
@@ -56,13 +58,13 @@ export function valueEnd(text: Buffer, start: number, budget: Budget): number {
     else if (closes(byte) ? depth-- === 0 : byte === comma && depth === 0) break;
     at++;
   }
-  budget.pay((at - start) * price.examinedByte);
+  budget.pay((at - start) * jsonPrice.scannedByte);
   return at;
 }
 
 /** The number of nested arrays and objects in a value. It is 0 for a scalar. */
 export function depthOf(text: Buffer, budget: Budget): number {
-  budget.pay(text.length * price.examinedByte);
+  budget.pay(text.length * jsonPrice.scannedByte);
   let deepest = 0;
   let depth = 0;
   for (let at = 0; at < text.length; ) {
@@ -113,7 +115,7 @@ export class Children implements Range {
     this.from = this.end + 1;
     this.start = this.isObject ? stringEnd(text, this.from) + 1 : this.from;
     this.knownEnd = -1;
-    this.budget.pay(stepUnits + (this.start - this.from) * price.examinedByte);
+    this.budget.pay(stepUnits + (this.start - this.from) * jsonPrice.scannedByte);
     return true;
   }
 

@@ -7,6 +7,7 @@
 import { jsonPrice, pathBytesMax } from "../../json/limits.ts";
 import { compilePath, type JsonPath } from "../../json/path.ts";
 import { type Match, select } from "../../json/select.ts";
+import { minus } from "../../json/text.ts";
 import type { Kind } from "../../json/values.ts";
 import type { Database } from "../../keyspace/api.ts";
 import { type Budget, keyOverheadBytes, keyUnits } from "../../keyspace/budget.ts";
@@ -80,11 +81,15 @@ export function save(db: Database, key: Buffer, text: Buffer, event: string): vo
 /** A path without any of these has at most one match. */
 const multipliers = ["*", "..", "?", ",", ":"].map((text) => Buffer.from(text));
 
-/** The work of a path with many matches is not bounded by the sizes of its key and arguments. */
+/**
+ * The sizes of the key and the arguments do not bound the work of a path with many matches, nor of
+ * one with several negative indexes, each of which reads its whole array.
+ */
 export function preloadTarget({ db }: CommandContext, target: Target, needs: KeyPreload): void {
   const path = target.path.subarray(0, pathBytesMax);
   needs.read(db, target.key);
-  if (multipliers.some((part) => path.includes(part))) needs.requestDryRun();
+  const rereads = path.indexOf(minus) !== path.lastIndexOf(minus);
+  if (rereads || multipliers.some((part) => path.includes(part))) needs.requestDryRun();
 }
 
 /** A typical upper bound for the work per byte of a JSON argument. */

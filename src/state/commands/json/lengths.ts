@@ -5,9 +5,10 @@
  * https://redis.io/docs/latest/commands/json.arrlen/
  * @module
  */
+import { jsonPrice } from "../../json/limits.ts";
 import { countOf, type Range } from "../../json/text.ts";
 import { stringLength } from "../../json/values.ts";
-import { type Budget, price } from "../../keyspace/budget.ts";
+import type { Budget } from "../../keyspace/budget.ts";
 import { defineCommand } from "../command.ts";
 import { find, noMatch, readsDocument, type Target, targetOf } from "./documents.ts";
 import { type Inspector, inspect } from "./reading.ts";
@@ -29,7 +30,7 @@ const define = (name: string, summary: string, rules: Omit<Inspector, "write">) 
   });
 
 function bytesOf(text: Buffer, value: Range, budget: Budget): number {
-  budget.pay((value.end - value.start) * price.examinedByte);
+  budget.pay((value.end - value.start) * jsonPrice.scannedByte);
   return stringLength(text, value);
 }
 

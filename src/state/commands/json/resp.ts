@@ -10,7 +10,7 @@ import type { Reply } from "../../../resp/reply.ts";
 import { jsonPrice } from "../../json/limits.ts";
 import { Children, countOf, type Range } from "../../json/text.ts";
 import { isTrue, kindOf, stringOf } from "../../json/values.ts";
-import { type Budget, price } from "../../keyspace/budget.ts";
+import type { Budget } from "../../keyspace/budget.ts";
 import { defineCommand } from "../command.ts";
 import { jsonNumberOf, replyWithNumber } from "./arithmetic.ts";
 import { find, readsDocument, type Target, targetOf } from "./documents.ts";
@@ -18,7 +18,7 @@ import { replyForMatches } from "./reading.ts";
 
 function writeValue(reply: Reply, text: Buffer, value: Range, budget: Budget): void {
   const kind = kindOf(text, value);
-  budget.pay(jsonPrice.conversion + (value.end - value.start) * price.examinedByte);
+  budget.pay(jsonPrice.conversion + (value.end - value.start) * jsonPrice.scannedByte);
   if (kind === "null") reply.nil();
   else if (kind === "boolean") reply.simple(String(isTrue(text, value)));
   else if (kind === "string") reply.bulk(stringOf(text, value));

@@ -5,10 +5,11 @@
  * https://redis.io/docs/latest/commands/json.strappend/
  * @module
  */
+
 import { canonicalText } from "../../json/canonical.ts";
+import { jsonPrice } from "../../json/limits.ts";
 import { wholeOf } from "../../json/text.ts";
 import { kindOf, stringLength } from "../../json/values.ts";
-import { price } from "../../keyspace/budget.ts";
 import { defineCommand } from "../command.ts";
 import { wrongArity } from "../errors.ts";
 import { defaultPath, editsDocument, type Target, wrongKind } from "./documents.ts";
@@ -43,7 +44,7 @@ export const strappend = defineCommand<Parsed>({
       mismatch: "not a string",
       addedBytes: suffix.length,
       edit(out, text, value) {
-        out.budget.pay((value.end - value.start) * price.examinedByte);
+        out.budget.pay((value.end - value.start) * jsonPrice.scannedByte);
         out.add(text, value.start, value.end - 1);
         out.add(suffix, 1);
         return stringLength(text, value) + added;

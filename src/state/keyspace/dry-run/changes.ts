@@ -30,6 +30,11 @@ export class DryRunChanges {
   read: ValueSize | null = null;
   /** The lengths with which strings and roots were counted in this request, by name. */
   readonly rewritten = new Map<string, number>();
+  /**
+   * The JSON documents that this request has written, by name. The cost of an edit depends on the
+   * whole text, so the request's later commands run on these.
+   */
+  readonly documents = new Map<string, Buffer>();
   /** The offsets of the chunks that were counted in this request, by the name of their string. */
   private readonly chunks = new Map<string, Set<number>>();
   readonly pendingRemovals: PendingRemovals;
@@ -48,6 +53,10 @@ export class DryRunChanges {
     if (rewritten.size > 0) rewritten.clear();
     if (this.chunks.size > 0) this.chunks.clear();
     if (carried.size > namesMax || (carried.size > 0 && this.pending.writes === 0)) carried.clear();
+  }
+
+  endRequest(): void {
+    if (this.documents.size > 0) this.documents.clear();
   }
 
   beginCommand(): void {
@@ -90,6 +99,7 @@ export class DryRunChanges {
     // A value that was truncated is charged again when it grows.
     this.rewritten.set(name, bytes);
     this.chunks.delete(name);
+    this.documents.delete(name);
   }
 
   chunksOf(name: string): Set<number> {

@@ -140,7 +140,10 @@ class DryRunDatabase implements Database {
     return this.real.getString(this.named(key), bytesMax);
   }
   getJson(key: Uint8Array): Buffer | null {
-    return this.real.getJson(this.named(key));
+    const written = this.changes.documents.get(nameOf(this.number, key));
+    if (written === undefined) return this.real.getJson(this.named(key));
+    this.budget.charge(keyUnits(key.length) + written.length * price.copiedByte);
+    return written;
   }
   stringLength(key: Uint8Array): number {
     return this.real.stringLength(this.named(key));
@@ -264,7 +267,11 @@ class DryRunDatabase implements Database {
     this.writeString(key, value.length);
   }
   setJson(key: Uint8Array, text: Buffer): void {
+    const name = nameOf(this.number, key);
+    // Storing a document again takes as long as the first time, although it needs no more memory.
+    if (this.changes.documents.has(name)) this.budget.charge(text.length * price.copiedByte);
     this.writeString(key, text.length);
+    this.changes.documents.set(name, text);
   }
   private writeString(key: Uint8Array, length: number): void {
     if (this.changes.replaces) return;
