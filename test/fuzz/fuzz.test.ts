@@ -3,7 +3,10 @@
 // notices a fault, and minimizes the input.
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { sized } from "../../src/platform/testing/sized.ts";
+import { searchCommands } from "../../src/state/commands/search/index.ts";
+import { Choices } from "../differential/random.ts";
 import { makeRound } from "./generate/round.ts";
+import { SearchInputs } from "./generate/search.ts";
 import { ReplyChecker } from "./replies.ts";
 import { type Failure, Runner } from "./runner.ts";
 import { describeStep, type Step } from "./steps.ts";
@@ -33,6 +36,16 @@ test.each(sized([], [6, 7]))("fuzz: seed %i with sanitizers", { tags: "sanitizer
 test("fuzz: a seed always gives the same steps", () => {
   expect(makeRound(7, 50)).toEqual(makeRound(7, 50));
   expect(makeRound(7, 50).steps).not.toEqual(makeRound(8, 50).steps);
+});
+
+test("fuzz: the search input has a call of every search command", () => {
+  const inputs = new SearchInputs(new Choices(1));
+  const calls = Array.from({ length: 1500 }, () => inputs.command().slice(0, 2).join("|"));
+  const names = searchCommands
+    .flatMap((spec) => spec.subcommands ?? [spec])
+    .map(({ name }) => name);
+  const isCalled = (name: string) => calls.some((call) => `${call}|`.startsWith(`${name}|`));
+  expect(names.filter((name) => !name.endsWith("|help") && !isCalled(name))).toEqual([]);
 });
 
 test("fuzz: a command that harms other clients is found, and is all that remains", async () => {

@@ -114,14 +114,15 @@ async function fuzz(): Promise<number> {
 }
 
 /** @returns the number of findings. */
-function sweepCosts(names: readonly string[]): number {
+async function sweepCosts(names: readonly string[]): Promise<number> {
   const unknown = names.find((name) => !subjects.has(name));
-  if (unknown !== undefined) throw new Error(`there is no data command "${unknown}"`);
+  if (unknown !== undefined)
+    throw new Error(`"${unknown}" is not a data command, "search" or "lua"`);
   let trials = 0;
   let findings = 0;
   for (const [done, name] of names.entries()) {
     if (done > 0 && done % 25 === 0) console.log(`${done} of ${names.length} commands are swept`);
-    for (const finding of sweep(name)) {
+    for await (const finding of sweep(name)) {
       trials++;
       if (finding === null) continue;
       findings++;
@@ -144,7 +145,7 @@ async function run(): Promise<number> {
   if (isPartial || (findings > 0 && !keepGoing)) return findings;
   beginMs = performance.now();
   console.log("sweeping the costs of all commands, which takes a few minutes");
-  return findings + sweepCosts([...subjects.keys()]);
+  return findings + (await sweepCosts([...subjects.keys()]));
 }
 
 try {

@@ -10,6 +10,8 @@ export type NodeNumber = 0 | 1;
 
 /** In a command, this word stands for the port of a server that accepts everything. */
 export const sinkPort = "<sink>";
+/** This word stands for the id of the last cursor that a client has received. */
+export const lastCursor = "<cursor>";
 
 /** A client connects, sends its commands at once, and reads until the node closes. */
 export interface Session {

@@ -30,6 +30,7 @@ import { SqsClient } from "./sqs-client.ts";
 import {
   type Command,
   type Finding,
+  lastCursor,
   type NodeNumber,
   type Session,
   type Step,
@@ -74,9 +75,10 @@ const sink = createServer((socket) => {
 }).listen(0, "127.0.0.1");
 await once(sink.unref(), "listening");
 
-function encode(commands: readonly Command[]): Buffer {
+function encode(commands: readonly Command[], cursor = "0"): Buffer {
   const port = String((sink.address() as AddressInfo).port);
-  const bytes = (word: string): Buffer => bytesOf(word === sinkPort ? port : word);
+  const bytes = (word: string): Buffer =>
+    bytesOf(word === sinkPort ? port : word === lastCursor ? cursor : word);
   return Buffer.concat(commands.map((command) => encodeRequest(command.map(bytes))));
 }
 
@@ -91,6 +93,8 @@ export class Target {
   /** By node: its observers, and a client that behaves well. */
   private readonly watchers: Socket[][] = [[], []];
   private readonly bystanders: (RawClient | null)[] = [null, null];
+  /** Cursor ids are random, and are recognized as the large integers in short replies. */
+  private cursor = "0";
   private canaryReply: string | null = null;
 
   constructor(options: NodesOptions) {
@@ -140,6 +144,7 @@ export class Target {
     socket.on("error", () => {});
     socket.on("data", (data: Buffer) => {
       checker.receive(data);
+      this.cursor = /\n:(\d{7,10})\r/.exec(data.toString("latin1", 0, 16_384))?.[1] ?? this.cursor;
       if (checker.problem !== null) this.report("broken reply", checker.problem);
       for (const text of checker.errors.splice(0))
         if (/^ERR (internal error|.*SCRIPT_CRASHED)/.test(text))
@@ -186,7 +191,8 @@ export class Target {
       return;
     }
     const { follower } = this.nodes;
-    const checker = await this.exchange(node, [encode(commands)], !commands.every(hasOneReply));
+    const request = encode(commands, this.cursor);
+    const checker = await this.exchange(node, [request], !commands.every(hasOneReply));
     if (checker === null || follower !== this.nodes.follower) return;
     if (checker.replies !== commands.length || !checker.isBetweenReplies)
       this.report("broken reply", `${checker.replies} replies for ${commands.length} commands`);

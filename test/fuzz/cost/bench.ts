@@ -64,6 +64,13 @@ export interface Cost {
   readonly error: string;
 }
 
+export function measure(work: () => void): Pick<Cost, "cpuMs" | "allocatedBytes"> {
+  const before = process.threadCpuUsage();
+  const allocatedBytes = allocatedBy(work);
+  const { user, system } = process.threadCpuUsage(before);
+  return { cpuMs: (user + system) / 1000, allocatedBytes };
+}
+
 function payloadOf(ms: number, budget: number, items: BatchItem[]): Buffer {
   return Buffer.concat([Buffer.of(opcode.batch), writeBatch({ ms, logical: 0, budget }, items)]);
 }
@@ -140,12 +147,9 @@ class Bench {
     const payload = payloadOf(this.builtMs + ageMs, budget, [item]);
     this.error = "";
     if (byName.get(String(line[0]))?.group === "server") this.remaps++;
-    const before = process.threadCpuUsage();
-    const allocatedBytes = allocatedBy(() => this.apply(payload));
-    const { user, system } = process.threadCpuUsage(before);
+    const measured = measure(() => this.apply(payload));
     this.events.deliver(null);
-    const cpuMs = (user + system) / 1000;
-    return { units: this.machine.budget.used, cpuMs, allocatedBytes, error: this.error };
+    return { ...measured, units: this.machine.budget.used, error: this.error };
   }
 
   /** The reply to a command; null if it waits. */

@@ -70,7 +70,9 @@ function dataOf({ state }: Call, { elements: count, long, hasLongData }: Point):
 
 /** The words of a line, with runs of equal words and long words shortened. */
 export function describe(line: Line): string {
-  const words = line.map((word) => (word.length > 200 ? `<${word.length} bytes>` : String(word)));
+  const shortened = (word: string | Buffer): string =>
+    `${typeof word === "string" ? word.slice(0, 40) : ""}<${word.length} bytes>`;
+  const words = line.map((word) => (word.length > 200 ? shortened(word) : String(word)));
   const runs: string[] = [];
   for (let at = 0, end = 0; at < words.length; at = end) {
     while (words[end] === words[at]) end++;

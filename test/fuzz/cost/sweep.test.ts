@@ -18,11 +18,18 @@ const sample = [
   "lua",
 ];
 
-test.each(sized(sample, [...subjects.keys()]))("costs: %s pays for its work", (subject) => {
-  const all = [...(subjects.get(subject)?.() ?? [])];
-  const step = sized(Math.ceil(all.length / 25), 1);
-  const trials = all.filter((_, n) => n % step === 0);
-  expect(trials.flatMap((trial) => judge(trial, sized(false, true)) ?? [])).toEqual([]);
+test.each(sized(sample, []))(
+  "costs: %s pays for its work in a sample of trials",
+  async (subject) => {
+    const all = await Array.fromAsync(subjects.get(subject)?.() ?? []);
+    const trials = all.filter((_, n) => n % Math.ceil(all.length / 25) === 0);
+    expect(trials.flatMap((trial) => judge(trial, false) ?? [])).toEqual([]);
+  },
+);
+
+test.each(sized([], [...subjects.keys()]))("costs: %s pays for its work", async (subject) => {
+  const results = await Array.fromAsync(sweep(subject));
+  expect(results.filter((finding) => finding !== null)).toEqual([]);
 });
 
 type Fault = [kind: string, work: (key: Buffer, charge: (units: number) => void) => unknown];
@@ -35,14 +42,15 @@ const faults: Fault[] = [
 
 test.each(sized(faults.slice(0, 2), faults))(
   "costs: work for each argument on a long key is found: %s",
-  (kind, work) => {
+  async (kind, work) => {
     const faulty = vi.spyOn(sadd, "run").mockImplementation(({ db }, args, reply) => {
       const key = args.bytes(0);
       for (let n = 0; n < args.count; n++) work(key, (units) => db.budget.charge(units));
       reply.ok();
     });
     onTestFinished(() => faulty.mockRestore());
-    const found = sweep("sadd", kind === "unpaid time").find((finding) => finding !== null);
+    let found = null;
+    for await (found of sweep("sadd", kind === "unpaid time")) if (found !== null) break;
     expect(found?.kind).toBe(kind);
     expect(found?.detail).toMatch(/sadd <\d+ bytes>/);
   },

@@ -6,11 +6,15 @@ import { createContext, Script } from "node:vm";
 import { specs } from "./bench.ts";
 import { trialsOf } from "./commands.ts";
 import { luaTrials } from "./scripts.ts";
+import { searchTrials } from "./search.ts";
 import { type Finding, judge, type Trial } from "./trial.ts";
 
-/** The trials by subject: the full name of a command, or "lua". */
-export const subjects = new Map<string, () => Iterable<Trial>>([
-  ...specs.map((spec) => [spec.name, () => trialsOf(spec)] as const),
+/** The trials by subject: the full name of a command, "search" or "lua". */
+export const subjects = new Map<string, () => Iterable<Trial> | AsyncIterable<Trial>>([
+  ...specs
+    .filter(({ group }) => group !== "search")
+    .map((spec) => [spec.name, () => trialsOf(spec)] as const),
+  ["search", searchTrials],
   ["lua", luaTrials],
 ]);
 
@@ -23,8 +27,8 @@ const timeout = 120_000;
  * The result of each trial of a subject; null: no finding.
  * @throws Error that names the trial, if it halts the state machine or does not end.
  */
-export function* sweep(subject: string, judgesTime = true): Generator<Finding | null> {
-  for (const trial of subjects.get(subject)?.() ?? []) {
+export async function* sweep(subject: string, judgesTime = true): AsyncGenerator<Finding | null> {
+  for await (const trial of subjects.get(subject)?.() ?? []) {
     context.work = () => judge(trial, judgesTime);
     try {
       yield watched.runInContext(context, { timeout });

@@ -5,8 +5,10 @@
  */
 import { queryVector, RandomData, schemas } from "../../../src/replica/search/testing/model.ts";
 import { builtInFunctions } from "../../../src/state/search/expressions/functions.ts";
+import { distanceMetrics, vectorTypes } from "../../../src/state/search/schema/definition.ts";
 import type { Choices } from "../../differential/random.ts";
-import type { Command } from "../steps.ts";
+import { type Command, lastCursor } from "../steps.ts";
+import { JsonInputs } from "./json.ts";
 import { double, integer, longText, mutate, textOf } from "./values.ts";
 
 const asText = (word: string | number | Buffer): string =>
@@ -31,10 +33,12 @@ const repeatedClauses = [
 export class SearchInputs {
   private readonly c: Choices;
   private readonly data: RandomData;
+  private readonly json: JsonInputs;
 
   constructor(choices: Choices) {
     this.c = choices;
     this.data = new RandomData(choices.below(2 ** 30));
+    this.json = new JsonInputs(choices);
   }
 
   command(): Command {
@@ -48,7 +52,7 @@ export class SearchInputs {
       write,
       write,
       () => [
-        c.of(["ft.search", "ft.search", "ft.explain"]),
+        c.of(["ft.search", "ft.search", "ft.search", "ft.explain", "ft.explaincli"]),
         index,
         ...this.query(),
         ...this.options(),
@@ -60,6 +64,8 @@ export class SearchInputs {
         ...c.list(c.below(5), () => this.step()).flat(),
       ],
       () => this.maintenance(index),
+      () => this.cursor(index),
+      () => this.unusual(),
     ])();
     if (!c.once(6)) return valid;
     const word = c.of([integer, double, longText])(c);
@@ -72,12 +78,73 @@ export class SearchInputs {
     return c.of([
       ["ft.info", index],
       ["ft.tagvals", index, "tags"],
-      ["ft.aliasupdate", "alias", index],
+      ["ft._list"],
+      [c.of(["ft.aliasupdate", "ft.aliasadd"]), "alias", index],
+      c.of([
+        ["ft.aliasdel", "alias"],
+        ["ft.aliaslist", index],
+      ]),
+      [
+        "ft.config",
+        ...c.of([
+          ["get", "*"],
+          ["set", "default_dialect", `${c.below(5)}`],
+        ]),
+      ],
       ["ft.alter", index, "schema", "add", `$..x${c.below(9)}`, c.of(["tag", "text", "geo"])],
       ["ft.create", "alias", "filter", this.expression(2), "schema", "n", "numeric"],
       ["ft.dropindex", index, ...c.of([[], ["dd"]])],
       ["pexpire", `h:${c.below(20)}`, `${c.below(50)}`],
     ]);
+  }
+
+  private cursor(index: string): Command {
+    const { c } = this;
+    return c.of([
+      ["ft.aggregate", index, "*", ...this.step(), "withcursor", "count", "1"],
+      ["ft.cursor", "read", index, lastCursor],
+      ["ft.cursor", "read", index, lastCursor, "count", integer(c)],
+      ["ft.cursor", "del", index, lastCursor],
+    ]);
+  }
+
+  /** An index with a random schema over random JSON, whose values rarely fit their fields. */
+  private unusual(): Command {
+    const { c, json } = this;
+    const names = properties.slice(0, 6).map((name) => name.slice(1));
+    const fields = (): string[] =>
+      names.flatMap((name) => [json.path(), "as", name, ...this.type()]);
+    const source = ["on", "json", "prefix", "1", "{t}j"];
+    const option = (): string[] =>
+      c.of([
+        [],
+        ["filter", this.expression(2)],
+        [c.of(["score_field", "payload_field"]), json.path()],
+      ]);
+    return c.of<() => Command>([
+      () => ["ft.create", "any", ...source, ...option(), "schema", ...fields()],
+      () => ["json.set", json.key(), "$", json.text()],
+      () => json.command(),
+      () => ["ft.search", "any", ...this.query(), "return", "1", json.path()],
+      () => ["ft.search", "any", "*", ...this.options()],
+      () => ["ft.aggregate", "any", "*", "load", "3", json.path(), "as", "x", ...this.step()],
+      () => (c.once(2) ? ["ft.dropindex", "any"] : ["ft.info", "any"]),
+    ])();
+  }
+
+  private type(): string[] {
+    const { c } = this;
+    const vector = [
+      "type",
+      c.of(vectorTypes),
+      "dim",
+      "2",
+      "distance_metric",
+      c.of(distanceMetrics),
+    ];
+    if (c.once(5)) return ["vector", c.of(["flat", "hnsw"]), "6", ...vector];
+    const flags = c.of([[], ["sortable"], ["indexmissing"], ["sortable", "unf", "noindex"]]);
+    return [c.of(["text", "tag", "numeric", "geo"]), ...flags];
   }
 
   /** Returns `valid` most of the time. */

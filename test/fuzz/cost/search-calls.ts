@@ -1,0 +1,139 @@
+/**
+ * The search commands of the sweep. Their grammar in the command table only says `query option…`,
+ * so these lists name the clauses, options and steps, and make each of them long or repeat it.
+ * @module
+ */
+import { float32 } from "../../../src/replica/search/testing/client.ts";
+import { builtInFunctions } from "../../../src/state/search/expressions/functions.ts";
+import type { Line } from "./data.ts";
+
+export const many = 1000;
+export const dimensions = 64;
+const long = "a".repeat(500_000);
+
+export const times = <Item>(length: number, make: (n: number) => Item): Item[] =>
+  Array.from({ length }, (_, n) => make(n));
+const repeated = (words: readonly string[], count = many): string[] =>
+  times(count, () => words).flat();
+const counted = (words: readonly string[]): string[] => [String(words.length), ...words];
+
+const vector = float32(...times(dimensions, () => 1));
+const parameters = ["params", "4", "q", vector, "long", long, "dialect", "2"];
+
+const clauses = [
+  ...["*", "common", "-common", "~common", "w1*", "*1", "*w*", "w'*1*2*'", "%%%commons%%%"],
+  ...[
+    '"common common"',
+    "(common w1)=>{$slop: 9999; $inorder: true}",
+    "(common common)=>{$slop: 9}",
+  ],
+  ...["$long", "$long*", "%$long%", `w'${"*a".repeat(100)}b'`, "@t:{common}", "@t:{*1*}"],
+  ...["@t:{$long}", "@n:[-inf +inf]", "@g:[1 1 9999 km]", "ismissing(@t)"],
+  "@v:[VECTOR_RANGE 1e9 $q]",
+];
+
+function queries(): string[] {
+  const combined = (clause: string): string[] =>
+    [" ", "|"].map((operator) => repeated([`(${clause})`], 200).join(operator));
+  return [
+    ...clauses.flatMap((clause) => [clause, ...combined(clause)]),
+    ...[long, `${long}*`, `*${long}*`, `%%%${long}%%%`, `@t:{${long}}`],
+    `"${repeated(["common"])}"`,
+    `(${repeated(["common"]).join(" ")})=>{$slop: 9999}`,
+    `@t:{${times(many, (n) => `*${n}`).join("|")}}`,
+    ...[1, many].map((count) => `*=>[KNN ${count} @v $q AS d]`),
+  ];
+}
+
+const everyRow = ["limit", "0", String(many)];
+const aliased = (name: string): string[] =>
+  counted(times(300, (n) => [name, "as", `a${n}`]).flat());
+
+const searchOptions = [
+  ...["w", "t", "n"].map((name) => ["sortby", name, "withsortkeys", ...everyRow]),
+  ...["w", "$..*", "$..*..*"].map((name) => ["return", ...aliased(name), ...everyRow]),
+  ...["tfidf", "bm25", "dismax"].map((name) => ["scorer", name, "withscores", "withpayloads"]),
+  ["inkeys", ...counted(times(50 * many, (n) => `k:${n}`))],
+  ["infields", ...counted(repeated(["w"]))],
+  repeated(["filter", "n", "0", "9999"]),
+  everyRow,
+];
+
+const reducers = [
+  ...["count_distinct", "tolist", "sum", "stddev"].map((name) => [name, "1", "@w"]),
+  ["quantile", "2", "@n", "0.5"],
+  ["random_sample", "2", "@w", "1000"],
+  ["first_value", "3", "@w", "by", "@w"],
+];
+
+function steps(): string[][] {
+  const applied = (expression: string): string[] => repeated(["apply", expression, "as", "x"], 300);
+  const calls = [...builtInFunctions].flatMap(([name, { argumentsMin }]) =>
+    ["@w", "$long", "@n"].map((value) => `${name}(${repeated([value], argumentsMin || 1)})`),
+  );
+  const reduced = (reducer: string[]): string[] =>
+    times(300, (n) => ["reduce", ...reducer, "as", `r${n}`]).flat();
+  return [
+    ...[...calls, "@w == $long", "@w < @w", "@w + @w", "format('%s%s', @w, @w)"].map(applied),
+    ...["timefmt(@n, $long)", "split(@w, $long, $long)", "contains(@w, 'aaaab')"].map(applied),
+    ["apply", "@w", "as", "x", ...repeated(["apply", "format('%s%s', @x, @x)", "as", "x"], 40)],
+    ...reducers.flatMap((reducer) => [
+      ["groupby", "0", ...reduced(reducer)],
+      ["groupby", "1", "@n", ...reduced(reducer)],
+    ]),
+    ["apply", "split(@w, ' ')", "as", "x", "groupby", "1", "@x"],
+    ["groupby", ...counted(repeated(["@w"]))],
+    ["groupby", "2", "@t", "@w"],
+    ["sortby", ...counted(repeated(["@w"]))],
+    repeated(["sortby", "1", "@w"], 300),
+    repeated(["filter", "@w != @t"], 300),
+    repeated(["load", "*"], 300),
+    ["load", ...aliased("w")],
+    ["filter", repeated(["@n + 1"], 100).join(" && ")],
+    ["load", "*", "sortby", "1", "@w", "withcursor", "count", "1"],
+  ];
+}
+
+/** Reads of the index `i`, which has the fields of `search.ts`. */
+export function* readLines(): Generator<Line> {
+  for (const query of queries())
+    for (const name of ["ft.search", "ft.explain"]) yield [name, "i", query, ...parameters];
+  for (const options of searchOptions) yield ["ft.search", "i", "common", ...options];
+  for (const step of steps()) yield ["ft.aggregate", "i", "*", ...step, ...parameters];
+  yield* [["ft.info", "i"], ["ft.tagvals", "i", "t"], ["ft._list"], ["ft.aliaslist", "i"]];
+}
+
+const fields = (count: number, name: (n: number) => string): string[] =>
+  times(count, (n) => [name(n), "as", `f${n}`, "text"]).flat();
+const longPath = (n: number): string => `$${".a".repeat(100)}${n}`;
+const longNames = (count: number): string[] =>
+  counted(times(count, (n) => `${n}`.padEnd(200, "a")));
+
+/** The catalog on which `writeLines` run: a large index, many small ones, and many aliases. */
+export const fullCatalog = (): Line[] => [
+  ["ft.create", "i", "on", "json", "schema", ...fields(800, longPath)],
+  ...times(250, (n) => ["ft.create", `i${n}`, "schema", ...fields(100, String)]),
+  ...times(many, (n) => ["ft.aliasadd", `${n}`.padEnd(1000, "a"), "i"]),
+];
+
+export const writeLines: readonly Line[] = [
+  ["ft.create", "new", "on", "json", "schema", ...fields(800, longPath)],
+  [
+    "ft.create",
+    "new",
+    "prefix",
+    ...longNames(256),
+    "stopwords",
+    ...longNames(900),
+    "schema",
+    "w",
+    "text",
+  ],
+  ["ft.create", "new", "filter", repeated(["@n > 1"], 100).join("&&"), "schema", "n", "numeric"],
+  ["ft.create", "new", "filter", long, "schema", "n", "numeric"],
+  ["ft.alter", "i", "schema", "add", "$.b", "tag"],
+  ["ft.aliasadd", "new", "i"],
+  ["ft.aliasupdate", "new", "i"],
+  ["ft.aliasdel", "1".padEnd(1000, "a")],
+  ["ft.dropindex", "i"],
+];
