@@ -62,7 +62,15 @@ export type {
 } from "./library/backups.ts";
 export type { BytesReply, Watch } from "./library/database.ts";
 export type { Listener, ListenOptions, TcpListener, UnixListener } from "./library/listeners.ts";
-export type { Argument, Command, Replies, RepliesOf, Reply, ReplyOf } from "./library/replies.ts";
+export type {
+  Argument,
+  Command,
+  Entries,
+  Replies,
+  RepliesOf,
+  Reply,
+  ReplyOf,
+} from "./library/replies.ts";
 export type { Message, Subscription } from "./library/subscription.ts";
 export type { KeyStatus, NodeStatus, RotateResult } from "./replica/api/api.ts";
 export type { ErasureInfo, ErasureStatus } from "./replica/api/erasure-api.ts";

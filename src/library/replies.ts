@@ -250,19 +250,38 @@ type PerMatch<A extends Words, Result, Legacy = Result> = If<
   Legacy
 >;
 
-/** The replies of queries are maps with the entries `total_results` and `results`. */
+/** A map in which some entries have known types. */
+export interface Entries<Known> extends Map<string, Reply> {
+  get<Name extends keyof Known>(name: Name): Known[Name];
+  get(name: string): Reply | undefined;
+}
+
+/** NOCONTENT omits the attributes, and only WITHSCORES adds the score. */
+type SearchHit = Entries<{ id: string; score?: number; extra_attributes?: Map<string, string> }>;
+/** A reducer such as TOLIST produces a list. */
+type AggregateRow = Entries<{ extra_attributes: Map<string, Text | Reply[]> }>;
+type Results<Row> = Entries<{ total_results: number; results: Row[] }>;
+type CursorPage = [page: Results<AggregateRow>, cursor: number];
+type IndexInfo = Entries<{
+  index_name: string;
+  num_docs: number;
+  indexing: number;
+  percent_indexed: number;
+  hash_indexing_failures: number;
+}>;
+
 interface SearchReplies<A extends Words>
   extends All<"FT.CREATE" | "FT.ALTER" | "FT.DROPINDEX", Done>,
     All<"FT.ALIASADD" | "FT.ALIASDEL" | "FT.ALIASUPDATE", Done>,
-    All<"FT._LIST" | "FT.ALIASLIST" | "FT.TAGVALS", Set<string>>,
-    All<"FT.INFO" | "FT.SEARCH", Map<string, Reply>> {
+    All<"FT._LIST" | "FT.ALIASLIST" | "FT.TAGVALS", Set<string>> {
   /** With WITHCURSOR, the reply is a page and the id of the cursor. */
-  "FT.AGGREGATE": Map<string, Reply> | CursorPage;
+  "FT.AGGREGATE": If<Has<A, "WITHCURSOR", 2>, CursorPage, Results<AggregateRow>>;
   "FT.CURSOR": Sub<A, { READ: CursorPage; DEL: Done }>;
   "FT.EXPLAIN": string;
   "FT.EXPLAINCLI": string[];
+  "FT.INFO": IndexInfo;
+  "FT.SEARCH": Results<SearchHit>;
 }
-type CursorPage = [page: Map<string, Reply>, cursor: number];
 
 interface JsonReplies<A extends Words>
   extends All<"JSON.CLEAR" | "JSON.DEL" | "JSON.FORGET", number>,

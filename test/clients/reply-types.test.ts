@@ -35,14 +35,23 @@ pubsub numsub c;pubsub numpat;pubsub shardchannels;pubsub shardnumsub c;config g
 config resetstat;info server;ping;echo a;time;json.forget j;ft.create i schema f tag;ft._list
 ft.alter i schema add n numeric;ft.aliasadd a i;ft.aliasupdate a i;ft.aliaslist i;ft.aliasdel a
 ft.info i;ft.search i *;ft.aggregate i *;ft.aggregate i * withcursor;ft.cursor help;ft.tagvals i f
+ft.search i * withscores;ft.search i * nocontent
+ft.aggregate i * groupby 0 reduce tolist 1 @f as all
 ft.explain i *;ft.explaincli i *;ft.dropindex i dd`
   .split(/[;\n]/)
   .map((line) => line.split(" ").map((word) => word.replace("return_", "return ")));
+
+/** The type of a map with one of these entries names its entries. */
+const knownEntries = ["total_results", "values", "index_name"];
 
 /** An expression with the type of the reply. Values and repeated elements are left out. */
 function literalOf(reply: Reply): string {
   const distinct = (all: Iterable<Reply>) => [...new Set([...all].map(literalOf))];
   if (reply instanceof Set) return `new Set([${distinct(reply)}])`;
+  if (reply instanceof Map && knownEntries.some((name) => reply.has(name))) {
+    const entries = [...reply].map(([name, value]) => `"${name}": ${literalOf(value)}`);
+    return `entries(fitted({${entries}}))`;
+  }
   if (reply instanceof Map) {
     const type = distinct(reply.values()).length > 1 ? "<string, Reply>" : "";
     const [first] = reply.values();
@@ -97,7 +106,10 @@ test("reply types: each command has one, and real replies fit it", async () => {
   expect(names.filter((name) => !answered.has(name))).toEqual([]);
 
   const all = [
-    `import type { Replies, Reply, ReplyOf } from "${root}/src/library/replies.ts";`,
+    `import type { Entries, Replies, Reply, ReplyOf } from "${root}/src/library/replies.ts";`,
+    // This avoids the compiler's check for entries that the type does not name.
+    "declare function fitted<Type extends object>(value: Type): Type;",
+    "declare function entries<Known>(known: NoInfer<Known>): Entries<Known>;",
     "declare function fits<Type>(value: Type): void;",
     `fits<Record<keyof Replies, 0>>({${names.map((name) => `"${name.toUpperCase()}": 0`)}});`,
     ...lines,
