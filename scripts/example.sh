@@ -8,6 +8,7 @@ if [ ! -f "$file" ]; then
   echo "strongroom: run 'npm run example -- NAME' with one of these names: $names" >&2
   exit 2
 fi
+[ "$1" != semantic ] || sh "$here/embeddings.sh"
 shift
 sh "$here/install.sh" --tools
 exec sh "$here/run.sh" "$file" "$@"

@@ -19,6 +19,7 @@ sh scripts/conda.sh redis-server=8.8.0 valkey-server=9.1.0
 nice sh scripts/apt.sh chromium ${STRONGROOM_TEST_LONG:+nginx-light tinyproxy-bin} &
 nice sh scripts/moto.sh &
 [ -z "${STRONGROOM_TEST_LONG:-}" ] || nice sh scripts/search-clients.sh &
+[ -z "${STRONGROOM_TEST_LONG:-}" ] || nice sh scripts/embeddings.sh &
 nice sh scripts/conda.sh minio-server=2025.01.20.14.49.07 \
   ${STRONGROOM_TEST_LONG:+kubernetes-helm=4.2.0 vault=2.0.1} &
 nice sh -c 'sh scripts/etcd.sh

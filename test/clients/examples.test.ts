@@ -63,3 +63,7 @@ test("examples: the embedded database keeps its data between runs", async () => 
   expect(await linesOf(start("embedded", folder))).toEqual(shown("embedded"));
   expect(await linesOf(start("embedded", folder))).toContain("ada has 6 points");
 });
+
+test("examples: real embeddings find notes by their meaning", { tags: "embeddings" }, async () => {
+  expect(await linesOf(start("semantic"))).toEqual(shown("semantic"));
+});

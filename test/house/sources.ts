@@ -12,6 +12,7 @@ export const root = fileURLToPath(new URL("../..", import.meta.url));
 const ignored = new Set([
   ".git",
   "node_modules",
+  "examples/node_modules",
   "coverage",
   "dist",
   ".bundle",

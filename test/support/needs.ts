@@ -25,6 +25,10 @@ const needs: Readonly<Record<string, readonly [text: string, check: string]>> = 
   ],
   chromium: ["Chromium", "command -v chromium"],
   curl: ["curl", "command -v curl"],
+  embeddings: [
+    "Transformers.js (scripts/embeddings.sh)",
+    "test -f examples/node_modules/.installed",
+  ],
   etcd: ["etcd (scripts/etcd.sh)", "test -x .etcd/etcd"],
   glibc: ["the allocator of glibc", "getconf GNU_LIBC_VERSION"],
   go: ["Go 1.21 or later (scripts/faults.sh --build)", "test -x .faults/faults"],
