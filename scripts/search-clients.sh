@@ -11,5 +11,8 @@ echo "strongroom: installing LangGraph, LangChain, RedisVL and Redis OM" >&2
 rm -rf $folder
 python3 -m venv $folder
 $folder/bin/pip install --quiet --no-compile --disable-pip-version-check -r "$pins" >&2
+# AsyncRedisStore cannot be constructed with newer versions of RedisVL.
+$folder/bin/pip install --quiet --no-compile --disable-pip-version-check --no-deps \
+  --target $folder/old-redisvl redisvl==0.27.2 >&2
 npm install --silent --no-audit --no-fund --ignore-scripts --prefix $folder redis-om@0.4.7 >&2
 cp "$pins" $folder/installed

@@ -10,7 +10,13 @@ import { Process, root, Server } from "../support/server.ts";
 
 const installed = join(root, ".search-clients");
 const python = [join(installed, "bin/python"), "-B"];
-const scripts = ["langgraph_redis.py", "redisvl_apis.py", "redis_om_models.py", "redis-om.mjs"];
+const scripts = [
+  "langgraph_redis.py",
+  "langgraph_async_store.py",
+  "redisvl_apis.py",
+  "redis_om_models.py",
+  "redis-om.mjs",
+];
 
 async function runAll(port: number, phase: "write" | "read"): Promise<void> {
   for (const script of scripts) {
