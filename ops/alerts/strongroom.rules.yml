@@ -318,6 +318,46 @@ groups:
         annotations:
           summary: 'The audit log cannot be written'
           description: 'Free disk space or correct the permissions of the file. See docs/operations/audit.md'
+      - alert: StrongroomSearchIndexDiscarded
+        expr: 'strongroom_search_indexes{state="discarded"} > 0'
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The node has discarded a search index, so its queries fail'
+          description: 'No data is lost. Raise search-bytes-max or drop an index, and the node builds it again. See docs/search.md'
+      - alert: StrongroomSearchMemoryAlmostFull
+        expr: 'strongroom_search_memory_bytes > 0.8 * strongroom_search_memory_limit_bytes'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The search indexes use over 80% of their memory limit'
+          description: 'At 90%, writes to indexed keys fail with OOM. Raise search-bytes-max or drop an index. See docs/search.md'
+      - alert: StrongroomSearchIndexingFails
+        expr: 'increase(strongroom_alarms_total{event="search-indexing-failed"}[10m]) > 0'
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Documents cannot be read for a search index, so its queries fail with LOADING'
+          description: 'Read the reason in the log, check the disk, and run `strongroom verify`. See docs/search.md'
+      - alert: StrongroomSearchDocumentsNotIndexed
+        expr: 'delta(strongroom_search_failed_documents[15m]) > 0 and ignoring (state) max_over_time(strongroom_search_indexes{state="building"}[16m]) == 0 and strongroom_uptime_seconds > 1000'
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'New documents do not fit the schema of their index, so queries miss them'
+          description: 'FT.INFO and the Search page of the console name the latest document and the reason. See docs/search.md'
+      - alert: StrongroomSearchBuildSlow
+        expr: 'strongroom_search_indexes{state="building"} > 0'
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: 'A search index has been building for an hour, and its queries fail with LOADING'
+          description: 'FT.INFO shows the progress. Check the CPU and the disk of the node. See docs/search.md'
       - alert: StrongroomNoLeader
         expr: 'strongroom_cluster_leader_known == 0'
         for: 1m

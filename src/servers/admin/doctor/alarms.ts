@@ -17,6 +17,7 @@ type Row = readonly [isCritical: boolean, what: string, todo: string];
 
 const backupLagMsMax = 30_000;
 const reservesMin = 4;
+const searchMemoryShareMax = 0.8;
 
 export const alarmOf = (area: Area, [isCritical, what, todo]: Row): Alarm => ({
   area,
@@ -75,6 +76,10 @@ const eventAlarms: Readonly<Record<string, readonly [Area, ...Row]>> = {
     ...(["service", true, "a stored record is corrupted"] as const),
     "run `strongroom verify`, compare the data with a backup, and delete nothing",
   ],
+  "search-indexing-failed": [
+    ...(["service", false, "documents cannot be read for a search index"] as const),
+    "read the node's log, check the disk, and run `strongroom verify`",
+  ],
   "rotation-failed": ["encryption", false, "a key rotation failed", "read the node's log"],
 };
 
@@ -103,6 +108,18 @@ function serviceRows({ node: { disk, store }, audit }: Facts): (Row | false)[] {
       false,
       "the audit log cannot be written",
       "free some disk space, or correct the file's permissions",
+    ],
+  ];
+}
+
+function searchRows({ node: { search } }: Facts): (Row | false)[] {
+  const todo = "raise `search-bytes-max`, or drop an index";
+  return [
+    search.discarded > 0 && [true, "a search index was discarded, so its queries fail", todo],
+    search.bytes > searchMemoryShareMax * search.bytesMax && [
+      false,
+      "the search indexes are close to their memory limit, at which writes to their keys fail",
+      todo,
     ],
   ];
 }
@@ -154,7 +171,7 @@ export function nodeAlarms(facts: Facts, events: readonly string[]): Alarm[] {
     rows.flatMap((row) => (row === false ? [] : [alarmOf(area, row)]));
   return [
     ...stateAlarms(facts.node),
-    ...inArea("service", serviceRows(facts)),
+    ...inArea("service", [...serviceRows(facts), ...searchRows(facts)]),
     ...inArea("encryption", encryptionRows(facts)),
     ...renewalAlarms(facts.node),
     ...kekWarnings(facts.keyring).map((line) => alarmIn("encryption", /^no KEK/.test(line), line)),

@@ -115,6 +115,26 @@ const cases: readonly Case[] = [
   ["ConnectionsRefused", 12, { strongroom_connections_rejected_total: "0+1x90" }],
   ["ClockRefused", 6, { 'strongroom_alarm_codes_total{code="NODE_CLOCK_AHEAD"}': event }],
   ["AuditLogFails", 7, { strongroom_audit_failing: event }],
+  ["SearchIndexDiscarded", 6, { 'strongroom_search_indexes{state="discarded"}': event }],
+  [
+    "SearchMemoryAlmostFull",
+    6,
+    {
+      strongroom_search_memory_bytes: always(81),
+      strongroom_search_memory_limit_bytes: always(100),
+    },
+  ],
+  ["SearchIndexingFails", 6, { 'strongroom_alarms_total{event="search-indexing-failed"}': event }],
+  [
+    "SearchDocumentsNotIndexed",
+    7,
+    {
+      strongroom_search_failed_documents: event,
+      'strongroom_search_indexes{state="building"}': always(0),
+      strongroom_uptime_seconds: "5000+60x90",
+    },
+  ],
+  ["SearchBuildSlow", 61, { 'strongroom_search_indexes{state="building"}': always(1) }],
   ["NoLeader", 6, { strongroom_cluster_leader_known: always(0) }],
   ["NodeMissing", 6, { strongroom_cluster_nodes: always(1) }],
   ["NodeMissing", 12, { strongroom_cluster_nodes: "3x5 2x90" }],
