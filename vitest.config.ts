@@ -35,7 +35,7 @@ const onlyInLongRun = [
   "test/backup/{commands,s3}.test.ts",
   "test/clients/{examples,large,search-libraries,sentinel}.test.ts",
   "test/cluster/{groups,recovery,redis-replicas,several-etcds}.test.ts",
-  "test/console/{cluster,data,data-cluster,reverse-proxy}.test.ts",
+  "test/console/{cluster,data,data-cluster,reverse-proxy,search}.test.ts",
   "test/differential/{config-file,replicas,restarts/restarts}.test.ts",
   "test/durability/{full,pages,rollback}.test.ts",
   "test/etcd/{hostile,members,recovery,space}.test.ts",

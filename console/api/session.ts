@@ -4,7 +4,7 @@
  * @module
  */
 import { createContext } from "preact";
-import { useContext } from "preact/hooks";
+import { useContext, useState } from "preact/hooks";
 import { SessionService } from "../../src/proto/strongroom/admin/v1/session_pb.ts";
 import { clientOf } from "./client.ts";
 import { sessionEvents } from "./problem.ts";
@@ -28,6 +28,21 @@ export const SessionContext = createContext<Session>({
 });
 
 export const useSession = (): Session => useContext(SessionContext);
+
+/** The states of `useKeptState` by name. They exist only in memory, until the user logs out. */
+const kept = new Map<string, unknown>();
+
+export const forgetKeptStates = (): void => kept.clear();
+
+/** Like `useState`, but the state is still there when the user returns from another page. */
+export function useKeptState<T>(name: string, initial: T): [T, (state: T) => void] {
+  const [state, setState] = useState((kept.get(name) as T | undefined) ?? initial);
+  const update = (next: T) => {
+    kept.set(name, next);
+    setState(next);
+  };
+  return [state, update];
+}
 
 export async function logIn(proof: { token: string } | { user: string; password: string }) {
   const { path } = await sessions.logIn(proof);

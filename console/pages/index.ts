@@ -11,6 +11,7 @@ import { Data } from "./data/data.tsx";
 import { Encryption } from "./encryption/encryption.tsx";
 import { Overview } from "./overview/overview.tsx";
 import { Queues } from "./queues/queues.tsx";
+import { Search } from "./search/search.tsx";
 
 export interface PageEntry {
   /** The page's address is `#/NAME`. */
@@ -28,6 +29,7 @@ export const pages: readonly PageEntry[] = [
   { name: "encryption", title: "Encryption", icon: "lock", needs: "status", view: Encryption },
   { name: "backups", title: "Backups", icon: "history", needs: "status", view: Backups },
   { name: "data", title: "Data", icon: "data", needs: "user", view: Data },
+  { name: "search", title: "Search", icon: "search", needs: "user", view: Search },
   { name: "queues", title: "Queues", icon: "queue", needs: null, view: Queues },
   { name: "activity", title: "Activity", icon: "list", needs: null, view: Activity },
 ];

@@ -1,11 +1,11 @@
 /**
- * The navigation around a page. The URL contains only the page and the theme, because the browser
- * keeps URLs in its history.
+ * The navigation around a page. The URL contains only the page, the theme and random tokens,
+ * because the browser keeps URLs in its history.
  * @module
  */
 import { useEffect, useErrorBoundary, useRef, useState } from "preact/hooks";
 import { rootPath } from "../api/root.ts";
-import { logOut, useSession } from "../api/session.ts";
+import { forgetKeptStates, logOut, useSession } from "../api/session.ts";
 import { type PageEntry, pages } from "../pages/index.ts";
 import { Button } from "../ui/controls.tsx";
 import { attempt } from "../ui/dialog.tsx";
@@ -70,7 +70,11 @@ function Content({ page }: { page: PageEntry }) {
 /** Counts user logouts. A page is reset on logout, but keeps its state on login. */
 function useDepartures(user: string): number {
   const seen = useRef({ user, count: 0 }).current;
-  if (seen.user !== "" && seen.user !== user) seen.count++;
+  if (seen.user !== "" && seen.user !== user) {
+    seen.count++;
+    forgetKeptStates();
+  }
+  useEffect(() => forgetKeptStates, []);
   seen.user = user;
   return seen.count;
 }

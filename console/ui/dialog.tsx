@@ -108,10 +108,13 @@ export function Opener(props: ButtonProps & { dialog: (close: () => void) => Com
   );
 }
 
+/** Shows the error of a failed action in a toast. */
+export function reportFailure(error: unknown): void {
+  const { what, todo } = problemOf(error);
+  toast(`${what} ${todo}`, "bad");
+}
+
 /** Runs an action that needs no confirmation, and shows its result or error in a toast. */
 export function attempt(run: (requestId: string) => Promise<string>): Promise<void> {
-  return run(drawRequestId()).then(toast, (error) => {
-    const { what, todo } = problemOf(error);
-    toast(`${what} ${todo}`, "bad");
-  });
+  return run(drawRequestId()).then(toast, reportFailure);
 }

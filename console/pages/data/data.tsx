@@ -8,13 +8,14 @@ import { Select } from "../../ui/controls.tsx";
 import { Opener } from "../../ui/dialog.tsx";
 import { plural } from "../../ui/format.ts";
 import { Page } from "../../ui/layout.tsx";
-import { Empty, Loaded } from "../../ui/states.tsx";
+import { Empty } from "../../ui/states.tsx";
 import type { Bytes } from "./bytes.ts";
 import { CommandLine } from "./command-line.tsx";
 import { KeyView, NewKey } from "./key.tsx";
 import { Keys } from "./keys.tsx";
-import { useReload } from "./parts.tsx";
-import { dataService, Redis } from "./redis.ts";
+import { DataInfoPage, useReload } from "./parts.tsx";
+import { Redis } from "./redis.ts";
+import { useSelection } from "./selection.ts";
 
 /** The number of keys in all groups, as a sentence. */
 async function countKeys(redis: Redis): Promise<string> {
@@ -28,8 +29,9 @@ const note = "Only the keys that your user's ACL rules permit are shown.";
 const noEdits: ReadonlyMap<Bytes, boolean> = new Map();
 
 function Browser({ info }: Pick<Redis, "info">) {
-  const [view, setView] = useState({ database: 0, selected: null as Bytes | null, edits: noEdits });
-  const { database, selected, edits } = view;
+  const [{ database, name: selected }, select] = useSelection();
+  const [edited, setEdited] = useState({ database, edits: noEdits });
+  const edits = edited.database === database ? edited.edits : noEdits;
   const [version, setVersion] = useState(0);
   const [round, setRound] = useState(0);
   const redis = useMemo(() => new Redis(info, database), [database]);
@@ -39,11 +41,12 @@ function Browser({ info }: Pick<Redis, "info">) {
   const moved = (from: Bytes | null, to: Bytes | null) => {
     const next = new Map(edits);
     if (from !== null) next.set(from, false);
-    setView({ database, selected: to, edits: to === null ? next : next.set(to, true) });
+    setEdited({ database, edits: to === null ? next : next.set(to, true) });
+    select({ database, name: to });
     onChange();
   };
   const onRefresh = () => {
-    setView((last) => ({ ...last, edits: noEdits }));
+    setEdited({ database, edits: noEdits });
     setRound((last) => last + 1);
     total.reload();
   };
@@ -52,7 +55,10 @@ function Browser({ info }: Pick<Redis, "info">) {
     onChange();
   };
   const databases = Array.from({ length: info.databases }, (_, n) => [n, `Database ${n}`] as const);
-  const choose = (next: number) => setView({ database: next, selected: null, edits: noEdits });
+  const choose = (next: number) => {
+    setEdited({ database: next, edits: noEdits });
+    select({ database: next, name: null });
+  };
   const actions = (
     <div class="toolbar">
       {databases.length > 1 && (
@@ -79,7 +85,7 @@ function Browser({ info }: Pick<Redis, "info">) {
           version={version}
           round={round}
           onRefresh={onRefresh}
-          onSelect={(name) => setView({ ...view, selected: name })}
+          onSelect={(name) => select({ database, name })}
         />
         {selected === null ? (
           <div class="card unselected">
@@ -103,12 +109,4 @@ function Browser({ info }: Pick<Redis, "info">) {
   );
 }
 
-export function Data() {
-  const poll = usePoll((options) => dataService.getDataInfo({}, options), [], null);
-  if (poll.data !== undefined) return <Browser info={poll.data} />;
-  return (
-    <Page title="Data" note={note}>
-      <Loaded poll={poll}>{() => null}</Loaded>
-    </Page>
-  );
-}
+export const Data = () => <DataInfoPage title="Data" note={note} view={Browser} />;

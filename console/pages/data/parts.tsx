@@ -2,10 +2,29 @@
  * Small components shared by the data pages.
  * @module
  */
-import type { ComponentChildren } from "preact";
+import type { ComponentChildren, ComponentType } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
+import { usePoll } from "../../api/poll.ts";
 import { Button, Field } from "../../ui/controls.tsx";
+import { Page } from "../../ui/layout.tsx";
+import { Loaded } from "../../ui/states.tsx";
 import { type Bytes, unescaped } from "./bytes.ts";
+import { dataService, type Redis } from "./redis.ts";
+
+/** A page that runs commands. Its view appears once the groups and the commands are known. */
+export function DataInfoPage(props: {
+  title: string;
+  note: string;
+  view: ComponentType<Pick<Redis, "info">>;
+}) {
+  const poll = usePoll((options) => dataService.getDataInfo({}, options), [], null);
+  if (poll.data !== undefined) return <props.view info={poll.data} />;
+  return (
+    <Page title={props.title} note={props.note}>
+      <Loaded poll={poll}>{() => null}</Loaded>
+    </Page>
+  );
+}
 
 /** Reloads when `version` changes, and keeps showing the old data in the meantime. */
 export function useReload(poll: { reload(): void }, version: number): void {

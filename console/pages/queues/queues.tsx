@@ -34,7 +34,7 @@ function Totals({ queues, note }: { queues: readonly Queue[]; note: string }) {
 
 function columnsOf(selected: string, select: (name: string) => void): Column<Queue>[] {
   const named = (queue: Queue) => (
-    <div class="row queue-name">
+    <div class="row row-name">
       <button
         type="button"
         title={queue.name}

@@ -49,6 +49,8 @@ export const methodRights: ReadonlyMap<DescMethod, Right> = new Map([
   // The handlers also check the user's rules.
   ...rightsOf(DataService, {
     runCommands: "user",
+    createKeyLink: "user",
+    openKeyLink: "user",
     getDataInfo: "login",
     listClients: "login",
     endClient: "login",

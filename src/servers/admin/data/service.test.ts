@@ -4,7 +4,7 @@ import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { createContextValues, type HandlerContext } from "@connectrpc/connect";
 import { expect, onTestFinished, test } from "vitest";
 import type { AuditEvent } from "../../../audit/event.ts";
-import { openTestNode } from "../../../node/testing/harness.ts";
+import { fresh, openTestNode } from "../../../node/testing/harness.ts";
 import { MemoryDisk } from "../../../platform/testing/memory-disk.ts";
 import { until } from "../../../platform/testing/wait.ts";
 import * as proto from "../../../proto/strongroom/admin/v1/data_pb.ts";
@@ -58,11 +58,24 @@ async function open(users: Record<string, string> = {}) {
     const asked = { ...more, commands: lines.map(command) } as Asked<"runCommands">;
     return ((await call(user, "runCommands", asked)).replies as Reply[]).map(shown);
   };
-  return { redis, audited, call, run };
+  return { node, redis, audited, call, run };
 }
 
 const coded = (code: string) => expect.objectContaining({ code });
 const refused = expect.stringMatching(/^NOPERM/);
+
+test("data: a link to a key ends when an erasure is requested", async () => {
+  const { call, node } = await open();
+  const { token = "" } = await call("root", "createKeyLink", { key: Buffer.from("tenant:1") });
+  const isFound = async () => (await call("root", "openKeyLink", { token })).found;
+  expect(await isFound()).toBe(true);
+  await node.erasure.erase(fresh(), {
+    prefixes: [Buffer.from("tenant:")],
+    urgent: false,
+    now: false,
+  });
+  await expect.poll(isFound).toBe(false);
+});
 
 test("data: a user learns no name of a key that his rules forbid", async () => {
   const { run, call } = await open({ app: "~app:* ~*! +@all" });

@@ -21,6 +21,7 @@ import { type Actor, actorOf, admit } from "./actor.ts";
 import { runBatch, type Share } from "./batch.ts";
 import { runCommands } from "./commands.ts";
 import { dataInfo, nodesOf } from "./info.ts";
+import { keyLinkHandlers } from "./key-links.ts";
 
 export interface DataDeps {
   /** Null until the node is listening. */
@@ -30,7 +31,8 @@ export interface DataDeps {
 }
 
 type Methods = typeof DataService.method;
-type Name = keyof Methods;
+/** The methods that any node can answer for another one. */
+type Name = Exclude<keyof Methods, "createKeyLink" | "openKeyLink">;
 type Request<N extends Name> = MessageShape<Methods[N]["input"]>;
 type Response<N extends Name> = MessageShape<Methods[N]["output"]>;
 
@@ -167,6 +169,7 @@ export function dataHandlers(
       return nodes.atNode(nodeId, { ...alone, name, actor }, request);
     });
   return {
+    ...keyLinkHandlers(() => nodes.server.engine.status().erasure),
     getDataInfo: atNode("getDataInfo"),
     listClients: atNode("listClients"),
     getSlowLog: atNode("getSlowLog"),

@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file strongroom/admin/v1/data.proto.
  */
 export const file_strongroom_admin_v1_data: GenFile = /*@__PURE__*/
-  fileDesc("Ch5zdHJvbmdyb29tL2FkbWluL3YxL2RhdGEucHJvdG8SE3N0cm9uZ3Jvb20uYWRtaW4udjEiFAoSR2V0RGF0YUluZm9SZXF1ZXN0IpoBChNHZXREYXRhSW5mb1Jlc3BvbnNlEhEKCWRhdGFiYXNlcxgBIAEoDRIOCgZncm91cHMYAiADKA0SLAoFbm9kZXMYAyADKAsyHS5zdHJvbmdyb29tLmFkbWluLnYxLkRhdGFOb2RlEjIKCGNvbW1hbmRzGAQgAygLMiAuc3Ryb25ncm9vbS5hZG1pbi52MS5Db21tYW5kSGludCJKCghEYXRhTm9kZRIPCgdub2RlX2lkGAEgASgJEg0KBWdyb3VwGAIgASgNEg8KB2FkZHJlc3MYAyABKAkSDQoFbGVhZHMYBCABKAgidQoLQ29tbWFuZEhpbnQSDAoEbmFtZRgBIAEoCRIOCgZzeW50YXgYAiABKAkSDwoHc3VtbWFyeRgDIAEoCRIRCglwZXJtaXR0ZWQYBCABKAgSEwoLZGVzdHJ1Y3RpdmUYBSABKAgSDwoHY2hhbmdlcxgGIAEoCCIYCgdDb21tYW5kEg0KBXdvcmRzGAEgAygMIksKC0V4cGVjdGF0aW9uEi0KB2NvbW1hbmQYASABKAsyHC5zdHJvbmdyb29tLmFkbWluLnYxLkNvbW1hbmQSDQoFcmVwbHkYAiABKAwi4wEKElJ1bkNvbW1hbmRzUmVxdWVzdBIQCghkYXRhYmFzZRgBIAEoDRIuCghjb21tYW5kcxgCIAMoCzIcLnN0cm9uZ3Jvb20uYWRtaW4udjEuQ29tbWFuZBISCgVncm91cBgDIAEoDUgAiAEBEg4KBmF0b21pYxgEIAEoCBIwCgZleHBlY3QYBSABKAsyIC5zdHJvbmdyb29tLmFkbWluLnYxLkV4cGVjdGF0aW9uEhEKCWNvbmZpcm1lZBgGIAEoCBIYChBzdHJpbmdfYnl0ZXNfbWF4GAcgASgNQggKBl9ncm91cCJCChNSdW5Db21tYW5kc1Jlc3BvbnNlEisKB3JlcGxpZXMYASADKAsyGi5zdHJvbmdyb29tLmFkbWluLnYxLlJlcGx5Il4KBVJlcGx5EgwKBGtpbmQYASABKAkSDAoEdGV4dBgCIAEoDBIpCgVpdGVtcxgDIAMoCzIaLnN0cm9uZ3Jvb20uYWRtaW4udjEuUmVwbHkSDgoGbGVuZ3RoGAQgASgNIiUKEkxpc3RDbGllbnRzUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJIlYKE0xpc3RDbGllbnRzUmVzcG9uc2USMAoHY2xpZW50cxgBIAMoCzIfLnN0cm9uZ3Jvb20uYWRtaW4udjEuQ2xpZW50SW5mbxINCgV0b3RhbBgCIAEoDSLxAQoKQ2xpZW50SW5mbxIKCgJpZBgBIAEoBBIPCgdhZGRyZXNzGAIgASgJEgwKBHVzZXIYAyABKAwSDAoEbmFtZRgEIAEoDBIPCgdsaWJyYXJ5GAUgASgJEhAKCGRhdGFiYXNlGAYgASgNEg0KBWZsYWdzGAcgASgJEhQKDGxhc3RfY29tbWFuZBgIIAEoCRITCgthZ2Vfc2Vjb25kcxgJIAEoDRIUCgxpZGxlX3NlY29uZHMYCiABKA0SEAoIY29tbWFuZHMYCyABKAQSFAoMbWVtb3J5X2J5dGVzGAwgASgEEg8KB3JlbGF5ZWQYDSABKAgiQAoQRW5kQ2xpZW50UmVxdWVzdBIPCgdub2RlX2lkGAEgASgJEgoKAmlkGAIgASgEEg8KB2FkZHJlc3MYAyABKAkiIgoRRW5kQ2xpZW50UmVzcG9uc2USDQoFZW5kZWQYASABKAgiJAoRR2V0U2xvd0xvZ1JlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCSJ/ChJHZXRTbG93TG9nUmVzcG9uc2USMgoIY29tbWFuZHMYASADKAsyIC5zdHJvbmdyb29tLmFkbWluLnYxLlNsb3dDb21tYW5kEh4KFnRocmVzaG9sZF9taWNyb3NlY29uZHMYAiABKAMSFQoNaGFzX2FyZ3VtZW50cxgDIAEoCCJyCgtTbG93Q29tbWFuZBIKCgJpZBgBIAEoBBIPCgd0aW1lX21zGAIgASgEEhQKDG1pY3Jvc2Vjb25kcxgDIAEoBBIMCgRuYW1lGAQgASgJEhEKCWFyZ3VtZW50cxgFIAMoDBIPCgdhZGRyZXNzGAYgASgJIjMKEkdldEF1ZGl0TG9nUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJEgwKBHBhZ2UYAiABKAkiRAoTR2V0QXVkaXRMb2dSZXNwb25zZRIPCgdlbmFibGVkGAEgASgIEg0KBWxpbmVzGAIgAygJEg0KBW9sZGVyGAMgASgJIiMKEExpc3RVc2Vyc1JlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCSJXChFMaXN0VXNlcnNSZXNwb25zZRIsCgV1c2VycxgBIAMoCzIdLnN0cm9uZ3Jvb20uYWRtaW4udjEuVXNlckluZm8SFAoMaGFzX3BhdHRlcm5zGAIgASgIInEKCFVzZXJJbmZvEgwKBG5hbWUYASABKAwSDwoHZW5hYmxlZBgCIAEoCBITCgtub19wYXNzd29yZBgDIAEoCBIRCglwYXNzd29yZHMYBCABKA0SDQoFcnVsZXMYBSABKAwSDwoHY2xpZW50cxgGIAEoDTKsBQoLRGF0YVNlcnZpY2USYAoLR2V0RGF0YUluZm8SJy5zdHJvbmdyb29tLmFkbWluLnYxLkdldERhdGFJbmZvUmVxdWVzdBooLnN0cm9uZ3Jvb20uYWRtaW4udjEuR2V0RGF0YUluZm9SZXNwb25zZRJgCgtSdW5Db21tYW5kcxInLnN0cm9uZ3Jvb20uYWRtaW4udjEuUnVuQ29tbWFuZHNSZXF1ZXN0Giguc3Ryb25ncm9vbS5hZG1pbi52MS5SdW5Db21tYW5kc1Jlc3BvbnNlEmAKC0xpc3RDbGllbnRzEicuc3Ryb25ncm9vbS5hZG1pbi52MS5MaXN0Q2xpZW50c1JlcXVlc3QaKC5zdHJvbmdyb29tLmFkbWluLnYxLkxpc3RDbGllbnRzUmVzcG9uc2USWgoJRW5kQ2xpZW50EiUuc3Ryb25ncm9vbS5hZG1pbi52MS5FbmRDbGllbnRSZXF1ZXN0GiYuc3Ryb25ncm9vbS5hZG1pbi52MS5FbmRDbGllbnRSZXNwb25zZRJdCgpHZXRTbG93TG9nEiYuc3Ryb25ncm9vbS5hZG1pbi52MS5HZXRTbG93TG9nUmVxdWVzdBonLnN0cm9uZ3Jvb20uYWRtaW4udjEuR2V0U2xvd0xvZ1Jlc3BvbnNlEmAKC0dldEF1ZGl0TG9nEicuc3Ryb25ncm9vbS5hZG1pbi52MS5HZXRBdWRpdExvZ1JlcXVlc3QaKC5zdHJvbmdyb29tLmFkbWluLnYxLkdldEF1ZGl0TG9nUmVzcG9uc2USWgoJTGlzdFVzZXJzEiUuc3Ryb25ncm9vbS5hZG1pbi52MS5MaXN0VXNlcnNSZXF1ZXN0GiYuc3Ryb25ncm9vbS5hZG1pbi52MS5MaXN0VXNlcnNSZXNwb25zZWIGcHJvdG8z");
+  fileDesc("Ch5zdHJvbmdyb29tL2FkbWluL3YxL2RhdGEucHJvdG8SE3N0cm9uZ3Jvb20uYWRtaW4udjEiFAoSR2V0RGF0YUluZm9SZXF1ZXN0IpoBChNHZXREYXRhSW5mb1Jlc3BvbnNlEhEKCWRhdGFiYXNlcxgBIAEoDRIOCgZncm91cHMYAiADKA0SLAoFbm9kZXMYAyADKAsyHS5zdHJvbmdyb29tLmFkbWluLnYxLkRhdGFOb2RlEjIKCGNvbW1hbmRzGAQgAygLMiAuc3Ryb25ncm9vbS5hZG1pbi52MS5Db21tYW5kSGludCJKCghEYXRhTm9kZRIPCgdub2RlX2lkGAEgASgJEg0KBWdyb3VwGAIgASgNEg8KB2FkZHJlc3MYAyABKAkSDQoFbGVhZHMYBCABKAgidQoLQ29tbWFuZEhpbnQSDAoEbmFtZRgBIAEoCRIOCgZzeW50YXgYAiABKAkSDwoHc3VtbWFyeRgDIAEoCRIRCglwZXJtaXR0ZWQYBCABKAgSEwoLZGVzdHJ1Y3RpdmUYBSABKAgSDwoHY2hhbmdlcxgGIAEoCCIYCgdDb21tYW5kEg0KBXdvcmRzGAEgAygMIksKC0V4cGVjdGF0aW9uEi0KB2NvbW1hbmQYASABKAsyHC5zdHJvbmdyb29tLmFkbWluLnYxLkNvbW1hbmQSDQoFcmVwbHkYAiABKAwi4wEKElJ1bkNvbW1hbmRzUmVxdWVzdBIQCghkYXRhYmFzZRgBIAEoDRIuCghjb21tYW5kcxgCIAMoCzIcLnN0cm9uZ3Jvb20uYWRtaW4udjEuQ29tbWFuZBISCgVncm91cBgDIAEoDUgAiAEBEg4KBmF0b21pYxgEIAEoCBIwCgZleHBlY3QYBSABKAsyIC5zdHJvbmdyb29tLmFkbWluLnYxLkV4cGVjdGF0aW9uEhEKCWNvbmZpcm1lZBgGIAEoCBIYChBzdHJpbmdfYnl0ZXNfbWF4GAcgASgNQggKBl9ncm91cCJCChNSdW5Db21tYW5kc1Jlc3BvbnNlEisKB3JlcGxpZXMYASADKAsyGi5zdHJvbmdyb29tLmFkbWluLnYxLlJlcGx5Il4KBVJlcGx5EgwKBGtpbmQYASABKAkSDAoEdGV4dBgCIAEoDBIpCgVpdGVtcxgDIAMoCzIaLnN0cm9uZ3Jvb20uYWRtaW4udjEuUmVwbHkSDgoGbGVuZ3RoGAQgASgNIjUKFENyZWF0ZUtleUxpbmtSZXF1ZXN0EhAKCGRhdGFiYXNlGAEgASgNEgsKA2tleRgCIAEoDCImChVDcmVhdGVLZXlMaW5rUmVzcG9uc2USDQoFdG9rZW4YASABKAkiIwoST3BlbktleUxpbmtSZXF1ZXN0Eg0KBXRva2VuGAEgASgJIkMKE09wZW5LZXlMaW5rUmVzcG9uc2USDQoFZm91bmQYASABKAgSEAoIZGF0YWJhc2UYAiABKA0SCwoDa2V5GAMgASgMIiUKEkxpc3RDbGllbnRzUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJIlYKE0xpc3RDbGllbnRzUmVzcG9uc2USMAoHY2xpZW50cxgBIAMoCzIfLnN0cm9uZ3Jvb20uYWRtaW4udjEuQ2xpZW50SW5mbxINCgV0b3RhbBgCIAEoDSLxAQoKQ2xpZW50SW5mbxIKCgJpZBgBIAEoBBIPCgdhZGRyZXNzGAIgASgJEgwKBHVzZXIYAyABKAwSDAoEbmFtZRgEIAEoDBIPCgdsaWJyYXJ5GAUgASgJEhAKCGRhdGFiYXNlGAYgASgNEg0KBWZsYWdzGAcgASgJEhQKDGxhc3RfY29tbWFuZBgIIAEoCRITCgthZ2Vfc2Vjb25kcxgJIAEoDRIUCgxpZGxlX3NlY29uZHMYCiABKA0SEAoIY29tbWFuZHMYCyABKAQSFAoMbWVtb3J5X2J5dGVzGAwgASgEEg8KB3JlbGF5ZWQYDSABKAgiQAoQRW5kQ2xpZW50UmVxdWVzdBIPCgdub2RlX2lkGAEgASgJEgoKAmlkGAIgASgEEg8KB2FkZHJlc3MYAyABKAkiIgoRRW5kQ2xpZW50UmVzcG9uc2USDQoFZW5kZWQYASABKAgiJAoRR2V0U2xvd0xvZ1JlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCSJ/ChJHZXRTbG93TG9nUmVzcG9uc2USMgoIY29tbWFuZHMYASADKAsyIC5zdHJvbmdyb29tLmFkbWluLnYxLlNsb3dDb21tYW5kEh4KFnRocmVzaG9sZF9taWNyb3NlY29uZHMYAiABKAMSFQoNaGFzX2FyZ3VtZW50cxgDIAEoCCJyCgtTbG93Q29tbWFuZBIKCgJpZBgBIAEoBBIPCgd0aW1lX21zGAIgASgEEhQKDG1pY3Jvc2Vjb25kcxgDIAEoBBIMCgRuYW1lGAQgASgJEhEKCWFyZ3VtZW50cxgFIAMoDBIPCgdhZGRyZXNzGAYgASgJIjMKEkdldEF1ZGl0TG9nUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJEgwKBHBhZ2UYAiABKAkiRAoTR2V0QXVkaXRMb2dSZXNwb25zZRIPCgdlbmFibGVkGAEgASgIEg0KBWxpbmVzGAIgAygJEg0KBW9sZGVyGAMgASgJIiMKEExpc3RVc2Vyc1JlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCSJXChFMaXN0VXNlcnNSZXNwb25zZRIsCgV1c2VycxgBIAMoCzIdLnN0cm9uZ3Jvb20uYWRtaW4udjEuVXNlckluZm8SFAoMaGFzX3BhdHRlcm5zGAIgASgIInEKCFVzZXJJbmZvEgwKBG5hbWUYASABKAwSDwoHZW5hYmxlZBgCIAEoCBITCgtub19wYXNzd29yZBgDIAEoCBIRCglwYXNzd29yZHMYBCABKA0SDQoFcnVsZXMYBSABKAwSDwoHY2xpZW50cxgGIAEoDTL2BgoLRGF0YVNlcnZpY2USYAoLR2V0RGF0YUluZm8SJy5zdHJvbmdyb29tLmFkbWluLnYxLkdldERhdGFJbmZvUmVxdWVzdBooLnN0cm9uZ3Jvb20uYWRtaW4udjEuR2V0RGF0YUluZm9SZXNwb25zZRJgCgtSdW5Db21tYW5kcxInLnN0cm9uZ3Jvb20uYWRtaW4udjEuUnVuQ29tbWFuZHNSZXF1ZXN0Giguc3Ryb25ncm9vbS5hZG1pbi52MS5SdW5Db21tYW5kc1Jlc3BvbnNlEmYKDUNyZWF0ZUtleUxpbmsSKS5zdHJvbmdyb29tLmFkbWluLnYxLkNyZWF0ZUtleUxpbmtSZXF1ZXN0Giouc3Ryb25ncm9vbS5hZG1pbi52MS5DcmVhdGVLZXlMaW5rUmVzcG9uc2USYAoLT3BlbktleUxpbmsSJy5zdHJvbmdyb29tLmFkbWluLnYxLk9wZW5LZXlMaW5rUmVxdWVzdBooLnN0cm9uZ3Jvb20uYWRtaW4udjEuT3BlbktleUxpbmtSZXNwb25zZRJgCgtMaXN0Q2xpZW50cxInLnN0cm9uZ3Jvb20uYWRtaW4udjEuTGlzdENsaWVudHNSZXF1ZXN0Giguc3Ryb25ncm9vbS5hZG1pbi52MS5MaXN0Q2xpZW50c1Jlc3BvbnNlEloKCUVuZENsaWVudBIlLnN0cm9uZ3Jvb20uYWRtaW4udjEuRW5kQ2xpZW50UmVxdWVzdBomLnN0cm9uZ3Jvb20uYWRtaW4udjEuRW5kQ2xpZW50UmVzcG9uc2USXQoKR2V0U2xvd0xvZxImLnN0cm9uZ3Jvb20uYWRtaW4udjEuR2V0U2xvd0xvZ1JlcXVlc3QaJy5zdHJvbmdyb29tLmFkbWluLnYxLkdldFNsb3dMb2dSZXNwb25zZRJgCgtHZXRBdWRpdExvZxInLnN0cm9uZ3Jvb20uYWRtaW4udjEuR2V0QXVkaXRMb2dSZXF1ZXN0Giguc3Ryb25ncm9vbS5hZG1pbi52MS5HZXRBdWRpdExvZ1Jlc3BvbnNlEloKCUxpc3RVc2VycxIlLnN0cm9uZ3Jvb20uYWRtaW4udjEuTGlzdFVzZXJzUmVxdWVzdBomLnN0cm9uZ3Jvb20uYWRtaW4udjEuTGlzdFVzZXJzUmVzcG9uc2ViBnByb3RvMw");
 
 /**
  * @generated from message strongroom.admin.v1.GetDataInfoRequest
@@ -325,6 +325,93 @@ export const ReplySchema: GenMessage<Reply> = /*@__PURE__*/
   messageDesc(file_strongroom_admin_v1_data, 8);
 
 /**
+ * @generated from message strongroom.admin.v1.CreateKeyLinkRequest
+ */
+export type CreateKeyLinkRequest = Message<"strongroom.admin.v1.CreateKeyLinkRequest"> & {
+  /**
+   * @generated from field: uint32 database = 1;
+   */
+  database: number;
+
+  /**
+   * At most 64 KiB.
+   *
+   * @generated from field: bytes key = 2;
+   */
+  key: Uint8Array;
+};
+
+/**
+ * Describes the message strongroom.admin.v1.CreateKeyLinkRequest.
+ * Use `create(CreateKeyLinkRequestSchema)` to create a new message.
+ */
+export const CreateKeyLinkRequestSchema: GenMessage<CreateKeyLinkRequest> = /*@__PURE__*/
+  messageDesc(file_strongroom_admin_v1_data, 9);
+
+/**
+ * @generated from message strongroom.admin.v1.CreateKeyLinkResponse
+ */
+export type CreateKeyLinkResponse = Message<"strongroom.admin.v1.CreateKeyLinkResponse"> & {
+  /**
+   * @generated from field: string token = 1;
+   */
+  token: string;
+};
+
+/**
+ * Describes the message strongroom.admin.v1.CreateKeyLinkResponse.
+ * Use `create(CreateKeyLinkResponseSchema)` to create a new message.
+ */
+export const CreateKeyLinkResponseSchema: GenMessage<CreateKeyLinkResponse> = /*@__PURE__*/
+  messageDesc(file_strongroom_admin_v1_data, 10);
+
+/**
+ * @generated from message strongroom.admin.v1.OpenKeyLinkRequest
+ */
+export type OpenKeyLinkRequest = Message<"strongroom.admin.v1.OpenKeyLinkRequest"> & {
+  /**
+   * @generated from field: string token = 1;
+   */
+  token: string;
+};
+
+/**
+ * Describes the message strongroom.admin.v1.OpenKeyLinkRequest.
+ * Use `create(OpenKeyLinkRequestSchema)` to create a new message.
+ */
+export const OpenKeyLinkRequestSchema: GenMessage<OpenKeyLinkRequest> = /*@__PURE__*/
+  messageDesc(file_strongroom_admin_v1_data, 11);
+
+/**
+ * @generated from message strongroom.admin.v1.OpenKeyLinkResponse
+ */
+export type OpenKeyLinkResponse = Message<"strongroom.admin.v1.OpenKeyLinkResponse"> & {
+  /**
+   * False if the token is unknown, or if the user may not access its key.
+   *
+   * @generated from field: bool found = 1;
+   */
+  found: boolean;
+
+  /**
+   * @generated from field: uint32 database = 2;
+   */
+  database: number;
+
+  /**
+   * @generated from field: bytes key = 3;
+   */
+  key: Uint8Array;
+};
+
+/**
+ * Describes the message strongroom.admin.v1.OpenKeyLinkResponse.
+ * Use `create(OpenKeyLinkResponseSchema)` to create a new message.
+ */
+export const OpenKeyLinkResponseSchema: GenMessage<OpenKeyLinkResponse> = /*@__PURE__*/
+  messageDesc(file_strongroom_admin_v1_data, 12);
+
+/**
  * @generated from message strongroom.admin.v1.ListClientsRequest
  */
 export type ListClientsRequest = Message<"strongroom.admin.v1.ListClientsRequest"> & {
@@ -341,7 +428,7 @@ export type ListClientsRequest = Message<"strongroom.admin.v1.ListClientsRequest
  * Use `create(ListClientsRequestSchema)` to create a new message.
  */
 export const ListClientsRequestSchema: GenMessage<ListClientsRequest> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_data, 9);
+  messageDesc(file_strongroom_admin_v1_data, 13);
 
 /**
  * @generated from message strongroom.admin.v1.ListClientsResponse
@@ -365,7 +452,7 @@ export type ListClientsResponse = Message<"strongroom.admin.v1.ListClientsRespon
  * Use `create(ListClientsResponseSchema)` to create a new message.
  */
 export const ListClientsResponseSchema: GenMessage<ListClientsResponse> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_data, 10);
+  messageDesc(file_strongroom_admin_v1_data, 14);
 
 /**
  * @generated from message strongroom.admin.v1.ClientInfo
@@ -448,7 +535,7 @@ export type ClientInfo = Message<"strongroom.admin.v1.ClientInfo"> & {
  * Use `create(ClientInfoSchema)` to create a new message.
  */
 export const ClientInfoSchema: GenMessage<ClientInfo> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_data, 11);
+  messageDesc(file_strongroom_admin_v1_data, 15);
 
 /**
  * @generated from message strongroom.admin.v1.EndClientRequest
@@ -477,7 +564,7 @@ export type EndClientRequest = Message<"strongroom.admin.v1.EndClientRequest"> &
  * Use `create(EndClientRequestSchema)` to create a new message.
  */
 export const EndClientRequestSchema: GenMessage<EndClientRequest> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_data, 12);
+  messageDesc(file_strongroom_admin_v1_data, 16);
 
 /**
  * @generated from message strongroom.admin.v1.EndClientResponse
@@ -496,7 +583,7 @@ export type EndClientResponse = Message<"strongroom.admin.v1.EndClientResponse">
  * Use `create(EndClientResponseSchema)` to create a new message.
  */
 export const EndClientResponseSchema: GenMessage<EndClientResponse> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_data, 13);
+  messageDesc(file_strongroom_admin_v1_data, 17);
 
 /**
  * @generated from message strongroom.admin.v1.GetSlowLogRequest
@@ -513,7 +600,7 @@ export type GetSlowLogRequest = Message<"strongroom.admin.v1.GetSlowLogRequest">
  * Use `create(GetSlowLogRequestSchema)` to create a new message.
  */
 export const GetSlowLogRequestSchema: GenMessage<GetSlowLogRequest> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_data, 14);
+  messageDesc(file_strongroom_admin_v1_data, 18);
 
 /**
  * @generated from message strongroom.admin.v1.GetSlowLogResponse
@@ -546,7 +633,7 @@ export type GetSlowLogResponse = Message<"strongroom.admin.v1.GetSlowLogResponse
  * Use `create(GetSlowLogResponseSchema)` to create a new message.
  */
 export const GetSlowLogResponseSchema: GenMessage<GetSlowLogResponse> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_data, 15);
+  messageDesc(file_strongroom_admin_v1_data, 19);
 
 /**
  * @generated from message strongroom.admin.v1.SlowCommand
@@ -588,7 +675,7 @@ export type SlowCommand = Message<"strongroom.admin.v1.SlowCommand"> & {
  * Use `create(SlowCommandSchema)` to create a new message.
  */
 export const SlowCommandSchema: GenMessage<SlowCommand> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_data, 16);
+  messageDesc(file_strongroom_admin_v1_data, 20);
 
 /**
  * @generated from message strongroom.admin.v1.GetAuditLogRequest
@@ -612,7 +699,7 @@ export type GetAuditLogRequest = Message<"strongroom.admin.v1.GetAuditLogRequest
  * Use `create(GetAuditLogRequestSchema)` to create a new message.
  */
 export const GetAuditLogRequestSchema: GenMessage<GetAuditLogRequest> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_data, 17);
+  messageDesc(file_strongroom_admin_v1_data, 21);
 
 /**
  * @generated from message strongroom.admin.v1.GetAuditLogResponse
@@ -645,7 +732,7 @@ export type GetAuditLogResponse = Message<"strongroom.admin.v1.GetAuditLogRespon
  * Use `create(GetAuditLogResponseSchema)` to create a new message.
  */
 export const GetAuditLogResponseSchema: GenMessage<GetAuditLogResponse> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_data, 18);
+  messageDesc(file_strongroom_admin_v1_data, 22);
 
 /**
  * @generated from message strongroom.admin.v1.ListUsersRequest
@@ -662,7 +749,7 @@ export type ListUsersRequest = Message<"strongroom.admin.v1.ListUsersRequest"> &
  * Use `create(ListUsersRequestSchema)` to create a new message.
  */
 export const ListUsersRequestSchema: GenMessage<ListUsersRequest> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_data, 19);
+  messageDesc(file_strongroom_admin_v1_data, 23);
 
 /**
  * @generated from message strongroom.admin.v1.ListUsersResponse
@@ -686,7 +773,7 @@ export type ListUsersResponse = Message<"strongroom.admin.v1.ListUsersResponse">
  * Use `create(ListUsersResponseSchema)` to create a new message.
  */
 export const ListUsersResponseSchema: GenMessage<ListUsersResponse> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_data, 20);
+  messageDesc(file_strongroom_admin_v1_data, 24);
 
 /**
  * @generated from message strongroom.admin.v1.UserInfo
@@ -734,7 +821,7 @@ export type UserInfo = Message<"strongroom.admin.v1.UserInfo"> & {
  * Use `create(UserInfoSchema)` to create a new message.
  */
 export const UserInfoSchema: GenMessage<UserInfo> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_data, 21);
+  messageDesc(file_strongroom_admin_v1_data, 25);
 
 /**
  * @generated from service strongroom.admin.v1.DataService
@@ -764,6 +851,27 @@ export const DataService: GenService<{
     methodKind: "unary";
     input: typeof RunCommandsRequestSchema;
     output: typeof RunCommandsResponseSchema;
+  },
+  /**
+   * Returns a random token that stands for a key in the address of a console page. Only this node
+   * knows the token, for at most 12 hours, and until the next erasure.
+   *
+   * @generated from rpc strongroom.admin.v1.DataService.CreateKeyLink
+   */
+  createKeyLink: {
+    methodKind: "unary";
+    input: typeof CreateKeyLinkRequestSchema;
+    output: typeof CreateKeyLinkResponseSchema;
+  },
+  /**
+   * Returns the key of a token to any ACL user whose rules cover that key.
+   *
+   * @generated from rpc strongroom.admin.v1.DataService.OpenKeyLink
+   */
+  openKeyLink: {
+    methodKind: "unary";
+    input: typeof OpenKeyLinkRequestSchema;
+    output: typeof OpenKeyLinkResponseSchema;
   },
   /**
    * Returns the clients of a node. For an operator, or a user who may run CLIENT LIST.
