@@ -37,6 +37,7 @@ const onlyInLongRun = [
   "test/cluster/{groups,recovery,redis-replicas,several-etcds}.test.ts",
   "test/console/{cluster,data,data-cluster,reverse-proxy,search}.test.ts",
   "test/differential/{config-file,replicas,restarts/restarts}.test.ts",
+  "test/docs/{site,tutorials}.test.ts",
   "test/durability/{full,pages,rollback}.test.ts",
   "test/etcd/{hostile,members,recovery,space}.test.ts",
   "test/faults/faults.test.ts",

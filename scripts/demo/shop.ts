@@ -29,7 +29,8 @@ const anyCustomer = (): string => String(1 + randomInt(customers));
 const anyProduct = (): string => String(Math.ceil(products ** Math.random()));
 
 function customer(id: number): Command {
-  const [given, family] = [pick(givenNames), pick(familyNames)];
+  const given = pick(givenNames);
+  const family = pick(familyNames);
   const email = `${given}.${family}${id}@example.org`.toLowerCase();
   const fields = { name: `${given} ${family}`, email, city: pick(cities), points: randomInt(900) };
   return ["HSET", `customer:${id}`, ...Object.entries(fields).flat().map(String)];
@@ -45,7 +46,8 @@ function product(id: number): Command {
 }
 
 function visit(): Command[] {
-  const [who, what] = [anyCustomer(), anyProduct()];
+  const who = anyCustomer();
+  const what = anyProduct();
   const session = JSON.stringify({ customer: Number(who), csrf: randomUUID() });
   return [
     ["SET", `session:${randomUUID()}`, session, "EX", String(60 + randomInt(3600))],
@@ -58,7 +60,8 @@ function visit(): Command[] {
 }
 
 function purchase(): Command[] {
-  const [who, what] = [anyCustomer(), anyProduct()];
+  const who = anyCustomer();
+  const what = anyProduct();
   return [
     ["XADD", "orders", "MAXLEN", "~", "5000", "*", "customer", who, "product", what],
     ["ZINCRBY", "bestsellers", "1", `product:${what}`],

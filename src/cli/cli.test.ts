@@ -326,7 +326,7 @@ test("status and rotate-dek: find the running node by its directory", async () =
   expect(err.join("\n")).toMatch(/\[ADMIN_NOT_RUNNING\]/);
 });
 
-test("status: finds the only running node from any folder, but a change never guesses", async () => {
+test("status: finds the only running node from any folder, but changes never guess", async () => {
   const folder = process.cwd();
   process.chdir(mkdtempSync(join(home, "elsewhere")));
   onTestFinished(() => process.chdir(folder));

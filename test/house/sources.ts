@@ -11,8 +11,8 @@ export const root = fileURLToPath(new URL("../..", import.meta.url));
 
 const ignored = new Set([
   ".git",
-  "node_modules",
-  "examples/node_modules",
+  "docs/site/.vitepress/cache",
+  "docs/site/.vitepress/dist",
   "coverage",
   "dist",
   ".bundle",
@@ -38,7 +38,7 @@ export function sourceFiles(folder: string, endings: readonly string[]): SourceF
   const visit = (at: string): void => {
     for (const entry of readdirSync(join(root, at), { withFileTypes: true })) {
       const path = at === "" ? entry.name : `${at}/${entry.name}`;
-      if (ignored.has(path)) continue;
+      if (ignored.has(path) || entry.name === "node_modules") continue;
       if (entry.isDirectory()) visit(path);
       else if (entry.isFile() && endings.some((ending) => path.endsWith(ending)))
         found.push({ path, text: readFileSync(join(root, path), "utf8") });

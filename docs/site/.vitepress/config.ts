@@ -1,0 +1,53 @@
+/**
+ * The documentation site. Its pages are the repository's Markdown files, where they are.
+ * @module
+ */
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { defineConfig } from "vitepress";
+import { isPage, markdown } from "./markdown.ts";
+import { nav, root, sidebar } from "./sidebar.ts";
+
+const packages = join(import.meta.dirname, "../node_modules");
+const icon = `data:image/svg+xml;base64,${readFileSync(join(root, "console/icon.svg"), "base64")}`;
+
+const withoutPages = readdirSync(root).filter(
+  (name) => name !== "docs" && !isPage(name) && !isPage(`${name}/README.md`),
+);
+
+export default defineConfig({
+  title: "Strongroom",
+  description: "A Redis-compatible database that encrypts everything it stores",
+  head: [["link", { rel: "icon", href: icon }]],
+  srcDir: root,
+  srcExclude: [...withoutPages.flatMap((name) => [name, `${name}/**`]), "docs/site/**"],
+  rewrites: { "README.md": "index.md" },
+  // The pages quote the addresses of local servers.
+  ignoreDeadLinks: "localhostLinks",
+  metaChunk: true,
+  markdown,
+  themeConfig: {
+    logo: icon,
+    nav,
+    sidebar,
+    outline: [2, 3],
+    search: { provider: "local" },
+  },
+  vite: {
+    // The pages lie outside this folder, so they would not find its packages.
+    resolve: {
+      alias: [
+        { find: /^vue$/, replacement: join(packages, "vue/dist/vue.runtime.esm-bundler.js") },
+        {
+          find: "vue/server-renderer",
+          replacement: join(packages, "@vue/server-renderer/dist/server-renderer.esm-bundler.js"),
+        },
+      ],
+    },
+    server: {
+      fs: { allow: [join(root, "docs")] },
+      watch: { ignored: withoutPages.map((name) => join(root, name, "**")) },
+    },
+    build: { chunkSizeWarningLimit: 4000 },
+  },
+});

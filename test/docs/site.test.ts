@@ -1,0 +1,33 @@
+// Goal: the documentation site builds without a dead link, and its search and diagrams work without
+// a network.
+// @module-tag chromium
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { Visitor } from "../support/browser.ts";
+import { freePort, Process, root } from "../support/server.ts";
+
+const docs = (...args: string[]) => new Process(["sh", join(root, "scripts/docs.sh"), ...args]);
+
+test("site: it builds, and has no dead links", async () => {
+  const { status, output } = await docs("build").ended;
+  expect(status, output).toBe(0);
+});
+
+test("site: the search finds a page, whose diagram is drawn", async () => {
+  const port = await freePort();
+  const server = docs("--port", String(port));
+  onTestFinished(() => server.signal("SIGKILL"));
+  await expect.poll(() => server.output).toContain("Local");
+  const visitor = await Visitor.at(`http://localhost:${port}/`);
+  const { page } = visitor;
+  const hosts = new Set<string>();
+  page.on("request", (request) => hosts.add(new URL(request.url()).hostname));
+  await visitor.sees("How it compares");
+  await page.getByRole("button", { name: "Search" }).click();
+  await page.getByRole("searchbox").fill("key hierarchy");
+  await page.getByRole("link", { name: /The key hierarchy/ }).click();
+  await visitor.sees("One subkey per segment", page.locator(".diagram svg"));
+  expect([...hosts].filter(Boolean)).toEqual(["localhost"]);
+  expect(visitor.faults).toEqual([]);
+  await visitor.close();
+});
