@@ -37,6 +37,8 @@ export class Findings {
   collects = false;
   /** True once `alters` has been called. */
   isInexact = false;
+  /** True if the source is running, so that its search indexes are copied separately. */
+  copiesIndexes = false;
   private readonly report: Report;
   private readonly listsAll: boolean;
   private readonly known = new Set<string>();
@@ -79,6 +81,13 @@ export class Findings {
     this.mention(line);
     this.isInexact = true;
     this.report.differs?.();
+  }
+
+  /** Reports that RDB data or a command stream has the data of a search module. */
+  skipsIndexes(): void {
+    if (this.copiesIndexes) return;
+    const advice = "run FT.CREATE again, or import from the running server";
+    this.mention(`left out: any search indexes, because a file import cannot read them; ${advice}`);
   }
 
   /** Reports something that does not stop the import. */

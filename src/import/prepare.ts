@@ -7,6 +7,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { StrongroomError } from "../base/errors.ts";
 import type { RedisClient } from "./client.ts";
 import { Findings } from "./findings.ts";
+import { readIndexes } from "./indexes/copy.ts";
 import { type ImportRecord, readRecord } from "./record.ts";
 import { type ImportRequest, mebibytes } from "./report.ts";
 import type { Shard } from "./shards.ts";
@@ -51,8 +52,11 @@ interface GroupState {
   readonly policy: string;
 }
 
-export const findingsOf = ({ report, skips, checks }: ImportRequest): Findings =>
-  new Findings(report, skips, checks);
+export function findingsOf(request: ImportRequest): Findings {
+  const findings = new Findings(request.report, request.skips, request.checks);
+  findings.copiesIndexes = "source" in request;
+  return findings;
+}
 
 async function stateOf(client: RedisClient): Promise<GroupState> {
   const info = String(await client.call("INFO", "memory"));
@@ -130,6 +134,7 @@ export async function prepareTarget(plan: Plan): Promise<Records> {
   const flushes = request.filled === "flush";
   const records = await quietRecords(plan);
   const states = await target.each(stateOf);
+  await readIndexes(plan.masters ?? [], findings);
   refuse(evictionError(states), findings.refusal());
   if (!flushes && records.some(Boolean) && plan.continues(records)) return records;
   refuse(filledError(plan, states, records));
@@ -164,6 +169,7 @@ function needsOf({ bytes, keys }: Survey): string {
 export async function checkImport(plan: Plan): Promise<void> {
   const { target, request, findings } = plan;
   const survey = await plan.survey();
+  await survey.run(() => readIndexes(plan.masters ?? [], findings));
   const records = await recordsOf(plan);
   const states = await target.each(stateOf);
   const continues = records.some(Boolean) && plan.continues(records);

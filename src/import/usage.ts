@@ -38,6 +38,8 @@ export async function listMissingCommands(
       calls.set(name, (calls.get(name) ?? 0) + count);
   if (masters.length > 0 && calls.size === 0)
     report.note("the source hides INFO commandstats, so the commands in use were not checked");
+  // The import itself sends this command.
+  calls.delete("ft._aliaslist");
   const used = [...calls].filter(([name, count]) => count > 0 && !betweenServers.test(name));
   if (used.length === 0) return 0;
   // The target's own table also reflects the commands that its operator has disabled.

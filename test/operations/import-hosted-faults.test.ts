@@ -215,7 +215,7 @@ test("hosted import: a stream is not lost if a group is destroyed while it is re
 });
 
 test.each(["", "-dump -memory"])(
-  "hosted import: JSON documents move, and search indexes are named (%s)",
+  "hosted import: JSON documents and search indexes move (%s)",
   async (rules) => {
     // These builds of Redis and Valkey have no modules, so another node is the source.
     const source = await new Server().start();
@@ -231,9 +231,12 @@ test.each(["", "-dump -memory"])(
     const first = await following(...words, "--flush");
     await say(client, "JSON.ARRAPPEND doc $.a null");
     await say(client, "EXPIRE doc 9000");
+    await say(client, "FT.ALTER people SCHEMA ADD $.a[0] AS a NUMERIC");
+    await say(client, "FT.ALIASADD everyone people");
     await ends(0, ...words, "--finish", "--compare");
     expect(await say(target, "JSON.GET doc")).toBe(await say(client, "JSON.GET doc"));
-    expect((await first.ended).output).toContain('left out: the search index "people"');
+    expect((await first.ended).output).toContain('created the search index "people"');
+    expect(await say(target, "FT.SEARCH everyone @a>1 NOCONTENT DIALECT 2")).toMatch(/^\*2\s+:1\s/);
   },
 );
 

@@ -223,8 +223,12 @@ export async function exportCommand(session: Session): Promise<number> {
   const { sizes, deps } = partsOf(session);
   const dialect = options.for as Dialect;
   const exported = await exportRdb({ ...sizes, cuts, file, dialect }, deps);
-  const { keys, libraries, bytes, rdbVersion } = exported;
+  const { keys, libraries, bytes, rdbVersion, indexFile } = exported;
   source.warn(`${file} is not encrypted`);
+  if (indexFile !== undefined)
+    source.warn(
+      `an RDB file has no search indexes; after loading it, run redis-cli < ${indexFile}`,
+    );
   if (rdbVersion === timedHashVersion.redis)
     source.warn(
       "some hash fields have an expiry, so the file needs Redis 7.4; Valkey needs --for valkey",

@@ -120,3 +120,12 @@ test("changes: the source cannot change settings, users or anything else beside 
   ])
     expect(changesOf(line)).toEqual([line]);
 });
+
+test("changes: commands for search indexes are left out, and a file import says so", () => {
+  const lines = ["FT.CREATE i SCHEMA g TAG", "_FT._CREATEIFNX i SCHEMA g TAG", "FT._ALIASDELIFX a"];
+  expect(changesOf(...lines, "FT._DROPINDEXIFX i _FORCEKEEPDOCS", "DEL k")).toEqual(["DEL k"]);
+  const listed: string[] = [];
+  const findings = new Findings({ ...silent, list: (line) => void listed.push(line) }, false);
+  new ChangeReader({ position: 0, database: 0 }, whole, findings).add(encode(lines[0]), nowMs);
+  expect(listed).toEqual([expect.stringMatching(/^left out: any search indexes/)]);
+});

@@ -34,6 +34,12 @@ export interface Changes extends ChangePosition {
 /** Commands that only concern the replication link. */
 const connectionCommands = new Set(["ping", "replconf"]);
 
+/**
+ * Commands that change search indexes, including the variants that Redis replicates. The documents
+ * that FT.DROPINDEX deletes arrive as separate commands.
+ */
+const indexCommands = /^_?ft\._?(create|alter|alias(add|update|del)|drop(index)?)(ifn?x)?$/;
+
 /** Commands that Redis replicates although they are not classified as writes. */
 const otherChanges = new Set([
   ...["publish", "spublish", "pfcount", "script", "eval", "evalsha", "fcall"],
@@ -112,7 +118,8 @@ export class ChangeReader {
         throw corrupted("SELECT has an invalid database number");
       this.database = Number(String(words[1]));
       if (this.database < this.route.databaseCount) this.commands.push(words);
-    } else if (!connectionCommands.has(name)) {
+    } else if (indexCommands.test(name)) this.findings.skipsIndexes();
+    else if (!connectionCommands.has(name)) {
       if (words.length < Math.abs(commandNamed(name)?.arity ?? 0))
         throw corrupted(`${shown(name)} lacks arguments`);
       checkOwnSlots(this.route, name, words);

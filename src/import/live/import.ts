@@ -10,6 +10,7 @@ import { type RetryPolicy, retry } from "../../base/retry.ts";
 import { keepAliveTime } from "../../platform/process/scheduler.ts";
 import { RedisClient } from "../client.ts";
 import { compare, type Snapshots } from "../compare/compare.ts";
+import { copyIndexes } from "../indexes/copy.ts";
 import { loadKeys } from "../load.ts";
 import { checkImport, findingsOf, type Plan, prepareTarget, type Records } from "../prepare.ts";
 import { RdbInput } from "../rdb/input.ts";
@@ -117,6 +118,7 @@ class LiveImport implements Plan {
       const tasks = flows.map((flow) => this.runRoute(flow));
       await together(tasks, () => report.stop());
       await this.checkSlots();
+      await copyIndexes(this, report);
       await beginFinishing(target, this.routes, request);
       report.note("the target has all changes from the source");
     }
@@ -216,8 +218,9 @@ class LiveImport implements Plan {
     await client.call("SET", route.recordKey, recordText(following));
     source.report(position);
     flow.isLoading = false;
-    if (!this.flows.some(({ isLoading }) => isLoading))
-      report.note(`loaded ${this.keys} keys; the target follows the source`);
+    if (this.flows.some(({ isLoading }) => isLoading)) return;
+    await copyIndexes(this, report);
+    report.note(`loaded ${this.keys} keys; the target follows the source`);
   }
 
   /** Follows the source, and resumes after a restart or failover of the target. */

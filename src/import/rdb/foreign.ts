@@ -22,6 +22,9 @@ export function isForeignPayload(payload: Buffer | undefined): boolean {
   return [arrayType, attachedMark].includes(payload?.[0] ?? 0);
 }
 
+/** The data types under which the search modules of Redis and Valkey store their definitions. */
+export const searchModules = ["ft_index0", "Vk-Search"];
+
 const characters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 const length = 9;
 const itemsAtOnce = 200;

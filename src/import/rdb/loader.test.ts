@@ -139,6 +139,13 @@ const foreign = [
   ...[databaseRow(16), source.row("list"), databaseRow(0), source.row("number")],
 ];
 
+test("rdb: search indexes are reported as left out", async () => {
+  const found = new Database();
+  // The state of the module "ft_index0", which holds one number.
+  await found.load(rdbFile([hex("f7 81 7edfe29dd7b1d018 0207 00")], 12), 3);
+  expect(found.listed).toEqual([expect.stringMatching(/^left out: any search indexes.*FT.CREATE/)]);
+});
+
 test("rdb: values that cannot be stored are named, and skipped on request", async () => {
   await expect(new Database().load(rdbFile(foreign, 14))).rejects.toThrow("module ReJSON-RL");
   const found = new Database();

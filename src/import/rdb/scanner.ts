@@ -11,7 +11,7 @@ import { type Findings, type KeyPlace, keyText, quoted } from "../findings.ts";
 import { isRecordKey } from "../record.ts";
 import { chunksOf, isCollection } from "./chunks.ts";
 import { countOf } from "./extent.ts";
-import { passModuleData, readModule, skipForeign, typeInWords } from "./foreign.ts";
+import { passModuleData, readModule, searchModules, skipForeign, typeInWords } from "./foreign.ts";
 import { corrupted, type PartReader, type RdbInput, stringOf } from "./input.ts";
 import { readStream } from "./stream.ts";
 
@@ -179,10 +179,13 @@ export class RdbScanner {
         else findings.unsupported("a function library that is not written in Lua");
         break;
       }
-      case marker.moduleData:
+      case marker.moduleData: {
         // A module writes this section even if the module is unused.
-        findings.mention(`left out: the state of the module ${await readModule(input)}`);
+        const name = await readModule(input);
+        if (searchModules.includes(name)) findings.skipsIndexes();
+        else findings.mention(`left out: the state of the module ${name}`);
         break;
+      }
       case marker.special:
         await this.readSpecial();
         break;

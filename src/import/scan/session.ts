@@ -7,6 +7,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Endpoint, RedisClient } from "../client.ts";
 import type { Findings } from "../findings.ts";
+import { copyIndexes } from "../indexes/copy.ts";
 import { type ImportRecord, readRecord } from "../record.ts";
 import { checkStop, type ImportRequest, SharedReport } from "../report.ts";
 import { mastersOf, type Shard } from "../shards.ts";
@@ -174,6 +175,7 @@ export class ScanSession {
     const { followers, report } = this;
     await replaceLibraries(followers);
     await forAll(followers, (follower) => follower.copyAll());
+    await this.copyIndexes();
     this.phase = "following";
     report.note(`loaded ${this.sum("copied")} keys; the target follows the source`);
     report.note(`--finish will need the writes to pause for ${this.pauseText()}`);
@@ -187,6 +189,7 @@ export class ScanSession {
     this.report.note(this.status);
     const isQuiet = await cutOver(this.followers, { ...request, report: this.report });
     if (!isQuiet && request.finishes) throw new StrongroomError("IMPORT_SOURCE_CHANGES");
+    if (isQuiet) await this.copyIndexes();
     const { isInexact } = findings;
     const record = await this.update(keeper, ({ finisher }) =>
       isQuiet && (request.finishes || finisher !== undefined)
@@ -199,6 +202,12 @@ export class ScanSession {
       throw new StrongroomError("IMPORT_NO_CHANGE_FEED");
     else this.report.note("the import was not finished, and still follows the source");
     return record.phase === "finishing";
+  }
+
+  private copyIndexes(): Promise<void> {
+    const { target, findings } = this.task;
+    const masters = this.followers.map(({ parts }) => parts.master);
+    return copyIndexes({ masters, target, findings }, this.report);
   }
 
   private sum(count: "copied" | "waiting"): number {

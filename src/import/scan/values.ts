@@ -5,7 +5,7 @@
  */
 import { ReplyError, type Value } from "../../resp/values.ts";
 import { isPayload } from "../../state/commands/rdb/payload.ts";
-import { type Findings, keyText, quoted } from "../findings.ts";
+import { type Findings, keyText } from "../findings.ts";
 import { isSkippable } from "../rdb/foreign.ts";
 import { corrupted, type RdbInput } from "../rdb/input.ts";
 import { inputOf, keyRecord, libraryRecord, type RdbValue, valueIn } from "../rdb/records.ts";
@@ -71,22 +71,11 @@ export class ValueSource {
     if (batch.length > 0) yield await this.readBatch(database, batch);
   }
 
-  /** The function libraries, as RDB data. It also reports the search indexes, which are no keys. */
+  /** The function libraries, as RDB data. */
   async libraries(): Promise<RdbInput> {
-    await this.mentionIndexes();
     const libraries = await this.source.libraries();
     if (libraries === null) this.findings.unsupported("functions that FUNCTION LIST may not show");
     return inputOf(typedVersion, 0, (libraries ?? []).flatMap(libraryRecord));
-  }
-
-  private async mentionIndexes(): Promise<void> {
-    const [names] = await this.source.client.exchange([["FT._LIST"]]);
-    const mention = (what: string) =>
-      this.findings.mention(`left out: ${what}; run FT.CREATE again`);
-    // A server without the module answers that the command is unknown.
-    if (names instanceof ReplyError && names.code === "NOPERM") mention("any search indexes");
-    for (const name of Array.isArray(names) ? names : [])
-      mention(`the search index ${quoted(Buffer.from(name as Buffer | string))}`);
   }
 
   private askEach(command: string, keys: readonly Buffer[]): Promise<Value[]> {

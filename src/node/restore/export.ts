@@ -1,7 +1,7 @@
 /**
  * Exports a backup as a single RDB file. Each group is restored into a directory next to the file,
  * where it is encrypted like any data directory, and is read from there. The file gets its final
- * name only when it is complete.
+ * name only when it is complete. Search indexes go into a second file, as commands.
  * @module
  */
 import { dirname, resolve } from "node:path";
@@ -15,6 +15,8 @@ import type { Disk } from "../../base/ports.ts";
 import { erasedLater } from "../../key-management/erasure/restored.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
 import type { Dialect } from "../../state/commands/rdb/timed-hash.ts";
+import { IndexCatalog } from "../../state/search/schema/catalog.ts";
+import { indexCommands } from "./index-commands.ts";
 import { NewDirectory, removeTree, suspended } from "./new-directory.ts";
 import { withReplayed } from "./replay.ts";
 import { type RestoreDeps, type RestoreOptions, withSystems } from "./system.ts";
@@ -30,6 +32,8 @@ interface Exported {
   readonly libraries: number;
   readonly bytes: number;
   readonly rdbVersion: number;
+  /** The file with the commands that create the search indexes. Absent if there are none. */
+  readonly indexFile?: string;
 }
 
 /** Number of encoder steps between yields to the event loop, which delivers signals. */
@@ -41,6 +45,7 @@ export function checkFile(disk: Disk, file: string): void {
     throw new StrongroomError("RESTORE_TARGET_NOT_EMPTY", `${file} exists`);
 }
 
+/** @returns the group's search indexes. */
 function exportGroup(system: NodeSystem, cut: Cut, encoder: RdbEncoder, deps: RestoreDeps) {
   const { source, kekSet } = deps;
   const downloadsIn = dirname(system.options.dataDir);
@@ -49,8 +54,6 @@ function exportGroup(system: NodeSystem, cut: Cut, encoder: RdbEncoder, deps: Re
     await replica.store.compactor.stop();
     if (replica.hasQueues)
       deviate(source, "no-queues", "an RDB file has no SQS queues, unlike `backup restore`");
-    if (replica.databases.indexes.all.size > 1)
-      source.warn("an RDB file has no search indexes; run FT.CREATE again after loading it");
     const timeMs = Math.max(cut.timeMs, replica.machine.timeMs);
     using erased = erasedLater(replica, cut.erasures);
     const isErased = (key: Buffer): boolean => erased.match(key) !== null;
@@ -62,6 +65,8 @@ function exportGroup(system: NodeSystem, cut: Cut, encoder: RdbEncoder, deps: Re
       if (++steps % stepsPerTurn === 0) await system.scheduler.yieldNow();
       checkSignal(source);
     }
+    const catalog = new IndexCatalog(replica.databases.indexes);
+    return { version: catalog.version, commands: indexCommands(catalog) };
   });
 }
 
@@ -70,6 +75,7 @@ export function exportRdb(request: ExportRequest, deps: RestoreDeps): Promise<Ex
   const path = resolve(request.file);
   const work = `${path}.restoring`;
   const partial = `${path}.partial`;
+  const indexFile = `${path}.indexes`;
   return withSystems({ ...request, dataDir: work }, deps, async (systemAt) => {
     const { disk } = systemAt(work);
     checkFile(disk, path);
@@ -83,26 +89,45 @@ export function exportRdb(request: ExportRequest, deps: RestoreDeps): Promise<Ex
       throw new StrongroomError("RESTORE_TARGET_UNSAFE", `${work} is not from your own export`);
     held.defer(() => removeEmpty(disk, work));
     const outer = held.use(new NewDirectory(disk, work));
-    if (left !== null) removeTree(disk, partial);
-    checkFile(disk, partial);
+    for (const each of [partial, indexFile]) {
+      if (left !== null) removeTree(disk, each);
+      checkFile(disk, each);
+    }
     const file = disk.open(partial, { mode: "create" });
     held.defer(() => removeTree(disk, partial));
     held.defer(() => file.close());
     const rdb = new RdbFile(file);
     const encoder = new RdbEncoder(rdb, request.dialect);
+    let indexes = { version: -1, commands: "" };
     for (const cut of request.cuts) {
       using directory = new NewDirectory(disk, `${work}/group-${cut.group}`);
-      await exportGroup(systemAt(directory.path), cut, encoder, deps).catch((error) => {
+      const own = await exportGroup(systemAt(directory.path), cut, encoder, deps).catch((error) => {
         throw suspended([outer], error);
       });
+      if (own.version > indexes.version) indexes = own;
     }
     rdb.finish();
     checkFile(disk, path);
+    if (indexes.commands !== "") writeText(disk, indexFile, indexes.commands);
     disk.rename(partial, path);
     disk.syncDirectory(dirname(path));
     const { keys, libraries } = encoder;
-    return { keys, libraries: libraries.size, bytes: rdb.bytes, rdbVersion: rdb.version };
+    const sizes = { keys, libraries: libraries.size, bytes: rdb.bytes, rdbVersion: rdb.version };
+    return indexes.commands === "" ? sizes : { ...sizes, indexFile };
   });
+}
+
+function writeText(disk: Disk, path: string, text: string): void {
+  const file = disk.open(path, { mode: "create" });
+  try {
+    file.write(Buffer.from(text), 0);
+    file.sync();
+  } catch (error) {
+    removeTree(disk, path);
+    throw error;
+  } finally {
+    file.close();
+  }
 }
 
 /** A directory inherited from a killed export is left in place. */
