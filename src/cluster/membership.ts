@@ -8,6 +8,7 @@ import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import type { Job, JobOptions } from "../base/job.ts";
 import { withTimeout } from "../base/timeout.ts";
 import type { Encryption } from "../control/guards.ts";
+import type { NodeStatus } from "../replica/api/api.ts";
 import { type ClusterRole, type LeaderReach, noClusterRole } from "../replica/api/cluster-role.ts";
 import { isShortage } from "../replica/prepare/shared-space.ts";
 import type { Replica } from "../replica/replica.ts";
@@ -260,14 +261,13 @@ export class Membership implements ClusterRole {
 
   private async othersWrite(): Promise<boolean> {
     const others = liveOthers(this.log).filter(({ nodeId }) => nodeId !== this.log.self.nodeId);
-    return (await Promise.all(others.map((member) => this.couldWrite(member)))).includes(true);
+    return (await Promise.all(others.map((member) => this.writerStatus(member)))).some(Boolean);
   }
 
-  /** @param applied - An entry that the node must have applied. */
-  private async couldWrite(member: Member, applied = 0): Promise<boolean> {
+  /** The status of a node that would accept writes as the leader, or null for any other node. */
+  private async writerStatus(member: Member): Promise<NodeStatus | null> {
     const status = await this.replica.node.peers.atNode(member, statusCall).catch(() => null);
-    const serves = status?.state === "serving" && status.writesRefused === undefined;
-    return serves && status.appliedIndex >= applied;
+    return status?.state === "serving" && status.writesRefused === undefined ? status : null;
   }
 
   /**
@@ -280,7 +280,10 @@ export class Membership implements ClusterRole {
     if (groups === undefined || node.options.keepsLeader === true) return;
     const to = this.spread.successor(groups.all, groups.own, node.clock.monotonicMs());
     if (to === null || !this.leadership.serves || this.slotMigrations?.isBusy === true) return;
-    if (await this.couldWrite(to, machine.appliedIndex - behindEntriesMax))
+    const appliedMin = machine.appliedIndex - behindEntriesMax;
+    const status = await this.writerStatus(to);
+    // A named successor takes over immediately, even if it cannot answer queries yet.
+    if (status !== null && status.appliedIndex >= appliedMin && status.rebuildsSearch !== true)
       await this.leadership.resign(to.incarnation);
   }
 
