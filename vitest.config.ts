@@ -34,7 +34,7 @@ const fewerCollections = [
 const onlyInLongRun = [
   "test/backup/{commands,s3}.test.ts",
   "test/clients/{examples,large,search-libraries,sentinel}.test.ts",
-  "test/cluster/{groups,recovery,redis-replicas,several-etcds}.test.ts",
+  "test/cluster/{groups,recovery,redis-replicas,search,several-etcds}.test.ts",
   "test/console/{cluster,data,data-cluster,reverse-proxy,search}.test.ts",
   "test/differential/{config-file,replicas,restarts/restarts}.test.ts",
   "test/docs/{site,tutorials}.test.ts",

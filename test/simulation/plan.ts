@@ -22,6 +22,7 @@ export interface Plan {
   /** Only with one group. */
   readonly hasBackup: boolean;
   readonly hasPoison: boolean;
+  readonly hasSearch: boolean;
   readonly faultsMs: number;
   readonly quotaBytes: number;
   /** Size of the largest value. */
@@ -32,6 +33,9 @@ export interface Plan {
 
 /** The seed selects the mode, so that consecutive seeds have all of them. */
 export const modeOf = (seed: number): Mode => modes[seed % modes.length];
+
+/** Every fifth block of ten seeds has search indexes. Its even seeds have two groups. */
+const hasSearchIn = (seed: number): boolean => Math.floor(seed / 10) % 5 === 2;
 
 /** A run with a backup takes longer, so only every fifth block of ten seeds has one. */
 export const hasBackupIn = (seed: number): boolean => Math.floor(seed / 10) % 5 === 1;
@@ -47,10 +51,11 @@ export function drawPlan(world: World, seed: number): Plan {
   const sizes = world.pick([[3], [3], [3], [3], [3], [2], [4], [2, 2]]);
   return {
     mode,
-    sizes: hasBackup ? sizes.slice(0, 1) : sizes,
+    sizes: hasSearchIn(seed) && seed % 2 === 0 ? [2, 2] : sizes.slice(0, hasBackup ? 1 : undefined),
     hasBackup,
     hasQueues: seed % (2 * modes.length) >= modes.length,
     hasPoison: hasPoisonIn(seed),
+    hasSearch: hasSearchIn(seed),
     faultsMs: Math.round(world.between(8000, 25_000)),
     quotaBytes: mode === "space" ? 2 << 20 : 2 ** 31,
     bulkBytes: isLarge ? 30_000 : world.pick([100, 6000]),

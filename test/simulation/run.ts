@@ -14,6 +14,7 @@ import type { Machine } from "./machine.ts";
 import { type Action, commands, riskyCommands } from "./operator.ts";
 import { drawPlan, type Mode, modeOf } from "./plan.ts";
 import { QueueClients } from "./queue-clients.ts";
+import { SearchClients } from "./search-clients.ts";
 import { replaceSockets } from "./sockets.ts";
 import { Finding, type Trace, World } from "./world.ts";
 
@@ -118,6 +119,8 @@ async function script(cluster: Cluster): Promise<void> {
   await inAll(requireHealth);
   const queues = plan.hasQueues ? new QueueClients(cluster) : null;
   await queues?.create();
+  const search = plan.hasSearch ? new SearchClients(cluster) : null;
+  await search?.create();
   if (plan.hasBackup) await inAll(addGuests);
   // Without any store, the loss of etcd is the loss of the database.
   for (const { process, node } of cluster.machines)
@@ -126,6 +129,7 @@ async function script(cluster: Cluster): Promise<void> {
     Array.from({ length: clientsPerGroup }, () => one.work()),
   );
   if (queues !== null) working.push(queues.work().catch((error) => world.fail(error)));
+  if (search !== null) working.push(search.work().catch((error) => world.fail(error)));
   const running = await inject(cluster, clients);
   cluster.isFaulty = false;
   await endFaults(cluster);
@@ -153,6 +157,7 @@ async function script(cluster: Cluster): Promise<void> {
     for (const machine of group.machines) machine.compareState();
     await own.check();
   });
+  await search?.check();
   if (queues !== null) {
     await queues.check();
     for (const machine of cluster.machines) machine.compareState();

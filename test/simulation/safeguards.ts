@@ -66,6 +66,12 @@ export const safeguards: Readonly<Record<string, readonly Edit[]>> = {
   "relay-once": [
     ["servers/sqs/service/forwarding.ts", "{ idempotent: false }", "{ idempotent: true }"],
   ],
+  /** A query ignores the copies of keys in slots that its group does not own. */
+  "search-own-slots": [
+    ["replica/search/groups/local-group.ts", "hasOtherKeys ? table : null", "null"],
+  ],
+  /** A query fails unless the groups have answered for each slot exactly once. */
+  "search-cover": [["replica/search/groups/coordinator.ts", "this.requireCover(answers);", ""]],
   /** A FIFO queue removes the duplicate of a repeated send. */
   deduplication: [["state/commands/queues/send.ts", "if (first !== null) return first;", ""]],
   /** A step of a move task adds the messages that it removes. */
