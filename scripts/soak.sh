@@ -1,0 +1,9 @@
+#!/bin/sh
+# `npm run test:soak -- [--minutes 60] [--only node|cluster] [--out DIR]`: runs real programs against
+# a node and a cluster for a long time, and checks that nothing keeps growing. It needs Linux.
+set -eu
+here=$(dirname -- "$0")
+sh "$here/install.sh" --tools
+sh "$here/build.sh"
+sh "$here/etcd.sh"
+exec sh "$here/run.sh" "$here/../test/soak/main.ts" "$@"
