@@ -51,12 +51,14 @@ export function numberOf(options: Options, name: string): number {
   throw new StrongroomError("CONFIG_INVALID", `--${name}: must be a whole number`);
 }
 
-/** The slots that the options select. @throws CONFIG_INVALID. */
+/** The slots that the options select. @throws CONFIG_INVALID, SLOTS_NOT_OWNED. */
 function slotsOf(options: Options, groups: readonly SlotGroup[], source: number): string {
   if ((options.slots === undefined) === (options.count === undefined))
     throw new StrongroomError("CONFIG_INVALID", "use either --slots or --count");
   if (options.slots === undefined) {
     const owned = groups.find(({ group }) => group === source)?.slots ?? "none";
+    if (owned === "none")
+      throw new StrongroomError("SLOTS_NOT_OWNED", `group ${source} has no known slots`);
     return lastSlots(owned, numberOf(options, "count"));
   }
   try {
