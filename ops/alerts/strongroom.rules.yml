@@ -399,26 +399,50 @@ groups:
           summary: 'A node has refused a keyring document or a process in etcd'
           description: 'Read the reason in the log, and find out who can write to etcd. See docs/threat-model.md'
       - alert: StrongroomEtcdUnreachable
-        expr: 'strongroom_cluster_etcd_reachable == 0'
+        expr: 'strongroom_cluster_etcd_reachable * ignoring(group_number) group_left(group_number) strongroom_cluster_info == 0'
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: 'etcd does not confirm the renewals of the node'
+          summary: 'The etcd of group {{ $labels.group_number }} does not confirm the renewals of the node'
           description: 'etcd has no quorum, is full, or the node cannot reach it. `strongroom cluster doctor` shows which. See docs/operations/etcd.md'
+      - alert: StrongroomDirectoryUnreachable
+        expr: 'strongroom_cluster_directory_problem{code="DIRECTORY_UNREACHABLE"} > 0'
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The node cannot use the directory etcd'
+          description: 'Its group keeps serving, but does not learn of failovers in other groups. Run `strongroom cluster doctor`. See docs/operations/several-etcds.md'
+      - alert: StrongroomDirectoryConflict
+        expr: 'strongroom_cluster_directory_problem{code="DIRECTORY_CONFLICT"} > 0'
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The directory shows that the group of this node also exists in another etcd'
+          description: 'Clients may reach either copy. Run `strongroom cluster doctor`, and stop the wrong nodes. See docs/operations/several-etcds.md'
+      - alert: StrongroomDirectoryIncomplete
+        expr: 'strongroom_cluster_directory_problem{code="DIRECTORY_INCOMPLETE"} > 0'
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The directory of this node lacks groups of the cluster'
+          description: 'Check that all nodes have the same --directory-etcd, and that every group has a leader. See docs/operations/several-etcds.md'
       - alert: StrongroomEtcdFull
-        expr: 'strongroom_cluster_etcd_full > 0'
+        expr: 'strongroom_cluster_etcd_full * ignoring(group_number) group_left(group_number) strongroom_cluster_info > 0'
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: 'etcd is full, and refuses all writes'
+          summary: 'The etcd of group {{ $labels.group_number }} is full, and refuses all writes'
           description: 'Delete other keys in etcd, or raise its --quota-backend-bytes. The nodes then end its alarm. See docs/operations/etcd.md'
       - alert: StrongroomEtcdAlmostFull
-        expr: 'strongroom_cluster_etcd_used_ratio > 0.4'
+        expr: 'strongroom_cluster_etcd_used_ratio * ignoring(group_number) group_left(group_number) strongroom_cluster_info > 0.4'
         for: 5m
         labels:
           severity: critical
         annotations:
-          summary: 'etcd is {{ $value | humanizePercentage }} full: writes stop from 50% on'
+          summary: 'The etcd of group {{ $labels.group_number }} is {{ $value | humanizePercentage }} full: writes stop from 50% on'
           description: 'Check that all nodes run and flush their stores. Raise --quota-backend-bytes of etcd. See docs/operations/etcd.md'

@@ -26,7 +26,7 @@ import type { ClusterGroups } from "../storage/log/cluster-groups.ts";
 import type { ClusterLog, KnownNode, Member } from "../storage/log/cluster-log.ts";
 import { awaitsRecovery } from "../storage/log/cluster-recovery.ts";
 import { compareReplicas } from "./doctor/comparison.ts";
-import { examineNodes } from "./doctor/examination.ts";
+import { directoryViewCall, examineNodes } from "./doctor/examination.ts";
 import { fenceGroup, requireCurrentHome } from "./homes.ts";
 import type { Membership } from "./membership.ts";
 import { digestCall, type PeerService } from "./peer-service.ts";
@@ -80,6 +80,7 @@ export class MemberView implements ClusterMembership {
       present: () => ({ node: this.own.replica.node, log: this.log }),
       peers: parts.peers,
     });
+    this.peers.serve(this.groups?.directory ?? null, [directoryViewCall]);
   }
 
   /** Switches the view to this log. The node has no usable state yet. */
@@ -152,11 +153,13 @@ export class MemberView implements ClusterMembership {
 
   async examine(storageOnly = false): Promise<Examination> {
     const { scheduler } = this.own.replica.node;
-    const [storage, nodes] = await Promise.all([
+    const separate = this.groups?.directory?.isSeparate ? this.groups.directory : null;
+    const [storage, directory, nodes] = await Promise.all([
       this.root.examine(),
+      separate?.examine() ?? null,
       examineNodes(storageOnly ? [] : this.newest, this.peers, scheduler),
     ]);
-    return { storage, nodes };
+    return { storage, directory, nodes };
   }
 
   compare(): Promise<Comparison> {

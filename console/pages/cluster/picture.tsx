@@ -1,5 +1,5 @@
 /**
- * The cluster diagram: each group with its leader above its followers, and etcd at the bottom.
+ * The cluster diagram: each group with its leader above its followers, and the etcds at the bottom.
  * @module
  */
 import { admin, inGroup } from "../../api/client.ts";
@@ -137,12 +137,27 @@ function GroupBox({ group, done }: { group: Group; done(): void }) {
   );
 }
 
-function Etcd({ etcd }: Pick<Health, "etcd">) {
+type Report = Health["etcds"][number];
+
+function titleOf({ groups }: Report): string {
+  if (groups.length === 0) return "Directory etcd";
+  return `etcd of ${groups.length === 1 ? "group" : "groups"} ${groups.join(", ")}`;
+}
+
+function purposeOf({ groups, isDirectory }: Report): string {
+  if (groups.length === 0) return "Lists the groups, their leaders and their slots";
+  return `Carries the encrypted log${isDirectory ? ", and is the directory" : ""}`;
+}
+
+/** @param isOnly - True if the cluster has no other etcd. */
+function Etcd({ etcd, isOnly }: { etcd: Report | undefined; isOnly: boolean }) {
+  const isNamed = etcd !== undefined && !isOnly;
+  const title = isNamed ? titleOf(etcd) : "etcd";
   return (
-    <section class="card etcd" aria-label="etcd">
+    <section class="card etcd" aria-label={title}>
       <header>
-        <h2>etcd</h2>
-        <p class="muted">Carries the encrypted log of each group</p>
+        <h2>{title}</h2>
+        <p class="muted">{isNamed ? purposeOf(etcd) : "Carries the encrypted log of each group"}</p>
       </header>
       <ul>
         {etcd?.endpoints.map(({ endpoint, name, failure, usedBytes, quotaBytes }) => (
@@ -165,6 +180,9 @@ function Etcd({ etcd }: Pick<Health, "etcd">) {
 }
 
 export function Picture({ health, done }: { health: Health; done(): void }) {
+  // The directory has no group, and comes last.
+  const placeOf = ({ groups }: Report): number => groups[0] ?? Number.MAX_SAFE_INTEGER;
+  const etcds = health.etcds.toSorted((one, other) => placeOf(one) - placeOf(other));
   return (
     <div class="picture">
       <div class="grid">
@@ -172,7 +190,9 @@ export function Picture({ health, done }: { health: Health; done(): void }) {
           <GroupBox key={group.group} group={group} done={done} />
         ))}
       </div>
-      <Etcd etcd={health.etcd} />
+      {(etcds.length === 0 ? [undefined] : etcds).map((etcd) => (
+        <Etcd key={etcd?.groups.join() ?? ""} etcd={etcd} isOnly={etcds.length === 1} />
+      ))}
     </div>
   );
 }

@@ -1,7 +1,8 @@
 // Goal: an operator sees each problem of a cluster, and nothing else.
 import { expect, test } from "vitest";
 import type { ClusterMember } from "../../servers/admin/client.ts";
-import { etcdProblems, nodeProblems } from "../../servers/admin/doctor/findings.ts";
+import { etcdProblems } from "../../servers/admin/doctor/etcds.ts";
+import { nodeProblems } from "../../servers/admin/doctor/findings.ts";
 import { problemsOf } from "../../servers/admin/doctor/members.ts";
 import { renderMembers } from "./status.ts";
 
@@ -92,7 +93,8 @@ test("cluster: doctor is silent about a healthy cluster, also with one copy on p
 
 test("cluster: doctor reports forks, the newest data, and the KEKs of every node", () => {
   const node = (nodeId: string, index: number, lacks: string[], kekProblems: string[] = []) => {
-    return { nodeId, index, lacks, kekProblems };
+    const directory = { directoryEndpoints: [], directoryId: "", directoryProblem: "" };
+    return { nodeId, index, lacks, kekProblems, ...directory };
   };
   const members = [member("a"), member("b", { state: "waiting" })];
   expect(nodeProblems([node("a", 9, []), node("b", 5, ["a"], ["KEK k fails"])], members)).toEqual([
@@ -125,6 +127,8 @@ test.each([
   ["little space", { endpoints: [endpoint("x"), endpoint("y", { usedBytes: 51 })] }, [/51 %/]],
 ])("cluster: in etcd, doctor reports %s", (_, changes, expected) => {
   const endpoints = [endpoint("x"), endpoint("y")];
-  const found = etcdProblems({ copies: 2, endpoints, members: ["x", "y"], alarms: [], ...changes });
+  const roles = { clusterId: "1", groups: [0], isDirectory: true };
+  const etcd = { copies: 2, endpoints, members: ["x", "y"], alarms: [], ...roles, ...changes };
+  const found = etcdProblems(etcd, [etcd]);
   expect(found).toEqual(expected.map((text) => expect.stringMatching(text)));
 });

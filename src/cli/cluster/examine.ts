@@ -1,30 +1,41 @@
 /**
- * `strongroom cluster doctor` queries one node about etcd and all groups. A failed query is
+ * `strongroom cluster doctor` queries one node about all groups and their etcds. A failed query is
  * reported as a finding, and the remaining queries still run.
  * @module
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { isStrongroomError } from "../../base/errors.ts";
 import type { Comparison } from "../../replica/api/doctor-api.ts";
-import type { AdminClient, EtcdReport } from "../../servers/admin/client.ts";
+import type {
+  AdminClient,
+  ClusterMember,
+  EtcdReport,
+  ExaminedNode,
+} from "../../servers/admin/client.ts";
 import {
-  comparisonProblems,
+  directoryProblems,
+  distinctEtcds,
   etcdProblems,
   hasQuorum,
-  nodeProblems,
-} from "../../servers/admin/doctor/findings.ts";
+  repeatsOutage,
+} from "../../servers/admin/doctor/etcds.ts";
+import { comparisonProblems, nodeProblems } from "../../servers/admin/doctor/findings.ts";
 import { groupsOf, problemsOf } from "../../servers/admin/doctor/members.ts";
 import { Progress } from "../admin/progress.ts";
 import { clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
+import { renderBytes, renderTable } from "../table.ts";
 import { allMembers } from "./members.ts";
 
 /** A comparison gives up after this many steps without progress. */
 const stallsMax = 60;
 
+type Examined = Awaited<ReturnType<AdminClient["examineGroup"]>>;
+
 interface Diagnosis {
   readonly problems: string[];
-  readonly etcd: EtcdReport;
+  /** The directory and the homes, each once. */
+  readonly etcds: readonly EtcdReport[];
   /** One for each group, if `--deep` is given. */
   readonly comparisons: (Comparison & { readonly group: number })[];
 }
@@ -51,45 +62,83 @@ async function compare(context: CliContext, client: AdminClient): Promise<Compar
   }
 }
 
+/** The result of examining one group. */
+interface GroupDiagnosis extends Diagnosis {
+  readonly nodes: readonly ExaminedNode[];
+}
+
+async function diagnoseGroup(
+  context: CliContext,
+  options: Options,
+  [group, members]: readonly [number, readonly ClusterMember[]],
+  own: Examined,
+): Promise<GroupDiagnosis> {
+  const problems: string[] = [];
+  const comparisons: Diagnosis["comparisons"] = [];
+  let examined: Examined = { etcds: [], nodes: [] };
+  try {
+    const isOwn = members.some(({ self }) => self);
+    const client = await clientOf(context, isOwn ? options : { ...options, group });
+    examined = isOwn ? own : await client.examineGroup();
+    problems.push(...nodeProblems(examined.nodes, members));
+    const comparison = options.deep === true ? await compare(context, client) : undefined;
+    if (comparison === null)
+      problems.push(
+        "the nodes were not compared, because their data is changing too fast: try again",
+      );
+    else if (comparison !== undefined) {
+      comparisons.push({ group, ...comparison });
+      problems.push(...comparisonProblems(comparison));
+    }
+  } catch (error) {
+    if (!isStrongroomError(error)) throw error;
+    problems.push(`its nodes and its etcd could not be examined: ${error.message}`);
+  }
+  return { ...examined, problems, comparisons };
+}
+
 export async function diagnose(context: CliContext, options: Options): Promise<Diagnosis> {
   const asked = await clientOf(context, options);
-  const first = await asked.examineGroup();
-  const etcd = first.etcd as EtcdReport;
-  const problems = etcdProblems(etcd);
+  const own = await asked.examineGroup();
+  const [home] = own.etcds;
+  const problems: string[] = [];
   const unlisted = (error: Error): null => {
     problems.push(`the stopped nodes could not be listed: ${error.message}`);
     return null;
   };
-  const all = hasQuorum(etcd) ? await allMembers(context, options).catch(unlisted) : null;
+  const all = hasQuorum(home) ? await allMembers(context, options).catch(unlisted) : null;
   const members = all ?? (await asked.getCluster({ runningOnly: true })).members;
-  problems.push(...problemsOf(members, etcd.copies));
-  const comparisons: Diagnosis["comparisons"] = [];
+  problems.push(...problemsOf(members, home.copies));
   const groups = groupsOf(members);
-  for (const [group, nodes] of groups) {
-    const found: string[] = [];
-    try {
-      const isOwn = nodes.some(({ self }) => self);
-      const client = isOwn ? asked : await clientOf(context, { ...options, group });
-      found.push(...nodeProblems((isOwn ? first : await client.examineGroup()).nodes, nodes));
-      const comparison = options.deep === true ? await compare(context, client) : undefined;
-      if (comparison === null)
-        found.push(
-          "the nodes were not compared, because their data is changing too fast: try again",
-        );
-      else if (comparison !== undefined) {
-        comparisons.push({ group, ...comparison });
-        found.push(...comparisonProblems(comparison));
-      }
-    } catch (error) {
-      if (!isStrongroomError(error)) throw error;
-      found.push(`its nodes could not be examined: ${error.message}`);
-    }
-    problems.push(...found.map((text) => (groups.length === 1 ? "" : `group ${group}: `) + text));
+  const parts: GroupDiagnosis[] = [];
+  for (const group of groups) {
+    const part = await diagnoseGroup(context, options, group, own);
+    const prefix = groups.length === 1 ? "" : `group ${group[0]}: `;
+    problems.push(...part.problems.map((text) => prefix + text));
+    parts.push(part);
   }
-  return { problems, etcd, comparisons };
+  const etcds = distinctEtcds([...new Set([own, ...parts].flatMap((part) => part.etcds))]);
+  const ofDirectories = directoryProblems(parts.flatMap(({ nodes }) => nodes));
+  problems.unshift(
+    ...etcds.flatMap((etcd) => etcdProblems(etcd, etcds)),
+    ...ofDirectories.filter((text) => !repeatsOutage(text, etcds)),
+  );
+  return { problems, etcds, comparisons: parts.flatMap((part) => part.comparisons) };
 }
 
-export function renderDiagnosis({ problems, comparisons }: Diagnosis): string[] {
+function renderEtcds(etcds: readonly EtcdReport[]): string[] {
+  const rows = etcds.map(({ endpoints, groups, isDirectory }) => {
+    const roles = [...(isDirectory ? ["directory"] : []), ...groups.map((one) => `group ${one}`)];
+    const working = endpoints.filter(({ failure }) => failure === "").length;
+    const usedBytes = Math.max(0, ...endpoints.map((one) => one.usedBytes));
+    const used = usedBytes === 0 ? "-" : renderBytes(usedBytes);
+    const urls = endpoints.map(({ endpoint }) => endpoint).join(",");
+    return [roles.join(", "), `${working} of ${endpoints.length}`, used, urls];
+  });
+  return [...renderTable([["etcd of", "working", "in use", "addresses"], ...rows]), ""];
+}
+
+export function renderDiagnosis({ problems, etcds, comparisons }: Diagnosis): string[] {
   const equal = comparisons
     .filter(({ replicas }) => replicas.length > 1 && replicas.every((one) => one.variant === 1))
     .map(
@@ -97,5 +146,6 @@ export function renderDiagnosis({ problems, comparisons }: Diagnosis): string[] 
         `group ${group}: ${replicas.length} nodes have the same ${replicas[0].keys} keys at log ` +
         `entry ${index}`,
     );
-  return [...equal, ...(problems.length === 0 ? ["no problem was found"] : problems)];
+  const table = etcds.length > 1 ? renderEtcds(etcds) : [];
+  return [...table, ...equal, ...(problems.length === 0 ? ["no problem was found"] : problems)];
 }

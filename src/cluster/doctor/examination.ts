@@ -1,7 +1,7 @@
 /**
  * Collects what `cluster doctor` needs beyond the status of the nodes: the health of etcd, the
- * positions of the nodes, and their KEKs. Every request has a timeout, because this runs while
- * parts of the cluster are not responding.
+ * positions of the nodes, their KEKs and their directories. Every request has a timeout, because
+ * this runs while parts of the cluster are not responding.
  * @module
  */
 
@@ -10,10 +10,11 @@ import type { Scheduler } from "../../base/ports.ts";
 import { withTimeout } from "../../base/timeout.ts";
 import { keyOperations } from "../../key-management/operations.ts";
 import { askPositions, positionCall } from "../../replica/api/ask-positions.ts";
-import type { ExaminedNode } from "../../replica/api/doctor-api.ts";
+import type { DirectoryView, ExaminedNode } from "../../replica/api/doctor-api.ts";
 import { definePeerCall } from "../../replica/api/peer-call.ts";
 import type { Peers } from "../../replica/api/peers.ts";
 import type { Replica } from "../../replica/replica.ts";
+import type { GroupDirectory } from "../../storage/log/cluster-directory.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
 
 /** A KEK service may take seconds to fail. */
@@ -40,6 +41,17 @@ export const probeKeyringCall = definePeerCall(
   },
 );
 
+export const directoryViewCall = definePeerCall(
+  "directory-view",
+  { idempotent: true },
+  async (directory: GroupDirectory | null): Promise<DirectoryView | null> => {
+    if (directory === null) return null;
+    const { endpoints, clusterId: id } = await directory.examine();
+    const problem = directory.problem?.explain() ?? "";
+    return { endpoints: endpoints.map(({ endpoint }) => endpoint), id, problem };
+  },
+);
+
 /** Omits the nodes that do not respond. */
 export async function examineNodes(
   members: readonly Member[],
@@ -53,16 +65,16 @@ export async function examineNodes(
     const compare = () => peers.atNode(member, positionCall, positions);
     const compared = await inTime(compare, scheduler, keksMsMax);
     const lacks = (n: number): boolean => !(compared instanceof Error || compared.contains[n]);
-    const keyring = await inTime(
-      () => peers.atNode(member, probeKeyringCall),
-      scheduler,
-      keksMsMax,
-    );
+    const [keyring, directory] = await Promise.all([
+      inTime(() => peers.atNode(member, probeKeyringCall), scheduler, keksMsMax),
+      inTime(() => peers.atNode(member, directoryViewCall), scheduler, keksMsMax),
+    ]);
     return {
       nodeId: member.nodeId,
       index: report.position.index,
       lacks: found.flatMap((other, n) => (lacks(n) ? other.member.nodeId : [])),
       keyring: keyring instanceof Error ? null : keyring,
+      directory: directory instanceof Error ? null : directory,
     };
   };
   return Promise.all(found.map(examine));

@@ -14,10 +14,23 @@ export interface ExaminedNode {
   readonly lacks: readonly string[];
   /** The result of checking all KEKs; null if the check timed out. */
   readonly keyring: KeyringInfo | null;
+  /** Null if the node did not report it in time. */
+  readonly directory: DirectoryView | null;
+}
+
+/** The directory as one node sees it. */
+export interface DirectoryView {
+  readonly endpoints: readonly string[];
+  /** See `StorageReport.clusterId`. */
+  readonly id: string;
+  /** The explained `GroupDirectory.problem`; empty if there is none. */
+  readonly problem: string;
 }
 
 export interface Examination {
   readonly storage: StorageReport;
+  /** Null unless the directory is separate from the group's own storage. */
+  readonly directory: Omit<StorageReport, "copies"> | null;
   readonly nodes: readonly ExaminedNode[];
 }
 

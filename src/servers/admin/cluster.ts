@@ -20,10 +20,12 @@ import {
   RecoverLogResponseSchema,
 } from "../../proto/strongroom/admin/v1/admin_pb.ts";
 import type { NodeStatus } from "../../replica/api/api.ts";
+import type { Examination } from "../../replica/api/doctor-api.ts";
 import type { ClusterMembership } from "../../replica/api/peer-api.ts";
 import type { GroupSummary } from "../../storage/log/cluster-groups.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
 import type { AdminBackend } from "./backend.ts";
+import type { EtcdReport } from "./client.ts";
 import { toMessage } from "./convert.ts";
 import { kekWarnings } from "./health.ts";
 import { joinToken } from "./join-token.ts";
@@ -175,14 +177,29 @@ export async function describeCluster(
   return { members: [...running, ...stopped], ...place, joinToken: token };
 }
 
+/** The home of this node's group, followed by the directory if that is another etcd. */
+export function etcdsOf(cluster: ClusterMembership, { storage, directory }: Examination) {
+  const groups = [cluster.groups?.own ?? 0];
+  const home = { ...storage, groups, isDirectory: directory === null };
+  const separate = directory && { ...storage, ...directory, groups: [], isDirectory: true };
+  return (separate === null ? [home] : [home, separate]) as EtcdReport[];
+}
+
 /** @throws CLUSTER_NONE. */
 export async function examineGroup(backend: AdminBackend): Promise<ExamineGroupResponse> {
-  const { storage, nodes } = await clusterOf(backend).examine();
-  const examined = nodes.map(({ keyring, ...node }) => {
+  const cluster = clusterOf(backend);
+  const examination = await cluster.examine();
+  const nodes = examination.nodes.map(({ keyring, directory, ...node }) => {
     const late = ["its KEK check did not finish in time; see `strongroom keys status`"];
-    return { ...node, kekProblems: keyring === null ? late : kekWarnings(keyring) };
+    return {
+      ...node,
+      kekProblems: keyring === null ? late : kekWarnings(keyring),
+      directoryEndpoints: directory?.endpoints ?? [],
+      directoryId: directory?.id ?? "",
+      directoryProblem: directory?.problem ?? "",
+    };
   });
-  return toMessage(ExamineGroupResponseSchema, { etcd: storage, nodes: examined });
+  return toMessage(ExamineGroupResponseSchema, { etcds: etcdsOf(cluster, examination), nodes });
 }
 
 /** @throws CLUSTER_NONE. */

@@ -74,6 +74,21 @@ export function nodeOfGroup(
   return { ...member, group };
 }
 
+/** These methods explain why a group is down, so they must reach its nodes even then. */
+const diagnosingMethods = new Set<DescMethod>([
+  AdminService.method.examineGroup,
+  AdminService.method.getHealth,
+]);
+
+/**
+ * The last known nodes of a group if none of them counts as alive, otherwise none. They may still
+ * be running, because nodes cannot renew their liveness records while their etcd is down.
+ */
+function silentNodes({ groups }: ClusterMembership, group: number): PeerAddress[] {
+  const members = groups?.all.find((one) => one.group === group)?.members ?? [];
+  return members.some(({ alive }) => alive) ? [] : members.map((one) => ({ ...one, group }));
+}
+
 export class OtherGroups {
   private readonly cluster: ClusterMembership | null;
 
@@ -123,9 +138,14 @@ export class OtherGroups {
     if (this.cluster === null) throw new StrongroomError("CLUSTER_NONE");
     const call = adminCalls.get(method.name);
     assert(call !== undefined, "the method is not forwarded");
-    const node = nodeOfGroup(this.cluster, group);
+    const { peers } = this.cluster;
+    const bytes = toBinary(method.input, request);
+    const silent = diagnosingMethods.has(method) ? silentNodes(this.cluster, group) : [];
+    const nodes = silent.length > 0 ? silent : [nodeOfGroup(this.cluster, group)];
     try {
-      const reply = await this.cluster.peers.atNode(node, call, toBinary(method.input, request));
+      const replies = nodes.map((node) => peers.atNode(node, call, bytes));
+      // If no node answers, report the error of the first one.
+      const reply = await Promise.any(replies).catch(() => replies[0]);
       return fromBinary(method.output, reply);
     } catch (cause) {
       if (!("requestId" in request) || !isStrongroomError(cause, "PEER_UNREACHABLE")) throw cause;

@@ -32,7 +32,7 @@ export interface Member {
   readonly isBusy?: true;
 }
 
-/** Space usage of the shared storage, which all groups have in common. */
+/** Space usage of the shared storage, which several groups may have in common. */
 export interface LogSpace {
   /** Fraction of the quota in use, from 0 to 1. */
   readonly usedShare: number;
@@ -63,6 +63,8 @@ export interface StorageReport {
    * Number of stores that must hold an entry before this node deletes it from the shared storage.
    */
   readonly copies: number;
+  /** The id that the storage reports for itself; empty if it does not respond. */
+  readonly clusterId: string;
   readonly endpoints: readonly StorageMember[];
   /** Names of all members; empty if no endpoint reports them. */
   readonly members: readonly string[];

@@ -1,67 +1,10 @@
 /**
- * Finds problems in etcd, in the nodes' positions and KEKs, and in the comparison of their data.
+ * Finds problems in the nodes' positions and KEKs, and in the comparison of their data.
  * Each line describes a problem and its remedy.
  * @module
  */
 import type { Comparison } from "../../../replica/api/doctor-api.ts";
-import type { ClusterMember, EtcdReport, ExaminedNode } from "../client.ts";
-
-/** The same threshold as in the `StrongroomEtcdAlmostFull` alert. */
-const usedShareMax = 0.4;
-const fileShareMax = 0.9;
-
-const percent = (share: number): string => `${Math.round(share * 100)} %`;
-
-export function hasQuorum({ endpoints }: EtcdReport): boolean {
-  return endpoints.length === 0 || endpoints.some(({ failure }) => failure === "");
-}
-
-function memberProblems(etcd: EtcdReport): string[] {
-  const { endpoints, members } = etcd;
-  const failing = endpoints.filter(({ failure }) => failure !== "");
-  if (!hasQuorum(etcd)) {
-    const errors = failing.map(({ endpoint, failure }) => `${endpoint}: ${failure}`).join("; ");
-    const todo = "start a majority of its members, and check the network and the credentials";
-    return [`etcd has no quorum, or the queried node cannot reach it (${errors}): ${todo}`];
-  }
-  const todo = etcd.alarms.length > 0 ? "a node may be defragmenting it" : "start or replace it";
-  const found = failing.map(
-    ({ endpoint, failure }) =>
-      `the etcd member at ${endpoint} is not working (${failure}): ${todo}`,
-  );
-  const names = endpoints.map(({ name }) => name);
-  const unknown = members.filter((name) => !names.includes(name));
-  if (unknown.length > 0 && !names.includes(""))
-    found.push(
-      `etcd has members that are missing from the \`etcd\` setting (${unknown.join(", ")}): add ` +
-        "them, or remove them from etcd",
-    );
-  return found;
-}
-
-export function etcdProblems(etcd: EtcdReport): string[] {
-  const found = memberProblems(etcd);
-  for (const { member, kind } of etcd.alarms)
-    found.push(
-      kind === "NOSPACE"
-        ? `etcd is full and refuses all writes (NOSPACE alarm on member ${member}): delete ` +
-            "other keys or raise --quota-backend-bytes; the nodes then clear the alarm"
-        : `etcd member ${member} has corrupted data (alarm ${kind}): replace it`,
-    );
-  const sized = etcd.endpoints.filter(({ quotaBytes }) => quotaBytes > 0);
-  const used = Math.max(0, ...sized.map((one) => one.usedBytes / one.quotaBytes));
-  const file = Math.max(0, ...sized.map((one) => one.fileBytes / one.quotaBytes));
-  if (used > usedShareMax)
-    found.push(
-      `etcd is using ${percent(used)} of its quota, and writes stop at 50 or 60 %: start the ` +
-        "stopped nodes of all groups, delete other keys, or raise --quota-backend-bytes",
-    );
-  else if (file > fileShareMax)
-    found.push(
-      `an etcd database file takes up ${percent(file)} of the quota: run \`etcdctl defrag\``,
-    );
-  return found;
-}
+import type { ClusterMember, ExaminedNode } from "../client.ts";
 
 /** @param members - The nodes of the same group. */
 export function nodeProblems(

@@ -13,7 +13,6 @@ import {
   AdminService,
   BackupStatusSchema,
   ClusterMemberSchema,
-  type EtcdReport,
   EtcdReportSchema,
   type GetHealthResponse,
   GetHealthResponseSchema,
@@ -23,7 +22,8 @@ import type { ClusterMembership } from "../../../replica/api/peer-api.ts";
 import { definePeerCall } from "../../../replica/api/peer-call.ts";
 import type { CommandMetrics, NodeMetrics } from "../../../replica/metrics.ts";
 import type { AdminBackend } from "../backend.ts";
-import { clusterMembers, groupNumbers, stoppedMembers } from "../cluster.ts";
+import type { EtcdReport } from "../client.ts";
+import { clusterMembers, etcdsOf, groupNumbers, stoppedMembers } from "../cluster.ts";
 import { toMessage, toPlain } from "../convert.ts";
 import type { OtherGroups } from "../groups.ts";
 import { History, sampleEveryMs } from "../history.ts";
@@ -36,12 +36,12 @@ import {
   mergeAlarms,
   nodeAlarms,
 } from "./alarms.ts";
-import { etcdProblems, hasQuorum } from "./findings.ts";
+import { distinctEtcds, etcdProblems, hasQuorum, repeatsOutage } from "./etcds.ts";
 import { problemsOfGroup } from "./members.ts";
 import type { RiskSource } from "./risks.ts";
 
 /** Nodes and etcd members have 2 seconds to respond. */
-const waitsMs = { stopped: 2000, alarms: 2000, etcd: 2500, group: 3000 } as const;
+const waitsMs = { stopped: 2000, alarms: 2000, etcd: 2500, group: 3500 } as const;
 const etcdAgeMsMax = 10_000;
 /** Expressed as a fraction of the node's time. */
 const countingShareMax = 0.002;
@@ -50,6 +50,7 @@ type GroupInit = MessageInitShape<typeof GroupHealthSchema>;
 interface Part {
   readonly groups: readonly GroupInit[];
   readonly alarms: readonly Alarm[];
+  readonly etcds: readonly EtcdReport[];
 }
 
 const alarmsCall = definePeerCall(
@@ -75,6 +76,14 @@ function alarmsOfGroups(parts: readonly Part[]): Alarm[] {
   return [...own, ...parts[0].alarms.filter(isShared)];
 }
 
+/** Clients are served without the directory, so its outage is not critical. */
+function etcdAlarms(etcds: readonly EtcdReport[]): Alarm[] {
+  return etcds.flatMap((etcd) => {
+    const isCritical = etcd.groups.length > 0 && (!hasQuorum(etcd) || etcd.alarms.length > 0);
+    return etcdProblems(etcd, etcds).map((line) => alarmIn("service", isCritical, line));
+  });
+}
+
 export class Overview {
   readonly history = new History();
   readonly #backend: AdminBackend;
@@ -83,7 +92,7 @@ export class Overview {
   readonly #risks: RiskSource;
   readonly #timer: NodeJS.Timeout;
   #keys = { count: 0, untilMs: 0 };
-  #etcd: EtcdReport | null = null;
+  #etcds: readonly EtcdReport[] = [];
   #etcdAskedMs = Number.NEGATIVE_INFINITY;
 
   /** Takes samples until `close`. */
@@ -114,30 +123,26 @@ export class Overview {
     }
   }
 
-  /** @param others - If null, etcd and the other groups are omitted. */
+  /** @param others - If null, the other groups and the alarms about etcds are omitted. */
   async health(others: OtherGroups | null): Promise<GetHealthResponse> {
     const { cluster } = this.#backend;
     const own = cluster?.groups?.own ?? 0;
     const node = this.#backend.metrics();
     const numbers = others === null ? [] : groupNumbers(this.#backend);
-    const [etcd, ...parts] = await Promise.all([
-      cluster === null || others === null ? null : this.#examineEtcd(cluster),
-      ...(numbers.length > 1 ? numbers : [own]).map((group) =>
+    const parts = await Promise.all(
+      (numbers.length > 1 ? numbers : [own]).map((group) =>
         group === own || others === null ? this.#ownPart(own) : this.#otherPart(others, group),
       ),
-    ]);
-    const report = etcd && toPlain(etcd);
-    const shared = report === null ? [] : etcdProblems(report);
-    const isEtcdDown = report !== null && (!hasQuorum(report) || report.alarms.length > 0);
-    const groups = parts.flatMap((part) => part.groups);
+    );
+    const etcds = distinctEtcds(parts.flatMap((part) => part.etcds));
     const alarms = [
-      ...shared.map((line) => alarmIn("service", isEtcdDown, line)),
-      ...alarmsOfGroups(parts),
+      ...(others === null ? [] : etcdAlarms(etcds)),
+      ...alarmsOfGroups(parts).filter(({ what }) => !repeatsOutage(what, etcds)),
     ];
     return create(GetHealthResponseSchema, {
       alarms: alarms.toSorted((one, other) => +other.isCritical - +one.isCritical),
-      groups,
-      ...(etcd === null ? {} : { etcd }),
+      groups: parts.flatMap((part) => part.groups),
+      etcds: etcds.map((etcd) => toMessage(EtcdReportSchema, etcd)),
       nodeId: node.status.nodeId,
       uptimeMs: BigInt(Math.round(node.uptimeMs)),
       connections: this.#commands()?.connections ?? 0,
@@ -155,21 +160,23 @@ export class Overview {
   }
 
   /** Queries etcd occasionally. A call waits for the response only if the previous one is stale. */
-  async #examineEtcd(cluster: ClusterMembership): Promise<EtcdReport | null> {
+  async #examineEtcds(cluster: ClusterMembership): Promise<readonly EtcdReport[]> {
     const ageMs = performance.now() - this.#etcdAskedMs;
-    if (ageMs < etcdAgeMsMax) return this.#etcd;
+    if (ageMs < etcdAgeMsMax) return this.#etcds;
     this.#etcdAskedMs = performance.now();
-    const asking = cluster.examine(true).then(({ storage }) => {
-      this.#etcd = toMessage(EtcdReportSchema, storage);
+    const asking = cluster.examine(true).then((examination) => {
+      this.#etcds = etcdsOf(cluster, examination);
     });
-    if (ageMs > 1.5 * etcdAgeMsMax) this.#etcd = null;
-    await within(this.#etcd === null ? waitsMs.etcd : 0, asking);
-    return this.#etcd;
+    if (ageMs > 1.5 * etcdAgeMsMax) this.#etcds = [];
+    await within(this.#etcds.length === 0 ? waitsMs.etcd : 0, asking);
+    return this.#etcds;
   }
 
   /** The alarms that only this node can know about, including its risks. */
   #ownAlarms(): Alarm[] {
-    const { keys } = this.#backend;
+    const { keys, cluster } = this.#backend;
+    const problem = cluster?.groups?.directory?.problem ?? null;
+    const isConflict = problem?.code === "DIRECTORY_CONFLICT";
     const node = this.#backend.metrics();
     const facts = {
       node,
@@ -179,6 +186,7 @@ export class Overview {
     };
     return [
       ...nodeAlarms(facts, this.history.eventsAt(node.uptimeMs)),
+      ...(problem === null ? [] : [alarmIn("service", isConflict, problem.explain())]),
       ...this.#risks().map(alarmOfRisk),
     ];
   }
@@ -200,7 +208,8 @@ export class Overview {
   async #ownPart(group: number): Promise<Part> {
     const backend = this.#backend;
     const { cluster } = backend;
-    const [ofNodes, ...found] = await Promise.all([
+    const [etcds, ofNodes, ...found] = await Promise.all([
+      cluster === null ? [] : this.#examineEtcds(cluster),
       this.#alarmsOfNodes(),
       cluster && clusterMembers(backend, "own group"),
       cluster && within(waitsMs.stopped, stoppedMembers(cluster)),
@@ -220,7 +229,7 @@ export class Overview {
     const backup = written && { ...written, drillMs: BigInt(Math.max(...drills)) };
     const isDown = leader === undefined || leader.problem !== "" || leader.state !== "serving";
     const lines =
-      cluster === null ? [] : problemsOfGroup(toPlain(members), this.#etcd?.copies ?? 1);
+      cluster === null ? [] : problemsOfGroup(toPlain(members), etcds.at(0)?.copies ?? 1);
     const alarms = [
       ...lines.map((line) => alarmIn("service", isDown, line)),
       ...(backup === undefined ? [] : backupAlarms(toPlain(backup))),
@@ -234,7 +243,7 @@ export class Overview {
       keys: BigInt(this.#countKeys(node)),
       storeBytes: BigInt(status.store.bytes),
     };
-    return { groups: [described], alarms };
+    return { groups: [described], alarms, etcds };
   }
 
   async #otherPart(others: OtherGroups, group: number): Promise<Part> {
@@ -243,7 +252,11 @@ export class Overview {
     const answer = (await within(waitsMs.group, call)) as GetHealthResponse | null;
     if (answer !== null && answer.groups.length === 1) {
       for (const member of answer.groups[0].members) member.self = false;
-      return { groups: answer.groups, alarms: toPlain(answer.alarms) };
+      return {
+        groups: answer.groups,
+        alarms: toPlain(answer.alarms),
+        etcds: toPlain(answer.etcds),
+      };
     }
     const known = this.#backend.cluster?.groups?.all.find((one) => one.group === group);
     const members = (known?.members ?? []).map(({ nodeId, clientAddress, alive }) => {
@@ -253,6 +266,7 @@ export class Overview {
     const todo = "start its nodes and check the network; `strongroom cluster doctor` gives details";
     return {
       groups: [{ group, members }],
+      etcds: [],
       alarms: [alarmOf("service", [true, "its leader is not responding", todo])],
     };
   }

@@ -22,6 +22,8 @@ type Case = readonly [alert: string, atMinutes: number, series: Readonly<Record<
 const kek = 'strongroom_encryption_kek_healthy{kek="a"}';
 const other = 'strongroom_encryption_kek_healthy{kek="b"}';
 const second = 'strongroom_info{instance="other",node="b"}';
+const directory = (code: string): string =>
+  `strongroom_cluster_directory_problem{code="DIRECTORY_${code}"}`;
 const dirty = {
   strongroom_resident_dirty_bytes: always(40),
   strongroom_resident_limit_bytes: always(100),
@@ -142,6 +144,9 @@ const cases: readonly Case[] = [
   ["EtcdRecordRefused", 6, { 'strongroom_alarms_total{event="life-refused"}': event }],
   ["SnapshotsRepeat", 6, { 'strongroom_alarms_total{event="snapshot-received"}': "0+1x90" }],
   ["EtcdUnreachable", 6, { strongroom_cluster_etcd_reachable: always(0) }],
+  ["DirectoryUnreachable", 7, { [directory("UNREACHABLE")]: event }],
+  ["DirectoryConflict", 6, { [directory("CONFLICT")]: event }],
+  ["DirectoryIncomplete", 8, { [directory("INCOMPLETE")]: event }],
   ["EtcdFull", 6, { strongroom_cluster_etcd_full: always(1) }],
   ["EtcdAlmostFull", 6, { strongroom_cluster_etcd_used_ratio: always(0.45) }],
 ];
@@ -152,6 +157,7 @@ const along: Readonly<Record<string, readonly string[]>> = { NoKekHealthy: ["Kek
 /** Includes another program that Prometheus monitors, and a node that has a new address. */
 const harmless = {
   strongroom_info: always(1),
+  'strongroom_cluster_info{group_number="1"}': always(1),
   'strongroom_encryption_key_writes_left{state="active",purpose="peer"}': always(0),
   'up{instance="app",job="app"}': always(0),
   'nodejs_eventloop_lag_p99_seconds{instance="app"}': always(1),

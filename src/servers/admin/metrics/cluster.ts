@@ -11,7 +11,24 @@ function member(name: string, help: string, read: (cluster: ClusterMetrics) => n
   );
 }
 
+const directoryCodes = ["DIRECTORY_UNREACHABLE", "DIRECTORY_CONFLICT", "DIRECTORY_INCOMPLETE"];
+
 export const clusterFamilies: readonly Family[] = [
+  // Scrape configurations often attach a label named `group` to their targets.
+  gauge(
+    "strongroom_cluster_info",
+    "Always 1; the label has the group whose etcd the other metrics describe",
+    ({ groups }) => (groups === null ? [] : [sample({ group_number: String(groups.own) }, 1)]),
+  ),
+  gauge(
+    "strongroom_cluster_directory_problem",
+    "1 while the node has this problem with the directory",
+    ({ groups }) => {
+      const present = groups?.directory?.problem?.code;
+      const codes = groups === null ? [] : directoryCodes;
+      return codes.map((code) => sample({ code }, Number(code === present)));
+    },
+  ),
   member("leads", "1 on the node that executes the writes", ({ leads }) => Number(leads)),
   member(
     "leader_known",

@@ -8,6 +8,7 @@ import type { AuditMetrics } from "../../../audit/log.ts";
 import type { Capability, KeyringInfo } from "../../../replica/api/key-api.ts";
 import { durationBounds, type Histogram } from "../../../replica/counters/histogram.ts";
 import type { CommandMetrics, NodeMetrics } from "../../../replica/metrics.ts";
+import type { ClusterGroups } from "../../../storage/log/cluster-groups.ts";
 import type { Risk } from "../doctor/risks.ts";
 
 /** All values of one scrape. */
@@ -19,6 +20,8 @@ export interface Snapshot {
   readonly commands: CommandMetrics | null;
   /** Null without an audit log. */
   readonly audit: AuditMetrics | null;
+  /** Null on a single node. */
+  readonly groups: Pick<ClusterGroups, "own" | "directory"> | null;
   readonly risks: readonly Risk[];
   /** Failed health checks, by KEK. */
   readonly kekFailures: ReadonlyMap<string, number>;

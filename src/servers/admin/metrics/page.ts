@@ -8,6 +8,7 @@
 import { collectDefaultMetrics, type Metric, Registry } from "prom-client";
 import type { AuditMetrics } from "../../../audit/log.ts";
 import type { KeyOperations } from "../../../replica/api/key-api.ts";
+import type { ClusterMembership } from "../../../replica/api/peer-api.ts";
 import type { CommandMetrics, NodeMetrics } from "../../../replica/metrics.ts";
 import type { RiskSource } from "../doctor/risks.ts";
 import type { Page } from "../pages.ts";
@@ -57,6 +58,7 @@ function addProcessMetrics(all: Registry): void {
 
 interface MetricsSource {
   readonly keys: Pick<KeyOperations, "keyring" | "capability" | "probeKeks">;
+  readonly cluster: Pick<ClusterMembership, "groups"> | null;
   metrics(): NodeMetrics;
 }
 
@@ -127,6 +129,7 @@ export function metricsPage(
       capability: source.keys.capability(),
       commands: commands(),
       audit,
+      groups: source.cluster?.groups ?? null,
       risks: risks(),
       kekFailures: probes.failures,
     };

@@ -228,7 +228,7 @@ class SharedRoot implements ClusterRoot {
   }
 
   async examine() {
-    return { copies: 2, endpoints: [], members: [], alarms: [] };
+    return { copies: 2, clusterId: "", endpoints: [], members: [], alarms: [] };
   }
 
   async close(): Promise<void> {}

@@ -86,7 +86,7 @@ test("responses: the vectors of etcd's own package", () => {
   });
   expect(decodeWatch(bytes("watchCanceled")).canceled).toBe(true);
   const status = { member, fileBytes: 20_480, usedBytes: 16_384, quotaBytes: 2 ** 31 };
-  expect(decodeStatus(bytes("status"))).toEqual(status);
+  expect(decodeStatus(bytes("status"))).toMatchObject(status);
   expect(decodeToken(bytes("token"))).toBe("XgQZqGUhNmUYsuZT.9");
 });
 

@@ -127,6 +127,7 @@ export async function examine(
     printable(listed.find((one) => one.id === id)?.name || (id?.toString(16) ?? ""));
   const alarms = found.find((one) => one.alarms !== null)?.alarms ?? [];
   return {
+    clusterId: found.find(({ status }) => status !== null)?.status?.cluster.toString(16) ?? "",
     endpoints: found.map(
       ({ endpoint, failure, status }): StorageMember => ({
         endpoint,

@@ -54,7 +54,8 @@ interface EtcdMember {
 }
 
 export interface StatusResult {
-  /** Id of the responding member. */
+  /** Ids of the etcd cluster and of the responding member. */
+  cluster: bigint;
   member: bigint;
   /** Size of the database file, and how much of it is in use. */
   fileBytes: number;
@@ -132,6 +133,7 @@ export function decodeToken(response: Buffer): string {
 export function decodeStatus(response: Buffer): StatusResult {
   const status = decode(etcd.StatusResponseSchema, response);
   return {
+    cluster: status.header?.clusterId ?? 0n,
     member: status.header?.memberId ?? 0n,
     fileBytes: exact(status.dbSize),
     usedBytes: exact(status.dbSizeInUse),
