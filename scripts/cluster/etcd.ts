@@ -6,7 +6,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import type { Ports } from "./ports.ts";
+import type { EtcdPorts } from "./ports.ts";
 import type { Service } from "./supervisor.ts";
 
 const binary = join(import.meta.dirname, "../../.etcd/etcd");
@@ -20,23 +20,41 @@ interface ListedMember {
   readonly peerURLs: readonly string[];
 }
 
+interface EtcdPlace {
+  /** The prefix of the members' names. */
+  readonly name?: string;
+  /** The addresses of the members, if they do not share a machine. */
+  readonly hosts?: readonly string[];
+}
+
 export class EtcdMembers {
+  private readonly names: readonly string[];
   private readonly directory: string;
-  private readonly ports: Pick<Ports, "etcd" | "etcdPeers">;
+  private readonly ports: EtcdPorts;
   private readonly hosts: readonly string[];
   /** The members are still starting for the first time. */
   private isNew: boolean;
 
-  /** @param hosts - The addresses of the members, if they do not share a machine. */
   constructor(
     directory: string,
-    ports: Pick<Ports, "etcd" | "etcdPeers">,
-    hosts = ports.etcd.map(() => "127.0.0.1"),
+    ports: EtcdPorts,
+    { name = "etcd", hosts = ports.etcd.map(() => "127.0.0.1") }: EtcdPlace = {},
   ) {
     this.directory = directory;
     this.ports = ports;
     this.hosts = hosts;
+    this.names = hosts.map((_, n) => `${name}-${n + 1}`);
     this.isNew = ports.etcd.every((_, n) => !this.hasData(n));
+  }
+
+  /** The members' URLs for clients. */
+  get urls(): string[] {
+    return this.hosts.map((_, n) => this.clientUrl(n));
+  }
+
+  /** Lets the members form a new, empty etcd. Call it after all of them have lost their data. */
+  startOver(): void {
+    this.isNew = true;
   }
 
   private clientUrl(n: number): string {
@@ -48,7 +66,7 @@ export class EtcdMembers {
   }
 
   private dataDir(n: number): string {
-    return join(this.directory, `etcd-${n + 1}`);
+    return join(this.directory, this.names[n]);
   }
 
   private hasData(n: number): boolean {
@@ -58,7 +76,7 @@ export class EtcdMembers {
   get services(): Service[] {
     return this.ports.etcd.map((port, n) => ({
       kind: "etcd",
-      name: `etcd-${n + 1}`,
+      name: this.names[n],
       port,
       dataDir: this.dataDir(n),
       command: () => this.command(n),
@@ -67,9 +85,9 @@ export class EtcdMembers {
 
   private async command(n: number): Promise<string[]> {
     if (!this.isNew && !this.hasData(n)) await this.replace(n);
-    const all = this.hosts.map((_, m) => `etcd-${m + 1}=${this.peerUrl(m)}`);
+    const all = this.names.map((name, m) => `${name}=${this.peerUrl(m)}`);
     const flags = {
-      name: `etcd-${n + 1}`,
+      name: this.names[n],
       "data-dir": this.dataDir(n),
       "listen-client-urls": this.clientUrl(n),
       "advertise-client-urls": this.clientUrl(n),

@@ -1,5 +1,5 @@
 /**
- * `npm run cluster`: runs three etcd members and several Strongroom nodes on this machine, in the
+ * `npm run cluster`: runs one or more etcds and several Strongroom nodes on this machine, in the
  * foreground. SIGTERM and Ctrl-C stop everything. A process that dies is restarted.
  * @module
  */
@@ -7,9 +7,10 @@ import { existsSync, mkdirSync } from "node:fs";
 import { connect } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import { EtcdMembers } from "./etcd.ts";
+import { chooseLayout } from "./layout.ts";
 import { nodeServices } from "./nodes.ts";
 import { type ClusterOptions, clusterOptions } from "./options.ts";
-import { choosePorts, isFree } from "./ports.ts";
+import { choosePorts, internalPorts, isFree } from "./ports.ts";
 import { type Service, Supervisor } from "./supervisor.ts";
 
 const retryMs = 200;
@@ -21,7 +22,7 @@ function optionsOrExit(): ClusterOptions {
   } catch (error) {
     console.error(`strongroom: ${(error as Error).message}`);
     console.error("usage: npm run cluster -- --data-dir DIR --port P [--nodes 3] [--groups 1]");
-    console.error("       [--sqs-port P] [--sentinel-port P]");
+    console.error("       [--etcds 1] [--sqs-port P] [--sentinel-port P]");
     return process.exit(2);
   }
 }
@@ -80,10 +81,11 @@ for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"] as const)
     void supervisor.stop().then(() => process.exit(0));
   });
 await supervisor.endOrphans();
-const ports = await choosePorts(options);
-const { nodes, sqs, sentinel, ...own } = ports;
+const layout = chooseLayout(options);
+const ports = await choosePorts(options, Math.max(...layout.homeOf));
+const { nodes, sqs, sentinel } = ports;
 const clientPorts = { "--port": nodes, "--sqs-port": sqs, "--sentinel-port": sentinel };
-const taken = new Set(Object.values(own).flat());
+const taken = new Set(internalPorts(ports));
 for (const [flag, wanted] of Object.entries(clientPorts))
   for (const port of wanted) {
     if (taken.has(port) || !(await becomesFree(port))) {
@@ -92,10 +94,14 @@ for (const [flag, wanted] of Object.entries(clientPorts))
     }
     taken.add(port);
   }
-const etcd = new EtcdMembers(dataDir, ports);
-for (const service of etcd.services) void supervisor.run(service);
-await etcd.ready();
-const services = nodeServices(options, ports);
+const etcds = [
+  new EtcdMembers(dataDir, ports),
+  ...ports.homes.map((own, n) => new EtcdMembers(dataDir, own, { name: `home-${n + 1}-etcd` })),
+];
+for (const service of etcds.flatMap((etcd) => etcd.services)) void supervisor.run(service);
+await Promise.all(etcds.map((etcd) => etcd.ready()));
+const etcdUrls = etcds.map(({ urls }) => urls);
+const services = nodeServices(options, ports, layout, etcdUrls);
 const isNew = services.every((service) => !existsSync(service.dataDir));
 for (const service of services) void supervisor.run(service);
 await untilServing(services);
@@ -108,6 +114,11 @@ if (!stopping) {
   for (const port of ports.nodes) console.log(`  redis-cli${several ? " -c" : ""} -p ${port}`);
   for (const port of ports.sqs)
     console.log(`  aws sqs list-queues --endpoint-url http://localhost:${port}`);
+  if (etcds.length > 1) {
+    console.log(`The directory is the etcd at ${etcdUrls[0].join(",")}`);
+    for (const [group, home] of layout.homeOf.slice(0, options.groups).entries())
+      console.log(`  group ${group} has its log in the etcd at ${etcdUrls[home].join(",")}`);
+  }
   const place = `--data-dir ${dataDir}/node-1 --state-dir ${dataDir}/state/node-1`;
   console.log(`To see and manage its nodes:\n  npm run strongroom -- cluster status ${place}`);
   console.log(`  npm run strongroom -- console ${place}`);

@@ -7,13 +7,24 @@ import { join } from "node:path";
 import { makeKeyFile } from "../../src/cli/key-file.ts";
 import { systemRandom } from "../../src/platform/crypto/random.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
+import type { Layout } from "./layout.ts";
 import type { ClusterOptions } from "./options.ts";
 import type { Ports } from "./ports.ts";
 import type { Service } from "./supervisor.ts";
 
 const root = join(import.meta.dirname, "../..");
 
-function keyFile(directory: string): string {
+type FlagValue = string | number;
+
+/** Command line arguments. A list repeats its flag for each value. */
+export function flagsOf(flags: Record<string, FlagValue | readonly FlagValue[]>): string[] {
+  return Object.entries(flags).flatMap(([flag, values]) =>
+    [values].flat().flatMap((value) => [`--${flag}`, String(value)]),
+  );
+}
+
+/** The path of the cluster's key file, which is created if necessary. */
+export function keyFile(directory: string): string {
   const path = join(directory, "state", "kek");
   mkdirSync(join(directory, "state"), { recursive: true, mode: 0o700 });
   if (!existsSync(path)) makeKeyFile(new NodeDisk(), systemRandom, path);
@@ -27,11 +38,18 @@ interface NodeService extends Service {
   readonly leadsFirst: boolean;
 }
 
-/** Node n of each group stands for a process on machine n. */
-export function nodeServices(options: ClusterOptions, ports: Ports): NodeService[] {
-  const { dataDir: directory, groups, nodes } = options;
+/**
+ * Node n of each group stands for a process on machine n.
+ * @param etcdUrls - Those of the directory, followed by those of each home.
+ */
+export function nodeServices(
+  options: ClusterOptions,
+  ports: Ports,
+  { firstGroups, homeOf }: Layout,
+  etcdUrls: readonly (readonly string[])[],
+): NodeService[] {
+  const { dataDir: directory, nodes } = options;
   const kek = keyFile(directory);
-  const etcd = ports.etcd.flatMap((port) => ["--etcd", `http://127.0.0.1:${port}`]);
   return ports.nodes.map((port, at) => {
     const group = Math.floor(at / nodes);
     const n = at % nodes;
@@ -44,16 +62,18 @@ export function nodeServices(options: ClusterOptions, ports: Ports): NodeService
       "state-dir": join(directory, "state", name),
       kek: `file:${kek}`,
       group,
-      groups,
+      groups: firstGroups,
       founders: nodes,
+      copies: nodes === 1 ? 1 : [],
+      etcd: etcdUrls[homeOf[group]],
+      "directory-etcd": homeOf[group] === 0 ? [] : etcdUrls[0],
       "peer-port": ports.peers[at],
       "admin-port": ports.admin[at],
       "sqs-port": ports.sqs[at] ?? 0,
       "sentinel-port": ports.sentinel[at] ?? 0,
     };
-    const args = Object.entries(flags).flatMap(([flag, value]) => [`--${flag}`, String(value)]);
     const program = ["sh", join(root, "scripts/strongroom.sh")];
-    const words = [...program, "serve", ...args, ...etcd, ...options.backup];
+    const words = [...program, "serve", ...flagsOf(flags), ...options.backup];
     const command = async (): Promise<string[]> => words;
     return { kind: "node", name, port, dataDir, command, leadsFirst: n === group % nodes };
   });

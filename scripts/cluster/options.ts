@@ -15,6 +15,8 @@ export interface ClusterOptions {
   /** Number of groups, and of nodes in each of them. */
   readonly groups: number;
   readonly nodes: number;
+  /** Number of etcds that hold logs. If there are several, the directory has another one. */
+  readonly etcds: number;
   /** The backup flags, which are passed to every node. */
   readonly backup: readonly string[];
 }
@@ -38,6 +40,7 @@ export function clusterOptions(argv: readonly string[]): ClusterOptions {
       "sentinel-port": { ...text, default: "0" },
       nodes: { ...text, default: "3" },
       groups: { ...text, default: "1" },
+      etcds: { ...text, default: "1" },
       backup: text,
       "backup-endpoint": text,
       "backup-addressing": text,
@@ -52,13 +55,15 @@ export function clusterOptions(argv: readonly string[]): ClusterOptions {
   });
   if (values.backup?.includes("://") === false) values.backup = resolve(values.backup);
   const backup = Object.entries(values).filter(([name]) => name.startsWith("backup"));
+  const groups = integer("groups", values.groups, 1, 100);
   return {
     backup: backup.flatMap(([name, value]) => [`--${name}`, String(value)]),
     dataDir: resolve(values["data-dir"]),
     port: integer("port", values.port, 1, 65_000),
     sqsPort: integer("sqs-port", values["sqs-port"], 0, 65_000),
     sentinelPort: integer("sentinel-port", values["sentinel-port"], 0, 65_000),
-    groups: integer("groups", values.groups, 1, 100),
+    groups,
+    etcds: integer("etcds", values.etcds, 1, groups),
     nodes: integer("nodes", values.nodes, 1, 16),
   };
 }

@@ -12,7 +12,14 @@ const etcdMembers = 3;
 /** Ports that stay free for clients, so that a later start can add nodes and groups. */
 const clientPorts = 100;
 
-export interface Ports {
+/** For the clients and the peers of one etcd, by member. */
+export interface EtcdPorts {
+  readonly etcd: readonly number[];
+  readonly etcdPeers: readonly number[];
+}
+
+/** Its own `EtcdPorts` are those of the directory, which is the only etcd by default. */
+export interface Ports extends EtcdPorts {
   /** For Redis clients: the nodes of group 0, then those of group 1 … */
   readonly nodes: readonly number[];
   /** For SQS clients, in the same order. Empty if SQS is off. */
@@ -22,9 +29,15 @@ export interface Ports {
   /** For the other nodes, and for the command line. */
   readonly peers: readonly number[];
   readonly admin: readonly number[];
-  /** For etcd's clients and peers. */
-  readonly etcd: readonly number[];
-  readonly etcdPeers: readonly number[];
+  readonly homes: readonly EtcdPorts[];
+}
+
+type SavedPorts = Omit<Ports, "nodes" | "sqs" | "sentinel">;
+
+/** All ports that are not meant for clients. */
+export function internalPorts({ homes, peers, admin, ...directory }: SavedPorts): number[] {
+  const ofEtcds = [directory, ...homes].flatMap((one) => [...one.etcd, ...one.etcdPeers]);
+  return [...ofEtcds, ...peers, ...admin];
 }
 
 export function isFree(port: number): Promise<boolean> {
@@ -36,7 +49,7 @@ export function isFree(port: number): Promise<boolean> {
 }
 
 /** Uses the saved ports, or finds free ports above the nodes' ports. */
-export async function choosePorts(options: ClusterOptions): Promise<Ports> {
+export async function choosePorts(options: ClusterOptions, homeCount: number): Promise<Ports> {
   const { dataDir, port, sqsPort, sentinelPort } = options;
   const nodes = options.nodes * options.groups;
   const path = join(dataDir, "ports.json");
@@ -47,12 +60,17 @@ export async function choosePorts(options: ClusterOptions): Promise<Ports> {
   let next = port + Math.max(nodes, clientPorts);
   const take = async (kept: readonly number[], count: number): Promise<number[]> => {
     const ports = kept.slice(0, count);
-    const used = new Set([...sqs, ...sentinel, ...Object.values(saved).flat()]);
+    const used = new Set([...sqs, ...sentinel, ...internalPorts(saved)]);
     for (; ports.length < count; next++)
       if (!used.has(next) && (await isFree(next))) ports.push(next);
     return ports;
   };
+  const homes = [...saved.homes];
+  const members = options.nodes === 1 ? 1 : etcdMembers;
+  while (homes.length < homeCount)
+    homes.push({ etcd: await take([], members), etcdPeers: await take([], members) });
   const ports: Ports = {
+    homes,
     nodes: first,
     sqs,
     sentinel,
@@ -65,11 +83,17 @@ export async function choosePorts(options: ClusterOptions): Promise<Ports> {
   return ports;
 }
 
-function readSaved(path: string): Omit<Ports, "nodes" | "sqs" | "sentinel"> {
+function readSaved(path: string): SavedPorts {
   try {
-    const { etcd, etcdPeers, peers, admin } = JSON.parse(readFileSync(path, "utf8")) as Ports;
-    return { etcd, etcdPeers, peers, admin };
+    const {
+      etcd,
+      etcdPeers,
+      homes = [],
+      peers,
+      admin,
+    } = JSON.parse(readFileSync(path, "utf8")) as Ports;
+    return { etcd, etcdPeers, homes, peers, admin };
   } catch {
-    return { etcd: [], etcdPeers: [], peers: [], admin: [] };
+    return { etcd: [], etcdPeers: [], homes: [], peers: [], admin: [] };
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Three members of etcd and three nodes per group, each on its own machine with a small disk.
+ * Three members per etcd and three nodes per group, each on its own machine with a small disk.
  * @module
  */
 
@@ -17,13 +17,14 @@ import {
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { EtcdMembers } from "../../scripts/cluster/etcd.ts";
+import { flagsOf } from "../../scripts/cluster/nodes.ts";
 import { type Service, Supervisor } from "../../scripts/cluster/supervisor.ts";
 import { makeKeyFile } from "../../src/cli/key-file.ts";
 import { systemRandom } from "../../src/platform/crypto/random.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
 import { program as bundle } from "../support/program.ts";
 import type { Network } from "./network.ts";
-import { groups, members, nodes } from "./options.ts";
+import { directoryEtcd, type Etcd, etcds, groups, homeOf, members, nodes } from "./options.ts";
 
 export const clientPort = 6379;
 const etcdPorts = { etcd: [2379, 2379, 2379], etcdPeers: [2380, 2380, 2380] };
@@ -31,16 +32,15 @@ const root = join(import.meta.dirname, "../..");
 const strongroom = ["sh", join(root, "scripts/run.sh"), bundle];
 const diskMebibytes = { etcd: 1024, node: 256 };
 
-const flagsOf = (flags: Readonly<Record<string, string | number>>): string[] =>
-  Object.entries(flags).flatMap(([flag, value]) => [`--${flag}`, String(value)]);
-
 export class FaultCluster {
   readonly directory: string;
   private readonly network: Network;
   private readonly supervisor: Supervisor;
-  private readonly etcd: EtcdMembers;
-  /** Machines that are switched off. The promise resolves when they are on again. */
-  private readonly off = new Map<string, Promise<void>>();
+  private readonly etcds = new Map<Etcd, EtcdMembers>();
+  /** The outages of each machine. A promise resolves when its outage ends. */
+  private readonly outages = new Map(
+    [...members, ...nodes].map((name) => [name, new Set<Promise<void>>()]),
+  );
 
   /** @param directory - For logs, keys and the disks. */
   constructor(directory: string, network: Network) {
@@ -48,13 +48,19 @@ export class FaultCluster {
     this.network = network;
     this.supervisor = new Supervisor(directory);
     for (const name of [...members, ...nodes]) {
-      const size = diskMebibytes[name.startsWith("etcd") ? "etcd" : "node"];
+      const size = diskMebibytes[members.includes(name) ? "etcd" : "node"];
       mkdirSync(this.disk(name));
       const options = `size=${size}m,mode=0700`;
       execFileSync("mount", ["-t", "tmpfs", "-o", options, name, this.disk(name)]);
     }
-    const hosts = members.map((name) => network.address(name));
-    this.etcd = new EtcdMembers(directory, etcdPorts, hosts);
+    for (const etcd of etcds) {
+      const hosts = etcd.members.map((name) => network.address(name));
+      this.etcds.set(etcd, new EtcdMembers(directory, etcdPorts, { name: etcd.name, hosts }));
+    }
+  }
+
+  membersOf(etcd: Etcd): EtcdMembers {
+    return this.etcds.get(etcd) as EtcdMembers;
   }
 
   disk(name: string): string {
@@ -63,8 +69,10 @@ export class FaultCluster {
 
   async start(): Promise<void> {
     makeKeyFile(new NodeDisk(), systemRandom, join(this.directory, "kek"));
-    for (const service of this.etcd.services) void this.supervisor.run(this.placed(service));
-    await this.etcd.ready();
+    for (const etcd of this.etcds.values()) {
+      for (const service of etcd.services) void this.supervisor.run(this.placed(service));
+      await etcd.ready();
+    }
     for (const name of nodes) {
       this.setClock(name, 0);
       const command = async () => this.nodeCommand(name);
@@ -77,23 +85,31 @@ export class FaultCluster {
   private placed(service: Service): Service {
     const { name } = service;
     const command = async (): Promise<string[]> => {
-      await this.off.get(name);
+      await this.untilOn(name);
       const argv = await service.command();
       // The command can take long, because etcd replaces members. From here on, processes start
       // immediately.
-      while (this.off.has(name)) await this.off.get(name);
+      await this.untilOn(name);
       return this.network.on(name, argv);
     };
     return { ...service, command };
   }
 
+  /** Outages can overlap, and the machine stays off until the last one has ended. */
+  private async untilOn(name: string): Promise<void> {
+    for (const outage of this.outages.get(name) ?? []) await outage;
+  }
+
   private nodeCommand(name: string): string[] {
     const address = this.network.address(name);
+    const group = groups.findIndex((names) => names.includes(name));
     const flags = {
       ...this.directories(name),
       groups: groups.length,
-      group: groups.findIndex((names) => names.includes(name)),
-      founders: groups.find((names) => names.includes(name))?.length ?? 0,
+      group,
+      founders: groups[group].length,
+      etcd: this.membersOf(homeOf(group)).urls,
+      "directory-etcd": etcds.length === 1 ? [] : this.membersOf(directoryEtcd).urls,
       port: clientPort,
       bind: "*",
       "protected-mode": "no",
@@ -107,10 +123,7 @@ export class FaultCluster {
       `NODE_OPTIONS=--require=${join(import.meta.dirname, "clock.cjs")}`,
       `CLOCK_OFFSET_FILE=${this.clockFile(name)}`,
     ];
-    return [
-      ...["env", ...environment, ...strongroom, "serve", ...flagsOf(flags)],
-      ...members.flatMap((member) => ["--etcd", `http://${this.network.address(member)}:2379`]),
-    ];
+    return ["env", ...environment, ...strongroom, "serve", ...flagsOf(flags)];
   }
 
   private directories(name: string): Record<string, string> {
@@ -165,11 +178,19 @@ export class FaultCluster {
   /** Kills the process. @returns a function that starts it again. */
   async switchOff(name: string): Promise<() => void> {
     const { promise, resolve } = Promise.withResolvers<void>();
-    this.off.set(name, promise);
+    this.outages.get(name)?.add(promise);
     while (this.signal(name, "SIGKILL")) await delay(5);
     return () => {
-      this.off.delete(name);
+      this.outages.get(name)?.delete(promise);
       resolve();
+    };
+  }
+
+  /** Kills all members of an etcd. @returns a function that starts them again. */
+  async switchOffEtcd(etcd: Etcd): Promise<() => void> {
+    const starts = await Promise.all(etcd.members.map((name) => this.switchOff(name)));
+    return () => {
+      for (const start of starts) start();
     };
   }
 

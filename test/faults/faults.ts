@@ -9,7 +9,7 @@ import type { Choices } from "../differential/random.ts";
 import { Client } from "../support/resp.ts";
 import { clientPort, type FaultCluster } from "./cluster.ts";
 import type { LinkState, Network } from "./network.ts";
-import { groups, members, nodes } from "./options.ts";
+import { directoryEtcd, etcds, groups, members, nodes } from "./options.ts";
 import { nodeStates } from "./states.ts";
 
 const all = [...members, ...nodes];
@@ -85,6 +85,15 @@ export class Faults {
     () => this.restart(),
     () => this.handOver(),
     () => this.rotateKey(),
+    ...(etcds.length === 1
+      ? []
+      : [
+          () => this.killEtcd(),
+          () => this.killEtcd(),
+          () => this.cutOffEtcd(),
+          () => this.cutOffEtcd(),
+          () => this.replaceDirectory(),
+        ]),
   ];
 
   /** Milliseconds: often short, sometimes longer than a leader change. */
@@ -99,6 +108,43 @@ export class Faults {
     const start = await this.cluster.switchOff(name);
     await delay(ms);
     start();
+  }
+
+  private async killEtcd(): Promise<void> {
+    const etcd = this.choices.of(etcds);
+    const ms = 2 * this.duration();
+    this.note(`${etcd.name}: all members killed for ${ms} ms`);
+    const start = await this.cluster.switchOffEtcd(etcd);
+    await delay(ms);
+    start();
+  }
+
+  /** One group, or one of its nodes, loses an etcd that the others still reach. */
+  private async cutOffEtcd(): Promise<void> {
+    const { choices } = this;
+    const etcd = choices.of(etcds);
+    const some = choices.once(2) ? choices.of(groups) : [choices.of(nodes)];
+    const ms = 2 * this.duration();
+    this.note(`${some.join(", ")}: cut off from all members of ${etcd.name} for ${ms} ms`);
+    await this.links([some, etcd.members], { there: cut, back: cut }, ms);
+  }
+
+  /** The nodes must refill an empty directory without an operator. */
+  private async replaceDirectory(): Promise<void> {
+    if (this.wiping) return;
+    this.wiping = true;
+    const ms = this.duration();
+    this.note(`the directory is replaced by an empty one, off for ${ms} ms`);
+    const start = await this.cluster.switchOffEtcd(directoryEtcd);
+    for (const name of directoryEtcd.members) this.cluster.wipe(name);
+    const etcd = this.cluster.membersOf(directoryEtcd);
+    etcd.startOver();
+    await delay(ms);
+    start();
+    void this.restored().then(async () => {
+      await etcd.ready();
+      this.wiping = false;
+    });
   }
 
   private async restart(): Promise<void> {

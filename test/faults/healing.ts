@@ -1,15 +1,18 @@
 /**
  * Checks that the cluster heals without an operator once the faults have ended, and that it says
  * so: each group has one master, which executes writes, and `cluster doctor --deep` finds nothing.
+ * With several etcds, it also checks that they fail independently.
  * @module
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { Client, type Reply } from "../support/resp.ts";
 import { clientPort, type FaultCluster } from "./cluster.ts";
 import type { Network } from "./network.ts";
-import { groups, nodes } from "./options.ts";
+import { type Etcd, groups, homeOf, nodes } from "./options.ts";
 
 const answerMsMax = 5000;
+/** Long enough for every lease and liveness record to expire. */
+const leasesMs = 8000;
 /** A busy machine needs a minute to start all processes. */
 const healedMsMax = 180_000;
 
@@ -38,14 +41,49 @@ async function lackOf(hosts: readonly string[]): Promise<string | null> {
   return reply === "OK" ? null : `${masters[0]} answers a write with ${reply}`;
 }
 
-async function firstProblem(cluster: FaultCluster): Promise<string | undefined> {
+async function problemsAt(cluster: FaultCluster, node: string, ...flags: string[]) {
   let output = "";
-  await cluster.administer(nodes[0], ["cluster", "doctor", "--deep", "--json"], (part) => {
+  await cluster.administer(node, ["cluster", "doctor", "--json", ...flags], (part) => {
     output += part;
   });
-  if (!output.includes('"problems"')) return "`cluster doctor` fails: see operator.log";
+  if (!output.includes('"problems"')) return ["`cluster doctor` fails: see operator.log"];
+  return JSON.parse(output).problems as string[];
+}
+
+async function firstProblem(cluster: FaultCluster): Promise<string | undefined> {
+  const problems = await problemsAt(cluster, nodes[0], "--deep");
   // A node with a new disk has a new id, and nobody removes the old one.
-  return (JSON.parse(output).problems as string[]).find((text) => !text.includes("is not running"));
+  return problems.find((text) => !text.includes("is not running"));
+}
+
+async function executesWrites(hosts: readonly string[]): Promise<boolean> {
+  const replies = await Promise.all(hosts.map((host) => ask(host, ["FUNCTION", "FLUSH"])));
+  return replies.includes("OK");
+}
+
+/**
+ * Checks that the loss of one etcd stops only its own groups, and that `cluster doctor` in another
+ * group names it.
+ * @returns what went wrong.
+ */
+export async function checkOutage(cluster: FaultCluster, network: Network, etcd: Etcd) {
+  const others = groups.filter((_, group) => homeOf(group) !== etcd);
+  const [url] = cluster.membersOf(etcd).urls;
+  const firstLack = async (): Promise<string | null> => {
+    for (const names of others)
+      if (!(await executesWrites(names.map((name) => network.address(name)))))
+        return `the group of ${names[0]} executes no writes`;
+    const problems = await problemsAt(cluster, others[0][0]);
+    const isNamed = problems.some((text) => text.includes("has no quorum") && text.includes(url));
+    return isNamed ? null : `\`cluster doctor\` does not name it: ${problems.join("; ")}`;
+  };
+  const start = await cluster.switchOffEtcd(etcd);
+  await delay(leasesMs);
+  const endMs = performance.now() + healedMsMax;
+  let lack = await firstLack();
+  while (lack !== null && performance.now() < endMs) lack = await firstLack();
+  start();
+  return lack === null ? [] : [`while ${etcd.name} is down, ${lack}`];
 }
 
 /** @returns a text if the cluster does not heal. */

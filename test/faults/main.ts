@@ -1,7 +1,7 @@
 /**
- * `npm run test:faults -- [--minutes 2] [--groups 1] [--seed N]`: runs a cluster with faults, in
- * rounds. After each round the faults end, and everything is checked. Exit status 1: a check has
- * failed.
+ * `npm run test:faults -- [--minutes 2] [--groups 1] [--etcds 1] [--seed N]`: runs a cluster with
+ * faults, in rounds. After each round the faults end, and everything is checked. The exit status is
+ * 1 if a check has failed.
  * @module
  */
 import { spawnSync } from "node:child_process";
@@ -13,9 +13,9 @@ import { Choices } from "../differential/random.ts";
 import { Clients } from "./clients.ts";
 import { clientPort, FaultCluster } from "./cluster.ts";
 import { Faults } from "./faults.ts";
-import { checkHealing } from "./healing.ts";
+import { checkHealing, checkOutage } from "./healing.ts";
 import { Network, program } from "./network.ts";
-import { durationMs, groups, members, nodes, seed } from "./options.ts";
+import { durationMs, etcds, groups, members, nodes, seed } from "./options.ts";
 import { compareNodes } from "./states.ts";
 
 const roundMsMax = 90_000;
@@ -41,6 +41,15 @@ async function compareGroups(withData = false): Promise<string[]> {
   return (await Promise.all(addresses.map((group) => compareNodes(group, withData)))).flat();
 }
 
+/** Each round takes down the next etcd. @returns what went wrong. */
+async function loseOneEtcd(number: number): Promise<string[]> {
+  const etcd = etcds[number % etcds.length];
+  const wrong = await checkOutage(cluster, network, etcd);
+  if (wrong.length > 0) return wrong;
+  note(`the loss of ${etcd.name} stopped no other group, and the doctor named it`);
+  return checkHealing(cluster, network, note);
+}
+
 /** @returns what went wrong. */
 async function round(number: number): Promise<string[]> {
   const clients = new Clients({ choices, marker, hosts, port: clientPort, note });
@@ -52,6 +61,7 @@ async function round(number: number): Promise<string[]> {
   const history = join(results, "history");
   await clients.stop();
   const wrong = await checkHealing(cluster, network, note);
+  if (wrong.length === 0 && etcds.length > 1) wrong.push(...(await loseOneEtcd(number)));
   if (wrong.length === 0) wrong.push(...(await compareGroups()));
   if (wrong.length > 0) return wrong;
   writeFileSync(history, await clients.finalHistory());

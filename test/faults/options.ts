@@ -9,18 +9,39 @@ const { values } = parseArgs({
   options: {
     minutes: { type: "string", default: "2" },
     groups: { type: "string", default: "1" },
+    etcds: { type: "string", default: "1" },
     seed: { type: "string", default: String(randomInt(1_000_000)) },
   },
 });
 
 export const durationMs = Number(values.minutes) * 60_000;
 export const seed = Number(values.seed);
-if (!(durationMs > 0) || !Number.isInteger(seed) || !/^[1-9]$/.test(values.groups)) {
-  console.error("usage: npm run test:faults -- [--minutes 2] [--groups 1] [--seed N]");
+const areCountsValid =
+  [values.groups, values.etcds].every((text) => /^[1-9]$/.test(text)) &&
+  Number(values.etcds) <= Number(values.groups);
+if (!(durationMs > 0) || !Number.isInteger(seed) || !areCountsValid) {
+  console.error("usage: npm run test:faults -- [--minutes 2] [--groups 1] [--etcds 1] [--seed N]");
   process.exit(2);
 }
 
-export const members = ["etcd-1", "etcd-2", "etcd-3"];
+export interface Etcd {
+  readonly name: string;
+  readonly members: readonly string[];
+}
+
+const etcdNamed = (name: string): Etcd => ({ name, members: [1, 2, 3].map((n) => `${name}-${n}`) });
+
+/** With one etcd, the directory also holds all logs. */
+export const directoryEtcd = etcdNamed("etcd");
+const homes = Array.from({ length: Number(values.etcds) }, (_, n) => etcdNamed(`home-${n + 1}`));
+export const etcds = homes.length === 1 ? [directoryEtcd] : [directoryEtcd, ...homes];
+export const members = etcds.flatMap((etcd) => etcd.members);
+
+/** The etcd that holds a group's log. */
+export function homeOf(group: number): Etcd {
+  return homes.length === 1 ? directoryEtcd : homes[group % homes.length];
+}
+
 /** The three nodes of each group. */
 export const groups = Array.from({ length: Number(values.groups) }, (_, group) =>
   [1, 2, 3].map((n) => `node-${3 * group + n}`),
