@@ -132,6 +132,57 @@ test("chart: rendering is repeatable, and only the hook may create Secrets", () 
   expect(own.filter((kind) => /Job|Role/.test(kind))).toEqual([]);
 });
 
+const groupsOf = (values: string) => render(...cluster, "--set", values);
+const setsOf = (objects: Manifest[]): Record<string, Manifest> =>
+  Object.fromEntries(
+    objects.flatMap((one) => (one.kind === "StatefulSet" ? [[one.metadata.name, one.spec]] : [])),
+  );
+/** The variables of a StatefulSet's container, without their common prefix. */
+const variablesOf = ({ template: { spec } }: Manifest): Manifest =>
+  Object.fromEntries(
+    spec.containers[0].env.map(({ name, value }: Manifest) => [
+      name.replace("STRONGROOM_", ""),
+      value,
+    ]),
+  );
+
+test("chart: another group gets its own etcd, and changes no pod of the existing ones", () => {
+  const before = setsOf(groupsOf("cluster.groups=1"));
+  const objects = groupsOf("cluster.groups=3,cluster.removedGroups={1}");
+  const { "db-strongroom-g2": nodes, "db-strongroom-etcd-g2": etcd, ...kept } = setsOf(objects);
+  expect(kept).toEqual(before);
+  expect(variablesOf(nodes)).toMatchObject({
+    GROUP: "2",
+    ETCD: expect.stringMatching(`^https://db-strongroom-etcd-g2-0.${etcd.serviceName}.apps.svc`),
+    DIRECTORY_ETCD: variablesOf(before["db-strongroom"]).ETCD,
+    DIRECTORY_ETCD_KEY: "/etc/strongroom/directory-etcd/tls.key",
+  });
+  // Kubernetes cannot evict a pod that two budgets select.
+  const budgets = objects.filter(({ kind }) => kind === "PodDisruptionBudget");
+  for (const { template: pod } of Object.values(setsOf(objects))) {
+    const { labels } = pod.metadata;
+    const selecting = budgets.filter(
+      ({ spec: { selector } }) =>
+        Object.entries(selector.matchLabels).every(([key, value]) => labels[key] === value) &&
+        !selector.matchExpressions?.some(({ key }: Manifest) => key in labels),
+    );
+    expect(selecting).toHaveLength(1);
+  }
+});
+
+test("chart: groups can use existing etcds, each with its own certificate", () => {
+  const home = "etcd.homes.1.endpoints={https://b:1},etcd.homes.1.tlsSecret=b";
+  const sets = setsOf(groupsOf(`cluster.groups=3,etcd.endpoints={https://a:1},${home}`));
+  const found = Object.values(sets).map(variablesOf);
+  expect(found.map((one) => [one.ETCD, one.DIRECTORY_ETCD, "ETCD_KEY" in one])).toEqual([
+    ["https://a:1", undefined, false],
+    ["https://b:1", "https://a:1", true],
+    ["https://a:1", undefined, false],
+  ]);
+  expect(found[1]).not.toHaveProperty("DIRECTORY_ETCD_KEY");
+  expect(() => template([...cluster, "--set", home])).toThrow(/names group 1/);
+});
+
 test("chart: on OpenShift, no pod asks for an id", () => {
   const idsOf = (...flags: string[]) =>
     Object.values(podsOf(render(...cluster, ...flags))).map(({ securityContext: context }) =>

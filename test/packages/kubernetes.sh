@@ -1,9 +1,5 @@
-# The chart, on a real kubelet under the policy `restricted`.
-. "$ROOT/test/packages/kubelet.sh"
-report() { kubectl get pods && kubectl logs --prefix --tail 8 -l app.kubernetes.io/name; }
-trap '[ $? = 0 ] || report' EXIT
-kubectl label namespace default pod-security.kubernetes.io/enforce=restricted >/dev/null
-kubectl create secret generic kek --from-file=kek >/dev/null
+# The chart, on a real kubelet.
+. "$ROOT/test/packages/helm.sh"
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout tls.key -out tls.crt \
   -subj /CN=strongroom 2>/dev/null
 kubectl create secret tls tls --cert tls.crt --key tls.key >/dev/null
@@ -12,35 +8,6 @@ kubectl create -f - >/dev/null <<END
 { apiVersion: v1, kind: PersistentVolumeClaim, metadata: { name: backup },
   spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 1Gi } } } }
 END
-
-# apply VERSION VALUES [FLAG…]: installs or upgrades the release `name`.
-apply() {
-  helm upgrade --install "$name" "$FILES/strongroom-chart-$1.tgz" \
-    --set "kek.existingSecret=kek,$2" "${@:3}" >/dev/null
-}
-# deploy VERSION VALUES: also waits, and connects to the Service.
-deploy() {
-  apply "$@" --wait --timeout 5m
-  REDISCLI_AUTH=$(kubectl get secret "$name" -o 'jsonpath={.data.password}' | base64 -d)
-  address=(-h "$(kubectl get service "$name" -o 'jsonpath={.spec.clusterIP}')" -p 6380 "${tls[@]}")
-  keeps_data
-}
-# ready SET COUNT
-ready() {
-  soon prints "^($2)\$" kubectl get statefulset "$1" -o 'jsonpath={.status.readyReplicas}'
-}
-# Deletes a pod, and waits until its successor is ready.
-replace() {
-  kubectl delete pod "$1" >/dev/null
-  soon kubectl wait --for=condition=Ready "pod/$1" --timeout=10s
-}
-# Replaces the volumes of these pods by empty ones.
-wipe() {
-  kubectl delete pvc "${@/#/data-}" --wait=false >/dev/null
-  kubectl delete pod "$@" >/dev/null
-  soon kubectl wait --for=condition=Ready "${@/#/pod/}" --timeout=10s
-}
-run() { kubectl exec "$name-0" -- "$@"; }
 
 prints 'needs a key-encryption key' helm template "$FILES/strongroom-chart-$OLD.tgz"
 prints 'additional prop' helm template "$FILES/strongroom-chart-$OLD.tgz" --set cluster.node=3

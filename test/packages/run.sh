@@ -4,7 +4,7 @@
 # of its own. With KEEP=1, it keeps the files of an earlier run instead of building them again.
 set -euo pipefail
 cd "$(dirname -- "$0")/../.."
-all=(tarball arm64 npm musl debian podman compose kubernetes)
+all=(tarball arm64 npm musl debian podman compose kubernetes kubernetes-groups)
 [ $# -gt 0 ] || set -- "${all[@]}"
 for part; do
   [[ " ${all[*]} " = *" $part "* ]] || { echo "unknown part $part; use: ${all[*]}" >&2 && exit 2; }

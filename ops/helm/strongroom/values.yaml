@@ -58,14 +58,24 @@ console:
 cluster:
   # Decide this before the first installation. A later change needs `maintenance`.
   enabled: false
+  # The number of nodes in each group.
   nodes: 3
+  # Each group has its own nodes and its own etcd, and clients of several groups need the cluster
+  # mode. Raise the number to add groups, and then run `strongroom cluster balance`. Never lower it.
+  groups: 1
+  # Groups that `strongroom cluster remove-group` has removed. They get no pods.
+  removedGroups: []
 
 # The pods run no node, so that commands can work on their volumes, such as a restore.
 maintenance: false
 
 etcd:
-  # The https URLs of an existing etcd. Default: the chart runs its own.
+  # The https URLs of an existing etcd. It is the directory, and holds the log of each group that is
+  # not in `homes`. Default: the chart runs an etcd for each group, and the first is the directory.
   endpoints: []
+  # Existing etcds for the logs of single groups, by group number. `tlsSecret` is optional.
+  # Example: { "1": { endpoints: [https://etcd-b:2379], tlsSecret: etcd-b } }
+  homes: {}
   # The beginning of the keys in etcd. Default: /strongroom/NAMESPACE/NAME.
   root: ""
   # A Secret with ca.crt, tls.crt and tls.key. Default for the chart's own etcd: a hook creates
@@ -170,14 +180,15 @@ securityContext:
 # true omits the three ids above, so that OpenShift can assign them. auto detects OpenShift.
 openShift: auto
 
-# required: no two nodes on one machine, and no two members of etcd. preferred: where possible.
+# required: no two nodes of a group on one machine, and no two members of an etcd.
+# preferred: where possible.
 antiAffinity: preferred
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 # The following values apply only to the nodes. `affinity` is merged with `antiAffinity`.
 affinity: {}
-# A constraint without a labelSelector selects the nodes.
+# A constraint without a labelSelector selects the nodes of the same group.
 topologySpreadConstraints: []
 podLabels: {}
 podAnnotations: {}

@@ -9,10 +9,37 @@
 {{- if and .Values.cluster.enabled (not .Values.etcd.endpoints) }}yes{{ end -}}
 {{- end }}
 
-{{- define "strongroom.etcdSecret" -}}
-{{- if .Values.etcd.tlsSecret }}{{ .Values.etcd.tlsSecret }}
-{{- else if include "strongroom.ownsEtcd" . }}{{ include "strongroom.name" . }}-etcd
-{{- end -}}
+{{/* The numbers of the groups that run, separated by spaces. */}}
+{{- define "strongroom.groups" -}}
+{{- $count := ternary (.Values.cluster.groups | default 1) 1 .Values.cluster.enabled }}
+{{- $removed := .Values.cluster.removedGroups | default list | toStrings }}
+{{- range until (int $count) }}{{ if not (has (toString .) $removed) }}{{ . }} {{ end }}{{ end }}
+{{- end }}
+
+{{/* Takes a group's number. Group 0 has no suffix, so that adding groups renames nothing. */}}
+{{- define "strongroom.suffix" -}}
+{{- if ne . "0" }}-g{{ . }}{{ end -}}
+{{- end }}
+
+{{/*
+Takes a list of the root and a group's number. Returns the `endpoints` and the `tlsSecret` of that
+group's etcd as JSON, with `isOwn` if the chart runs it. "directory" stands for the directory.
+*/}}
+{{- define "strongroom.etcdOf" -}}
+{{- $root := first . }}
+{{- $etcd := $root.Values.etcd }}
+{{- $name := include "strongroom.name" $root }}
+{{- $existing := get ($etcd.homes | default dict) (last .) | default $etcd }}
+{{- if $existing.endpoints }}
+{{- toJson (dict "endpoints" $existing.endpoints "tlsSecret" ($existing.tlsSecret | default $etcd.tlsSecret)) }}
+{{- else }}
+{{- $suffix := include "strongroom.suffix" (last . | replace "directory" "0") }}
+{{- $urls := list }}
+{{- range until (int $etcd.members) }}
+{{- $urls = append $urls (printf "https://%s-etcd%s-%d.%s:2379" $name $suffix . (include "strongroom.etcdDomain" $root)) }}
+{{- end }}
+{{- toJson (dict "endpoints" $urls "tlsSecret" ($etcd.tlsSecret | default (print $name "-etcd")) "isOwn" true) }}
+{{- end }}
 {{- end }}
 
 {{- define "strongroom.etcdDomain" -}}
@@ -84,10 +111,29 @@ app.kubernetes.io/component: {{ index . 1 }}
 {{- toJson $metadata }}
 {{- end }}
 
-{{/* Also takes the values with the component's `affinity` and `topologySpreadConstraints`. */}}
+{{/* Also takes a group's number. Returns the labels of that group's pods as JSON. */}}
+{{- define "strongroom.groupLabels" -}}
+{{- $labels := include "strongroom.labels" . | fromYaml }}
+{{- if ne (index . 2) "0" }}{{ $_ := set $labels "strongroom/group" (index . 2) }}{{ end }}
+{{- toJson $labels }}
+{{- end }}
+
+{{/*
+Also takes a group's number. Selects only that group's pods. Those of group 0 have no label for it,
+because the selector of an existing StatefulSet cannot change.
+*/}}
+{{- define "strongroom.groupSelector" -}}
+{{- $selector := dict "matchLabels" (include "strongroom.groupLabels" . | fromJson) }}
+{{- if eq (index . 2) "0" }}
+{{- $_ := set $selector "matchExpressions" (list (dict "key" "strongroom/group" "operator" "DoesNotExist")) }}
+{{- end }}
+{{- toJson $selector }}
+{{- end }}
+
+{{/* Also takes a group's number, and the values with `affinity` and `topologySpreadConstraints`. */}}
 {{- define "strongroom.placement" -}}
 {{- $own := last . }}
-{{- $selector := dict "matchLabels" (include "strongroom.labels" . | fromYaml) }}
+{{- $selector := include "strongroom.groupSelector" . | fromJson }}
 {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $selector }}
 {{- $apart := dict "preferredDuringSchedulingIgnoredDuringExecution" (list (dict "weight" 100 "podAffinityTerm" $term)) }}
 {{- if eq (first .).Values.antiAffinity "required" }}
@@ -102,14 +148,14 @@ topologySpreadConstraints:
 {{- end }}
 {{- end }}
 
+{{/* Also takes a group's number. */}}
 {{- define "strongroom.budget" -}}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-metadata: {{ include "strongroom.metadata" (append . (print "-" (last .))) }}
+metadata: {{ include "strongroom.metadata" (append (initial .) (print "-" (index . 1) (include "strongroom.suffix" (last .)))) }}
 spec:
   maxUnavailable: 1
-  selector:
-    matchLabels: {{- include "strongroom.labels" . | nindent 6 }}
+  selector: {{ include "strongroom.groupSelector" . }}
 {{- end }}
 
 {{/*
@@ -133,13 +179,14 @@ volumeClaimTemplates:
 {{- end }}
 
 {{/*
-Not empty if the state directory has its own volume. Kubernetes cannot add a claim to an existing
-StatefulSet, so one without that claim keeps the state directory on the volume of the data.
+Takes a list of the root and the name of a StatefulSet. Not empty if the state directory has its own
+volume. Kubernetes cannot add a claim to an existing StatefulSet, so one without that claim keeps
+the state directory on the volume of the data.
 */}}
 {{- define "strongroom.hasStateVolume" -}}
-{{- $existing := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "strongroom.name" .) }}
+{{- $existing := lookup "apps/v1" "StatefulSet" (first .).Release.Namespace (last .) }}
 {{- if $existing }}
 {{- range $existing.spec.volumeClaimTemplates }}{{ if eq .metadata.name "state" }}yes{{ end }}{{ end }}
-{{- else if .Values.statePersistence.enabled }}yes
+{{- else if (first .).Values.statePersistence.enabled }}yes
 {{- end }}
 {{- end }}

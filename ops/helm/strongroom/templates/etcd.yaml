@@ -1,8 +1,26 @@
 {{- if include "strongroom.ownsEtcd" . }}
-{{- $name := printf "%s-etcd" (include "strongroom.name" .) }}
+{{- $service := printf "%s-etcd" (include "strongroom.name" .) }}
 {{- $domain := include "strongroom.etcdDomain" . }}
-{{- $labels := include "strongroom.labels" (list . "etcd") | fromYaml | toJson }}
-{{- $metadata := include "strongroom.metadata" (list . "etcd" "-etcd") }}
+# All etcds share this Service, so that one certificate covers groups that are added later.
+apiVersion: v1
+kind: Service
+metadata: {{ include "strongroom.metadata" (list . "etcd" "-etcd") }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {{ include "strongroom.labels" (list . "etcd") | fromYaml | toJson }}
+  ports:
+    - { name: client, port: 2379 }
+    - { name: peer, port: 2380 }
+{{- range $group := include "strongroom.groups" . | trim | splitList " " }}
+{{- /* The etcd of group 0 is also the directory, so it runs even if that group has another home. */}}
+{{- $etcd := include "strongroom.etcdOf" (list $ (ternary "directory" $group (eq $group "0"))) | fromJson }}
+{{- with and $etcd.isOwn $ }}
+{{- $suffix := include "strongroom.suffix" $group }}
+{{- $name := print $service $suffix }}
+{{- $pods := list . "etcd" $group }}
+{{- $labels := include "strongroom.groupLabels" $pods }}
+{{- $metadata := include "strongroom.metadata" (list . "etcd" (print "-etcd" $suffix)) }}
 {{- $members := list }}
 {{- range $n := until (int .Values.etcd.members) }}
 {{- $members = append $members (printf "%s-%d=https://%s-%d.%s:2380" $name $n $name $n $domain) }}
@@ -12,22 +30,12 @@
 {{- fail (printf "etcd.members cannot change; nothing was changed. Set it to %d" (int .spec.replicas)) }}
 {{- end }}
 {{- end }}
-apiVersion: v1
-kind: Service
-metadata: {{ $metadata }}
-spec:
-  clusterIP: None
-  publishNotReadyAddresses: true
-  selector: {{ $labels }}
-  ports:
-    - { name: client, port: 2379 }
-    - { name: peer, port: 2380 }
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {{ $metadata }}
 spec:
-  serviceName: {{ $name }}
+  serviceName: {{ $service }}
   replicas: {{ .Values.etcd.members }}
   podManagementPolicy: Parallel
   selector: { matchLabels: {{ $labels }} }
@@ -39,7 +47,7 @@ spec:
       {{- end }}
     spec:
       {{- include "strongroom.pod" . | nindent 6 }}
-      {{- include "strongroom.placement" (list . "etcd" .Values.etcd) | nindent 6 }}
+      {{- include "strongroom.placement" (append $pods .Values.etcd) | nindent 6 }}
       automountServiceAccountToken: false
       containers:
         - name: etcd
@@ -77,22 +85,24 @@ spec:
             - { name: tls, mountPath: /etc/etcd, readOnly: true }
       volumes:
         - name: tls
-          secret: { secretName: {{ include "strongroom.etcdSecret" . }}, defaultMode: 256 }
+          secret: { secretName: {{ $etcd.tlsSecret }}, defaultMode: 256 }
   {{- include "strongroom.claims" (dict "data" .Values.etcd.persistence) | nindent 2 }}
 ---
-{{ include "strongroom.budget" (list . "etcd") }}
+{{ include "strongroom.budget" $pods }}
 {{- if .Values.networkPolicy.enabled }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {{ $metadata }}
 spec:
-  podSelector: { matchLabels: {{ $labels }} }
+  podSelector: {{ include "strongroom.groupSelector" $pods }}
   ingress:
     - ports: [{ port: 2379 }]
       from: [{ podSelector: { matchLabels: {{ include "strongroom.labels" (list . "node") | fromYaml | toJson }} } }]
     # A member without data asks the others on the ports 2379 and 2382.
     - ports: [{ port: 2379 }, { port: 2380 }, { port: 2382 }]
-      from: [{ podSelector: { matchLabels: {{ $labels }} } }]
+      from: [{ podSelector: {{ include "strongroom.groupSelector" $pods }} }]
+{{- end }}
+{{- end }}
 {{- end }}
 {{- end }}

@@ -1,6 +1,5 @@
 {{- $name := include "strongroom.name" . }}
-{{- $node := list . "node" }}
-{{- $etcdSecret := and .Values.cluster.enabled (include "strongroom.etcdSecret" .) }}
+{{- $count := int (.Values.cluster.groups | default 1) }}
 {{- if not (or .Values.kek.existingSecret .Values.kek.services) }}
 {{- fail "Strongroom needs a key-encryption key; nothing was installed. Create one with: (set -C; umask 077; head -c 32 /dev/urandom >kek); kubectl create secret generic strongroom-kek --from-file=kek. Keep a copy of the file, and pass --set kek.existingSecret=strongroom-kek" }}
 {{- end }}
@@ -13,12 +12,24 @@
 {{- if and .Values.console.tlsSecret (not .Values.console.url) }}
 {{- fail "console.tlsSecret needs the address that browsers use; nothing was changed. Set console.url, too" }}
 {{- end }}
-{{- $claims := dict "data" .Values.persistence }}
-{{- if include "strongroom.hasStateVolume" . }}
-{{- $_ := set $claims "state" .Values.statePersistence }}
+{{- if and (not .Values.cluster.enabled) (or (gt $count 1) .Values.etcd.homes) }}
+{{- fail "cluster.groups and etcd.homes need a cluster; nothing was changed. Set cluster.enabled=true, too" }}
+{{- end }}
+{{- if and (gt $count 1) .Values.sentinel.enabled }}
+{{- fail "Sentinel clients cannot use several groups; nothing was changed. Switch them to the cluster mode, and set sentinel.enabled=false" }}
+{{- end }}
+{{- range concat (keys (.Values.etcd.homes | default dict)) (.Values.cluster.removedGroups | default list) }}
+{{- if ge (int .) $count }}
+{{- fail (printf "etcd.homes or cluster.removedGroups names group %d, but the last group is %d; nothing was changed. Correct the number, or raise cluster.groups" (int .) (sub $count 1)) }}
+{{- end }}
+{{- end }}
+{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "metadata" "annotations" dict }}
+{{- $countBefore := int (get $installed "strongroom/groups") }}
+{{- if and (lt $count $countBefore) .Values.cluster.enabled }}
+{{- fail (printf "cluster.groups was %d, and a lower number would stop groups that may own slots; nothing was changed. Pass all values again, or --reset-then-reuse-values. To remove a group, see cluster.removedGroups in docs/install.md" $countBefore) }}
 {{- end }}
 {{- $clustered := toString .Values.cluster.enabled }}
-{{- $before := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "metadata" "annotations" "strongroom/cluster" $clustered }}
+{{- $before := get $installed "strongroom/cluster" | default $clustered }}
 {{- if and (ne $before $clustered) (not .Values.maintenance) }}
 {{- fail (printf "cluster.enabled was %s, and the nodes could not open their data; nothing was changed. Pass all values again, or --reset-then-reuse-values. To convert the data, set maintenance=true and follow docs/operations/attach-detach.md" $before) }}
 {{- end }}
@@ -28,24 +39,35 @@ apiVersion: v1
 kind: ServiceAccount
 metadata: {{ set $metadata "name" (include "strongroom.serviceAccount" .) | toJson }}
 {{- end }}
+{{- $directory := include "strongroom.etcdOf" (list . "directory") | fromJson }}
+{{- range $group := include "strongroom.groups" . | trim | splitList " " }}
+{{- with $ }}
+{{- $suffix := include "strongroom.suffix" $group }}
+{{- $pods := list . "node" $group }}
+{{- $home := include "strongroom.etcdOf" (list . $group) | fromJson }}
+{{- $hasDirectory := and .Values.cluster.enabled (ne (toJson $home) (toJson $directory)) }}
+{{- $etcdSecrets := dict "etcd" (and .Values.cluster.enabled $home.tlsSecret) "directory-etcd" (and $hasDirectory $directory.tlsSecret) }}
+{{- $claims := dict "data" .Values.persistence }}
+{{- if include "strongroom.hasStateVolume" (list . (print $name $suffix)) }}
+{{- $_ := set $claims "state" .Values.statePersistence }}
+{{- end }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
-metadata: {{ include "strongroom.metadata" (list . "node" "" (dict "strongroom/cluster" $clustered)) }}
+metadata: {{ include "strongroom.metadata" (list . "node" $suffix (dict "strongroom/cluster" $clustered "strongroom/groups" (toString $count))) }}
 spec:
   serviceName: {{ $name }}-nodes
   replicas: {{ ternary .Values.cluster.nodes 1 .Values.cluster.enabled }}
   # The founders of a cluster wait for each other.
   podManagementPolicy: Parallel
-  selector:
-    matchLabels: {{- include "strongroom.labels" $node | nindent 6 }}
+  selector: { matchLabels: {{ include "strongroom.groupLabels" $pods }} }
   template:
     metadata:
-      labels: {{ merge (include "strongroom.labels" $node | fromYaml) .Values.podLabels .Values.commonLabels | toJson }}
+      labels: {{ merge (include "strongroom.groupLabels" $pods | fromJson) .Values.podLabels .Values.commonLabels | toJson }}
       annotations: {{ merge (dict "checksum/config" (sha256sum .Values.config) "kubectl.kubernetes.io/default-container" "strongroom") .Values.podAnnotations | toJson }}
     spec:
       {{- include "strongroom.pod" . | nindent 6 }}
-      {{- include "strongroom.placement" (list . "node" .Values) | nindent 6 }}
+      {{- include "strongroom.placement" (append $pods .Values) | nindent 6 }}
       serviceAccountName: {{ include "strongroom.serviceAccount" . }}
       automountServiceAccountToken: {{ include "strongroom.mountsToken" . }}
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
@@ -96,20 +118,24 @@ spec:
             - { name: STRONGROOM_ANNOUNCE, value: "$(POD).{{ $name }}-nodes.{{ .Release.Namespace }}.svc:6380" }
             # A database is created only if all nodes are empty, so never after a loss of etcd alone.
             - { name: STRONGROOM_FOUNDERS, value: {{ .Values.cluster.nodes | quote }} }
-            {{- $urls := .Values.etcd.endpoints }}
-            {{- if include "strongroom.ownsEtcd" . }}
-            {{- range $n := until (int .Values.etcd.members) }}
-            {{- $urls = append $urls (printf "https://%s-etcd-%d.%s:2379" $name $n (include "strongroom.etcdDomain" $)) }}
+            {{- if $suffix }}
+            # STRONGROOM_GROUPS must never change, so it is not set: group 0 starts with all slots.
+            - { name: STRONGROOM_GROUP, value: {{ quote $group }} }
             {{- end }}
+            - { name: STRONGROOM_ETCD, value: {{ join "," $home.endpoints | quote }} }
+            {{- if $hasDirectory }}
+            - { name: STRONGROOM_DIRECTORY_ETCD, value: {{ join "," $directory.endpoints | quote }} }
             {{- end }}
-            - { name: STRONGROOM_ETCD, value: {{ join "," $urls | quote }} }
             - name: STRONGROOM_ETCD_ROOT
               value: {{ .Values.etcd.root | default (printf "/strongroom/%s/%s" .Release.Namespace $name) | quote }}
             {{- end }}
-            {{- if $etcdSecret }}
-            - { name: STRONGROOM_ETCD_CA, value: /etc/strongroom/etcd/ca.crt }
-            - { name: STRONGROOM_ETCD_CERT, value: /etc/strongroom/etcd/tls.crt }
-            - { name: STRONGROOM_ETCD_KEY, value: /etc/strongroom/etcd/tls.key }
+            {{- range $volume, $secret := $etcdSecrets }}
+            {{- if $secret }}
+            {{- $prefix := print "STRONGROOM_" (upper $volume | replace "-" "_") }}
+            - { name: {{ $prefix }}_CA, value: /etc/strongroom/{{ $volume }}/ca.crt }
+            - { name: {{ $prefix }}_CERT, value: /etc/strongroom/{{ $volume }}/tls.crt }
+            - { name: {{ $prefix }}_KEY, value: /etc/strongroom/{{ $volume }}/tls.key }
+            {{- end }}
             {{- end }}
             {{- $backup := ternary "/var/backups/strongroom/backup" .Values.backup.destination (ne .Values.backup.existingClaim "") }}
             {{- $optional := dict "BACKUP" $backup "ADMIN_URL" .Values.console.url "HEALTH_METRICS" .Values.serviceMonitor.enabled }}
@@ -161,7 +187,7 @@ spec:
             timeoutSeconds: 10
           {{- end }}
           resources: {{ toJson .Values.resources }}
-          {{- $secrets := dict "kek" .Values.kek.existingSecret "tls" .Values.tls.existingSecret "etcd" $etcdSecret "console" .Values.console.tlsSecret }}
+          {{- $secrets := merge (dict "kek" .Values.kek.existingSecret "tls" .Values.tls.existingSecret "console" .Values.console.tlsSecret) $etcdSecrets }}
           volumeMounts:
             - { name: data, mountPath: /var/lib/strongroom }
             {{- if $claims.state }}
@@ -205,5 +231,7 @@ spec:
   {{- include "strongroom.claims" $claims | nindent 2 }}
 {{- if .Values.cluster.enabled }}
 ---
-{{ include "strongroom.budget" $node }}
+{{ include "strongroom.budget" $pods }}
+{{- end }}
+{{- end }}
 {{- end }}
