@@ -114,6 +114,8 @@ if (ofPart !== undefined) {
     await inTurns(Number(keys), Number(rounds), Number(seconds), beside, chosen);
 } else if (values.only === "cluster")
   await (await import("./cluster.ts")).run(Number(values.rounds));
+else if (values.only === "scale")
+  await (await import("./scale.ts")).run(Number(values.seconds ?? 10));
 else if (values.only === "backup")
   await (await import("./backup.ts")).run(Number(values.megabytes), Number(values.rounds));
 else if (values.only === "cold") await (await import("./cold.ts")).run(options.seconds);
