@@ -122,6 +122,12 @@ export class SearchClients {
     await this.define();
     for (const key of permanentKeys)
       await need(this.cluster.groups[0], "a document", () => this.write(["HSET", key, "n", 0]));
+    // With one group a follower answers from its own index, as after READONLY, so it may lag.
+    for (const group of this.cluster.groups) {
+      const index = Math.max(...group.machines.map(({ applied }) => applied.index));
+      const hasAll = ({ applied }: Machine): boolean => applied.index >= index;
+      await need(group, "the documents at all nodes", () => group.machines.every(hasAll));
+    }
   }
 
   private async edit(): Promise<void> {
