@@ -12,7 +12,8 @@ trap '[ -z "$node" ] || kill -9 "$node"; rm -rf "$folder"' EXIT
 strongroom() {
   command=$1
   shift
-  exec sh scripts/strongroom.sh "$command" --data-dir "$folder/data" --state-dir "$folder/state" "$@"
+  exec sh scripts/strongroom.sh "$command" \
+    --data-dir "$folder/data" --state-dir "$folder/state" "$@"
 }
 
 start() {

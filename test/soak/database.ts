@@ -1,6 +1,6 @@
 /**
- * Runs the node or the cluster of a soak test, with a backup, key rotation and erasure, and measures
- * the resources that its processes use.
+ * Runs the node or the cluster of a soak test, with a backup, key rotation and erasure, and
+ * measures the resources that its processes use.
  * @module
  */
 import { type ChildProcess, execFile, spawn } from "node:child_process";

@@ -6,18 +6,21 @@
 import assert from "node:assert/strict";
 import { randomBytes, randomInt, randomUUID } from "node:crypto";
 import { type EventEmitter, once } from "node:events";
+import type { ServerResponse } from "node:http";
+import { createRequire } from "node:module";
 import type { AddressInfo } from "node:net";
 import { SQS } from "@aws-sdk/client-sqs";
 import { Queue, QueueEvents, Worker } from "bullmq";
 import { RedisStore } from "connect-redis";
-import express from "express";
-import session from "express-session";
 import { Redis } from "ioredis";
 import { createClient } from "redis";
 import type { Database } from "./database.ts";
 
 /** Sets an application up. @returns one of its operations, which throws if the result is wrong. */
 type Program = (database: Database) => Promise<() => Promise<unknown>>;
+
+// These two packages have no type declarations.
+const [express, session] = ["express", "express-session"].map(createRequire(import.meta.url));
 
 const host = "127.0.0.1";
 const text = (bytes: number): string => randomBytes(bytes / 2).toString("hex");
@@ -44,10 +47,9 @@ const sessions: Program = async (database) => {
   const store = new RedisStore({ client: await connect(database) });
   const options = { secret: text(32), resave: false, saveUninitialized: false };
   const app = express().use(session({ store, ...options, cookie: { maxAge: 120_000 } }));
-  app.get("/", (request, response) => {
-    const state = request.session as { visits?: number };
+  app.get("/", ({ session: state }: { session: { visits?: number } }, response: ServerResponse) => {
     state.visits = (state.visits ?? 0) + 1;
-    response.send(String(state.visits));
+    response.end(String(state.visits));
   });
   const server = app.listen(0, host);
   await once(server, "listening");

@@ -4,7 +4,7 @@
  */
 
 /** Measurements at regular intervals, by the name of their chart. */
-export type Series = ReadonlyMap<string, readonly number[]>;
+type Series = ReadonlyMap<string, readonly number[]>;
 
 const mean = (values: readonly number[]): number =>
   values.reduce((sum, value) => sum + value, 0) / values.length;
