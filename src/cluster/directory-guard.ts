@@ -8,7 +8,7 @@
  * @module
  */
 import { assert } from "../base/assert.ts";
-import { isStrongroomError, StrongroomError } from "../base/errors.ts";
+import { StrongroomError } from "../base/errors.ts";
 import { activeKey, historiesDiffer, type KeyringFileDocument } from "../control/document.ts";
 import type { KekSet } from "../crypto/kek/kek-set.ts";
 import type { Keystore } from "../crypto/keystore.ts";
@@ -29,7 +29,10 @@ export interface Rival {
   /** `recovered`: this node's own history, after a recovery that the node has missed. */
   readonly kind: "other-database" | "other-copy" | "recovered";
   readonly document: KeyringFileDocument;
-  /** False if no configured KEK wraps its keys, so that anybody may have written it. */
+  /**
+   * False if no configured KEK opens it. Anybody may have written it then, but so may a restored
+   * copy with other KEKs, or a group that has replaced its KEKs since this node was stopped.
+   */
   readonly isAuthentic: boolean;
 }
 
@@ -59,6 +62,8 @@ export function replaces(one: KeyringFileDocument, other: KeyringFileDocument): 
 
 export class DirectoryGuard implements DirectoryTrust {
   conflict: StrongroomError | null = null;
+  /** True if the directory had no rival of this node's group when it was last read. */
+  isAdmitted = false;
   private readonly system: NodeSystem;
   private readonly root: ClusterRoot;
   private readonly kekSet: KekSet;
@@ -103,6 +108,7 @@ export class DirectoryGuard implements DirectoryTrust {
     const isOwn = original?.equals(own.bytes) === true;
     const rival = copy?.equals(own.bytes) ? null : await this.rivalIn(copy, own.document);
     const home = isOwn ? own.document : claimedDocument(original, this.root.place);
+    this.isAdmitted = rival === null;
     if (rival !== null) {
       await this.giveWay(rival, own.document, home);
       return null;
@@ -125,8 +131,6 @@ export class DirectoryGuard implements DirectoryTrust {
     if (kind === null) return null;
     const authenticity = await this.authenticate(copy, own);
     if (authenticity === "forged") return null;
-    // A restored copy may use other KEKs than its original, but one history has the same.
-    if (authenticity === "other-keks" && kind === "recovered") return null;
     return { kind, document, isAuthentic: authenticity === "authentic" };
   }
 
@@ -152,7 +156,7 @@ export class DirectoryGuard implements DirectoryTrust {
       accepted.secret.fill(0);
     } catch (error) {
       if (!isRefusal(error)) throw error;
-      result = isStrongroomError(error, "KEK_WRONG") ? "other-keks" : "forged";
+      result = error.code.startsWith("KEK_") ? "other-keks" : "forged";
     }
     this.checked = { bytes, result };
     return result;

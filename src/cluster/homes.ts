@@ -9,6 +9,7 @@ import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import { historiesDiffer, type KeyringFileDocument } from "../control/document.ts";
 import { type Position, positionAt } from "../control/positions.ts";
 import { entryHeaderIn } from "../formats/codec/log-entry.ts";
+import type { GroupRemoval } from "../replica/api/peer-api.ts";
 import type { ClosingReason, GroupDirectory, GroupHome } from "../storage/log/cluster-directory.ts";
 import { replaces } from "./directory-guard.ts";
 
@@ -61,20 +62,22 @@ export async function endOfHome(home: GroupHome): Promise<Position> {
 
 /**
  * Ensures that a lost group never serves its slots again.
- * @param isHomeClosed - True if the operator has closed or destroyed the group's home.
  * @throws GROUP_HOME_UNKNOWN, HOME_IN_USE, DIRECTORY_UNREACHABLE, LOG_UNREACHABLE.
  */
 export async function fenceGroup(
   directory: GroupDirectory,
   group: number,
   check: (document: Buffer) => Promise<unknown>,
-  isHomeClosed: boolean,
+  home: GroupRemoval["home"],
 ): Promise<void> {
+  const unknown = new StrongroomError("GROUP_HOME_UNKNOWN", `group ${group}`);
+  // This node's own etcd could pose as the group's home, by showing a copy of its document.
+  if (home === "named") throw unknown;
   try {
     await closeHome(directory.sharedHome(group), check, "removal");
   } catch (error) {
     if (!isStrongroomError(error, "HOME_MISMATCH")) throw error;
-    if (!isHomeClosed) throw new StrongroomError("GROUP_HOME_UNKNOWN", `group ${group}`);
+    if (home !== "closed") throw unknown;
   }
   await directory.markRemoved(group);
 }

@@ -33,6 +33,14 @@ test("remove group: an heir takes the slots of a lost group, and only once", asy
   expect(rows.map((one) => readGroupList(one).get(2)?.removed)).toEqual([true, true]);
 });
 
+test("remove group: nothing changes until the log of the lost group is closed", async () => {
+  const { rows, deps } = cluster();
+  const before = structuredClone(rows);
+  deps.fence.mockRejectedValue(new Error("still open"));
+  await expect(removeGroup(deps, 2, true, 0)).rejects.toThrow("still open");
+  expect(rows).toEqual(before);
+});
+
 test("remove group: no heir takes slots that are in use, move, or have old keys", async () => {
   await expect(removeGroup(cluster([0, 1, 2]).deps, 2, true, 0)).rejects.toThrow(
     "nodes are running",

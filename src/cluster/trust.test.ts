@@ -22,13 +22,13 @@ const cluster = document.cluster.toString("hex");
 const peerKey = 5001;
 
 /** A node of group 0, to which etcd presents the same keys as those of every other group. */
-function trusting() {
+function trusting(documentOf = (_: number) => document, keystoreOf = (_: number) => keystore) {
   let nowMs = 0;
   const groups = {
     trust: () => {},
     refresh: async () => {},
     keyring: async (group: number) =>
-      encodeDocument(document, { root: "/r", group }, { keystore, primitives: nodePrimitives }),
+      encodeDocument(documentOf(group), { root: "/r", group }, { keystore: keystoreOf(group), primitives: nodePrimitives }),
   };
   const system = {
     cluster: { root: { place: { root: "/r", group: 0 } }, groups },
@@ -67,6 +67,24 @@ test("trust: the old key of one group cannot pose as a new group", async () => {
   const { trust, accepts } = trusting();
   trust.useList(new Map([[1, { cluster, floor: peerKey + 1 }]]));
   expect(await accepts(2)).toBe(false);
+});
+
+test("trust: a group that took its slots under another --groups is refused", async () => {
+  const second = await planFirstKeys({ random: testRandom(2), keks, nodeId: "b" });
+  const secondKeys = new Keystore(nodePrimitives);
+  moveToKeystore(second.deks, secondKeys);
+  for (const [groups, isAccepted] of [
+    [3, false],
+    [2, true],
+  ] as const) {
+    const { trust, accepts } = trusting(
+      (group) => (group === 1 ? { ...document, groups: 2 } : { ...second.document, groups }),
+      (group) => (group === 1 ? keystore : secondKeys),
+    );
+    trust.useList(new Map());
+    expect(await accepts(1)).toBe(true);
+    expect(await accepts(2)).toBe(isAccepted);
+  }
 });
 
 test("trust: a rotation drops the old peer key of the node's own group", async () => {

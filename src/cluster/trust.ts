@@ -209,6 +209,8 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
   reread(group = this.own): void {
     const { clock } = this.system;
     if (this.list?.get(group)?.removed) return;
+    // A restored copy would tell the other groups its peer key, and so lock out its original.
+    if (group !== this.own && this.parts.groups?.directory && !this.directory.isAdmitted) return;
     const reading = this.readings.get(group) ?? { nextMs: 0, judged: null };
     if (clock.monotonicMs() < reading.nextMs || (group !== this.own && this.list === null)) return;
     this.readings.set(group, reading);

@@ -213,7 +213,7 @@ export class MemberView implements ClusterMembership {
     requireCurrentHome(found, isDone ? [{ ...own, generation: 0 }] : [own, ...known]);
   }
 
-  private async fence(group: number, isHomeClosed: boolean): Promise<void> {
+  private async fence(group: number, home: GroupRemoval["home"]): Promise<void> {
     const { groups, trust } = this;
     if (groups?.directory == null) return;
     const check = async (document: Buffer): Promise<void> => {
@@ -222,10 +222,10 @@ export class MemberView implements ClusterMembership {
         throw new StrongroomError("HOME_MISMATCH", "the directory does not know the group");
       await this.checkHome(group, document);
     };
-    await fenceGroup(groups.directory, group, check, isHomeClosed);
+    await fenceGroup(groups.directory, group, check, home);
   }
 
-  async removeGroup(group: number, { force, heir, isHomeClosed }: GroupRemoval): Promise<void> {
+  async removeGroup(group: number, { force, heir, home }: GroupRemoval): Promise<void> {
     // The other groups close their links to this node before the last one has answered.
     if (group === this.groups?.own)
       throw new StrongroomError(
@@ -237,7 +237,7 @@ export class MemberView implements ClusterMembership {
     const deps = {
       groups: all.map((one) => one.group),
       running: running.map((one) => one.group),
-      fence: (number: number) => this.fence(number, isHomeClosed),
+      fence: (number: number) => this.fence(number, home),
       sideOf: (number: number) => this.slotsOf(number),
     };
     await removeGroup(deps, group, force, heir);

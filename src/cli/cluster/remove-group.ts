@@ -25,9 +25,8 @@ async function remove(context: CliContext, parts: HomeParts, group: number, opti
   const connect = () => clientOf(context, { ...options, group: groups.find((n) => n !== group) });
   const send = (homeClosed: boolean): Promise<unknown> => {
     const requestId = context.random.bytes(16).toString("hex");
-    return retryOutages(context, async () =>
-      (await connect()).removeGroup({ group, force, ...heir, homeClosed, requestId }),
-    );
+    const request = { group, force, ...heir, homeClosed, homeNamed: access !== null, requestId };
+    return retryOutages(context, async () => (await connect()).removeGroup(request));
   };
   try {
     await send(isDestroyed);

@@ -3,6 +3,7 @@
 import { expect, test } from "vitest";
 import { StrongroomError } from "../../base/errors.ts";
 import { checkSettings, warningsOf } from "./check.ts";
+import { etcdAccess } from "./etcd-access.ts";
 import { readConfiguration } from "./file.ts";
 import { parseSetting } from "./parse.ts";
 import { resolveSettings } from "./resolve.ts";
@@ -159,6 +160,17 @@ test("settings: addresses and certificates of etcd that cannot work are refused"
   expect(check({ etcd: "http://a:2379", "etcd-ca": "ca.pem" })).toThrow("no effect with http://");
   for (const etcd of ["http://user:secret@a:2379", "http://a:99999", "a:2379"])
     expect(check({ etcd }), etcd).toThrow("etcd must be http(s)://HOST:PORT");
+});
+
+test("settings: the directory has its own credentials, which need its address", () => {
+  const home = { etcd: "https://a:2379", "etcd-user": "u", "etcd-password": "p", "etcd-ca": "ca" };
+  const { settings } = resolve({ ...home, "directory-etcd": "https://b:2379" });
+  const none = { ca: undefined, user: undefined, password: undefined };
+  expect(etcdAccess(settings, "directory-etcd")).toMatchObject(none);
+  const check = (flags: Record<string, string>) => () => checkSettings(resolve(flags).settings);
+  expect(check({ ...home, "directory-etcd-ca": "ca" })).toThrow("no effect without");
+  expect(check({ ...home, "directory-etcd": "b:2379" })).toThrow("directory-etcd must be");
+  expect(check({ "directory-etcd": "https://b:2379" })).toThrow("directory-etcd needs etcd");
 });
 
 test("settings: every name is a flag and has a unique environment variable", () => {

@@ -39,7 +39,7 @@ export interface Listing extends DirectoryCondition {
 
 /** What the recovering node has found in its own home. */
 interface HomeFacts {
-  /** True if the home has no log of this node's generation, as is the case in a new etcd. */
+  /** True if the home has no log of the directory's generation, as is the case in a new etcd. */
   readonly lacksLog: boolean;
   /** True if the operator has closed the other copy's log in an etcd that is also the directory. */
   readonly hasClosedCopy: boolean;

@@ -150,8 +150,9 @@ export class Recovery {
     const { node } = this.deps.present();
     const own = node.keeper.document;
     const listing = { ...listed, rival: await guard.rivalIn(listed.document, own) };
+    const listedGeneration = claimedGeneration({ ...seen, document: listed.document }, node);
     requireOwnGroup(listing, request, {
-      lacksLog: !seen.hasEntries || claimedGeneration(seen, node) < own.generation,
+      lacksLog: !seen.hasEntries || claimedGeneration(seen, node) < listedGeneration,
       hasClosedCopy: !directory.isSeparate && lineageOf(seen, node) === "copy",
     });
     return listing;

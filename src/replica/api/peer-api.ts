@@ -110,8 +110,12 @@ export interface GroupRemoval {
   readonly force: boolean;
   /** The group that takes over the slots of a lost group, without their keys. */
   readonly heir?: number | undefined;
-  /** True if the operator has closed the group's log in its own etcd, or that etcd is gone. */
-  readonly isHomeClosed: boolean;
+  /**
+   * `closed`: the operator has closed the group's log in its own etcd, or that etcd is gone.
+   * `named`: the operator will do so once all other checks have passed. `shared`: the log must be
+   * in this node's etcd.
+   */
+  readonly home: "shared" | "named" | "closed";
 }
 
 /** Calls to the leader of any group. They can throw CLUSTER_NO_LEADER and SLOTS_GROUP_UNKNOWN. */

@@ -77,10 +77,11 @@ export async function beginMigration(
 /** @throws CLUSTER_NONE, and the errors of `ClusterMembership.removeGroup`. */
 export async function removeGroup(
   { cluster }: AdminBackend,
-  { group, force, heir, homeClosed: isHomeClosed }: RemoveGroupRequest,
+  { group, force, heir, homeClosed, homeNamed }: RemoveGroupRequest,
 ) {
   if (cluster === null || cluster.groups === null) throw new StrongroomError("CLUSTER_NONE");
-  await cluster.removeGroup(group, { force, heir, isHomeClosed });
+  const home = homeClosed ? "closed" : homeNamed ? "named" : "shared";
+  await cluster.removeGroup(group, { force, heir, home });
 }
 
 function tableOf(text: string): Uint8Array {

@@ -206,7 +206,8 @@ export class EtcdDirectory implements GroupDirectory {
         await Promise.all([this.copyGroup(seen, permit, slots), this.copyRecords(seen, trust)]);
       }
       if (leads) this.maintain(seen.revision, false);
-      const missing = this.neighbours.missing();
+      // Without a leader in this group, etcd may be awaiting the recovery of all of them.
+      const missing = seen.incarnation === "" ? [] : this.neighbours.missing();
       if (missing.length === 0) this.failure = null;
       else this.fail(new StrongroomError("DIRECTORY_INCOMPLETE", `groups ${missing.join(", ")}`));
     } catch (error) {
