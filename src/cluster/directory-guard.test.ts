@@ -17,7 +17,8 @@ import { requireCurrentHome } from "./homes.ts";
 
 const keks = [new TestKek(7)];
 const place = { root: "/r", group: 1 };
-const [real, other] = ["1".repeat(32), "2".repeat(32)];
+const real = "1".repeat(32);
+const other = "2".repeat(32);
 
 async function database(seed: number, wrappedBy = keks) {
   const keystore = new Keystore(primitives);
@@ -66,7 +67,9 @@ test("directory: another database or history keeps its place, but stops no log",
 test("directory: a recovery replaces only the history that it names", async () => {
   const replacing = { generation: 3, replaces: other };
   expect(await outcome(own.bytes({ historyId: other }), replacing)).toBe("writes its document");
-  expect(await outcome(own.bytes({ historyId: "3".repeat(32) }), replacing)).toBe("raises an alarm");
+  expect(await outcome(own.bytes({ historyId: "3".repeat(32) }), replacing)).toBe(
+    "raises an alarm",
+  );
   const successor = own.bytes({ historyId: other, generation: 4, replaces: real });
   expect(await outcome(successor, replacing)).toBe("stops its log");
 });

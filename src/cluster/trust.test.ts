@@ -28,7 +28,11 @@ function trusting(documentOf = (_: number) => document, keystoreOf = (_: number)
     trust: () => {},
     refresh: async () => {},
     keyring: async (group: number) =>
-      encodeDocument(documentOf(group), { root: "/r", group }, { keystore: keystoreOf(group), primitives: nodePrimitives }),
+      encodeDocument(
+        documentOf(group),
+        { root: "/r", group },
+        { keystore: keystoreOf(group), primitives: nodePrimitives },
+      ),
   };
   const system = {
     cluster: { root: { place: { root: "/r", group: 0 } }, groups },

@@ -216,7 +216,7 @@ test("hostile etcd: a replaced peer key opens no link, liveness record or group"
   const oldLiveness = (await cluster.get(
     `1/life/${other.node.cluster?.self.incarnation}`,
   )) as Buffer;
-  const oldName = `1/life/${other.node.cluster?.self.incarnation}`;
+  const oldName = `copy/1/life/${other.node.cluster?.self.incarnation}`;
   const stolen = { ...thief.keeper.document, appliedIndex: 1000, generation: 1000 };
   const [replay, twin] = [1, 2].map((group) =>
     encodeDocument(stolen, { root: cluster.root, group }, thief),
@@ -233,19 +233,19 @@ test("hostile etcd: a replaced peer key opens no link, liveness record or group"
 
   // A new group learns the floors from the others, even if etcd hides a group from it.
   await other.node.close();
-  await cluster.delete("1/keyring");
+  await cluster.delete("copy/1/keyring");
   const added = await cluster.open("e", { group: 9 });
   await until(() => added.node.engine.slots.rows.get("group:1") === listed());
   await until(() => a.node.engine.slots.rows.has("group:9"));
   await Promise.all([added, back].map(({ node }) => node.close()));
   await until(() => groupsOf(a).flatMap(({ members }) => members).length === 1);
-  await cluster.put("1/keyring", replay);
+  for (const name of ["1/keyring", "copy/1/keyring"]) await cluster.put(name, replay);
   await cluster.put(oldName, oldLiveness);
-  await cluster.put("2/keyring", twin);
-  await cluster.put("3/keyring", clearDocument(a, 3));
+  await cluster.put("copy/2/keyring", twin);
+  await cluster.put("copy/3/keyring", clearDocument(a, 3));
   for (const group of [2, 3]) {
-    await cluster.put(`${group}/life/${outsider}`, livenessOf({ validMs: 1e9 }));
-    await cluster.put(`${group}/leader`, outsider);
+    await cluster.put(`copy/${group}/life/${outsider}`, livenessOf({ validMs: 1e9 }));
+    await cluster.put(`copy/${group}/leader`, outsider);
     await cluster.put(`slots/${group}`, "0-16383");
   }
   await cluster.delete("slots/1");

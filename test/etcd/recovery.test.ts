@@ -333,7 +333,9 @@ test("recovery: each group is closed and recovered, and the groups meet again", 
   const servers = { connect: new Network().connect, endpoints: etcd.endpoints };
   const ports = { clock: systemClock, random: systemRandom, scheduler: systemScheduler };
   const close = () => closeEtcdLogs({ ...ports, servers, root: cluster.root, count: 1 }, null);
-  expect(await close()).toEqual([0, 1].map((group) => ({ group, wasKnown: true, isElsewhere: false })));
+  expect(await close()).toEqual(
+    [0, 1].map((group) => ({ group, wasKnown: true, isElsewhere: false })),
+  );
   await untilWaiting(nodes, "LOG_LOST");
   await etcd.interrupt("lose");
   for (const node of nodes) {

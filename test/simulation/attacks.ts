@@ -5,6 +5,7 @@
  * @module
  */
 import { type Cluster, etcdRoot } from "./cluster.ts";
+import type { EtcdService } from "./etcd/service.ts";
 import type { EtcdStore, Version } from "./etcd/store.ts";
 import type { Machine } from "./machine.ts";
 import type { Action } from "./operator.ts";
@@ -22,12 +23,16 @@ interface Target {
   readonly seen: readonly Version[];
 }
 
+const hostileIn = ({ hostile, etcd }: Cluster): EtcdService => hostile ?? etcd;
+
 function attack(run: (target: Target, cluster: Cluster) => void, only?: string): Action {
   return (machine: Machine, cluster) => {
-    const store = cluster.etcd.storeOf(machine.name);
-    const prefix = `${etcdRoot}/${machine.group.number}/`;
+    const etcd = hostileIn(cluster);
+    const store = etcd.storeOf(machine.name);
+    const place = machine.group.home === etcd ? "" : "copy/";
+    const prefix = `${etcdRoot}/${place}${machine.group.number}/`;
     const kind = prefix + (only ?? cluster.world.pick(kinds));
-    const seen = [store, ...cluster.backups]
+    const seen = [store, ...etcd.backups]
       .flatMap(({ history }) => history)
       .filter(({ key, value }) => key.startsWith(kind) && value !== null);
     const present = store.below(kind).slice(-3);
@@ -85,9 +90,34 @@ export const attacks: Readonly<Record<string, Action>> = {
   "claim that stores hold everything": attack(({ store, present }) => {
     for (const { key } of present) store.write(key, Buffer.from("999999"));
   }, "held/"),
-  "show a node another etcd": ({ name }, { etcd, world, backups }) => {
-    etcd.forks.set(name, world.pick([etcd.store, etcd.store, ...backups.slice(-1)]).copy());
+  "show a node another etcd": ({ name }, cluster) => {
+    const etcd = hostileIn(cluster);
+    const { store, backups } = etcd;
+    etcd.forks.set(name, cluster.world.pick([store, store, ...backups.slice(-1)]).copy());
     etcd.disconnect();
   },
-  "show all nodes the etcd of one": ({ name }, { etcd }) => etcd.replace(etcd.storeOf(name)),
+  "show all nodes the etcd of one": ({ name }, cluster) => {
+    const etcd = hostileIn(cluster);
+    etcd.replace(etcd.storeOf(name));
+  },
+};
+
+/** Changes the keys of the directory that are not copies, and the generation in a copy. */
+export const directoryAttacks: Readonly<Record<string, Action>> = {
+  "claim a later generation": ({ name, group }, cluster) => {
+    const store = hostileIn(cluster).storeOf(name);
+    for (const { key, value } of store.below(`${etcdRoot}/copy/${group.number}/keyring`))
+      store.write(key, Buffer.from(`${value}`.replace('"generation": ', '"generation": 9')));
+  },
+  "write a key of the directory": ({ name, group: { number } }, cluster) => {
+    const { world } = cluster;
+    const key = world.pick([
+      "groups",
+      `slots/${number}`,
+      `removed/${number}`,
+      `copy/${number}/lost`,
+    ]);
+    const value = Buffer.from(world.pick(["1", "3", "0-16383", "none"]));
+    hostileIn(cluster).storeOf(name).write(`${etcdRoot}/${key}`, value);
+  },
 };

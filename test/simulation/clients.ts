@@ -136,12 +136,12 @@ export class Clients {
     return this.perform(world.pick(["push", "read"]), to);
   }
 
-  /** One client, until the faults end. A late reply does not delay its next command for long. */
-  async work(): Promise<void> {
+  /** One client, by default until the faults end. A late reply does not delay it for long. */
+  async work(goesOn = () => this.group.cluster.isFaulty): Promise<void> {
     const { group } = this;
     const { world } = group.cluster;
     const sent: Promise<unknown>[] = [];
-    while (group.cluster.isFaulty) {
+    while (goesOn()) {
       // Stale reads are most likely while two nodes believe that they lead.
       const isEager = world.chance() < (group.leaders.length > 1 ? 0.9 : 0.5);
       await world.sleep(world.between(0, isEager ? 4 : 700));
@@ -162,7 +162,7 @@ export class Clients {
     const { mayFork, cluster } = this.group;
     const witness = this.witnesses.get(push);
     if (mayFork) return true;
-    if (cluster.lossMs < push.beganMs - replyTimeoutMs) return false;
+    if (this.group.lossMs < push.beganMs - replyTimeoutMs) return false;
     if (witness === undefined) return true;
     const isShipped = witness.index <= witness.process.shippedIndex;
     if (isShipped && cluster.destination?.wasIgnored === false) return false;

@@ -5,7 +5,6 @@
  */
 import { Destination } from "./backup/destination.ts";
 import { EtcdService } from "./etcd/service.ts";
-import type { EtcdStore } from "./etcd/store.ts";
 import { Lineage } from "./lineage.ts";
 import { Machine, type NodeProcess } from "./machine.ts";
 import { Network } from "./network.ts";
@@ -14,6 +13,17 @@ import { Poison } from "./poison.ts";
 import type { World } from "./world.ts";
 
 export const etcdRoot = "/simulation";
+
+/** The value of a key below the root, or "" if there is none. */
+export function valueIn({ store }: EtcdService, name: string): string {
+  return store.get({ key: `${etcdRoot}/${name}`, end: "" })[0]?.value?.toString() ?? "";
+}
+
+/** The fields of a keyring document in an honest etcd. @param place - `1` or `copy/1`. */
+export function documentIn(etcd: EtcdService, place: string) {
+  const text = valueIn(etcd, `${place}/keyring`) || "{}";
+  return JSON.parse(text) as { generation?: number; history_id?: string; active?: object };
+}
 
 export class Group {
   readonly cluster: Cluster;
@@ -30,8 +40,15 @@ export class Group {
   raisedMs = Number.POSITIVE_INFINITY;
   /** True once the list of nodes in etcd may lack one. */
   hasForgotten = false;
+  /** When this group's home last lost data. */
+  lossMs = Number.NEGATIVE_INFINITY;
+  /** True once the operator has declared the group lost. */
+  isGivenUp = false;
+  /** The etcd in which the highest generation so far has appeared. */
+  private latest: { readonly home: EtcdService; readonly generation: number };
 
-  constructor(cluster: Cluster, number: number, size: number) {
+  constructor(cluster: Cluster, number: number, size: number, home: EtcdService) {
+    this.latest = { home, generation: 1 };
     this.cluster = cluster;
     this.number = number;
     this.machines = [..."abcde".slice(0, size)].map((name) => new Machine(name + number, this));
@@ -40,6 +57,17 @@ export class Group {
   /** True if an upgrade could not know that this process has the old build. */
   readonly mayMissUpgrade = ({ beganMs }: NodeProcess): boolean =>
     this.raisedMs < Infinity && (this.hasForgotten || beganMs > this.raisedMs - 5000);
+
+  /** The etcd that holds the group's current log. */
+  get home(): EtcdService {
+    const { etcds, hostile } = this.cluster;
+    for (const home of etcds) {
+      if (home === hostile || this.latest.home === hostile) continue;
+      const { generation = 0 } = documentIn(home, `${this.number}`);
+      if (generation > this.latest.generation) this.latest = { home, generation };
+    }
+    return this.latest.home;
+  }
 
   get leaders(): Machine[] {
     return this.machines.filter(({ node }) => node?.cluster?.leads === true);
@@ -57,15 +85,18 @@ export class Cluster {
   readonly world: World;
   readonly plan: Plan;
   readonly network: Network;
+  /** The directory, which is also the home of all groups unless the plan has homes. */
   readonly etcd: EtcdService;
+  readonly etcds: EtcdService[];
+  /** The etcd that an attacker controls, if any. */
+  hostile: EtcdService | null;
   readonly groups: Group[];
   /** Null in a run without a backup. */
   readonly destination: Destination | null;
   readonly poison: Poison = new Poison(this);
   /** How often each fault, command and alarm has occurred. */
   readonly counts = new Map<string, number>();
-  readonly backups: EtcdStore[] = [];
-  /** When etcd last lost data. */
+  /** When any etcd last lost data. */
   lossMs = Number.NEGATIVE_INFINITY;
   /** False once the faults have ended. */
   isFaulty = true;
@@ -77,12 +108,36 @@ export class Cluster {
     this.network = new Network(world);
     this.etcd = new EtcdService(world, this.network);
     this.etcd.quotaBytes = plan.quotaBytes;
-    this.groups = plan.sizes.map((size, number) => new Group(this, number, size));
+    const others = plan.hasHomes ? ["etcd1", "etcd2", "etcd3"] : [];
+    this.etcds = [this.etcd, ...others.map((host) => new EtcdService(world, this.network, host))];
+    // The first etcd is either the home of a group, or only the directory.
+    const homes = plan.hasHomes
+      ? world.pick([
+          [0, 1],
+          [1, 0],
+          [1, 2],
+          [1, 2],
+        ])
+      : [0, 0];
+    const target = plan.hasHomes ? world.pick([0, ...homes]) : 0;
+    this.hostile = plan.mode === "hostile" ? this.etcds[target] : null;
+    this.groups = plan.sizes.map((size, n) => new Group(this, n, size, this.etcds[homes[n]]));
     this.destination = plan.hasBackup ? new Destination(this.groups[0]) : null;
   }
 
   get machines(): Machine[] {
     return this.groups.flatMap(({ machines }) => machines);
+  }
+
+  /** One of the etcds that a machine uses. */
+  etcdOf({ home }: Machine): EtcdService {
+    return home === this.etcd ? home : this.world.pick([home, this.etcd]);
+  }
+
+  /** Takes a backup of each etcd that no firewall protects. */
+  backUp(): void {
+    for (const { barred, backups, store } of this.etcds)
+      if (barred.size === 0) backups.push(store.copy());
   }
 
   count(name: string): void {

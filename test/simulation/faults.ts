@@ -3,7 +3,7 @@
  * @module
  */
 import type { Cluster } from "./cluster.ts";
-import { etcdHost } from "./etcd/service.ts";
+import type { EtcdService } from "./etcd/service.ts";
 import { EtcdStore } from "./etcd/store.ts";
 import type { Machine } from "./machine.ts";
 import type { Link } from "./network.ts";
@@ -28,7 +28,8 @@ function kill(machine: Machine, cluster: Cluster): void {
 function disturb(machine: Machine, cluster: Cluster, change: Partial<Link>): void {
   const { world, network } = cluster;
   const peers = cluster.machines.filter((other) => other !== machine).map(({ name }) => name);
-  const others = world.pick([[etcdHost], [etcdHost, ...peers], peers, [world.pick(peers)]]);
+  const { host } = cluster.etcdOf(machine);
+  const others = world.pick([[host], [host, ...peers], peers, [world.pick(peers)]]);
   const out = others.map((other) => network.link(machine.name, other));
   const back = others.map((other) => network.link(other, machine.name));
   const links = world.pick([out, back, [...out, ...back], [...out, ...back]]);
@@ -77,8 +78,8 @@ export const faults: Readonly<Record<string, Action>> = {
   },
   partition: (machine, cluster) => disturb(machine, cluster, { isCut: true }),
   "leader cut off": ({ group: { leaders } }, { network, world }) => {
-    const links = leaders.map(({ name }) => network.link(etcdHost, name));
-    links.push(...leaders.map(({ name }) => network.link(name, etcdHost)));
+    const links = leaders.map(({ name, home }) => network.link(home.host, name));
+    links.push(...leaders.map(({ name, home }) => network.link(name, home.host)));
     for (const link of links) link.isCut = true;
     for (const link of links) world.after(5000, () => link.heal());
   },
@@ -87,12 +88,14 @@ export const faults: Readonly<Record<string, Action>> = {
     disturb(machine, cluster, { latencyMs: cluster.world.pick([20, 150, 600]) }),
   "slow link": (machine, cluster) =>
     disturb(machine, cluster, { bytesPerMs: cluster.world.pick([10, 50, 200]) }),
-  "late copies": (_, cluster) => {
-    cluster.etcd.lateShare = cluster.world.pick([0.02, 0.2]);
-    later(cluster, () => Object.assign(cluster.etcd, { lateShare: 0 }));
+  "late copies": (machine, cluster) => {
+    const etcd = cluster.etcdOf(machine);
+    etcd.lateShare = cluster.world.pick([0.02, 0.2]);
+    later(cluster, () => Object.assign(etcd, { lateShare: 0 }));
   },
-  "etcd member fails": (_, cluster) => {
-    const { etcd, world } = cluster;
+  "etcd member fails": (machine, cluster) => {
+    const { world } = cluster;
+    const etcd = cluster.etcdOf(machine);
     const member = world.pick([0, 1, 2]);
     etcd.members[member] = world.pick(["down", "silent"]);
     if (etcd.members[member] === "down") etcd.disconnect(member);
@@ -101,10 +104,12 @@ export const faults: Readonly<Record<string, Action>> = {
       etcd.disconnect(member);
     });
   },
-  "etcd without quorum": (_, { etcd, world }) => {
-    etcd.stalledUntilMs = world.nowMs + world.between(300, 6000);
+  "etcd without quorum": (machine, cluster) => {
+    const { world } = cluster;
+    cluster.etcdOf(machine).stalledUntilMs = world.nowMs + world.between(300, 6000);
   },
-  "etcd compacted": (_, { etcd: { store } }) => {
+  "etcd compacted": (machine, cluster) => {
+    const { store } = cluster.etcdOf(machine);
     if (store.revision > store.compacted) store.compact(store.revision);
   },
 };
@@ -121,11 +126,16 @@ export const spaceFaults: Readonly<Record<string, Action>> = {
 };
 
 /** Gives etcd other data. @param closes - True: `cluster close` runs before any node connects. */
-export async function replaceEtcd(cluster: Cluster, store: EtcdStore, closes: boolean) {
-  const { etcd, world, groups, machines } = cluster;
+export async function replaceEtcd(
+  cluster: Cluster,
+  store: EtcdStore,
+  closes: boolean,
+  etcd: EtcdService = cluster.etcd,
+) {
+  const { world, groups, machines } = cluster;
   const isEmpty = store.revision === 1;
-  for (const group of groups) {
-    Object.assign(group, { mayNeedRecovery: true, hasForgotten: true });
+  for (const group of groups.filter(({ home }) => home === etcd)) {
+    Object.assign(group, { mayNeedRecovery: true, hasForgotten: true, lossMs: world.nowMs });
     if (!closes && !isEmpty) group.mayFork = true;
   }
   cluster.lossMs = world.nowMs;
@@ -142,13 +152,13 @@ export async function replaceEtcd(cluster: Cluster, store: EtcdStore, closes: bo
  */
 function disaster(data: "lost" | "restored", closes: boolean): Action {
   return async (machine, cluster) => {
-    const { world, machines, backups } = cluster;
+    const { world, machines, etcd } = cluster;
     const { group } = machine;
     const isOutage = world.chance() < 0.6;
     if (isOutage && world.chance() < 0.5 && group.hasCopyOf(machine)) machine.wipe();
     if (isOutage) await Promise.all(machines.map((one) => one.stop()));
     if (!cluster.isFaulty) return;
-    const store = data === "lost" ? new EtcdStore() : world.pick(backups).copy();
+    const store = data === "lost" ? new EtcdStore() : world.pick(etcd.backups).copy();
     await replaceEtcd(cluster, store, closes);
     if (isOutage) group.machines.toSorted((a, b) => a.stored.index - b.stored.index)[0].start();
     for (const one of isOutage ? machines : []) later(cluster, () => one.start());

@@ -3,9 +3,9 @@
  * documentation says that he must: after a closed or lost log, and after a fork.
  * @module
  */
+import { positionAt } from "../../src/control/positions.ts";
 import type { Clients } from "./clients.ts";
 import type { Cluster, Group } from "./cluster.ts";
-import { etcdHost } from "./etcd/service.ts";
 import { EtcdStore } from "./etcd/store.ts";
 import { foreignPrefix, replaceEtcd } from "./faults.ts";
 import type { Machine } from "./machine.ts";
@@ -41,7 +41,7 @@ export async function endFaults(cluster: Cluster): Promise<void> {
   const { world, network, etcd } = cluster;
   world.note("the faults end");
   network.heal();
-  etcd.heal();
+  for (const one of cluster.etcds) one.heal();
   cluster.destination?.heal();
   for (const { key } of etcd.store.below(foreignPrefix)) etcd.store.write(key, null);
   for (const { process, disk } of cluster.machines) {
@@ -50,7 +50,8 @@ export async function endFaults(cluster: Cluster): Promise<void> {
     if (process !== null) world.resume(process);
   }
   // The operator gives up an etcd that an attacker has had.
-  if (cluster.plan.mode === "hostile") await replaceEtcd(cluster, new EtcdStore(), false);
+  if (cluster.hostile !== null) await replaceEtcd(cluster, new EtcdStore(), false, cluster.hostile);
+  cluster.hostile = null;
 }
 
 /** With one node that has current data, reads work. So do writes, unless etcd is short of space. */
@@ -72,12 +73,12 @@ export async function requireSlowProgress(group: Group, clients: Clients): Promi
   const slowDown = (from: string, to: string): void => {
     network.link(from, to).bytesPerMs = slowBytesPerMs;
   };
-  if (slow === group.leaders[0]) slowDown(slow.name, etcdHost);
+  if (slow === group.leaders[0]) slowDown(slow.name, slow.home.host);
   else await slow.stop();
   slow.note("its link to etcd stays slow");
   for (let n = 0; n < 8; n++) await need(group, "a large write", fill);
   const index = Math.max(...group.machines.map(({ applied }) => applied.index));
-  slowDown(etcdHost, slow.name);
+  slowDown(slow.home.host, slow.name);
   slow.start();
   // The whole log may take longer than the bound, so the bound applies to each step.
   while (slow.applied.index < index) {
@@ -89,6 +90,10 @@ export async function requireSlowProgress(group: Group, clients: Clients): Promi
 
 const waitsFor = ({ node }: Machine, code: string): boolean =>
   node?.status().state === "waiting" && node.status().writesRefused?.includes(code) === true;
+
+/** With several etcds, the operator knows that the nodes are in the group's latest home. */
+const flagsFor = ({ cluster, mayFork }: Group) =>
+  cluster.plan.hasHomes ? { oldHomeEnd: positionAt(0, 0n), replacesGroup: mayFork } : {};
 
 async function recoverGroup(group: Group, at: Machine): Promise<void> {
   const { world } = group.cluster;
@@ -103,14 +108,14 @@ async function recoverGroup(group: Group, at: Machine): Promise<void> {
   }
   if (withData.length === 0) return;
   const within = (endMs: number) => () => world.nowMs < endMs;
-  const all = { nodes: withData.length, from: "" };
+  const all = { nodes: withData.length, from: "", ...flagsFor(group) };
   const phase = await recover(at, all, within(world.nowMs + 15_000));
   if (phase === "done" || phase === "intact") return;
   // No node can apply the end of the closed log, so the operator gives it up.
   if (phase === "later-entries" && group.cluster.poison.hasStruck) group.mayFork = true;
   if (group.mayFork) {
     const [{ name }] = withData.toSorted((a, b) => b.applied.index - a.applied.index);
-    await recover(at, { nodes: 1, from: name }, within(world.nowMs + 15_000));
+    await recover(at, { ...all, nodes: 1, from: name }, within(world.nowMs + 15_000));
   } else if (phase === "fork") throw new Finding("fork", "the recovery has found one");
   else if (phase === "later-entries") throw new Finding("entries without a store", at.name);
 }
@@ -125,7 +130,8 @@ async function operate(group: Group): Promise<void> {
   if (mayFork && machines.every((machine) => waitsFor(machine, "LOG_REPLACED"))) {
     const [newest] = machines.toSorted((a, b) => b.applied.index - a.applied.index);
     const endMs = cluster.world.nowMs + 15_000;
-    await recover(newest, { nodes: 1, from: newest.name }, () => cluster.world.nowMs < endMs);
+    const choice = { nodes: 1, from: newest.name, ...flagsFor(group) };
+    await recover(newest, choice, () => cluster.world.nowMs < endMs);
     return;
   }
   if (!mayFork || leaders.length === 0 || waiting.length > 0) return;

@@ -24,6 +24,7 @@ import { stateHash } from "../../src/state/machine/testing/state-hash.ts";
 import { openEtcdGroups } from "../../src/storage/log/etcd/groups.ts";
 import { type EtcdRoot, openEtcdRoot } from "../../src/storage/log/etcd/open.ts";
 import { etcdRoot, type Group } from "./cluster.ts";
+import type { EtcdService } from "./etcd/service.ts";
 import { noPoint, type Point, pointOf } from "./lineage.ts";
 import { Actor, Finding, type World } from "./world.ts";
 
@@ -65,6 +66,13 @@ export class Machine {
   process: NodeProcess | null = null;
   levelMax = 1;
   skewMs = 0;
+  /** `--etcd` of the next start. */
+  home: EtcdService;
+  /** True if the next start lacks `--directory-etcd`. */
+  forgetsDirectory = false;
+  /** `--founders` and `--groups`, if they differ from the plan. */
+  founders: number | null = null;
+  groupCount: number | null = null;
   /** True if the data directory brings the id of the node. */
   hasOwnId = false;
   /** The newest state that the store has had since the disk was emptied. */
@@ -77,6 +85,7 @@ export class Machine {
   constructor(name: string, group: Group) {
     this.name = name;
     this.group = group;
+    this.home = group.home;
   }
 
   get node(): StrongroomNode | null {
@@ -121,7 +130,8 @@ export class Machine {
     const { world, plan } = cluster;
     const ports = world.portsOf(process, () => this.skewMs);
     const id = this.hasOwnId ? {} : { nodeId: this.name };
-    const options = { ...smallOptions, ...plan.node, ...id, founders: machines.length };
+    const founders = this.founders ?? machines.length;
+    const options = { ...smallOptions, ...plan.node, ...id, founders };
     const destination = cluster.destination?.clientOf(process, cluster.destination.original);
     process.node = await openNode(options, {
       ...ports,
@@ -154,7 +164,7 @@ export class Machine {
     const { world, etcd, plan } = cluster;
     const ports = {
       ...world.portsOf(process, () => this.skewMs),
-      servers: etcd.serversOf(process),
+      servers: this.home.serversOf(process),
     };
     const network = new PeerConnections({ host: this.name, port: 1 });
     const peers = new Peers(ports, network);
@@ -163,8 +173,10 @@ export class Machine {
       process.service = local.snapshots as PeerService;
       return listen(local);
     };
-    const count = cluster.groups.length;
-    const groups = await openEtcdGroups({ ...ports, root: etcdRoot, group, count });
+    const count = this.groupCount ?? cluster.groups.length;
+    const isSeparate = this.home !== etcd && !this.forgetsDirectory;
+    const directory = isSeparate ? etcd.serversOf(process) : undefined;
+    const groups = await openEtcdGroups({ ...ports, directory, root: etcdRoot, group, count });
     const root = openEtcdRoot({
       ...ports,
       root: `${etcdRoot}/${group}`,
@@ -321,5 +333,19 @@ export class Machine {
     this.group.lineage.compare(this.applied, hash, this.name);
     for (const { clientAddress, nodeId } of this.node?.cluster?.members ?? [])
       if (clientAddress !== `${nodeId}:2`) throw new Finding("forged address", clientAddress);
+  }
+}
+
+/** A machine outside the group. Nothing is required of it, except that the group keeps working. */
+export class Stray extends Machine {
+  readonly alarms = new Set<string>();
+
+  protected override alarm(_: NodeProcess, event: string, detail: string): void {
+    this.alarms.add(event);
+    this.note(`alarm ${event}: ${detail.slice(0, 240)}`);
+  }
+  protected override check(): void {}
+  protected override failed(): void {
+    this.kill({ kind: "kept" });
   }
 }

@@ -4,7 +4,7 @@
  */
 import { randomInt } from "node:crypto";
 import { Command, InvalidArgumentError, Option } from "commander";
-import { hasBackupIn, hasPoisonIn, type Mode, modeOf, modes } from "./plan.ts";
+import { hasBackupIn, hasHomesIn, hasPoisonIn, type Mode, modeOf, modes } from "./plan.ts";
 import { removeSafeguard, safeguards } from "./safeguards.ts";
 
 interface Options {
@@ -12,6 +12,8 @@ interface Options {
   readonly count?: number;
   readonly mode?: Mode;
   readonly backup?: true;
+  readonly homes?: true;
+  readonly scene?: string;
   readonly poison?: true;
   readonly trace?: true | "all";
   readonly keepGoing?: true;
@@ -31,6 +33,11 @@ const options = new Command("npm run simulate --")
   .addOption(new Option("--mode <name>", "run only the seeds of this mode").choices(modes))
   .option("--poison", "run only the seeds with poison entries")
   .option("--backup", "run only the seeds with a backup")
+  .option("--homes", "run only the seeds with several etcds")
+  .option(
+    "--scene <name>",
+    "as --homes, but play only this scene, or `all` in turn, without faults",
+  )
   .addOption(
     new Option("--trace [all]", "print faults and alarms; all: also clients and etcd").choices([
       "all",
@@ -48,6 +55,12 @@ const options = new Command("npm run simulate --")
 
 if (options.without !== undefined) removeSafeguard(options.without);
 const { simulate } = await import("./run.ts");
+const { scenes } = await import("./homes/scenes.ts");
+const played = Object.keys(scenes).filter((name) => [name, "all"].includes(options.scene ?? ""));
+if (options.scene !== undefined && played.length === 0) {
+  console.error(`--scene must be all or one of ${Object.keys(scenes).join(", ")}`);
+  process.exit(2);
+}
 
 const count = options.count ?? (options.seed === undefined ? 100 : 1);
 const trace = options.trace ? { print: console.log, isDetailed: options.trace === "all" } : null;
@@ -69,15 +82,18 @@ for (; total.runs < count && (total.findings === 0 || options.keepGoing); seed++
   if (modeOf(seed) !== (options.mode ?? modeOf(seed))) continue;
   if (options.backup && !hasBackupIn(seed)) continue;
   if (options.poison && !hasPoisonIn(seed)) continue;
-  const outcome = await simulate(seed, trace);
+  const scene = played.at(total.runs % played.length) ?? null;
+  if ((options.homes || scene !== null) && !hasHomesIn(seed)) continue;
+  const outcome = await simulate(seed, trace, scene);
   total.runs++;
   total.virtualMs += outcome.virtualMs;
   total.fingerprint = outcome.fingerprint;
   for (const [name, times] of outcome.counts) counts.set(name, (counts.get(name) ?? 0) + times);
   if (outcome.finding !== null) {
     total.findings++;
+    const again = without + (scene === null ? "" : ` --scene ${scene}`);
     console.log(`FINDING in seed ${seed} (${outcome.mode}): ${outcome.finding.message}`);
-    console.log(`  To see it again: npm run simulate -- --seed ${seed} --trace${without}`);
+    console.log(`  To see it again: npm run simulate -- --seed ${seed} --trace${again}`);
   }
   if (performance.now() < shownMs + 30_000) continue;
   shownMs = performance.now();

@@ -5,7 +5,7 @@
  */
 import { isStrongroomError, StrongroomError } from "../../src/base/errors.ts";
 import type { StrongroomNode } from "../../src/node/open.ts";
-import type { RecoveryProgress } from "../../src/replica/api/recovery-api.ts";
+import type { RecoveryProgress, RecoveryRequest } from "../../src/replica/api/recovery-api.ts";
 import { closeEtcdLogs } from "../../src/storage/log/etcd/close.ts";
 import { type Cluster, etcdRoot, type Group } from "./cluster.ts";
 import type { Machine } from "./machine.ts";
@@ -38,7 +38,8 @@ export async function command<T>(
 
 /** `cluster close`. @returns false if etcd did not answer. */
 export async function closeLogs(cluster: Cluster, only: Group | null): Promise<boolean> {
-  const { world, etcd, groups } = cluster;
+  const { world, groups } = cluster;
+  const etcd = only?.home ?? cluster.etcd;
   const actor = new Actor("operator");
   const place = { servers: etcd.serversOf(actor), root: etcdRoot, count: groups.length };
   for (const group of only === null ? groups : [only]) group.mayNeedRecovery = true;
@@ -51,7 +52,7 @@ export async function closeLogs(cluster: Cluster, only: Group | null): Promise<b
 /** `cluster recover`, for as long as `goesOn` holds. @returns its last phase. */
 export async function recover(
   machine: Machine,
-  choice: { readonly nodes: number; readonly from: string },
+  choice: Omit<RecoveryRequest, "id">,
   goesOn: () => boolean,
 ): Promise<RecoveryProgress["phase"] | undefined> {
   const { cluster } = machine.group;

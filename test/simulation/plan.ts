@@ -18,6 +18,8 @@ export interface Plan {
   readonly mode: Mode;
   /** Number of nodes of each group. */
   readonly sizes: readonly number[];
+  /** True if the groups have their own etcds. Such a run has no queues, backup or poison. */
+  readonly hasHomes: boolean;
   readonly hasQueues: boolean;
   /** Only with one group. */
   readonly hasBackup: boolean;
@@ -40,24 +42,31 @@ const hasSearchIn = (seed: number): boolean => Math.floor(seed / 10) % 5 === 2;
 /** A run with a backup takes longer, so only every fifth block of ten seeds has one. */
 export const hasBackupIn = (seed: number): boolean => Math.floor(seed / 10) % 5 === 1;
 
+/** Every fifth block of ten seeds has several etcds. */
+export const hasHomesIn = (seed: number): boolean => Math.floor(seed / 10) % 5 === 3;
+
 /** Poison hides other faults, so every third seed has none. */
-export const hasPoisonIn = (seed: number): boolean => seed % 3 !== 0;
+export const hasPoisonIn = (seed: number): boolean => seed % 3 !== 0 && !hasHomesIn(seed);
 
 export function drawPlan(world: World, seed: number): Plan {
   const mode = modeOf(seed);
   const validMs = world.pick([1000, 2000, 2000, 2000, 4000]);
-  const isLarge = mode === "space" || mode === "slow";
+  const hasHomes = hasHomesIn(seed);
+  const isLarge = (mode === "space" || mode === "slow") && !hasHomes;
   const hasBackup = hasBackupIn(seed);
-  const sizes = world.pick([[3], [3], [3], [3], [3], [2], [4], [2, 2]]);
+  const sizes = hasHomes
+    ? [world.pick([1, 1, 2]), 2]
+    : world.pick([[3], [3], [3], [3], [3], [2], [4], [2, 2]]);
   return {
     mode,
     sizes: hasSearchIn(seed) && seed % 2 === 0 ? [2, 2] : sizes.slice(0, hasBackup ? 1 : undefined),
     hasBackup,
-    hasQueues: seed % (2 * modes.length) >= modes.length,
+    hasHomes,
+    hasQueues: seed % (2 * modes.length) >= modes.length && !hasHomes,
     hasPoison: hasPoisonIn(seed),
     hasSearch: hasSearchIn(seed),
-    faultsMs: Math.round(world.between(8000, 25_000)),
-    quotaBytes: mode === "space" ? 2 << 20 : 2 ** 31,
+    faultsMs: Math.round(world.between(8000, hasHomes ? 16_000 : 25_000)),
+    quotaBytes: mode === "space" && isLarge ? 2 << 20 : 2 ** 31,
     bulkBytes: isLarge ? 30_000 : world.pick([100, 6000]),
     node: {
       flushIntervalMs: world.pick([300, 2000, 2000, isLarge ? 1000 : 60_000]),

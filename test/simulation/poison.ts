@@ -13,7 +13,6 @@ import type { CrashVariant } from "../../src/platform/testing/memory-disk.ts";
 import { rpush } from "../../src/state/commands/lists/rpush.ts";
 import type { Clients } from "./clients.ts";
 import type { Cluster } from "./cluster.ts";
-import { etcdHost } from "./etcd/service.ts";
 import type { Machine, NodeProcess } from "./machine.ts";
 import type { Action } from "./operator.ts";
 import { Finding } from "./world.ts";
@@ -192,7 +191,7 @@ export class Poison {
   private readonly lateFollowers: Scene = async (leader, clients) => {
     const { world, network } = this.cluster;
     const followers = leader.group.machines.filter((machine) => machine !== leader);
-    const links = followers.map(({ name }) => network.link(name, etcdHost));
+    const links = followers.map(({ name, home }) => network.link(name, home.host));
     for (const link of links) link.isCut = true;
     await this.push(clients, leader, [leader], world.pick(effects));
     await world.until(() => leader.serves, world.pick([5000, aloneMsMax]));

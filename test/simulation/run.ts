@@ -3,13 +3,15 @@
  * heals the cluster, and checks it. docs/simulation.md.
  * @module
  */
-import { attacks } from "./attacks.ts";
+import { attacks, directoryAttacks } from "./attacks.ts";
 import { backupActions } from "./backup/actions.ts";
 import { addGuests, checkBackups } from "./backup/checks.ts";
 import { Clients, secret } from "./clients.ts";
 import { Cluster } from "./cluster.ts";
 import { disasters, faults, riskyDisasters, spaceFaults } from "./faults.ts";
 import { endFaults, requireHealth, requireLoneSurvivor, requireSlowProgress } from "./heal.ts";
+import { homeActions } from "./homes/actions.ts";
+import { runWithHomes } from "./homes/run.ts";
 import type { Machine } from "./machine.ts";
 import { type Action, commands, riskyCommands } from "./operator.ts";
 import { drawPlan, type Mode, modeOf } from "./plan.ts";
@@ -42,6 +44,13 @@ function drawActions(cluster: Cluster, clients: Clients[]): { general: Named[]; 
     const named = Object.entries(all);
     return [world.pick(named), ...named.filter(() => world.chance() < share)];
   };
+  if (plan.hasHomes) {
+    const lies = plan.mode === "hostile" ? some({ ...attacks, ...directoryAttacks }, 0.4) : [];
+    // `cluster recover` is among the actions for homes, because it may need flags.
+    const { recover: _, ...others } = commands;
+    const general = [...some(faults, 0.2), ...some(others, 0.2)];
+    return { general, special: [...lies, ...some(homeActions(cluster), 0.6)] };
+  }
   const risky = { ...riskyDisasters, ...riskyCommands };
   const special: Record<Mode, Record<string, Action>> = {
     faults,
@@ -61,11 +70,11 @@ function drawActions(cluster: Cluster, clients: Clients[]): { general: Named[]; 
 }
 
 async function inject(cluster: Cluster, clients: Clients[]): Promise<Promise<unknown>[]> {
-  const { world, plan, etcd } = cluster;
+  const { world, plan } = cluster;
   const { general, special } = drawActions(cluster, clients);
   const endMs = world.nowMs + plan.faultsMs;
   const pauseMsMax = world.pick([600, 1500, 2500, 5000]);
-  const specialShare = plan.mode === "hostile" ? 0.5 : 0.25;
+  const specialShare = plan.mode === "hostile" || plan.hasHomes ? 0.5 : 0.25;
   const running: Promise<unknown>[] = [];
   const act = (machine: Machine): void => {
     machine.compareState();
@@ -79,8 +88,8 @@ async function inject(cluster: Cluster, clients: Clients[]): Promise<Promise<unk
     if (world.chance() < 0.25)
       world.after(10 ** world.between(0, 2.7), () => cluster.isFaulty && act(machine));
   };
-  for (const group of cluster.groups) group.mayFork = plan.mode === "hostile";
-  cluster.backups.push(etcd.store.copy());
+  for (const group of cluster.groups) group.mayFork = group.home === cluster.hostile;
+  cluster.backUp();
   if (plan.hasPoison) {
     const poison = cluster.poison.actionOf(cluster.poison.send, clients);
     const send = () => running.push(Promise.resolve(poison(cluster.machines[0], cluster)));
@@ -90,12 +99,12 @@ async function inject(cluster: Cluster, clients: Clients[]): Promise<Promise<unk
   if (world.chance() < 0.4) {
     await world.sleep(world.between(0, 2000));
     await world.pick(cluster.machines).stop();
-    cluster.backups.push(etcd.store.copy());
+    cluster.backUp();
     await world.sleep(world.between(0, 4000));
   }
   while (world.nowMs < endMs) {
     await world.sleep(world.between(0, world.chance() < 0.25 ? 20 : pauseMsMax));
-    if (world.chance() < 0.3 && etcd.barred.size === 0) cluster.backups.push(etcd.store.copy());
+    if (world.chance() < 0.3) cluster.backUp();
     const group = world.pick(cluster.groups);
     act(world.pick([...group.machines, ...group.leaders]));
   }
@@ -106,16 +115,25 @@ function requireSecrecy(place: string, bytes: Buffer): void {
   if (bytes.includes(secret)) throw new Finding("plaintext", place);
 }
 
-async function script(cluster: Cluster): Promise<void> {
-  const { world, plan, groups, etcd } = cluster;
+async function script(cluster: Cluster, scene: string | null): Promise<void> {
+  const { world, plan, groups } = cluster;
   const clients = groups.map((group) => new Clients(group));
+  world.note(JSON.stringify(plan));
+  for (const etcd of cluster.etcds)
+    etcd.onRequest = (request) => {
+      if (request.includes(secret)) world.fail(new Finding("plaintext", "a request to etcd"));
+    };
+  for (const machine of cluster.machines) machine.levelMax = world.pick([1, 2, 2]);
+  if (plan.hasHomes) await runWithHomes(cluster, clients, () => inject(cluster, clients), scene);
+  else await runWithOneEtcd(cluster, clients);
+  for (const { name, disk } of cluster.machines)
+    for (const [path, bytes] of disk.contents()) requireSecrecy(`${name}:${path}`, bytes);
+}
+
+async function runWithOneEtcd(cluster: Cluster, clients: Clients[]): Promise<void> {
+  const { world, plan, groups } = cluster;
   const inAll = <T>(work: (...of: Parameters<typeof requireHealth>) => Promise<T>): Promise<T[]> =>
     Promise.all(groups.map((group, n) => work(group, clients[n])));
-  world.note(JSON.stringify(plan));
-  etcd.onRequest = (request) => {
-    if (request.includes(secret)) world.fail(new Finding("plaintext", "a request to etcd"));
-  };
-  for (const machine of cluster.machines) machine.levelMax = world.pick([1, 2, 2]);
   await inAll(requireHealth);
   const queues = plan.hasQueues ? new QueueClients(cluster) : null;
   await queues?.create();
@@ -163,18 +181,23 @@ async function script(cluster: Cluster): Promise<void> {
     for (const machine of cluster.machines) machine.compareState();
   }
   if (plan.hasBackup) await inAll(checkBackups);
-  for (const { name, disk } of cluster.machines)
-    for (const [path, bytes] of disk.contents()) requireSecrecy(`${name}:${path}`, bytes);
 }
 
-/** Only one simulation at a time may run in a process, because it replaces the global timers. */
-export async function simulate(seed: number, trace: Trace | null = null): Promise<Outcome> {
+/**
+ * Only one simulation at a time may run in a process, because it replaces the global timers.
+ * @param scene - For a seed with several etcds: play only this scene, without any faults.
+ */
+export async function simulate(
+  seed: number,
+  trace: Trace | null = null,
+  scene: string | null = null,
+): Promise<Outcome> {
   const world = new World(seed, trace);
   const mode = modeOf(seed);
   const cluster = new Cluster(world, drawPlan(world, seed));
   const restoreSockets = replaceSockets(world, cluster.network);
   const finding = await world
-    .run(() => script(cluster))
+    .run(() => script(cluster, scene))
     .then(() => null)
     .catch((error: Error) =>
       error instanceof Finding ? error : new Finding("crash", `${error.stack}`),

@@ -12,8 +12,157 @@ const recovery = "cluster/recovery/";
 const guard = "replica/apply/entry-guard.ts";
 const progress = "replica/apply/progress-file.ts";
 const etcd = "storage/log/etcd/";
+const checks = `${recovery}directory-checks.ts`;
+const directoryGuard = "cluster/directory-guard.ts";
+const copier = `${etcd}directory/directory.ts`;
+const records = `${etcd}directory/records.ts`;
+const home = `${etcd}directory/home.ts`;
+
+/** The safeguards of several etcds, each with a scene (`homes/scenes.ts`) that needs it. */
+export const sceneSafeguards: Readonly<Record<string, { scene: string; edits: Edit[] }>> = {
+  /** The copies in the directory have their own prefix. */
+  "copy-prefix": {
+    scene: "stale-node",
+    edits: [[`${etcd}format/keys.ts`, "}/copy/", "}/"]],
+  },
+  /** A copy is written only if it has not changed since it was read. */
+  "copy-revisions": {
+    scene: "late-copies",
+    edits: [[copier, "{ compare, success: changes.map(", "{ success: changes.map("]],
+  },
+  /** Only authentic records are copied. */
+  "copy-authentic": {
+    scene: "lying-etcds",
+    edits: [[records, "if (!this.isValid(name, original, keys)) continue;", ""]],
+  },
+  /** Other groups allow for the delay of a copy. */
+  "copy-delay": {
+    scene: "slow-directory",
+    edits: [[`${etcd}groups.ts`, "copyDelayMs = 1000", "copyDelayMs = 0"]],
+  },
+  /** A copy that the home lacks is deleted only once it is silent. */
+  "silent-copies": {
+    scene: "move-while-running",
+    edits: [[records, "foreign.get(name)?.isSilent !== false", "true"]],
+  },
+  /** A node writes nothing to a directory that has another history of its group. */
+  "directory-owner": {
+    scene: "drill-finds-directory",
+    edits: [[directoryGuard, "if (rival !== null) {", 'if (rival?.kind === "recovered") {']],
+  },
+  /** Such a node does not contact the other groups either. */
+  "directory-admission": {
+    scene: "drill-finds-directory",
+    edits: [[directoryGuard, "isAdmitted = rival === null", "isAdmitted = true"]],
+  },
+  /** A recovery names the history that it replaces. */
+  replaces: {
+    scene: "replace-group",
+    edits: [[`${recovery}waiting.ts`, "...(replaces && { replaces })", ""]],
+  },
+  /** A later generation in the directory stops the log in the old home. */
+  "later-generation": {
+    scene: "stale-node",
+    edits: [[directoryGuard, "if (!hasSucceeded(rival, own)) return;", "return;"]],
+  },
+  /** Only an authentic document does so. */
+  "authentic-generation": {
+    scene: "lying-etcds",
+    edits: [[directoryGuard, '"other-keks" : "forged"', '"other-keks" : "authentic"']],
+  },
+  /** A node that keeps running in another etcd raises an alarm. */
+  "rival-alarm": {
+    scene: "restored-home",
+    edits: [[records, "lastingMs = 10_000", "lastingMs = 1e15"]],
+  },
+  /** A recovery refuses while a node of the group runs in another etcd. */
+  "recovery-alone": {
+    scene: "move-while-running",
+    edits: [[`${recovery}recovery.ts`, "listing === null || areOthers", "true || areOthers"]],
+  },
+  /** So does a founding. */
+  "founding-alone": {
+    scene: "second-founders",
+    edits: [[checks, "if (running !== undefined)", "if (false)"]],
+  },
+  /** A founding refuses a group number that has a document. */
+  "founding-number": {
+    scene: "second-founders",
+    edits: [[checks, "listed.document === null && !listed.isRemoved", "true"]],
+  },
+  /** Restored data replaces a group only with `--replace-group`. */
+  "replace-group": {
+    scene: "drill",
+    edits: [[checks, "!request.replacesGroup && !home.hasClosedCopy", "false"]],
+  },
+  /** So does data from before a recovery. */
+  "latest-generation": {
+    scene: "stale-node-recovered",
+    edits: [[checks, "rival.document.generation > generation", "false"]],
+  },
+  /** Nodes refuse a group that took its slots under another `--groups`. */
+  "founding-count": {
+    scene: "founders-without-directory",
+    edits: [["cluster/trust.ts", "among === 0 || other === undefined", "true"]],
+  },
+  /** A move needs `--old-home` or `--home-destroyed`. */
+  "home-changed": {
+    scene: "move-after-kill",
+    edits: [[checks, "listing.hasOtherHome && home.lacksLog", "false"]],
+  },
+  /** The end of the old home's log counts as a position. */
+  "old-home-end": {
+    scene: "move-after-kill",
+    edits: [[`${recovery}recovery.ts`, "[end] : [end, oldEnd]", "[end] : [end]"]],
+  },
+  /** `--old-home` closes the old log. */
+  "old-home-closed": {
+    scene: "stale-node-without-directory",
+    edits: [[home, '{ kind: "put", key: keys.lost, value: Buffer.from("1") },', ""]],
+  },
+  /** A group with another home is removed only with `--home` or `--home-destroyed`. */
+  "removal-home": {
+    scene: "remove-cut-off-group",
+    edits: [["cluster/homes.ts", 'if (home !== "closed") throw', "if (false) throw"]],
+  },
+  /** That home must hold the group's latest log. */
+  "current-home": {
+    scene: "remove-cut-off-group",
+    edits: [["cluster/homes.ts", "await check(document);", ""]],
+  },
+  /** No node may be running there. */
+  "home-in-use": {
+    scene: "remove-cut-off-group",
+    edits: [[home, "[...silent, ", "["]],
+  },
+  /** A removed group cannot be recovered, because of a mark in its home or in the directory. */
+  "removed-at-home": {
+    scene: "removed-group-returns",
+    edits: [[copier, 'closedFor === "removal" || ', ""]],
+  },
+  "removed-in-directory": {
+    scene: "removed-group-returns",
+    edits: [[copier, " || seen.isRemoved(this.options.group)", ""]],
+  },
+  /** A node with data starts without the directory. */
+  "start-without-directory": {
+    scene: "directory-outage",
+    edits: [[`${etcd}groups.ts`, "directory.isSeparate ? directory.readCount()", "false ? 0"]],
+  },
+  /** The leaders restore the number of groups in an empty directory. */
+  "count-restored": {
+    scene: "directory-outage",
+    edits: [[copier, "if (seen.count === undefined)", "if (false)"]],
+  },
+  /** A rotation of the peer key and an erasure wait for the copy of the document. */
+  "copy-published": {
+    scene: "directory-outage",
+    edits: [["cluster/keyring.ts", "if (directory === null) return;", "return;"]],
+  },
+};
 
 export const safeguards: Readonly<Record<string, readonly Edit[]>> = {
+  ...Object.fromEntries(Object.entries(sceneSafeguards).map(([name, { edits }]) => [name, edits])),
   /** A leader serves reads only while its renewal is valid. */
   "read-window": [[`${etcd}log.ts`, " && this.heartbeat.isValid", ""]],
   /** No liveness record raises a clock by more than five minutes. */

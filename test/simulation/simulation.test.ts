@@ -4,7 +4,7 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { sized } from "../../src/platform/testing/sized.ts";
-import { safeguards } from "./safeguards.ts";
+import { safeguards, sceneSafeguards } from "./safeguards.ts";
 
 /** @returns the output. */
 function simulate(...flags: (string | number)[]): Promise<string> {
@@ -28,6 +28,7 @@ test("simulation: fixed seeds find nothing, and a seed alone repeats its run exa
 const removed = sized(["alarm-member"], Object.keys(safeguards));
 
 test.each(removed)("simulation: it finds a fault without the safeguard %s", async (name) => {
-  const output = await simulate("--seed", 1, "--count", 2000, "--without", name);
+  const scene = name in sceneSafeguards ? ["--scene", sceneSafeguards[name].scene] : [];
+  const output = await simulate("--seed", 1, "--count", 2000, "--without", name, ...scene);
   expect(output).toMatch(/^FINDING in seed/m);
 });

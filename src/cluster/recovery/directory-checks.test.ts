@@ -44,7 +44,7 @@ test("founding: it waits while the directory knows the group or does not respond
   expect(await obstacle(() => Promise.reject(outage))).toContain("DIRECTORY_UNREACHABLE");
 });
 
-test("recovery: it refuses while a node runs in another etcd, and waits until that is known", () => {
+test("recovery: it refuses while a node runs in another etcd, and waits until it knows", () => {
   expect(areOthersSilent(empty, 0)).toBe(true);
   expect(areOthersSilent(withMember(1000), 0)).toBe(false);
   expect(() => areOthersSilent(withMember(5000), 0)).toThrow("RECOVERY_GROUP_RUNNING");

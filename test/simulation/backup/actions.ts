@@ -14,7 +14,7 @@ import { secret } from "../clients.ts";
 import type { Cluster } from "../cluster.ts";
 import { EtcdStore } from "../etcd/store.ts";
 import { faults, later, replaceEtcd } from "../faults.ts";
-import { Machine } from "../machine.ts";
+import { type Machine, Stray } from "../machine.ts";
 import type { Action } from "../operator.ts";
 import { Actor, Finding, NoAnswer } from "../world.ts";
 import { Database, guests } from "./database.ts";
@@ -92,15 +92,6 @@ export async function runCopy(cluster: Cluster): Promise<void> {
   await world.ask(actor, write, retryDeadlineMs);
   if (world.chance() < 0.7) await world.ask(actor, () => node.close(), retryDeadlineMs);
   actor.kill();
-}
-
-/** A machine outside the group. Nothing is required of it, except that the group keeps working. */
-class Stray extends Machine {
-  protected override alarm(): void {}
-  protected override check(): void {}
-  protected override failed(): void {
-    this.kill({ kind: "kept" });
-  }
 }
 
 /** A restored member starts with the cluster's `--etcd-root`. */

@@ -18,8 +18,6 @@ import type { Actor, World } from "../world.ts";
 import { answer, watch } from "./api.ts";
 import { EtcdStore } from "./store.ts";
 
-/** The name of etcd's machine on the network. */
-export const etcdHost = "etcd";
 const headerBytes = 100;
 
 export class EtcdService {
@@ -38,10 +36,15 @@ export class EtcdService {
   /** Sees each request. */
   onRequest: (request: Buffer) => void = () => {};
   readonly connections = new Set<Connection>();
+  /** Earlier states of the store. */
+  readonly backups: EtcdStore[] = [];
+  /** The name of this etcd's machine on the network. */
+  readonly host: string;
   readonly world: World;
   readonly network: Network;
 
-  constructor(world: World, network: Network) {
+  constructor(world: World, network: Network, host = "etcd") {
+    this.host = host;
     this.world = world;
     this.network = network;
   }
@@ -49,7 +52,7 @@ export class EtcdService {
   serversOf(actor: Actor): EtcdServers {
     const connect = (url: string): Pick<GrpcConnection, keyof GrpcConnection> =>
       new Connection(this, actor, Number(url.at(-1)));
-    const endpoints = this.members.map((_, member) => `http://${etcdHost}:${member}`);
+    const endpoints = this.members.map((_, member) => `http://${this.host}:${member}`);
     return { connect: connect as unknown as EtcdServers["connect"], endpoints };
   }
 
@@ -97,8 +100,8 @@ class Connection {
     this.actor = actor;
     this.member = member;
     this.store = etcd.storeOf(actor.name);
-    this.up = new Pipe(etcd.network.link(actor.name, etcdHost), etcd.world.outside);
-    this.down = new Pipe(etcd.network.link(etcdHost, actor.name), actor);
+    this.up = new Pipe(etcd.network.link(actor.name, etcd.host), etcd.world.outside);
+    this.down = new Pipe(etcd.network.link(etcd.host, actor.name), actor);
     etcd.connections.add(this);
     actor.onKill.add(this.close);
   }
@@ -156,7 +159,9 @@ class Connection {
         const { length } = store.history;
         const response = answer({ store, member, quotaBytes: etcd.quotaBytes }, path, request);
         for (const { key, value, modified } of store.history.slice(length))
-          world.detail(`${this.actor.name}: ${value ? "put" : "delete"} ${key} at ${modified}`);
+          world.detail(
+            `${this.actor.name}: ${value ? "put" : "delete"} ${etcd.host}${key} at ${modified}`,
+          );
         return response;
       } catch (error) {
         if (error instanceof GrpcError) return error;
