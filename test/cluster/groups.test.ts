@@ -311,7 +311,7 @@ test("groups: any node serves any queue, also while the leader of group 0 fails"
 
 test("groups: a group is removed only after its slots have moved to an equal one", async () => {
   // Restarts change the order of the nodes, and a removed group still lists itself.
-  const [asked] = cluster.nodes.filter(({ name }) => /^group-0/.test(name));
+  const [asked] = cluster.nodes.filter(({ name }) => !/^group-1/.test(name));
   const run = (...words: string[]): Promise<string> => ask(asked, ...words).catch(String);
   const leader = await cluster.leader(cluster.nodes.filter(({ name }) => /^group-1/.test(name)));
   const direct = await Client.open({ port: leader.port });
