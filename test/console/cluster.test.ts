@@ -1,5 +1,6 @@
 // Goal: the console of one node shows and manages a whole cluster, even when a leader dies.
-// Method: Chromium drives the pages of a real cluster: group 0 has two nodes, and group 1 has one.
+// Method: Chromium drives the pages of a real cluster: group 0 has two nodes, and group 1 has one
+// node and its own etcd.
 // @module-tag chromium
 // @module-tag etcd
 import { join } from "node:path";
@@ -17,6 +18,7 @@ let own: Server;
 let other: Server;
 let alone: Server;
 let etcd: EtcdCluster;
+let home: EtcdCluster;
 let operator: Visitor;
 let data: DataPage;
 
@@ -32,10 +34,12 @@ const isLeader = (server: Server) => operator.sees(/^leader$/, tile(server));
 
 beforeAll(async () => {
   etcd = await EtcdCluster.start();
+  home = await EtcdCluster.start();
   writeKek(kek);
   const start = async (group: number, founders: number): Promise<Server> => {
     const settings = {
-      etcd: etcd.endpoints[0],
+      etcd: (group === 0 ? etcd : home).endpoints[0],
+      "directory-etcd": etcd.endpoints[0],
       backup: join(folder, "backup"),
       groups: 2,
       copies: 1,
@@ -69,9 +73,12 @@ test("cluster: a follower shows all groups, their backups and keys, and a join t
   expect((await alone.status()).active).toMatchObject({ storage: 4 });
   await operator.go("Cluster");
   await operator.sees(/Fullest: slots 3264-3327 of group 0, (about )?3 keys/);
+  const card = (name: string) => operator.page.getByRole("region", { name });
+  await operator.sees("and is the directory", card("etcd of group 0"));
+  await operator.sees(home.endpoints[0], card("etcd of group 1"));
   await operator.press("Add node to group 1");
   const [token] = /join1\S+/.exec(await operator.dialog.getByRole("figure").innerText()) ?? [""];
-  expect(settingsInToken(token)).toMatchObject({ group: "1", etcd: etcd.endpoints });
+  expect(settingsInToken(token)).toMatchObject({ group: "1", etcd: home.endpoints });
   await operator.press("Close", operator.dialog);
 });
 

@@ -112,7 +112,7 @@ async function findPlaintext(): Promise<string[]> {
 
 await cluster.start();
 let wrong = await compareGroups();
-note("the cluster is ready");
+if (wrong.length === 0) note("the cluster is ready");
 const endMs = performance.now() + durationMs;
 for (let n = 1; wrong.length === 0 && performance.now() < endMs; n++) wrong = await round(n);
 wrong.push(...noteErrors(), ...(await findPlaintext()));

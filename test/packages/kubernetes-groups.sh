@@ -36,8 +36,8 @@ prints 'cluster.groups was 2' apply "$NEW" $values,cluster.groups=1
 step "the etcd of group 1 is down"
 kubectl scale statefulset strongroom-etcd-g1 --replicas 0 >/dev/null
 soon prints 'the etcd of group 1 has no quorum' run strongroom cluster doctor
-# This key is in slot 3300, which stays in group 0.
-soon prints '^OK$' redis-cli -h strongroom-0.strongroom-nodes -p 6380 set b 1
+# This key is in slot 3300, which has stayed in group 0.
+soon prints '^OK$' redis-cli -c -h strongroom-0.strongroom-nodes -p 6380 set b 1
 kubectl scale statefulset strongroom-etcd-g1 --replicas 1 >/dev/null
 soon has_keys
 

@@ -55,7 +55,9 @@ function memberProblems(etcd: EtcdReport, name: string): string[] {
   const { endpoints, members } = etcd;
   const failing = endpoints.filter(({ failure }) => failure !== "");
   if (!hasQuorum(etcd)) {
-    const errors = failing.map(({ endpoint, failure }) => `${endpoint}: ${failure}`).join("; ");
+    const errors = failing
+      .map(({ endpoint, failure }) => (failure.includes(endpoint) ? "" : `${endpoint}: `) + failure)
+      .join("; ");
     const todo = "start a majority of its members, and check the network and the credentials";
     return [`${name} has no quorum, or the queried node cannot reach it (${errors}): ${todo}`];
   }
