@@ -16,6 +16,11 @@ export const argumentDepthMax = depthMax - 1;
 export const pathBytesMax = shortNameBytesMax;
 /** Maximum number of nested filters and parentheses in a path. */
 export const filterDepthMax = 32;
+/**
+ * Maximum number of nested `$` operands in the filters of a path. Each one walks the document from
+ * its root again, which takes stack space for all its levels.
+ */
+export const rootDepthMax = 2;
 /** Maximum number of values that one path may match. */
 export const matchesMax = 1 << 20;
 

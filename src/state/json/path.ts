@@ -6,7 +6,7 @@
  */
 import { isUtf8 } from "node:buffer";
 import { CommandError } from "../keyspace/errors.ts";
-import { filterDepthMax, pathBytesMax } from "./limits.ts";
+import { filterDepthMax, pathBytesMax, rootDepthMax } from "./limits.ts";
 import { doubleText, quoted } from "./values.ts";
 
 export type Step =
@@ -77,6 +77,7 @@ class PathParser {
   private readonly text: string;
   private at = 1;
   private depth = 0;
+  private rootDepth = 0;
 
   /** @param text - Begins with `$`. */
   constructor(text: string) {
@@ -198,9 +199,16 @@ class PathParser {
 
   private operand(): Operand {
     if (this.takes("@")) return { kind: "current", steps: this.steps() };
-    if (this.takes("$")) return { kind: "root", steps: this.steps() };
+    if (this.takes("$")) return this.rootOperand();
     const text = this.string() ?? Buffer.from(this.token(tokens.word) ?? this.number());
     return { kind: "constant", text };
+  }
+
+  private rootOperand(): Operand {
+    if (++this.rootDepth > rootDepthMax) this.fail(`at most ${rootDepthMax} nested '$' operands`);
+    const steps = this.steps();
+    this.rootDepth--;
+    return { kind: "root", steps };
   }
 
   private number(): string {

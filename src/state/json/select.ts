@@ -80,7 +80,7 @@ class Search {
     return start === 0 ? this.text.length : valueEnd(this.text, start, this.budget);
   }
 
-  /** Applies the steps from number `n` on. The depth of the document bounds the recursion. */
+  /** Applies the steps from number `n` on. `depthMax` and `rootDepthMax` bound the recursion. */
   walk(steps: readonly Step[], n: number, position: Position, depth: number, visit: Visitor): void {
     const { text, budget } = this;
     const { start } = position;
