@@ -238,3 +238,17 @@ test("queries: unsupported options are refused by name, and mistakes change noth
   );
   expect(await client.send("FT._LIST")).toEqual(["i", "v"]);
 });
+
+test("queries: a repeated field name counts once", async () => {
+  const { client } = await openSearchNode();
+  await client.setUp("FT.CREATE i SCHEMA t TEXT", "HSET k t word");
+  const scored = (query: string) => client.send("FT.SEARCH i", query, "WITHSCORES");
+  expect(await scored("@t|t|t:word")).toEqual(await scored("@t:word"));
+});
+
+test("queries: SLOP also applies inside unions, negations and weights", async () => {
+  const { client } = await openSearchNode();
+  await client.setUp("FT.CREATE i SCHEMA t TEXT", "HSET near t 'x z'", "HSET far t 'x y z'");
+  for (const query of ["(x z) | other", "(x z)=>{$weight: 2}", "x -(-(x z))"])
+    expect(await client.keys("i", query, "SLOP", 0), query).toEqual(["near"]);
+});

@@ -7,7 +7,12 @@ import { CommandError } from "../../keyspace/errors.ts";
 import type { IndexHandle } from "../../search/api.ts";
 import { parseQuery, slopOf } from "../../search/query/parser.ts";
 import { defaultScorer, type Scorer, scorers } from "../../search/query/scoring.ts";
-import { combine, type Query, type QueryNode } from "../../search/query/syntax-tree.ts";
+import {
+  combine,
+  type Query,
+  type QueryNode,
+  withProximity,
+} from "../../search/query/syntax-tree.ts";
 import { searchLimits } from "../../search/schema/definition.ts";
 import type { Schema } from "../../search/schema/schema.ts";
 import { quote, unsupported } from "../../search/text/scanner.ts";
@@ -109,9 +114,8 @@ export class QueryRequest {
       inFields,
     };
     const { filter, knn } = parseQuery(this.text, schema, options, budget);
-    const isNear =
-      filter.kind === "and" && filter.proximity === null && (isOrdered || slop < Infinity);
-    const clauses: QueryNode[] = [isNear ? { ...filter, proximity: { slop, isOrdered } } : filter];
+    const isNear = isOrdered || slop < Infinity;
+    const clauses = [isNear ? withProximity(filter, { slop, isOrdered }) : filter];
     for (const text of this.filters) clauses.push(parseQuery(text, schema, options, budget).filter);
     if (inKeys !== null) clauses.push({ kind: "keys", keys: inKeys });
     return { filter: combine("and", clauses) as QueryNode, knn };

@@ -128,9 +128,8 @@ class QueryParser {
     if (names.length === 1 && scanner.take("{"))
       return parseTags(scanner, scanner.resolve(name, "TAG", at));
     if (names.length === 1 && scanner.take("[")) return this.bracketClause(name, at);
-    const fields = this.searchable(
-      names.flatMap((each) => scanner.resolve(each, "TEXT", at) ?? []),
-    );
+    const distinct = new Set(names.flatMap((each) => scanner.resolve(each, "TEXT", at) ?? []));
+    const fields = this.searchable([...distinct]);
     const unary = (): Clause => this.unary(fields);
     return scanner.isDialect1 ? this.unionInField(unary) : unary();
   }

@@ -3,11 +3,17 @@
  * of each document in order, so no document has to be read.
  * @module
  */
-import { price } from "../../keyspace/budget.ts";
+import { type Budget, price } from "../../keyspace/budget.ts";
 import { valueBoundary } from "../index/inverted-index.ts";
 import type { Field } from "../schema/schema.ts";
 import type { IndexView } from "./index-view.ts";
-import { childrenOf, isTextNode, type Proximity, type QueryNode } from "./syntax-tree.ts";
+import {
+  childrenOf,
+  isTextNode,
+  type Proximity,
+  type QueryNode,
+  type TermsNode,
+} from "./syntax-tree.ts";
 import type { FieldTerms, TermExpander } from "./term-expansion.ts";
 
 /**
@@ -48,15 +54,30 @@ function fitsInAnyOrder(lists: readonly number[][], slop: number): boolean {
   }
 }
 
-/** The clauses of an intersection that have positions. Nested intersections are flattened. */
-function operandsOf(node: QueryNode): QueryNode[] {
-  if (node.kind === "and" || node.kind === "weighted") return childrenOf(node).flatMap(operandsOf);
-  return isPositional(node) ? [node] : [];
+/** Adds the text clauses in a node to `found`. @returns false if it has clauses of other kinds. */
+function collectText(node: QueryNode, found: TermsNode[], budget: Budget): boolean {
+  budget.pay(price.visit);
+  if (node.kind === "not" || node.kind === "optional") return false;
+  if (isTextNode(node)) found.push(node);
+  const children = childrenOf(node);
+  if (children.length === 0) return isTextNode(node);
+  return children.every((child) => collectText(child, found, budget));
 }
 
-function isPositional(node: QueryNode): boolean {
-  if (node.kind === "not" || node.kind === "optional") return false;
-  return isTextNode(node) || (childrenOf(node).length > 0 && childrenOf(node).every(isPositional));
+/**
+ * Lists the operands of an intersection that have positions, each as its text clauses. Nested
+ * intersections are flattened.
+ */
+function operandsOf(root: QueryNode, budget: Budget): TermsNode[][] {
+  const operands: TermsNode[][] = [];
+  const visit = (node: QueryNode): void => {
+    const clauses: TermsNode[] = [];
+    budget.pay(price.visit);
+    if (node.kind === "and" || node.kind === "weighted") childrenOf(node).forEach(visit);
+    else if (collectText(node, clauses, budget)) operands.push(clauses);
+  };
+  visit(root);
+  return operands;
 }
 
 export class ProximityCheck {
@@ -68,12 +89,14 @@ export class ProximityCheck {
 
   /** @param node - The intersection. @throws OverBudget */
   constructor(view: IndexView, expander: TermExpander, node: QueryNode, proximity: Proximity) {
-    const termsIn = (clause: QueryNode): readonly FieldTerms[] =>
-      isTextNode(clause) ? expander.expand(clause).fields : childrenOf(clause).flatMap(termsIn);
-    const operands = operandsOf(node);
+    const termsIn = (clause: TermsNode): readonly FieldTerms[] => {
+      view.budget.pay(price.search);
+      return expander.expand(clause).fields;
+    };
+    const operands = operandsOf(node, view.budget);
     const byField = new Map<Field, Map<number, number[]>>();
-    for (const [operand, clause] of operands.entries())
-      for (const { field, terms } of termsIn(clause)) {
+    for (const [operand, clauses] of operands.entries())
+      for (const { field, terms } of clauses.flatMap(termsIn)) {
         view.budget.pay(terms.length * price.kept);
         const byTerm = byField.get(field) ?? new Map<number, number[]>();
         byField.set(field, byTerm);
@@ -82,7 +105,6 @@ export class ProximityCheck {
           byTerm.get(term)?.push(operand);
         }
       }
-    view.budget.pay(operands.length * price.visit);
     this.view = view;
     this.proximity = proximity;
     this.operandCount = operands.length;

@@ -99,6 +99,15 @@ export function combine(
   return kind === "or" ? { kind, children } : { kind, children, proximity: null };
 }
 
+/** Applies SLOP and INORDER to the intersections that do not have their own attributes. */
+export function withProximity(node: QueryNode, proximity: Proximity): QueryNode {
+  if ("child" in node) return { ...node, child: withProximity(node.child, proximity) };
+  if (!("children" in node)) return node;
+  const children = node.children.map((child) => withProximity(child, proximity));
+  if (node.kind === "or") return { ...node, children };
+  return { ...node, children, proximity: node.proximity ?? proximity };
+}
+
 export function childrenOf(node: QueryNode): readonly QueryNode[] {
   if ("children" in node) return node.children;
   return "child" in node ? [node.child] : [];

@@ -4,6 +4,7 @@
  * of `{a | b}`.
  * @module
  */
+import { price } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import { tagTerm } from "../documents/analysis.ts";
 import { type Field, hasFlag } from "../schema/schema.ts";
@@ -44,7 +45,8 @@ function quotedPattern(scanner: QueryScanner): string | null {
   return (isParameter ? scanner.options.parameters.get(pattern.slice(1)) : undefined) ?? pattern;
 }
 
-function requireEmptyIndexed(fields: readonly Field[]): void {
+function requireEmptyIndexed({ budget }: QueryScanner, fields: readonly Field[]): void {
+  budget.pay(fields.length * price.comparison);
   if (!fields.some((field) => hasFlag(field, "INDEXEMPTY")))
     throw new CommandError("Use `INDEXEMPTY` in field creation to index and query empty strings");
 }
@@ -56,7 +58,7 @@ function stopWordsOf({ options, schema }: QueryScanner): ReadonlySet<string> {
 /** The words of a phrase must be adjacent, and are not stemmed. */
 function phrase(scanner: QueryScanner, fields: readonly Field[], text: string): QueryNode | null {
   if (text === "") {
-    requireEmptyIndexed(fields);
+    requireEmptyIndexed(scanner, fields);
     return termsNode(fields, "");
   }
   const children = tokenize(text, stopWordsOf(scanner)).map((word) => termsNode(fields, word));
@@ -121,7 +123,7 @@ export function parseTags(scanner: QueryScanner, field: Field | null): QueryNode
   scanner.expect("}");
   if (field === null) return { kind: "none" };
   const terms = tags.map(({ text, isPattern }): Term => {
-    if (text === "") requireEmptyIndexed([field]);
+    if (text === "") requireEmptyIndexed(scanner, [field]);
     return isPattern ? wildcard(scanner, tagTerm(field, text)) : tagTerm(field, text);
   });
   return { kind: "terms", fields: [field], terms, isStemmed: false };
