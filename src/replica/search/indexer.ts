@@ -10,11 +10,11 @@ import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Clock } from "../../base/ports.ts";
 import { Budget } from "../../state/keyspace/budget.ts";
 import type { ChangeObserver } from "../../state/keyspace/resident/ports.ts";
-import { SearchIndex } from "../../state/search/index/search-index.ts";
+import { keyBytesMax, SearchIndex } from "../../state/search/index/search-index.ts";
 import { IndexCatalog } from "../../state/search/schema/catalog.ts";
 import { Schema } from "../../state/search/schema/schema.ts";
 import type { VectorKernels } from "../../state/search/vectors/kernels.ts";
-import { LocalIndex, passLength } from "./local-index.ts";
+import { type DeferredKeys, LocalIndex, noteUnits, passLength } from "./local-index.ts";
 import { indexToCompact, indexToDiscard, isNearLimit } from "./memory-policy.ts";
 import { PrefixTable } from "./prefix-table.ts";
 import { StoredDocuments, type StoredDocumentsDeps } from "./stored-documents.ts";
@@ -34,6 +34,10 @@ const deadlineBlocks = 4;
 const deadlineUnits = 50_000;
 /** Documents are indexed for this long (about 1 ms) before the next index has its turn. */
 const turnUnits = 200_000;
+/** The work (about 50 ms) for keys of several indexes, after which further ones are deferred. */
+const sharedUnitsMax = 10_000_000;
+/** The memory of a deferred key, without its name. */
+const deferredKeyBytes = 128;
 /** If the clock is set back by more than this, expired documents must be indexed again. */
 const clockStepMsMax = 5000;
 /** Writes are delayed once the backlog of their index has not been empty for this long. */
@@ -53,6 +57,10 @@ export class Indexer implements ChangeObserver {
   /** All builds share one circular pass over the database. A new one joins it at this position. */
   private cursor = 0;
   private turns = 0;
+  /** The work for keys of several indexes since the last `advance`. */
+  private sharedUnits = 0;
+  /** The batches that still take keys, by the indexes that share them. */
+  private readonly openBatches = new Map<readonly LocalIndex[], DeferredKeys>();
   /** Counts the cost of reading records, which must not be limited by a client's budget. */
   private readonly budget = new Budget();
 
@@ -63,8 +71,32 @@ export class Indexer implements ChangeObserver {
 
   changed(keyspace: number, buffer: Buffer, start: number, end: number): void {
     if (keyspace !== this.seen.keyspace) return;
-    const indexes = this.prefixes.find(buffer, start, end);
-    for (let n = 0; n < indexes.length; n++) indexes[n].note(buffer, start, end);
+    this.note(this.prefixes.find(buffer, start, end), buffer, start, end);
+  }
+
+  /**
+   * Hazard: one log entry can change a million keys that belong to hundreds of indexes. So only a
+   * limited number go directly into the backlogs, and the indexes share one copy of the others.
+   */
+  private note(indexes: readonly LocalIndex[], buffer: Buffer, start: number, end: number): void {
+    if (indexes.length > 1) this.sharedUnits += indexes.length * noteUnits(end - start);
+    if (indexes.length > 1 && this.sharedUnits > sharedUnitsMax)
+      this.defer(indexes, buffer.subarray(start, end));
+    else for (let n = 0; n < indexes.length; n++) indexes[n].note(buffer, start, end);
+  }
+
+  private defer(indexes: readonly LocalIndex[], key: Buffer): void {
+    if (key.length > keyBytesMax) return;
+    let batch = this.openBatches.get(indexes);
+    if (batch === undefined) {
+      // If all of them are discarded, no `advance` would come to close the batch.
+      if (indexes.every(({ index }) => index === null)) return;
+      batch = { keys: [], bytes: 0 };
+      this.openBatches.set(indexes, batch);
+      for (const local of indexes) local.defer(batch);
+    }
+    batch.keys.push(Buffer.from(key));
+    batch.bytes += deferredKeyBytes + key.length;
   }
 
   /** `synchronize` notices if database 0 has a new keyspace. The others do not matter. */
@@ -91,6 +123,7 @@ export class Indexer implements ChangeObserver {
   synchronize(): void {
     const { databases, settings } = this.deps;
     const { seen, documents } = this;
+    this.openBatches.clear();
     const isClockBack = databases.nowMs + clockStepMsMax < documents.expiredThroughMs;
     if (isClockBack) documents.expiredThroughMs = 0;
     const isAllStale = isClockBack || seen.keyspace !== databases.ids[0];
@@ -121,11 +154,12 @@ export class Indexer implements ChangeObserver {
       return this.restart(new LocalIndex(name, text, schema, isNew));
     });
     this.seen.version = indexes.version;
-    this.prefixes = new PrefixTable(this.all, ({ schema }) => schema.definition.prefixes);
+    const dropped = former.filter((local) => !this.all.includes(local));
+    if (dropped.length > 0 || this.all.length > former.length)
+      this.prefixes = new PrefixTable(this.all, ({ schema }) => schema.definition.prefixes);
     // Any observer slows the fast path down, so a node without indexes has none.
     if (this.all.length > 0) resident.changeObservers.add(this);
     else resident.changeObservers.delete(this);
-    const dropped = former.filter((local) => !this.all.includes(local));
     for (const local of dropped) local.discard();
     return dropped.length > 0;
   }
@@ -154,6 +188,7 @@ export class Indexer implements ChangeObserver {
     const outer = resident.budget;
     const { budget } = this;
     budget.reset();
+    this.sharedUnits = 0;
     resident.budget = budget;
     this.documents.bypassesCache = true;
     try {
@@ -174,12 +209,13 @@ export class Indexer implements ChangeObserver {
     const index = local.index as SearchIndex;
     const { documents } = index;
     const { budget } = this;
-    if (documents.backlogLength > 0) this.indexBacklog(local, index);
+    if (this.openBatches.size > 0) this.openBatches.clear();
+    if (local.isBehind) this.indexBacklog(local, index);
     else if (documents.deadlines.earliestMs <= nowMs) {
       documents.deadlines.takeDue(nowMs, deadlineBlocks, (doc) => documents.enqueue(doc));
       budget.charge(deadlineUnits);
     } else this.scan();
-    if (documents.backlogLength === 0) local.behindSinceMs = null;
+    if (!local.isBehind) local.behindSinceMs = null;
     if (local.index === null || local.hasWork(nowMs)) return;
     local.isBuilt = true;
     local.isNew = false;
@@ -189,6 +225,7 @@ export class Indexer implements ChangeObserver {
     const { budget, documents } = this;
     const end = budget.used + turnUnits;
     local.behindSinceMs ??= this.deps.clock.monotonicMs();
+    if (local.backlogLength === 0) budget.charge(local.noteDeferred(turnUnits / 4));
     try {
       while (local.backlogLength > 0 && budget.used < end)
         budget.charge(index.indexNext(documents));
@@ -203,9 +240,10 @@ export class Indexer implements ChangeObserver {
   /** Adds the next keys of the database to the backlogs of the indexes that are being built. */
   private scan(): void {
     const page = this.documents.scan(BigInt(this.cursor), stepKeys);
-    for (const key of page.keys)
-      for (const local of this.prefixes.find(key, 0, key.length))
-        if (local.isScanning) local.note(key, 0, key.length);
+    for (const key of page.keys) {
+      const indexes = this.prefixes.find(key, 0, key.length).filter((local) => local.isScanning);
+      this.note(indexes, key, 0, key.length);
+    }
     const next = Number(page.cursor);
     for (const local of this.all)
       if (local.isScanning) local.unscanned -= (next || passLength) - this.cursor;

@@ -2,8 +2,9 @@
 // never produce a partial answer.
 import { expect, test, vi } from "vitest";
 import { until } from "../../platform/testing/wait.ts";
+import { DocumentTable } from "../../state/search/index/document-table.ts";
 import { Indexer } from "./indexer.ts";
-import { type Plain, SearchClient, type Word } from "./testing/client.ts";
+import { float32, type Plain, SearchClient, type Word } from "./testing/client.ts";
 import { openSearchNode } from "./testing/rig.ts";
 
 const mebibyte = 1 << 20;
@@ -164,6 +165,46 @@ test("limits: a document with too much data or a wrong value fails alone", async
   expect((await client.info("i")).hash_indexing_failures).toBe(3);
   await client.send("HSET number n 12");
   expect(await client.info("i")).toMatchObject({ num_docs: 2, hash_indexing_failures: 2 });
+});
+
+test("limits: a log entry does not copy all its keys into each of many indexes", async () => {
+  const { client } = await openSearchNode();
+  const keys = times(100, (n) => `${n}`.padStart(20_000, "k"));
+  await client.setUp(...times(12, (n) => `FT.CREATE i${n} PREFIX 1 k SCHEMA g TAG`));
+  for (let n = 0; n < 12; n++) await client.keys(`i${n}`, "*");
+  const resume = stallIndexing();
+  const enqueued = vi.spyOn(DocumentTable.prototype, "enqueue");
+  await client.setUp(...keys.map((key) => ["HSET", key, "g", "a"])).finally(resume);
+  const { length } = enqueued.mock.calls;
+  enqueued.mockRestore();
+  expect(length).toBeLessThan(600);
+  await client.send("DEL", keys[99]);
+  for (const index of ["i0", "i11"])
+    expect(await client.send("FT.SEARCH", index, "@g:{a}", "LIMIT", 0, 0)).toEqual([99]);
+});
+
+test("limits: the unused rows of vector fields count as used memory", async () => {
+  const { client } = await openSearchNode({ searchBytesMax: 4 * mebibyte });
+  const field = (n: number) => `v AS v${n} VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2`;
+  await client.setUp(["HSET", "k", "v", float32(1)]);
+  await client.send(`FT.CREATE i SCHEMA ${times(32, field).join(" ")}`);
+  expect(await client.keys("i", "*")).toMatch(/SEARCH_INDEX_DISCARDED/);
+});
+
+test("limits: the parameters and expressions of a cursor count as its memory", async () => {
+  const { client } = await openSearchNode({ searchBytesMax: 4 * mebibyte });
+  await client.setUp("FT.CREATE i SCHEMA g TAG", "HSET a g x", "HSET b g y");
+  const open = (...more: Word[]) => client.send("FT.AGGREGATE i * WITHCURSOR COUNT 1", ...more);
+  expect(await open("PARAMS", 2, "p", "x".repeat(500_000))).toMatch(/^-OOM/);
+  expect(await open("FILTER", `${"1+".repeat(2500)}1`)).toMatch(/^-OOM/);
+  expect(await open("FILTER", "1+1")).toHaveLength(2);
+});
+
+test("limits: nested proximity clauses pay for the clauses that they visit", async () => {
+  const { client } = await openSearchNode({ searchTimeout: 3 });
+  await client.send("FT.CREATE i SCHEMA t TEXT");
+  const query = `${"(".repeat(100)}${"* ".repeat(1000)}${"* )=>{$slop:1}".repeat(100)}`;
+  expect(await client.keys("i", query)).toMatch(/SEARCH_TIMED_OUT/);
 });
 
 test("limits: a build leaves the cache as it is", async () => {

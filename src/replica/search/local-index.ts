@@ -2,6 +2,7 @@
  * The state of one index on this node: being built, current, behind, or discarded.
  * @module
  */
+import { Queue } from "../../base/queue.ts";
 import { slotIn } from "../../state/commands/slot.ts";
 import { Cursors } from "../../state/search/aggregation/cursors.ts";
 import { keyBytesMax, type SearchIndex } from "../../state/search/index/search-index.ts";
@@ -13,6 +14,17 @@ export const passLength = 2 ** 32;
  * A longer backlog is replaced by a rebuild. Only a follower, which cannot delay writes, gets one.
  */
 const backlogMax = 1_000_000;
+/** The same limit for the memory of the keys that have not reached the backlog yet. */
+const deferredBytesMax = 256 << 20;
+
+/** The cost of adding a key with a name of this length to one backlog. */
+export const noteUnits = (length: number): number => 300 + length;
+
+/** Changed keys that several indexes share until each has added them to its backlog. */
+export interface DeferredKeys {
+  readonly keys: Buffer[];
+  bytes: number;
+}
 
 export class LocalIndex {
   readonly name: string;
@@ -33,6 +45,9 @@ export class LocalIndex {
   isStale = false;
   /** The monotonic time since which the backlog has not been empty, or null. */
   behindSinceMs: number | null = null;
+  private deferred = new Queue<DeferredKeys>();
+  /** The number of keys that have been taken from the first of `deferred`. */
+  private takenKeys = 0;
 
   constructor(name: string, text: string, schema: Schema, isNew: boolean) {
     this.name = name;
@@ -54,6 +69,11 @@ export class LocalIndex {
     return this.index?.documents.backlogLength ?? 0;
   }
 
+  /** True if some changed keys have not been indexed yet. */
+  get isBehind(): boolean {
+    return this.backlogLength > 0 || this.deferred.length > 0;
+  }
+
   get isScanning(): boolean {
     return this.index !== null && this.unscanned > 0;
   }
@@ -61,8 +81,8 @@ export class LocalIndex {
   /** True if a query has to wait at this time. A discarded index has nothing to wait for. */
   hasWork(nowMs: number): boolean {
     if (this.index === null) return false;
-    const { backlogLength, deadlines } = this.index.documents;
-    return this.isStale || this.unscanned > 0 || backlogLength > 0 || deadlines.earliestMs <= nowMs;
+    const { deadlines } = this.index.documents;
+    return this.isStale || this.unscanned > 0 || this.isBehind || deadlines.earliestMs <= nowMs;
   }
 
   /** Starts a build with an empty index. */
@@ -76,7 +96,33 @@ export class LocalIndex {
     this.unscanned = passLength;
     this.isBuilt = this.isStale = false;
     this.behindSinceMs = null;
+    this.deferred = new Queue();
+    this.takenKeys = 0;
     this.cursors.closeExpired(Infinity);
+  }
+
+  /** @param batch - May still grow, but only until the next call of `noteDeferred`. */
+  defer(batch: DeferredKeys): void {
+    if (this.index !== null && !this.isStale) this.deferred.push(batch);
+  }
+
+  /** Moves some deferred keys to the backlog. @returns the units of work. */
+  noteDeferred(unitsMax: number): number {
+    const { deferred } = this;
+    let bytes = 0;
+    for (let n = 0; n < deferred.length; n++) bytes += deferred.at(n)?.bytes ?? 0;
+    this.isStale ||= bytes > deferredBytesMax;
+    let units = 0;
+    while (deferred.first !== undefined && units < unitsMax) {
+      const { keys } = deferred.first;
+      const key = keys[this.takenKeys++];
+      this.note(key, 0, key.length);
+      units += noteUnits(key.length);
+      if (this.takenKeys < keys.length) continue;
+      deferred.shift();
+      this.takenKeys = 0;
+    }
+    return units + deferred.length;
   }
 
   /**

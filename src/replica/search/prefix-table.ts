@@ -14,13 +14,18 @@ interface Row<T> {
 
 const none: readonly never[] = [];
 
-/** Returns 0 if the key starts with the prefix, and a negative number if it sorts before it. */
-function compare(buffer: Buffer, start: number, end: number, prefix: Buffer): number {
-  for (let n = 0; n < prefix.length; n++) {
-    const difference = start + n === end ? -1 : buffer[start + n] - prefix[n];
-    if (difference !== 0) return difference;
-  }
-  return 0;
+/** The number of leading bytes that the key has in common with the prefix. */
+function commonLength(buffer: Buffer, start: number, end: number, prefix: Buffer): number {
+  const limit = Math.min(end - start, prefix.length);
+  let length = 0;
+  while (length < limit && buffer[start + length] === prefix[length]) length++;
+  return length;
+}
+
+function sortsBefore(buffer: Buffer, start: number, end: number, prefix: Buffer): boolean {
+  const length = commonLength(buffer, start, end, prefix);
+  if (length === prefix.length) return false;
+  return start + length === end || buffer[start + length] < prefix[length];
 }
 
 export class PrefixTable<T> {
@@ -29,15 +34,17 @@ export class PrefixTable<T> {
 
   /** @param prefixesOf - Returns strings with one character per byte. */
   constructor(owners: Iterable<T>, prefixesOf: (owner: T) => readonly string[]) {
-    const byPrefix = new Map<string, T[]>();
+    const byPrefix = new Map<string, Set<T>>();
     for (const owner of owners)
       for (const prefix of prefixesOf(owner))
-        byPrefix.set(prefix, [...(byPrefix.get(prefix) ?? []), owner]);
+        byPrefix.set(prefix, (byPrefix.get(prefix) ?? new Set<T>()).add(owner));
     for (const text of [...byPrefix.keys()].sort()) {
       const prefix = Buffer.from(text, "latin1");
       const parent = this.longestMatch(prefix, 0, prefix.length);
-      const all = new Set([...(parent?.owners ?? []), ...(byPrefix.get(text) ?? [])]);
-      this.rows.push({ prefix, parent, owners: [...all] });
+      const inherited: readonly T[] = parent?.owners ?? none;
+      const added = [...(byPrefix.get(text) ?? none)].filter((each) => !inherited.includes(each));
+      const all = added.length === 0 ? inherited : inherited.concat(added);
+      this.rows.push({ prefix, parent, owners: all });
     }
   }
 
@@ -52,11 +59,13 @@ export class PrefixTable<T> {
     let low = 0;
     for (let high = rows.length; low < high; ) {
       const middle = (low + high) >> 1;
-      if (compare(buffer, start, end, rows[middle].prefix) < 0) high = middle;
+      if (sortsBefore(buffer, start, end, rows[middle].prefix)) high = middle;
       else low = middle + 1;
     }
-    let row = low === 0 ? null : rows[low - 1];
-    while (row !== null && compare(buffer, start, end, row.prefix) !== 0) row = row.parent;
+    if (low === 0) return null;
+    let row: Row<T> | null = rows[low - 1];
+    const length = commonLength(buffer, start, end, row.prefix);
+    while (row !== null && row.prefix.length > length) row = row.parent;
     return row;
   }
 }

@@ -270,7 +270,7 @@ export class SearchService implements SearchContext {
     }
     // A deletion that the indexer has not processed yet may already have made room.
     const mayGetRoom = (): boolean =>
-      indexer.isOutdated || indexer.all.some((local) => local.isBuilt && local.backlogLength > 0);
+      indexer.isOutdated || indexer.all.some((local) => local.isBuilt && local.isBehind);
     const isDecided = (): boolean =>
       grows && indexer.isFull
         ? !mayGetRoom()

@@ -18,6 +18,7 @@ import {
 } from "../../search/aggregation/group-share.ts";
 import { type Page, Pipeline } from "../../search/aggregation/pipeline.ts";
 import { LocalRows } from "../../search/aggregation/row-source.ts";
+import { compiledBytesOf } from "../../search/aggregation/steps.ts";
 import type { IndexHandle } from "../../search/api.ts";
 import { isList, toText, type Value } from "../../search/expressions/values.ts";
 import type { PartWriter } from "../../search/query/parts.ts";
@@ -83,7 +84,7 @@ function writeFetched(call: SearchCall, index: string, out: PartWriter): boolean
 
 function answer(
   call: SearchCall,
-  { request: { index, timeoutMs }, cursor }: AggregateOptions,
+  { request: { index, timeoutMs }, cursor, steps }: AggregateOptions,
   { handle, pipeline }: { handle: IndexHandle; pipeline: Pipeline },
   reply: Reply,
 ): void {
@@ -99,7 +100,7 @@ function answer(
     return;
   }
   // The cursor is opened last, because a read that fails or waits for the disk leaves no trace.
-  const { bytes } = pipeline;
+  const bytes = pipeline.bytes + compiledBytesOf(steps) + call.argumentBytes;
   call.search.requireCursorMemory(bytes);
   page.commit();
   const state = { pipeline, owner: call.userName, timeoutMs, bytes };

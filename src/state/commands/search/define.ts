@@ -71,6 +71,13 @@ export class SearchCall {
     return this.context.inner?.permissions.userName ?? null;
   }
 
+  /** The total length of the arguments. */
+  get argumentBytes(): number {
+    let bytes = 0;
+    for (let n = 0; n < this.args.count; n++) bytes += this.args.length(n);
+    return bytes;
+  }
+
   /** This node's indexes. Only a read may use them. */
   get search(): SearchContext {
     const { search } = this.context;

@@ -53,6 +53,8 @@ interface Progress {
 
 const rowUnits = 30;
 const rowBytes = 96;
+/** The cost of writing one element of a list to the reply. */
+const repliedElementUnits = 50;
 
 export class Pipeline {
   readonly source: RowSource;
@@ -110,6 +112,7 @@ export class Pipeline {
       for (const [name, value] of properties) {
         payForValue(budget, name);
         payForValue(budget, value);
+        if (isList(value)) budget.pay(value.length * repliedElementUnits);
       }
       return properties;
     });

@@ -36,3 +36,24 @@ export type StreamingStep =
   | { readonly kind: "limit"; readonly offset: number; readonly count: number };
 
 export type Step = StreamingStep | GroupStep | SortStep;
+
+/** The heap memory of a compiled name, and of each byte of an expression or a path. */
+const nameBytes = 256;
+const compiledBytesPerByte = 128;
+
+function textsOf(step: Step): readonly string[] {
+  if (step.kind === "apply" || step.kind === "filter") return [step.expression];
+  if (step.kind === "sort") return step.keys.map(({ name }) => name);
+  if (step.kind === "group")
+    return [...step.properties, ...step.reducers.flatMap(({ name, args }) => [name, ...args])];
+  if (step.kind === "limit" || step.projections === "all") return [];
+  return step.projections.map(({ name }) => name);
+}
+
+/** An upper estimate of the memory that the steps take after they have been compiled. */
+export function compiledBytesOf(steps: readonly Step[]): number {
+  let bytes = 0;
+  for (const step of steps)
+    for (const text of textsOf(step)) bytes += nameBytes + text.length * compiledBytesPerByte;
+  return bytes;
+}

@@ -22,6 +22,8 @@ interface BuiltInFunction {
 /** Maximum length of a string that `format` builds, and of a time format. */
 const formattedBytesMax = 16 << 20;
 const timeFormatBytesMax = 256;
+/** Parts of a longer string are copied. */
+const sharedBytesMax = 128;
 /** The cost of one step that creates a string. */
 const stepUnits = 30;
 
@@ -66,11 +68,17 @@ function contains([text, part]: readonly Value[], budget: Budget): number {
   return count;
 }
 
+/** A slice keeps its whole string in memory, which a cursor would not account for. */
+function detached(slice: string, whole: string): string {
+  return whole.length <= sharedBytesMax ? slice : Buffer.from(slice, "latin1").toString("latin1");
+}
+
 /** A negative offset counts from the end. A length of -1 means the rest of the string. */
 function substring([value, offset, length]: readonly Value[]): string {
-  const rest = toText(value).slice(toNumber(offset));
+  const text = toText(value);
+  const rest = text.slice(toNumber(offset));
   const count = Math.trunc(toNumber(length));
-  return count === -1 ? rest : rest.slice(0, count);
+  return detached(count === -1 ? rest : rest.slice(0, count), text);
 }
 
 function format([template, ...values]: readonly Value[], budget: Budget): string {
@@ -91,16 +99,16 @@ function format([template, ...values]: readonly Value[], budget: Budget): string
 /** Splits at any of the separators, and strips the given characters from each part. */
 function split([value, separators = ",", strip = " "]: readonly Value[], budget: Budget): Value {
   const text = toText(value);
+  budget.pay((text.length + toText(separators).length + toText(strip).length) * stepUnits);
   const isSeparator = new Set(toText(separators));
   const isStripped = new Set(toText(strip));
-  budget.pay((text.length + toText(separators).length + toText(strip).length) * stepUnits);
   const parts: string[] = [];
   for (let from = 0, at = 0; at <= text.length; at++) {
     if (at < text.length && !isSeparator.has(text[at])) continue;
     let to = at;
     while (from < to && isStripped.has(text[from])) from++;
     while (to > from && isStripped.has(text[to - 1])) to--;
-    if (to > from) parts.push(text.slice(from, to));
+    if (to > from) parts.push(detached(text.slice(from, to), text));
     from = at + 1;
   }
   return parts;

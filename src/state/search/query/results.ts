@@ -90,7 +90,10 @@ export class QueryResults {
   get bytes(): number {
     const perDocument = this.docs.BYTES_PER_ELEMENT + 48 * this.distances.size;
     const sets = ((1 + this.distances.size) * this.view.documents.searchable.capacity) / 8;
-    return this.docs.length * perDocument + sets + (this.scores?.byteLength ?? 0);
+    let bytes = this.docs.length * perDocument + sets + (this.scores?.byteLength ?? 0);
+    for (const { search } of this.distances.values()) bytes += search.bytes;
+    for (const scan of this.view.scans ?? []) bytes += scan.bytes;
+    return bytes;
   }
 
   /** The order without SORTBY: by score, then by distance in a KNN query, then oldest first. */

@@ -50,6 +50,11 @@ export class VectorSearch {
     this.column = view.index.of(clause.field).vectors as VectorColumn;
   }
 
+  /** The approximate memory of the query vector and of the distances that are known. */
+  get bytes(): number {
+    return this.clause.vector.byteLength + 48 * this.distances.size;
+  }
+
   /** The exact distance of a document's nearest vector, or Infinity if it has none. */
   distanceOf(doc: number): number {
     const known = this.distances.get(doc);

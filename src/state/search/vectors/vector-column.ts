@@ -58,12 +58,13 @@ export class VectorColumn implements PageLayout {
     this.documentCount++;
     this.version++;
     for (const vector of vectors) {
+      // Only released rows count as free, because a rebuild would allocate the others again.
+      if (this.rows.size < this.rows.end) meter.freeBytes -= this.bytesPerRow;
       const row = this.rows.take();
       this.nextRow = meter.grow(this.nextRow, row + 1);
       this.nextRow[row] = this.firstRow[doc];
       this.firstRow[doc] = row;
       this.pageFor(row, vector).put(row % rowsPerPage, doc, vector, this.version);
-      meter.freeBytes -= this.bytesPerRow;
     }
   }
 
@@ -88,7 +89,6 @@ export class VectorColumn implements PageLayout {
     if (row === pages.length * rowsPerPage) {
       pages.push(new VectorPage(this.nextCenter(sum), this));
       meter.bytes += rowsPerPage * this.bytesPerRow;
-      meter.freeBytes += rowsPerPage * this.bytesPerRow;
     }
     return pages[Math.floor(row / rowsPerPage)];
   }
