@@ -253,4 +253,10 @@ process.on("unhandledRejection", crash);
 for (const name of ["SIGTERM", "SIGINT"] as const)
   process.on(name, () => stop.request({ kind: "signal", name }));
 
-exitNow(await run(process.argv.slice(2), { context, parts, stop, version: version() }));
+const status = await run(process.argv.slice(2), { context, parts, stop, version: version() });
+// Output that a pipe has not accepted yet would be lost. A reader like `head` may leave early.
+if (!serves && process.stdout.writableLength > 0) {
+  process.stdout.removeAllListeners("error").on("error", () => {});
+  await Promise.race([new Promise((end) => process.stdout.write("", end)), stop.requested]);
+}
+exitNow(status);

@@ -12,6 +12,7 @@ function pathsWith(pattern: RegExp, files = modules): string[] {
 test("timing: timeouts use withTimeout, so Promise.race only waits for other work", () => {
   expect(pathsWith(/\bPromise\.race\b/).sort()).toEqual([
     "src/backup/write/parts.ts", // The first of several uploads.
+    "src/bin/strongroom.ts", // The last output, or a stop request.
     "src/cli/serve/serve.ts", // The work, or a stop request.
     "src/node/open.ts", // The node joins its group, or has to wait.
   ]);
