@@ -14,6 +14,7 @@ import { preferLocalNode } from "./admin/local-node.ts";
 import { addPlaces, clientOf } from "./admin/target.ts";
 import { addAudit } from "./audit.ts";
 import { addOfflineCommands } from "./backup/offline.ts";
+import { addPastCommands } from "./backup/past.ts";
 import { addBackupPrune } from "./backup/prune.ts";
 import { addCluster } from "./cluster/commands.ts";
 import { addRecover } from "./cluster/recover.ts";
@@ -294,6 +295,7 @@ export function build<Node extends ServedNode>(on: Invocation<Node>, end: Run): 
   addEncryption(program, on.context);
   const backup = program.command("backup").summary("restore, export, check and prune backups");
   addOfflineCommands(backup, { context: on.context, stop: on.stop, end });
+  addPastCommands(backup, { context: on.context, stop: on.stop, end });
   addBackupPrune(backup, on.context);
   addErase(program, on.context, on.stop);
   addQueues(program, on.context);

@@ -28,6 +28,7 @@ import { type Close, closeAll } from "./checks.ts";
 import { SharedDocument } from "./group-document.ts";
 import { joinLog } from "./open-group.ts";
 import { serveReplicaCalls } from "./peer-calls.ts";
+import { removeTree } from "./restore/new-directory.ts";
 
 /**
  * Number of failure timeouts after which a terminated process of this node no longer appears alive.
@@ -42,15 +43,16 @@ const pollMsMax = 500;
  * @returns true if the node has discarded its data, or has only part of a snapshot.
  */
 export function tidySnapshots(system: NodeSystem): boolean {
-  removeLinks(system);
+  removeLeftovers(system);
   return discardIncoming(system.disk, system.options.dataDir);
 }
 
-/** Deletes the hard links left behind by a snapshot or a base backup. */
-export function removeLinks({ disk, options }: NodeSystem): void {
+/** Deletes what a snapshot, a base backup or a read of earlier keys has left behind. */
+export function removeLeftovers({ disk, options }: NodeSystem): void {
   const sent = `${options.dataDir}/${folders.snapshot}`;
   for (const name of disk.list(sent)) removeFolder(disk, `${sent}/${name}`);
   removeFolder(disk, sent);
+  removeTree(disk, `${options.dataDir}/${folders.past}`);
 }
 
 /** A node that has joined, as a follower or as the leader. */

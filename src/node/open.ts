@@ -5,54 +5,33 @@
  * @module
  */
 
-import { hostname } from "node:os";
-import { type Audit, noAudit } from "../audit/event.ts";
 import { keepMsDefault } from "../backup/write/retention.ts";
 import {
-  openDestination,
   requireNoTimeline,
   requireOwnHead,
   requireRequiredDestination,
 } from "../backup/write/start.ts";
-import type { AlarmListener } from "../base/alarm.ts";
 import { StrongroomError } from "../base/errors.ts";
-import { type Build, thisBuild } from "../base/feature-level.ts";
-import type { Clock, Disk, Random, Scheduler, Watchdog } from "../base/ports.ts";
 import { TurnQueue } from "../base/turn-queue.ts";
 import { ClusterTrust } from "../cluster/trust.ts";
 import { identityOf } from "../control/planning.ts";
 import type { Position } from "../control/positions.ts";
 import { checkLogLength, confirmReplayed } from "../control/reconcile.ts";
 import { waitForKek } from "../crypto/kek/kek-retry.ts";
-import { type KekSet, type OpenKek, openKeks } from "../crypto/kek/kek-set.ts";
+import { type KekSet, openKeks } from "../crypto/kek/kek-set.ts";
 import { checkDeadline } from "../key-management/erasure/schedule.ts";
 import { checkLockable } from "../key-management/kek-lock.ts";
 import { register } from "../key-management/register.ts";
 import { skipAtStart } from "../key-management/skip.ts";
-import { loadPrimitives, type Primitives } from "../platform/crypto/primitives.ts";
-import { systemRandom } from "../platform/crypto/random.ts";
 import { NodeDisk } from "../platform/disk/disk.ts";
 import { pathError } from "../platform/disk/path-errors.ts";
-import { nativeEntries } from "../platform/native/entries.ts";
-import type { ObjectStore } from "../platform/objects/objects.ts";
 import { bootId } from "../platform/process/boot-id.ts";
-import { systemClock } from "../platform/process/clock.ts";
-import { memoryBytes } from "../platform/process/memory.ts";
-import { keepingAlive, systemScheduler } from "../platform/process/scheduler.ts";
+import { keepingAlive } from "../platform/process/scheduler.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
 import { holdsData, keyringGroup } from "../replica/api/data-directory.ts";
-import { Observers } from "../replica/api/observers.ts";
-import type { ClusterParts } from "../replica/api/peer-api.ts";
-import { Peers } from "../replica/api/peers.ts";
-import { ProgressFile } from "../replica/apply/progress-file.ts";
-import { AlarmCounts } from "../replica/counters/alarms.ts";
-import { CommandProbe } from "../replica/counters/latency-probe.ts";
 import type { NodeSystem } from "../replica/node-context.ts";
 import type { Replica } from "../replica/replica.ts";
 import { resumeAtStore } from "../replica/resume.ts";
-import { openScripts } from "../replica/scripts.ts";
-import { NodeSettings } from "../replica/settings.ts";
-import type { EntriesNative } from "../state/keyspace/resident/ports.ts";
 import {
   type Close,
   checkLogMatchesStore,
@@ -71,49 +50,12 @@ import {
 } from "./key-material.ts";
 import { claimKnown } from "./known-database.ts";
 import { type OpenedGroup, openGroup } from "./open-group.ts";
-import { type Joined, MemberOpening, removeLinks } from "./open-member.ts";
+import { type Joined, MemberOpening, removeLeftovers } from "./open-member.ts";
 import { ServingNode, type StrongroomNode } from "./serving-node.ts";
+import { type NodeDeps, systemOf } from "./system.ts";
 
 export type { StrongroomNode } from "./serving-node.ts";
-
-/** Overrides for system resources, used by tests and host programs. */
-export interface NodeDeps {
-  /** Overrides the supported feature levels in order to simulate another version. */
-  readonly build?: Build;
-  /** The program version, which is recorded in each base backup. */
-  readonly version?: string;
-  /** The host name, which is recorded in the backup. */
-  readonly host?: string;
-  /** Overrides the destination given by `backup`. */
-  readonly destination?: ObjectStore;
-  readonly clock?: Clock;
-  readonly disk?: Disk;
-  readonly random?: Random;
-  readonly scheduler?: Scheduler;
-  readonly primitives?: Primitives;
-  /** If null, the node runs every command in TypeScript, even if the addon is loaded. */
-  readonly nativeEntries?: EntriesNative | null;
-  /** Makes the node a member of a cluster. Without it, the node has its own log. */
-  readonly cluster?: ClusterParts;
-  /** Reports a problem to the operator. The message contains no keys and no user data. */
-  readonly alarm?: AlarmListener;
-  /** Records halts and automatic key rotations. */
-  readonly audit?: Audit;
-  /** Called when a client sends SHUTDOWN. */
-  readonly shutdown?: () => Promise<void>;
-  /** Called when `lockWithoutKekMs` has passed without a KEK. It must close the node. */
-  readonly revoked?: (error: StrongroomError) => void;
-  /** Opens the KEK that a spec describes. */
-  readonly openKek?: OpenKek;
-  /** True once the node has been asked to stop, which cancels a startup that is waiting. */
-  readonly stopping?: () => boolean;
-  /** Called once no other process can use the data directory. Startup waits for it. */
-  readonly locked?: () => Promise<void>;
-  /** Lets the node terminate the process if a request is stuck or has failed halfway. */
-  readonly watchdog?: Watchdog;
-  /** Called during startup, before each log entry is applied. */
-  readonly replaying?: (index: number, last: number) => void;
-}
+export type { NodeDeps } from "./system.ts";
 
 /**
  * A cluster member that has to wait is returned before it has joined (see `joined`).
@@ -154,50 +96,6 @@ async function withOpening<T>(
     await closeAll(closers).catch(() => {});
     throw pathError(error, options.dataDir);
   }
-}
-
-/** The node's resources, which are the system's unless `deps` overrides them. */
-export function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
-  const { clock = systemClock, scheduler = systemScheduler, audit = noAudit } = deps;
-  const alarmCounts = new AlarmCounts(audit, deps.alarm);
-  const disk = deps.disk ?? new NodeDisk();
-  const observers = new Observers(alarmCounts.alarm);
-  const skipping = {
-    index: options.skipEntry ?? 0,
-    clear(): void {
-      skipping.index = 0;
-    },
-  };
-  return {
-    options,
-    build: deps.build ?? thisBuild,
-    version: deps.version ?? "",
-    host: deps.host ?? hostname(),
-    destination: openDestination(options, disk, deps.destination),
-    startedMs: clock.monotonicMs(),
-    disk,
-    clock,
-    random: deps.random ?? systemRandom,
-    scheduler,
-    primitives: deps.primitives ?? loadPrimitives(),
-    nativeEntries: deps.nativeEntries === undefined ? nativeEntries : deps.nativeEntries,
-    settings: new NodeSettings(options, memoryBytes(disk)),
-    scripts: openScripts(),
-    observers,
-    probe: new CommandProbe(observers),
-    alarm: alarmCounts.alarm,
-    alarmCounts,
-    audit,
-    cluster: deps.cluster ?? null,
-    peers: deps.cluster?.peers ?? new Peers({ clock, scheduler }, null),
-    stopping: deps.stopping ?? (() => false),
-    skipping,
-    progress: new ProgressFile(),
-    watchdog: deps.watchdog ?? null,
-    replaying: deps.replaying ?? (() => {}),
-    shutdown: deps.shutdown ?? (() => Promise.resolve()),
-    revoked: deps.revoked ?? (() => {}),
-  };
 }
 
 /** A node's keys and its group, whose log has not been replayed yet. */
@@ -285,7 +183,7 @@ class Opening {
     const opened = await this.openKeysAndGroup(deps, kekSet);
     refuseMember(system.disk, system.options.dataDir, opened.material.document);
     const { replica } = opened.group;
-    removeLinks(system);
+    removeLeftovers(system);
     replica.space.makeRoom();
     const full = this.mayServeReads(opened) && !replica.space.allowsStart();
     const whole = await this.replay(opened, full);

@@ -28,6 +28,7 @@ import { type Close, closeAll } from "./checks.ts";
 import type { Joined, MemberOpening } from "./open-member.ts";
 import { serveReplicaCalls } from "./peer-calls.ts";
 import { beginServing, completeLater } from "./reads-first.ts";
+import { type PastPage, type PastRequest, readPastKeys } from "./restore/past-keys.ts";
 
 /** A node running in this process. */
 export interface StrongroomNode {
@@ -59,6 +60,15 @@ export interface StrongroomNode {
     signal: AbortSignal,
     progress: BackupSource["progress"],
   ): { readonly source: BackupSource; readonly keks: readonly string[] };
+  /**
+   * Reads keys as they were at an earlier time. Calls must not overlap.
+   * @throws BACKUP_NOT_CONFIGURED, and the errors of `readPastKeys`.
+   */
+  readPastKeys(
+    request: PastRequest,
+    options: Pick<BackupSource, "signal" | "progress">,
+    visit: (page: PastPage) => Promise<void>,
+  ): Promise<void>;
   /**
    * Verifies the store and the log while the node is serving. A `bytesPerSecond` of 0 means 64 MiB.
    */
@@ -98,6 +108,8 @@ export class ServingNode implements StrongroomNode {
   private readonly closers: Close[];
   private readonly member: ServingMember | null;
   private rejoining: Promise<void> = Promise.resolve();
+  private readingPast: Promise<void> = Promise.resolve();
+  private readonly ending = new AbortController();
   private closing: Promise<void> | null = null;
   private readonly lockTimer: NodeJS.Timeout | undefined;
 
@@ -203,6 +215,16 @@ export class ServingNode implements StrongroomNode {
     return { source: { ...source, retryMs: 8000, warn: () => {} }, keks: [...kekSet.named] };
   }
 
+  readonly readPastKeys: StrongroomNode["readPastKeys"] = async (request, options, visit) => {
+    const signal = AbortSignal.any([options.signal, this.ending.signal]);
+    const { source } = this.openBackup(signal, options.progress);
+    const timeline = this.replica.backup?.status().timeline ?? "";
+    const parts = { node: this.node, source, erasure: this.erasure, timeline };
+    const reading = readPastKeys(parts, request, visit);
+    this.readingPast = reading.catch(() => {});
+    return reading;
+  };
+
   verify(bytesPerSecond: number): AsyncIterable<VerifyProgress> {
     return verifyNode(this.replica, bytesPerSecond);
   }
@@ -219,6 +241,8 @@ export class ServingNode implements StrongroomNode {
   private async end(): Promise<void> {
     clearInterval(this.lockTimer);
     this.member?.cancel();
+    this.ending.abort();
+    await this.readingPast;
     await this.rejoining;
     await closeAll(this.closers);
   }

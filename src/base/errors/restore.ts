@@ -38,8 +38,28 @@ export const restoreErrors = {
     what: "the backup does not cover this time or index",
     kept: nothingWritten,
     todo:
-      "choose a time from `strongroom backup list`, or omit --time and --before to get the " +
-      "newest state",
+      "choose a time from `strongroom backup list`; a restore or an export without --time and " +
+      "--before gets the newest state",
+  },
+  PAST_ERASURE_PENDING: {
+    retryable: true,
+    what: "earlier values cannot be read now, because an erasure may cover them",
+    kept: "the read of the backup has stopped, and any keys that it had restored remain",
+    todo:
+      "try again once `strongroom erase status` shows the erasure as deleted; if keys were " +
+      "being restored, repeat that erasure if it covers them",
+  },
+  PAST_RESTORE_INCOMPLETE: {
+    retryable: true,
+    what: "the restore of keys was interrupted",
+    kept: "each key either has its earlier value or is unchanged",
+    todo: "repeat the command; without --replace, it keeps the keys that it has already restored",
+  },
+  PAST_DISK_FULL: {
+    retryable: false,
+    what: "the data directory has no room for a temporary copy of the earlier state",
+    kept: "nothing was read or changed",
+    todo: "free some space, ask another node, or use `strongroom backup restore` elsewhere",
   },
   BACKUP_HEAD_HIDDEN: {
     retryable: false,

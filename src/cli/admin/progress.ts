@@ -4,6 +4,7 @@
  * @module
  */
 import type { CliContext } from "../context.ts";
+import type { Options } from "./target.ts";
 
 const barCells = 30;
 
@@ -58,4 +59,27 @@ export class Progress {
     if (this.#drawn > 0) this.#context.redraw?.("\n");
     this.#drawn = 0;
   }
+}
+
+/** Without a terminal, a step shorter than this prints only its completion. */
+const quietMs = 500;
+
+/** Each step has its own progress bar. */
+export function stepsOf({ context, options }: { context: CliContext; options: Options }) {
+  let shown: { step: string; bar: Progress; sinceMs: number; percent: number } | null = null;
+  const settle = (): void => shown?.bar.end();
+  const progress = (step: string, part: number): void => {
+    if (options.json === true && context.redraw === undefined) return;
+    const nowMs = context.clock.monotonicMs();
+    if (shown?.step !== step) {
+      settle();
+      shown = { step, bar: new Progress(context), sinceMs: nowMs, percent: -1 };
+    }
+    const percent = Math.floor(Math.min(1, part) * 100);
+    const isQuiet =
+      context.redraw === undefined && percent < 100 && nowMs - shown.sinceMs < quietMs;
+    if (percent > shown.percent && !isQuiet) shown.bar.show(percent / 100, step);
+    shown.percent = percent;
+  };
+  return { progress, settle };
 }

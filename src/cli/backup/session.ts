@@ -14,7 +14,7 @@ import { readOnly } from "../../platform/objects/objects.ts";
 import { openObjectStore } from "../../platform/objects/open.ts";
 import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
 import { print } from "../admin/print.ts";
-import { Progress } from "../admin/progress.ts";
+import { stepsOf } from "../admin/progress.ts";
 import type { Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
 import type { StopRequest } from "../serve/stop.ts";
@@ -40,29 +40,7 @@ export interface Session extends Invoked {
   print(answer: object, lines: () => readonly string[]): void;
 }
 
-/** Without a terminal, a step shorter than this prints only its completion. */
-const quietMs = 500;
 const aliveMs = 60_000;
-
-/** Each step has its own progress bar. */
-function stepsOf({ context, options }: Invoked) {
-  let shown: { step: string; bar: Progress; sinceMs: number; percent: number } | null = null;
-  const settle = (): void => shown?.bar.end();
-  const progress = (step: string, part: number): void => {
-    if (options.json === true && context.redraw === undefined) return;
-    const nowMs = context.clock.monotonicMs();
-    if (shown?.step !== step) {
-      settle();
-      shown = { step, bar: new Progress(context), sinceMs: nowMs, percent: -1 };
-    }
-    const percent = Math.floor(Math.min(1, part) * 100);
-    const isQuiet =
-      context.redraw === undefined && percent < 100 && nowMs - shown.sinceMs < quietMs;
-    if (percent > shown.percent && !isQuiet) shown.bar.show(percent / 100, step);
-    shown.percent = percent;
-  };
-  return { progress, settle };
-}
 
 /** The values of `--retry-for` and `--accept`. @throws CONFIG_INVALID. */
 function toleranceOf(options: Options) {

@@ -130,6 +130,7 @@ function servicesOf(
     backend,
     random,
     overview: new Overview(backend, commands, auditLog?.measures, risks),
+    acceptedRisks: settings["accept-risk"],
     bucket: bucketOptionsOf(settings),
     data: { redis, auditPage: auditLog?.page ?? null },
     queues,

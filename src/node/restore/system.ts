@@ -12,7 +12,7 @@ import { isSystemError } from "../../platform/disk/path-errors.ts";
 import { keepingAlive } from "../../platform/process/scheduler.ts";
 import type { NodeOptions } from "../../replica/api/api.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
-import { type NodeDeps, systemOf } from "../open.ts";
+import { type NodeDeps, systemOf } from "../system.ts";
 
 export interface RestoreDeps
   extends Pick<NodeDeps, "disk" | "clock" | "random" | "scheduler" | "build"> {

@@ -13,6 +13,8 @@ export const folders = {
   incoming: "incoming",
   lock: "lock",
   log: "log",
+  /** An earlier state from the backup, kept while keys are read from it. */
+  past: "past",
   reserve: "reserve",
   /** A file that exists until a restore from a backup has finished. */
   restoring: "restoring",
@@ -28,6 +30,7 @@ export const knownNames: readonly string[] = [
   folders.incoming,
   folders.lock,
   folders.log,
+  folders.past,
   folders.reserve,
   folders.restoring,
   folders.snapshot,

@@ -72,6 +72,11 @@ export interface QueueOperations {
     user: Asker,
     asked: { readonly queue: string; readonly count: number },
   ): Promise<readonly PeekedMessage[]>;
+  /** @returns false if the queue already exists with the same attributes. */
+  create(
+    user: Asker,
+    asked: { readonly queue: string; readonly attributes: Readonly<Record<string, string>> },
+  ): Promise<boolean>;
   /** @returns the id of the message. In a FIFO queue, `token` is its deduplication id. */
   send(
     user: Asker,

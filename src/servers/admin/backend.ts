@@ -24,9 +24,10 @@ export interface AdminBackend {
    */
   verify(bytesPerSecond: number): AsyncIterable<VerifyProgress>;
   openBackup: StrongroomNode["openBackup"];
+  readPastKeys: StrongroomNode["readPastKeys"];
   /** The values from which metrics are computed. */
   metrics(): NodeMetrics;
   /** Null if the node is not a member of a cluster. */
   readonly cluster: ClusterMembership | null;
-  readonly engine: Pick<Engine, "shutdown" | "users" | "attach" | "read">;
+  readonly engine: Pick<Engine, "shutdown" | "users" | "attach" | "read" | "databaseCount">;
 }

@@ -10,16 +10,14 @@ import { listTimelines } from "../../backup/read/summary.ts";
 import { Timelines } from "../../backup/read/timeline.ts";
 import { verifyTimeline } from "../../backup/read/verify.ts";
 import { StrongroomError } from "../../base/errors.ts";
-import { withTimeout } from "../../base/timeout.ts";
 import { systemClock } from "../../platform/process/clock.ts";
-import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
 import type { VerifyBackupResponseSchema } from "../../proto/strongroom/admin/v1/admin_pb.ts";
 import type { AdminBackend } from "./backend.ts";
+import { withProgress } from "./streams.ts";
 
 type Verification = MessageInitShape<typeof VerifyBackupResponseSchema>;
 
 const listMsMax = 12_000;
-const progressMs = 250;
 const findingsMax = 100;
 
 const msOf = ({ time }: { readonly time: string }): bigint => BigInt(Date.parse(time));
@@ -84,17 +82,5 @@ export async function* verifyBackup(
     before = nth;
     count = of;
   });
-  // The keys are kept until the work finishes, even if the client has disconnected.
-  await using _ended = {
-    [Symbol.asyncDispose]: () =>
-      work.then(
-        () => {},
-        () => {},
-      ),
-  };
-  for (;;) {
-    const done = await withTimeout(keepAliveScheduler, progressMs, work, () => null);
-    yield done ?? { part };
-    if (done !== null) return;
-  }
+  yield* withProgress(work, () => ({ part }));
 }

@@ -108,20 +108,26 @@ function unary(input: DescMessage, call: RawCall<Promise<{ readonly applied?: Do
   };
 }
 
+/** Converts the errors of a stream to those that the node threw. */
+export async function* streamErrors<T>(messages: AsyncIterable<T>): AsyncGenerator<T> {
+  let begun = false;
+  try {
+    for await (const message of messages) {
+      begun = true;
+      yield message;
+    }
+  } catch (error) {
+    const coded = errorFromWire(error);
+    if (!begun || coded.code !== "ADMIN_NOT_RUNNING") throw coded;
+    throw new StrongroomError("ADMIN_STREAM_BROKEN", "", { cause: error });
+  }
+}
+
 function streaming(input: DescMessage, call: RawCall<AsyncIterable<Message>>) {
   return async function* (request: object, signal?: AbortSignal) {
     const options = signal === undefined ? { timeoutMs: 0 } : { timeoutMs: 0, signal };
-    let begun = false;
-    try {
-      for await (const message of call(toMessage(input, request), options)) {
-        begun = true;
-        yield toPlain(message);
-      }
-    } catch (error) {
-      const coded = errorFromWire(error);
-      if (!begun || coded.code !== "ADMIN_NOT_RUNNING") throw coded;
-      throw new StrongroomError("ADMIN_STREAM_BROKEN", "", { cause: error });
-    }
+    for await (const message of streamErrors(call(toMessage(input, request), options)))
+      yield toPlain(message);
   };
 }
 

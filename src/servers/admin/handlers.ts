@@ -69,6 +69,8 @@ export interface HandlerDeps {
   readonly probe: KeyringFileProbe;
   readonly limits?: MutationLimits;
   readonly overview: Overview;
+  /** The values of `--accept-risk`. */
+  readonly acceptedRisks?: readonly string[];
   readonly etcd?: EtcdPlace;
   readonly bucket?: BucketOptions;
   readonly data?: DataDeps;
@@ -353,7 +355,7 @@ function erasing({ backend: { erasure } }: HandlerDeps, changes: Changes): Erasi
 type Queueing = Pick<
   Implementation,
   | ("listQueues" | "peekMessages" | "sendMessage" | "purgeQueue" | "redriveQueue")
-  | ("createAccessKey" | "listAccessKeys" | "deleteAccessKey")
+  | ("createQueue" | "createAccessKey" | "listAccessKeys" | "deleteAccessKey")
 >;
 
 function queueing(deps: HandlerDeps, changes: Changes): Queueing {
@@ -395,6 +397,15 @@ function queueing(deps: HandlerDeps, changes: Changes): Queueing {
         messages: await queues().peek(actorOf(context).user, { queue, count }),
       }),
     ),
+    createQueue: async (request, context) => {
+      const { queue, attributes } = request;
+      const { applied, value } = await change(request, context, async () => {
+        const created = await queues().create(askerOf(context), { queue, attributes });
+        auditAbout(context, queueSubject(await queues().idOf(queue), ""));
+        return created;
+      });
+      return { applied, created: value };
+    },
     sendMessage: async (request, context) => {
       const { queue, body, group } = request;
       const token = request.requestId || random.bytes(16).toString("hex");
@@ -446,14 +457,17 @@ type Surveying = Pick<
 >;
 
 function surveying(
-  { backend, overview, bucket = {} }: HandlerDeps,
+  { backend, acceptedRisks = [], overview, bucket = {} }: HandlerDeps,
   groups: OtherGroups,
 ): Surveying {
   const list = shared(() => listBackup(backend));
   const { backupEndpoint: endpoint = "", backupAddressing = "auto" } = bucket;
   const addressing = backupAddressing === "auto" ? "" : backupAddressing;
   return {
-    getHealth: answering(({ ownGroupOnly }) => overview.health(ownGroupOnly ? null : groups)),
+    getHealth: answering(async ({ ownGroupOnly }) => ({
+      ...(await overview.health(ownGroupOnly ? null : groups)),
+      acceptedRisks: [...acceptedRisks],
+    })),
     getLoad: ({ afterMs }) => ({
       samples: overview.history.samples
         .filter(({ timeMs }) => timeMs > Number(afterMs))

@@ -7,12 +7,14 @@ import type { ConnectRouter } from "@connectrpc/connect";
 import type { Audit } from "../../audit/event.ts";
 import { AdminService } from "../../proto/strongroom/admin/v1/admin_pb.ts";
 import { DataService } from "../../proto/strongroom/admin/v1/data_pb.ts";
+import { PastService } from "../../proto/strongroom/admin/v1/past_pb.ts";
 import { SessionService } from "../../proto/strongroom/admin/v1/session_pb.ts";
 import { loginHandlers } from "./console/login.ts";
 import type { Sessions } from "./console/sessions.ts";
 import { bodyLimits } from "./data/body.ts";
 import { dataHandlers } from "./data/service.ts";
 import { adminHandlers, type HandlerDeps } from "./handlers.ts";
+import { pastHandlers } from "./past/service.ts";
 import { type Right, rightsOf } from "./rights.ts";
 
 export const methodRights: ReadonlyMap<DescMethod, Right> = new Map([
@@ -42,6 +44,7 @@ export const methodRights: ReadonlyMap<DescMethod, Right> = new Map([
     // The user's rules determine access to each queue.
     listQueues: "login",
     peekMessages: "login",
+    createQueue: "login",
     sendMessage: "login",
     purgeQueue: "login",
     redriveQueue: "login",
@@ -49,6 +52,7 @@ export const methodRights: ReadonlyMap<DescMethod, Right> = new Map([
   // The handlers also check the user's rules.
   ...rightsOf(DataService, {
     runCommands: "user",
+    watch: "user",
     createKeyLink: "user",
     openKeyLink: "user",
     getDataInfo: "login",
@@ -58,6 +62,8 @@ export const methodRights: ReadonlyMap<DescMethod, Right> = new Map([
     getAuditLog: "login",
     listUsers: "login",
   }),
+  // The handlers also require an ACL user, and check its rules.
+  ...rightsOf(PastService, { getPastKey: "status", restorePastKeys: "status" }),
   ...rightsOf(SessionService, { logIn: "anyone", logOut: "anyone", getSession: "anyone" }),
 ]);
 
@@ -69,7 +75,9 @@ export function addServices(
   audit: Audit,
 ): void {
   router.service(AdminService, deps === null ? {} : adminHandlers(deps));
-  const data = deps?.data ? dataHandlers(deps.data, deps.backend.cluster, audit) : {};
-  router.service(DataService, data, { readMaxBytes: bodyLimits.bytesMax });
+  const data = deps?.data ? dataHandlers(deps.data, deps.backend.cluster, audit) : null;
+  router.service(DataService, data ?? {}, { readMaxBytes: bodyLimits.bytesMax });
+  const past = deps && data && pastHandlers({ backend: deps.backend, data, sessions, audit });
+  router.service(PastService, past ?? {});
   router.service(SessionService, loginHandlers(sessions, audit));
 }

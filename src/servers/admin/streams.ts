@@ -5,18 +5,22 @@
  */
 
 import { StrongroomError } from "../../base/errors.ts";
+import { withTimeout } from "../../base/timeout.ts";
 import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
 import type { RewriteInfo } from "../../replica/api/key-api.ts";
 import { wireError } from "./errors.ts";
 
-/** Maximum number of concurrent streams. Two concurrent verifications would only be slower. */
-const streamsMax = { verify: 1, watch: 16 } as const;
+/**
+ * Maximum number of concurrent streams. Two verifications would only be slower, and two replays
+ * of the backup would need the same directory.
+ */
+const streamsMax = { verify: 1, replay: 1, watch: 16 } as const;
 type StreamKind = keyof typeof streamsMax;
 
 const watchMs = 250;
 
 export class Streams {
-  readonly #open: Record<StreamKind, number> = { verify: 0, watch: 0 };
+  readonly #open: Record<StreamKind, number> = { verify: 0, replay: 0, watch: 0 };
 
   /** @throws ADMIN_BUSY and errors of `work`, in the wire format. */
   async *run<T>(
@@ -36,6 +40,25 @@ export class Streams {
     } finally {
       this.#open[kind]--;
     }
+  }
+}
+
+/**
+ * Yields the progress of `work` regularly, and then its result. It does not return before the work
+ * has ended, even if the client has disconnected, so the work keeps its resources until then.
+ */
+export async function* withProgress<Result extends object, Progress>(
+  work: Promise<Result>,
+  progress: () => Progress,
+): AsyncGenerator<Result | Progress> {
+  try {
+    for (;;) {
+      const result = await withTimeout(keepAliveScheduler, watchMs, work, () => null);
+      yield result ?? progress();
+      if (result !== null) return;
+    }
+  } finally {
+    await Promise.allSettled([work]);
   }
 }
 

@@ -22,10 +22,10 @@ export class CallConnection implements Transport {
   readonly followsNoRedirection = true;
   readonly unsentBytes = 0;
   readonly sentMark = 0;
+  isClosed = false;
   private readonly server: RedisServer;
   private readonly connection: Connection;
   private readonly replies: BoundedReplies;
-  private isClosed = false;
   private wake = (): void => {};
 
   /** @param address - `HOST:PORT` of the caller. */
@@ -55,6 +55,11 @@ export class CallConnection implements Transport {
       });
     }
     return done.splice(0);
+  }
+
+  /** The replies that have arrived without a command, such as the messages of a subscription. */
+  takePushed(): ReturnType<BoundedReplies["take"]> {
+    return this.replies.take();
   }
 
   flush(): void {

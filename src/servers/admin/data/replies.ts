@@ -18,13 +18,15 @@ export interface ReplyLimits {
   readonly totalBytesMax: number;
   /** Counts the items of arrays. */
   readonly itemsMax: number;
+  /** Further complete replies are only counted. Default: no limit. */
+  readonly repliesMax?: number;
 }
 
 /**
  * Every string keeps at least this many bytes, because truncated cursors and scores are useless.
  */
 const stringBytesMin = 64;
-const lineBytesMax = 1024;
+export const lineBytesMax = 1024;
 /** Protobuf decoders limit the nesting depth of messages. */
 const depthMax = 16;
 const nothing = Buffer.alloc(0);
@@ -54,7 +56,8 @@ export function errorOf(reply: Reply): string | null {
 export class BoundedReplies {
   /** The complete replies. */
   readonly done: Reply[] = [];
-  private readonly stringBytesMax: number;
+  private readonly limits: ReplyLimits;
+  private skipped = 0;
   private bytesLeft: number;
   private itemsLeft: number;
   private line = "";
@@ -68,9 +71,18 @@ export class BoundedReplies {
   private missingBytes = 0;
 
   constructor(limits: ReplyLimits) {
-    this.stringBytesMax = limits.stringBytesMax;
+    this.limits = limits;
     this.bytesLeft = limits.totalBytesMax;
     this.itemsLeft = limits.itemsMax;
+  }
+
+  /** Removes the complete replies, and grants the limits anew. */
+  take(): { replies: Reply[]; skipped: number } {
+    const { skipped, limits } = this;
+    this.skipped = 0;
+    this.bytesLeft = limits.totalBytesMax;
+    this.itemsLeft = limits.itemsMax;
+    return { replies: this.done.splice(0), skipped };
   }
 
   /** @param bytes - Valid only during the call. */
@@ -104,7 +116,7 @@ export class BoundedReplies {
     const reply = length < 0 ? this.add("nil", 0) : this.add(kind, length);
     if (kind === "array" && length > 0) this.open.push({ array: reply, missing: length });
     else if (kind === "string" && length >= 0) {
-      this.kept = this.room(reply, Math.min(length, this.stringBytesMax));
+      this.kept = this.room(reply, Math.min(length, this.limits.stringBytesMax));
       this.keptBytes = 0;
       this.missingBytes = length + 2;
     } else {
@@ -138,6 +150,8 @@ export class BoundedReplies {
   private ended(): void {
     const { open } = this;
     while (open.length > 0 && --open[open.length - 1].missing === 0) open.pop();
-    if (open.length === 0) this.done.push(this.top as Reply);
+    if (open.length > 0) return;
+    if (this.done.length < (this.limits.repliesMax ?? Infinity)) this.done.push(this.top as Reply);
+    else this.skipped++;
   }
 }

@@ -76,7 +76,7 @@ export function refusalOf({ entry, args }: Parsed, user: User, isAlone: boolean)
   const { name } = entry;
   const title = titleOf(name);
   if (listening.has(name))
-    return `ERR ${title} needs a connection that stays open; use a client such as redis-cli`;
+    return `ERR ${title} needs a connection that stays open; use the Activity page or redis-cli`;
   if (stateful.has(name))
     return (
       `ERR ${title} affects the connection, but each call here uses a new connection; ` +

@@ -77,6 +77,25 @@ test("data: a link to a key ends when an erasure is requested", async () => {
   await expect.poll(isFound).toBe(false);
 });
 
+test("data: a watch is bounded, and shows only what its owner may still see", async () => {
+  const { run, call, redis } = await open({ app: "~app:* &* +@all", spy: "~* +@all" });
+  await expect(call("app", "watch", { monitor: true })).rejects.toEqual(coded("DATA_FORBIDDEN"));
+  const channel = Buffer.from("*");
+  await expect(call("spy", "watch", { channel })).rejects.toEqual(coded("DATA_FORBIDDEN"));
+  const messages = { watchId: (await call("app", "watch", { channel })).watchId as string };
+  const commands = { watchId: (await call("spy", "watch", { monitor: true })).watchId as string };
+  await run("root", ["config set notify-keyspace-events KA", "set secret 1"]);
+  await run("root", Array(300).fill("publish news hello"));
+  // Messages are sent to their subscribers at the end of the tick.
+  await new Promise((resolve) => setImmediate(resolve));
+  expect(await call("root", "watch", messages)).toMatchObject({ ended: true, events: [] });
+  const { events = [], skipped } = await call("app", "watch", messages);
+  const texts = new Set(events.map(({ source, text }) => `${source} ${text}`));
+  expect([texts, events.length, skipped]).toEqual([new Set(["news hello"]), 199, 101]);
+  await redis.users.set("spy", ["resetkeys"]);
+  await expect(call("spy", "watch", commands)).rejects.toEqual(coded("DATA_FORBIDDEN"));
+});
+
 test("data: a user learns no name of a key that his rules forbid", async () => {
   const { run, call } = await open({ app: "~app:* ~*! +@all" });
   const long = `${"x".repeat(99)}!secret`;

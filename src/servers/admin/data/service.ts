@@ -22,6 +22,8 @@ import { runBatch, type Share } from "./batch.ts";
 import { runCommands } from "./commands.ts";
 import { dataInfo, nodesOf } from "./info.ts";
 import { keyLinkHandlers } from "./key-links.ts";
+import type { Reply } from "./replies.ts";
+import { Watches } from "./watches.ts";
 
 export interface DataDeps {
   /** Null until the node is listening. */
@@ -63,6 +65,7 @@ const dataCall = definePeerCall(
 class Nodes {
   private readonly deps: DataDeps;
   private readonly cluster: ClusterMembership | null;
+  private readonly watches = new Watches();
   private batches = 0;
 
   constructor(deps: DataDeps, cluster: ClusterMembership | null) {
@@ -122,6 +125,7 @@ class Nodes {
     const own: { [M in Name]: (request: Request<M>) => object } = {
       getDataInfo: () => dataInfo(server, actor),
       runCommands: (asked) => this.batch(envelope, asked),
+      watch: (asked) => this.watches.answer(server, actor, asked),
       listClients: () => listClients(server, actor),
       endClient: (asked) => endClient(server, actor, asked),
       getSlowLog: () => slowLog(server, actor),
@@ -145,11 +149,18 @@ class Nodes {
   }
 }
 
+export type DataHandlers = Omit<ServiceImpl<typeof DataService>, "runCommands"> & {
+  runCommands(
+    request: Request<"runCommands">,
+    context: HandlerContext,
+  ): Promise<{ replies: Reply[] }>;
+};
+
 export function dataHandlers(
   deps: DataDeps,
   cluster: ClusterMembership | null,
   audit: Audit,
-): ServiceImpl<typeof DataService> {
+): DataHandlers {
   const nodes = new Nodes(deps, cluster);
   type Note = (detail: AuditDetail, failure?: { readonly code?: string }) => void;
   const handler =
@@ -171,6 +182,7 @@ export function dataHandlers(
   return {
     ...keyLinkHandlers(() => nodes.server.engine.status().erasure),
     getDataInfo: atNode("getDataInfo"),
+    watch: atNode("watch"),
     listClients: atNode("listClients"),
     getSlowLog: atNode("getSlowLog"),
     getAuditLog: atNode("getAuditLog"),

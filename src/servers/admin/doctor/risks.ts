@@ -24,7 +24,7 @@ export const riskAreas = {
   "no-drill": "backup",
 } as const;
 
-type RiskName = keyof typeof riskAreas;
+export type RiskName = keyof typeof riskAreas;
 
 export interface Risk {
   readonly name: RiskName;

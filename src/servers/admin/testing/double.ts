@@ -105,6 +105,7 @@ export class NodeDouble implements AdminBackend, KeyOperations {
     users: usersInMemory(),
     attach: () => () => {},
     read: () => {},
+    databaseCount: 16,
     shutdown: async () => {
       this.calls.push(["shutdown"]);
     },
@@ -136,6 +137,10 @@ export class NodeDouble implements AdminBackend, KeyOperations {
   }
 
   openBackup(): never {
+    throw new StrongroomError("BACKUP_NOT_CONFIGURED");
+  }
+
+  readPastKeys(): never {
     throw new StrongroomError("BACKUP_NOT_CONFIGURED");
   }
 

@@ -46,6 +46,7 @@ const isIdempotent: Record<keyof QueueOperations, boolean> = {
   idOf: true,
   peek: true,
   send: false,
+  create: false,
   purge: false,
   redrive: false,
   createAccessKey: false,

@@ -21,7 +21,7 @@ import type { Database } from "../../../state/keyspace/api.ts";
 import { CommandError } from "../../../state/keyspace/errors.ts";
 import { permittedNames, withPrefix } from "../actions/lists.ts";
 import { cancel, start } from "../actions/moves.ts";
-import { purge } from "../actions/queues.ts";
+import { CreateQueue, purge } from "../actions/queues.ts";
 import { contentsOf } from "../actions/receive.ts";
 import { SendMessage } from "../actions/send.ts";
 import { Call, type Parts, queueIdOf } from "../call.ts";
@@ -106,6 +106,14 @@ async function peek(call: Call, name: string, count: number): Promise<PeekedMess
   );
 }
 
+async function create(call: Call, { queue, attributes }: Parameters<QueueOperations["create"]>[1]) {
+  const existed = isQueueName(queue) && (await queueIdOf(call.parts, queue)) !== "";
+  const Attributes = new Map(Object.entries(attributes));
+  if (isFifoName(queue)) Attributes.set("FifoQueue", "true");
+  await CreateQueue.run(call, { QueueName: queue, Attributes });
+  return !existed;
+}
+
 function accessKeyOperations({ engine, host }: Parts) {
   const { users } = engine();
   const refused = (error: unknown): never => {
@@ -181,6 +189,7 @@ export function queueOperations(parts: Parts): QueueOperations {
     idOf: async (name) => (isQueueName(name) ? queueIdOf(parts, name) : ""),
     peek: (user, { queue, count }) =>
       as(user, "ReceiveMessage", queue, (call) => peek(call, queue, count)),
+    create: (user, asked) => as(user, "CreateQueue", null, (call) => create(call, asked)),
     send: (user, { queue, body, group, token }) =>
       as(user, "SendMessage", queue, async (call) => {
         const sent = await SendMessage.run(call, {

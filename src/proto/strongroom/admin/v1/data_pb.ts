@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file strongroom/admin/v1/data.proto.
  */
 export const file_strongroom_admin_v1_data: GenFile = /*@__PURE__*/
-  fileDesc("Ch5zdHJvbmdyb29tL2FkbWluL3YxL2RhdGEucHJvdG8SE3N0cm9uZ3Jvb20uYWRtaW4udjEiFAoSR2V0RGF0YUluZm9SZXF1ZXN0IpoBChNHZXREYXRhSW5mb1Jlc3BvbnNlEhEKCWRhdGFiYXNlcxgBIAEoDRIOCgZncm91cHMYAiADKA0SLAoFbm9kZXMYAyADKAsyHS5zdHJvbmdyb29tLmFkbWluLnYxLkRhdGFOb2RlEjIKCGNvbW1hbmRzGAQgAygLMiAuc3Ryb25ncm9vbS5hZG1pbi52MS5Db21tYW5kSGludCJKCghEYXRhTm9kZRIPCgdub2RlX2lkGAEgASgJEg0KBWdyb3VwGAIgASgNEg8KB2FkZHJlc3MYAyABKAkSDQoFbGVhZHMYBCABKAgidQoLQ29tbWFuZEhpbnQSDAoEbmFtZRgBIAEoCRIOCgZzeW50YXgYAiABKAkSDwoHc3VtbWFyeRgDIAEoCRIRCglwZXJtaXR0ZWQYBCABKAgSEwoLZGVzdHJ1Y3RpdmUYBSABKAgSDwoHY2hhbmdlcxgGIAEoCCIYCgdDb21tYW5kEg0KBXdvcmRzGAEgAygMIksKC0V4cGVjdGF0aW9uEi0KB2NvbW1hbmQYASABKAsyHC5zdHJvbmdyb29tLmFkbWluLnYxLkNvbW1hbmQSDQoFcmVwbHkYAiABKAwi4wEKElJ1bkNvbW1hbmRzUmVxdWVzdBIQCghkYXRhYmFzZRgBIAEoDRIuCghjb21tYW5kcxgCIAMoCzIcLnN0cm9uZ3Jvb20uYWRtaW4udjEuQ29tbWFuZBISCgVncm91cBgDIAEoDUgAiAEBEg4KBmF0b21pYxgEIAEoCBIwCgZleHBlY3QYBSABKAsyIC5zdHJvbmdyb29tLmFkbWluLnYxLkV4cGVjdGF0aW9uEhEKCWNvbmZpcm1lZBgGIAEoCBIYChBzdHJpbmdfYnl0ZXNfbWF4GAcgASgNQggKBl9ncm91cCJCChNSdW5Db21tYW5kc1Jlc3BvbnNlEisKB3JlcGxpZXMYASADKAsyGi5zdHJvbmdyb29tLmFkbWluLnYxLlJlcGx5Il4KBVJlcGx5EgwKBGtpbmQYASABKAkSDAoEdGV4dBgCIAEoDBIpCgVpdGVtcxgDIAMoCzIaLnN0cm9uZ3Jvb20uYWRtaW4udjEuUmVwbHkSDgoGbGVuZ3RoGAQgASgNIjUKFENyZWF0ZUtleUxpbmtSZXF1ZXN0EhAKCGRhdGFiYXNlGAEgASgNEgsKA2tleRgCIAEoDCImChVDcmVhdGVLZXlMaW5rUmVzcG9uc2USDQoFdG9rZW4YASABKAkiIwoST3BlbktleUxpbmtSZXF1ZXN0Eg0KBXRva2VuGAEgASgJIkMKE09wZW5LZXlMaW5rUmVzcG9uc2USDQoFZm91bmQYASABKAgSEAoIZGF0YWJhc2UYAiABKA0SCwoDa2V5GAMgASgMIiUKEkxpc3RDbGllbnRzUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJIlYKE0xpc3RDbGllbnRzUmVzcG9uc2USMAoHY2xpZW50cxgBIAMoCzIfLnN0cm9uZ3Jvb20uYWRtaW4udjEuQ2xpZW50SW5mbxINCgV0b3RhbBgCIAEoDSLxAQoKQ2xpZW50SW5mbxIKCgJpZBgBIAEoBBIPCgdhZGRyZXNzGAIgASgJEgwKBHVzZXIYAyABKAwSDAoEbmFtZRgEIAEoDBIPCgdsaWJyYXJ5GAUgASgJEhAKCGRhdGFiYXNlGAYgASgNEg0KBWZsYWdzGAcgASgJEhQKDGxhc3RfY29tbWFuZBgIIAEoCRITCgthZ2Vfc2Vjb25kcxgJIAEoDRIUCgxpZGxlX3NlY29uZHMYCiABKA0SEAoIY29tbWFuZHMYCyABKAQSFAoMbWVtb3J5X2J5dGVzGAwgASgEEg8KB3JlbGF5ZWQYDSABKAgiQAoQRW5kQ2xpZW50UmVxdWVzdBIPCgdub2RlX2lkGAEgASgJEgoKAmlkGAIgASgEEg8KB2FkZHJlc3MYAyABKAkiIgoRRW5kQ2xpZW50UmVzcG9uc2USDQoFZW5kZWQYASABKAgiJAoRR2V0U2xvd0xvZ1JlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCSJ/ChJHZXRTbG93TG9nUmVzcG9uc2USMgoIY29tbWFuZHMYASADKAsyIC5zdHJvbmdyb29tLmFkbWluLnYxLlNsb3dDb21tYW5kEh4KFnRocmVzaG9sZF9taWNyb3NlY29uZHMYAiABKAMSFQoNaGFzX2FyZ3VtZW50cxgDIAEoCCJyCgtTbG93Q29tbWFuZBIKCgJpZBgBIAEoBBIPCgd0aW1lX21zGAIgASgEEhQKDG1pY3Jvc2Vjb25kcxgDIAEoBBIMCgRuYW1lGAQgASgJEhEKCWFyZ3VtZW50cxgFIAMoDBIPCgdhZGRyZXNzGAYgASgJIjMKEkdldEF1ZGl0TG9nUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJEgwKBHBhZ2UYAiABKAkiRAoTR2V0QXVkaXRMb2dSZXNwb25zZRIPCgdlbmFibGVkGAEgASgIEg0KBWxpbmVzGAIgAygJEg0KBW9sZGVyGAMgASgJIiMKEExpc3RVc2Vyc1JlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCSJXChFMaXN0VXNlcnNSZXNwb25zZRIsCgV1c2VycxgBIAMoCzIdLnN0cm9uZ3Jvb20uYWRtaW4udjEuVXNlckluZm8SFAoMaGFzX3BhdHRlcm5zGAIgASgIInEKCFVzZXJJbmZvEgwKBG5hbWUYASABKAwSDwoHZW5hYmxlZBgCIAEoCBITCgtub19wYXNzd29yZBgDIAEoCBIRCglwYXNzd29yZHMYBCABKA0SDQoFcnVsZXMYBSABKAwSDwoHY2xpZW50cxgGIAEoDTL2BgoLRGF0YVNlcnZpY2USYAoLR2V0RGF0YUluZm8SJy5zdHJvbmdyb29tLmFkbWluLnYxLkdldERhdGFJbmZvUmVxdWVzdBooLnN0cm9uZ3Jvb20uYWRtaW4udjEuR2V0RGF0YUluZm9SZXNwb25zZRJgCgtSdW5Db21tYW5kcxInLnN0cm9uZ3Jvb20uYWRtaW4udjEuUnVuQ29tbWFuZHNSZXF1ZXN0Giguc3Ryb25ncm9vbS5hZG1pbi52MS5SdW5Db21tYW5kc1Jlc3BvbnNlEmYKDUNyZWF0ZUtleUxpbmsSKS5zdHJvbmdyb29tLmFkbWluLnYxLkNyZWF0ZUtleUxpbmtSZXF1ZXN0Giouc3Ryb25ncm9vbS5hZG1pbi52MS5DcmVhdGVLZXlMaW5rUmVzcG9uc2USYAoLT3BlbktleUxpbmsSJy5zdHJvbmdyb29tLmFkbWluLnYxLk9wZW5LZXlMaW5rUmVxdWVzdBooLnN0cm9uZ3Jvb20uYWRtaW4udjEuT3BlbktleUxpbmtSZXNwb25zZRJgCgtMaXN0Q2xpZW50cxInLnN0cm9uZ3Jvb20uYWRtaW4udjEuTGlzdENsaWVudHNSZXF1ZXN0Giguc3Ryb25ncm9vbS5hZG1pbi52MS5MaXN0Q2xpZW50c1Jlc3BvbnNlEloKCUVuZENsaWVudBIlLnN0cm9uZ3Jvb20uYWRtaW4udjEuRW5kQ2xpZW50UmVxdWVzdBomLnN0cm9uZ3Jvb20uYWRtaW4udjEuRW5kQ2xpZW50UmVzcG9uc2USXQoKR2V0U2xvd0xvZxImLnN0cm9uZ3Jvb20uYWRtaW4udjEuR2V0U2xvd0xvZ1JlcXVlc3QaJy5zdHJvbmdyb29tLmFkbWluLnYxLkdldFNsb3dMb2dSZXNwb25zZRJgCgtHZXRBdWRpdExvZxInLnN0cm9uZ3Jvb20uYWRtaW4udjEuR2V0QXVkaXRMb2dSZXF1ZXN0Giguc3Ryb25ncm9vbS5hZG1pbi52MS5HZXRBdWRpdExvZ1Jlc3BvbnNlEloKCUxpc3RVc2VycxIlLnN0cm9uZ3Jvb20uYWRtaW4udjEuTGlzdFVzZXJzUmVxdWVzdBomLnN0cm9uZ3Jvb20uYWRtaW4udjEuTGlzdFVzZXJzUmVzcG9uc2ViBnByb3RvMw");
+  fileDesc("Ch5zdHJvbmdyb29tL2FkbWluL3YxL2RhdGEucHJvdG8SE3N0cm9uZ3Jvb20uYWRtaW4udjEiFAoSR2V0RGF0YUluZm9SZXF1ZXN0IpoBChNHZXREYXRhSW5mb1Jlc3BvbnNlEhEKCWRhdGFiYXNlcxgBIAEoDRIOCgZncm91cHMYAiADKA0SLAoFbm9kZXMYAyADKAsyHS5zdHJvbmdyb29tLmFkbWluLnYxLkRhdGFOb2RlEjIKCGNvbW1hbmRzGAQgAygLMiAuc3Ryb25ncm9vbS5hZG1pbi52MS5Db21tYW5kSGludCJKCghEYXRhTm9kZRIPCgdub2RlX2lkGAEgASgJEg0KBWdyb3VwGAIgASgNEg8KB2FkZHJlc3MYAyABKAkSDQoFbGVhZHMYBCABKAgidQoLQ29tbWFuZEhpbnQSDAoEbmFtZRgBIAEoCRIOCgZzeW50YXgYAiABKAkSDwoHc3VtbWFyeRgDIAEoCRIRCglwZXJtaXR0ZWQYBCABKAgSEwoLZGVzdHJ1Y3RpdmUYBSABKAgSDwoHY2hhbmdlcxgGIAEoCCIYCgdDb21tYW5kEg0KBXdvcmRzGAEgAygMIksKC0V4cGVjdGF0aW9uEi0KB2NvbW1hbmQYASABKAsyHC5zdHJvbmdyb29tLmFkbWluLnYxLkNvbW1hbmQSDQoFcmVwbHkYAiABKAwi4wEKElJ1bkNvbW1hbmRzUmVxdWVzdBIQCghkYXRhYmFzZRgBIAEoDRIuCghjb21tYW5kcxgCIAMoCzIcLnN0cm9uZ3Jvb20uYWRtaW4udjEuQ29tbWFuZBISCgVncm91cBgDIAEoDUgAiAEBEg4KBmF0b21pYxgEIAEoCBIwCgZleHBlY3QYBSABKAsyIC5zdHJvbmdyb29tLmFkbWluLnYxLkV4cGVjdGF0aW9uEhEKCWNvbmZpcm1lZBgGIAEoCBIYChBzdHJpbmdfYnl0ZXNfbWF4GAcgASgNQggKBl9ncm91cCJCChNSdW5Db21tYW5kc1Jlc3BvbnNlEisKB3JlcGxpZXMYASADKAsyGi5zdHJvbmdyb29tLmFkbWluLnYxLlJlcGx5Il4KBVJlcGx5EgwKBGtpbmQYASABKAkSDAoEdGV4dBgCIAEoDBIpCgVpdGVtcxgDIAMoCzIaLnN0cm9uZ3Jvb20uYWRtaW4udjEuUmVwbHkSDgoGbGVuZ3RoGAQgASgNIjUKFENyZWF0ZUtleUxpbmtSZXF1ZXN0EhAKCGRhdGFiYXNlGAEgASgNEgsKA2tleRgCIAEoDCImChVDcmVhdGVLZXlMaW5rUmVzcG9uc2USDQoFdG9rZW4YASABKAkiIwoST3BlbktleUxpbmtSZXF1ZXN0Eg0KBXRva2VuGAEgASgJIkMKE09wZW5LZXlMaW5rUmVzcG9uc2USDQoFZm91bmQYASABKAgSEAoIZGF0YWJhc2UYAiABKA0SCwoDa2V5GAMgASgMImEKDFdhdGNoUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJEhAKCHdhdGNoX2lkGAIgASgJEg8KB21vbml0b3IYAyABKAgSDwoHY2hhbm5lbBgEIAEoDBIMCgRzdG9wGAUgASgIInIKDVdhdGNoUmVzcG9uc2USEAoId2F0Y2hfaWQYASABKAkSLwoGZXZlbnRzGAIgAygLMh8uc3Ryb25ncm9vbS5hZG1pbi52MS5XYXRjaEV2ZW50Eg8KB3NraXBwZWQYAyABKA0SDQoFZW5kZWQYBCABKAgiSAoKV2F0Y2hFdmVudBIPCgd0aW1lX21zGAEgASgEEg4KBnNvdXJjZRgCIAEoDBIMCgR0ZXh0GAMgASgMEgsKA2N1dBgEIAEoCCIlChJMaXN0Q2xpZW50c1JlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCSJWChNMaXN0Q2xpZW50c1Jlc3BvbnNlEjAKB2NsaWVudHMYASADKAsyHy5zdHJvbmdyb29tLmFkbWluLnYxLkNsaWVudEluZm8SDQoFdG90YWwYAiABKA0i8QEKCkNsaWVudEluZm8SCgoCaWQYASABKAQSDwoHYWRkcmVzcxgCIAEoCRIMCgR1c2VyGAMgASgMEgwKBG5hbWUYBCABKAwSDwoHbGlicmFyeRgFIAEoCRIQCghkYXRhYmFzZRgGIAEoDRINCgVmbGFncxgHIAEoCRIUCgxsYXN0X2NvbW1hbmQYCCABKAkSEwoLYWdlX3NlY29uZHMYCSABKA0SFAoMaWRsZV9zZWNvbmRzGAogASgNEhAKCGNvbW1hbmRzGAsgASgEEhQKDG1lbW9yeV9ieXRlcxgMIAEoBBIPCgdyZWxheWVkGA0gASgIIkAKEEVuZENsaWVudFJlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCRIKCgJpZBgCIAEoBBIPCgdhZGRyZXNzGAMgASgJIiIKEUVuZENsaWVudFJlc3BvbnNlEg0KBWVuZGVkGAEgASgIIiQKEUdldFNsb3dMb2dSZXF1ZXN0Eg8KB25vZGVfaWQYASABKAkifwoSR2V0U2xvd0xvZ1Jlc3BvbnNlEjIKCGNvbW1hbmRzGAEgAygLMiAuc3Ryb25ncm9vbS5hZG1pbi52MS5TbG93Q29tbWFuZBIeChZ0aHJlc2hvbGRfbWljcm9zZWNvbmRzGAIgASgDEhUKDWhhc19hcmd1bWVudHMYAyABKAgicgoLU2xvd0NvbW1hbmQSCgoCaWQYASABKAQSDwoHdGltZV9tcxgCIAEoBBIUCgxtaWNyb3NlY29uZHMYAyABKAQSDAoEbmFtZRgEIAEoCRIRCglhcmd1bWVudHMYBSADKAwSDwoHYWRkcmVzcxgGIAEoCSIzChJHZXRBdWRpdExvZ1JlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCRIMCgRwYWdlGAIgASgJIkQKE0dldEF1ZGl0TG9nUmVzcG9uc2USDwoHZW5hYmxlZBgBIAEoCBINCgVsaW5lcxgCIAMoCRINCgVvbGRlchgDIAEoCSIjChBMaXN0VXNlcnNSZXF1ZXN0Eg8KB25vZGVfaWQYASABKAkiVwoRTGlzdFVzZXJzUmVzcG9uc2USLAoFdXNlcnMYASADKAsyHS5zdHJvbmdyb29tLmFkbWluLnYxLlVzZXJJbmZvEhQKDGhhc19wYXR0ZXJucxgCIAEoCCJxCghVc2VySW5mbxIMCgRuYW1lGAEgASgMEg8KB2VuYWJsZWQYAiABKAgSEwoLbm9fcGFzc3dvcmQYAyABKAgSEQoJcGFzc3dvcmRzGAQgASgNEg0KBXJ1bGVzGAUgASgMEg8KB2NsaWVudHMYBiABKA0yxgcKC0RhdGFTZXJ2aWNlEmAKC0dldERhdGFJbmZvEicuc3Ryb25ncm9vbS5hZG1pbi52MS5HZXREYXRhSW5mb1JlcXVlc3QaKC5zdHJvbmdyb29tLmFkbWluLnYxLkdldERhdGFJbmZvUmVzcG9uc2USYAoLUnVuQ29tbWFuZHMSJy5zdHJvbmdyb29tLmFkbWluLnYxLlJ1bkNvbW1hbmRzUmVxdWVzdBooLnN0cm9uZ3Jvb20uYWRtaW4udjEuUnVuQ29tbWFuZHNSZXNwb25zZRJmCg1DcmVhdGVLZXlMaW5rEikuc3Ryb25ncm9vbS5hZG1pbi52MS5DcmVhdGVLZXlMaW5rUmVxdWVzdBoqLnN0cm9uZ3Jvb20uYWRtaW4udjEuQ3JlYXRlS2V5TGlua1Jlc3BvbnNlEmAKC09wZW5LZXlMaW5rEicuc3Ryb25ncm9vbS5hZG1pbi52MS5PcGVuS2V5TGlua1JlcXVlc3QaKC5zdHJvbmdyb29tLmFkbWluLnYxLk9wZW5LZXlMaW5rUmVzcG9uc2USTgoFV2F0Y2gSIS5zdHJvbmdyb29tLmFkbWluLnYxLldhdGNoUmVxdWVzdBoiLnN0cm9uZ3Jvb20uYWRtaW4udjEuV2F0Y2hSZXNwb25zZRJgCgtMaXN0Q2xpZW50cxInLnN0cm9uZ3Jvb20uYWRtaW4udjEuTGlzdENsaWVudHNSZXF1ZXN0Giguc3Ryb25ncm9vbS5hZG1pbi52MS5MaXN0Q2xpZW50c1Jlc3BvbnNlEloKCUVuZENsaWVudBIlLnN0cm9uZ3Jvb20uYWRtaW4udjEuRW5kQ2xpZW50UmVxdWVzdBomLnN0cm9uZ3Jvb20uYWRtaW4udjEuRW5kQ2xpZW50UmVzcG9uc2USXQoKR2V0U2xvd0xvZxImLnN0cm9uZ3Jvb20uYWRtaW4udjEuR2V0U2xvd0xvZ1JlcXVlc3QaJy5zdHJvbmdyb29tLmFkbWluLnYxLkdldFNsb3dMb2dSZXNwb25zZRJgCgtHZXRBdWRpdExvZxInLnN0cm9uZ3Jvb20uYWRtaW4udjEuR2V0QXVkaXRMb2dSZXF1ZXN0Giguc3Ryb25ncm9vbS5hZG1pbi52MS5HZXRBdWRpdExvZ1Jlc3BvbnNlEloKCUxpc3RVc2VycxIlLnN0cm9uZ3Jvb20uYWRtaW4udjEuTGlzdFVzZXJzUmVxdWVzdBomLnN0cm9uZ3Jvb20uYWRtaW4udjEuTGlzdFVzZXJzUmVzcG9uc2ViBnByb3RvMw");
 
 /**
  * @generated from message strongroom.admin.v1.GetDataInfoRequest
@@ -412,6 +412,127 @@ export const OpenKeyLinkResponseSchema: GenMessage<OpenKeyLinkResponse> = /*@__P
   messageDesc(file_strongroom_admin_v1_data, 12);
 
 /**
+ * @generated from message strongroom.admin.v1.WatchRequest
+ */
+export type WatchRequest = Message<"strongroom.admin.v1.WatchRequest"> & {
+  /**
+   * Default: this node.
+   *
+   * @generated from field: string node_id = 1;
+   */
+  nodeId: string;
+
+  /**
+   * Empty to start a watch, which needs either `monitor` or `channel`.
+   *
+   * @generated from field: string watch_id = 2;
+   */
+  watchId: string;
+
+  /**
+   * @generated from field: bool monitor = 3;
+   */
+  monitor: boolean;
+
+  /**
+   * It is a pattern if it contains `*`, `?` or `[`.
+   *
+   * @generated from field: bytes channel = 4;
+   */
+  channel: Uint8Array;
+
+  /**
+   * Ends the watch.
+   *
+   * @generated from field: bool stop = 5;
+   */
+  stop: boolean;
+};
+
+/**
+ * Describes the message strongroom.admin.v1.WatchRequest.
+ * Use `create(WatchRequestSchema)` to create a new message.
+ */
+export const WatchRequestSchema: GenMessage<WatchRequest> = /*@__PURE__*/
+  messageDesc(file_strongroom_admin_v1_data, 13);
+
+/**
+ * @generated from message strongroom.admin.v1.WatchResponse
+ */
+export type WatchResponse = Message<"strongroom.admin.v1.WatchResponse"> & {
+  /**
+   * @generated from field: string watch_id = 1;
+   */
+  watchId: string;
+
+  /**
+   * The first 200 since the last call, oldest first.
+   *
+   * @generated from field: repeated strongroom.admin.v1.WatchEvent events = 2;
+   */
+  events: WatchEvent[];
+
+  /**
+   * The number of further events.
+   *
+   * @generated from field: uint32 skipped = 3;
+   */
+  skipped: number;
+
+  /**
+   * @generated from field: bool ended = 4;
+   */
+  ended: boolean;
+};
+
+/**
+ * Describes the message strongroom.admin.v1.WatchResponse.
+ * Use `create(WatchResponseSchema)` to create a new message.
+ */
+export const WatchResponseSchema: GenMessage<WatchResponse> = /*@__PURE__*/
+  messageDesc(file_strongroom_admin_v1_data, 14);
+
+/**
+ * @generated from message strongroom.admin.v1.WatchEvent
+ */
+export type WatchEvent = Message<"strongroom.admin.v1.WatchEvent"> & {
+  /**
+   * For a message, the time of the call that returns it.
+   *
+   * @generated from field: uint64 time_ms = 1;
+   */
+  timeMs: bigint;
+
+  /**
+   * The database and the client of a command, or the channel of a message.
+   *
+   * @generated from field: bytes source = 2;
+   */
+  source: Uint8Array;
+
+  /**
+   * The quoted words of a command, or a message.
+   *
+   * @generated from field: bytes text = 3;
+   */
+  text: Uint8Array;
+
+  /**
+   * True if the text was cut to about 1 KiB.
+   *
+   * @generated from field: bool cut = 4;
+   */
+  cut: boolean;
+};
+
+/**
+ * Describes the message strongroom.admin.v1.WatchEvent.
+ * Use `create(WatchEventSchema)` to create a new message.
+ */
+export const WatchEventSchema: GenMessage<WatchEvent> = /*@__PURE__*/
+  messageDesc(file_strongroom_admin_v1_data, 15);
+
+/**
  * @generated from message strongroom.admin.v1.ListClientsRequest
  */
 export type ListClientsRequest = Message<"strongroom.admin.v1.ListClientsRequest"> & {
@@ -428,7 +549,7 @@ export type ListClientsRequest = Message<"strongroom.admin.v1.ListClientsRequest
  * Use `create(ListClientsRequestSchema)` to create a new message.
  */
 export const ListClientsRequestSchema: GenMessage<ListClientsRequest> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_data, 13);
+  messageDesc(file_strongroom_admin_v1_data, 16);
 
 /**
  * @generated from message strongroom.admin.v1.ListClientsResponse
@@ -452,7 +573,7 @@ export type ListClientsResponse = Message<"strongroom.admin.v1.ListClientsRespon
  * Use `create(ListClientsResponseSchema)` to create a new message.
  */
 export const ListClientsResponseSchema: GenMessage<ListClientsResponse> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_data, 14);
+  messageDesc(file_strongroom_admin_v1_data, 17);
 
 /**
  * @generated from message strongroom.admin.v1.ClientInfo
@@ -535,7 +656,7 @@ export type ClientInfo = Message<"strongroom.admin.v1.ClientInfo"> & {
  * Use `create(ClientInfoSchema)` to create a new message.
  */
 export const ClientInfoSchema: GenMessage<ClientInfo> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_data, 15);
+  messageDesc(file_strongroom_admin_v1_data, 18);
 
 /**
  * @generated from message strongroom.admin.v1.EndClientRequest
@@ -564,7 +685,7 @@ export type EndClientRequest = Message<"strongroom.admin.v1.EndClientRequest"> &
  * Use `create(EndClientRequestSchema)` to create a new message.
  */
 export const EndClientRequestSchema: GenMessage<EndClientRequest> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_data, 16);
+  messageDesc(file_strongroom_admin_v1_data, 19);
 
 /**
  * @generated from message strongroom.admin.v1.EndClientResponse
@@ -583,7 +704,7 @@ export type EndClientResponse = Message<"strongroom.admin.v1.EndClientResponse">
  * Use `create(EndClientResponseSchema)` to create a new message.
  */
 export const EndClientResponseSchema: GenMessage<EndClientResponse> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_data, 17);
+  messageDesc(file_strongroom_admin_v1_data, 20);
 
 /**
  * @generated from message strongroom.admin.v1.GetSlowLogRequest
@@ -600,7 +721,7 @@ export type GetSlowLogRequest = Message<"strongroom.admin.v1.GetSlowLogRequest">
  * Use `create(GetSlowLogRequestSchema)` to create a new message.
  */
 export const GetSlowLogRequestSchema: GenMessage<GetSlowLogRequest> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_data, 18);
+  messageDesc(file_strongroom_admin_v1_data, 21);
 
 /**
  * @generated from message strongroom.admin.v1.GetSlowLogResponse
@@ -633,7 +754,7 @@ export type GetSlowLogResponse = Message<"strongroom.admin.v1.GetSlowLogResponse
  * Use `create(GetSlowLogResponseSchema)` to create a new message.
  */
 export const GetSlowLogResponseSchema: GenMessage<GetSlowLogResponse> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_data, 19);
+  messageDesc(file_strongroom_admin_v1_data, 22);
 
 /**
  * @generated from message strongroom.admin.v1.SlowCommand
@@ -675,7 +796,7 @@ export type SlowCommand = Message<"strongroom.admin.v1.SlowCommand"> & {
  * Use `create(SlowCommandSchema)` to create a new message.
  */
 export const SlowCommandSchema: GenMessage<SlowCommand> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_data, 20);
+  messageDesc(file_strongroom_admin_v1_data, 23);
 
 /**
  * @generated from message strongroom.admin.v1.GetAuditLogRequest
@@ -699,7 +820,7 @@ export type GetAuditLogRequest = Message<"strongroom.admin.v1.GetAuditLogRequest
  * Use `create(GetAuditLogRequestSchema)` to create a new message.
  */
 export const GetAuditLogRequestSchema: GenMessage<GetAuditLogRequest> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_data, 21);
+  messageDesc(file_strongroom_admin_v1_data, 24);
 
 /**
  * @generated from message strongroom.admin.v1.GetAuditLogResponse
@@ -732,7 +853,7 @@ export type GetAuditLogResponse = Message<"strongroom.admin.v1.GetAuditLogRespon
  * Use `create(GetAuditLogResponseSchema)` to create a new message.
  */
 export const GetAuditLogResponseSchema: GenMessage<GetAuditLogResponse> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_data, 22);
+  messageDesc(file_strongroom_admin_v1_data, 25);
 
 /**
  * @generated from message strongroom.admin.v1.ListUsersRequest
@@ -749,7 +870,7 @@ export type ListUsersRequest = Message<"strongroom.admin.v1.ListUsersRequest"> &
  * Use `create(ListUsersRequestSchema)` to create a new message.
  */
 export const ListUsersRequestSchema: GenMessage<ListUsersRequest> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_data, 23);
+  messageDesc(file_strongroom_admin_v1_data, 26);
 
 /**
  * @generated from message strongroom.admin.v1.ListUsersResponse
@@ -773,7 +894,7 @@ export type ListUsersResponse = Message<"strongroom.admin.v1.ListUsersResponse">
  * Use `create(ListUsersResponseSchema)` to create a new message.
  */
 export const ListUsersResponseSchema: GenMessage<ListUsersResponse> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_data, 24);
+  messageDesc(file_strongroom_admin_v1_data, 27);
 
 /**
  * @generated from message strongroom.admin.v1.UserInfo
@@ -821,7 +942,7 @@ export type UserInfo = Message<"strongroom.admin.v1.UserInfo"> & {
  * Use `create(UserInfoSchema)` to create a new message.
  */
 export const UserInfoSchema: GenMessage<UserInfo> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_data, 25);
+  messageDesc(file_strongroom_admin_v1_data, 28);
 
 /**
  * @generated from service strongroom.admin.v1.DataService
@@ -872,6 +993,18 @@ export const DataService: GenService<{
     methodKind: "unary";
     input: typeof OpenKeyLinkRequestSchema;
     output: typeof OpenKeyLinkResponseSchema;
+  },
+  /**
+   * Starts MONITOR or a subscription on a node as the ACL user, or returns its events since the
+   * last call. A watch ends after 10 seconds without a call. MONITOR and keyspace notifications
+   * require access to all keys.
+   *
+   * @generated from rpc strongroom.admin.v1.DataService.Watch
+   */
+  watch: {
+    methodKind: "unary";
+    input: typeof WatchRequestSchema;
+    output: typeof WatchResponseSchema;
   },
   /**
    * Returns the clients of a node. For an operator, or a user who may run CLIENT LIST.

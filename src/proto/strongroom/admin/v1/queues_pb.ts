@@ -13,7 +13,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file strongroom/admin/v1/queues.proto.
  */
 export const file_strongroom_admin_v1_queues: GenFile = /*@__PURE__*/
-  fileDesc("CiBzdHJvbmdyb29tL2FkbWluL3YxL3F1ZXVlcy5wcm90bxITc3Ryb25ncm9vbS5hZG1pbi52MSLJAwoFUXVldWUSDAoEbmFtZRgBIAEoCRIMCgRmaWZvGAIgASgIEg8KB3Zpc2libGUYAyABKAQSEQoJaW5fZmxpZ2h0GAQgASgEEg8KB2RlbGF5ZWQYBSABKAQSFQoNb2xkZXN0X2FnZV9tcxgGIAEoBBIZChFkZWFkX2xldHRlcl9xdWV1ZRgHIAEoCRIZChFtYXhfcmVjZWl2ZV9jb3VudBgIIAEoDRIPCgdzb3VyY2VzGAkgAygJEjEKBXRhc2tzGAogAygLMiIuc3Ryb25ncm9vbS5hZG1pbi52MS5RdWV1ZU1vdmVUYXNrEj4KCmF0dHJpYnV0ZXMYCyADKAsyKi5zdHJvbmdyb29tLmFkbWluLnYxLlF1ZXVlLkF0dHJpYnV0ZXNFbnRyeRIyCgR0YWdzGAwgAygLMiQuc3Ryb25ncm9vbS5hZG1pbi52MS5RdWV1ZS5UYWdzRW50cnkSCgoCaWQYDSABKAkaMQoPQXR0cmlidXRlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEaKwoJVGFnc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEihwEKDVF1ZXVlTW92ZVRhc2sSDgoGc3RhdHVzGAEgASgJEhMKC2Rlc3RpbmF0aW9uGAIgASgJEgwKBHJhdGUYAyABKA0SDQoFbW92ZWQYBCABKAQSDwoHdG9fbW92ZRgFIAEoBBISCgpzdGFydGVkX21zGAYgASgEEg8KB2ZhaWx1cmUYByABKAkizQEKDFF1ZXVlTWVzc2FnZRIKCgJpZBgBIAEoCRIMCgRib2R5GAIgASgJEhIKCmJvZHlfYnl0ZXMYAyABKA0SDQoFc3RhdGUYBCABKAkSDwoHc2VudF9tcxgFIAEoBBIQCghyZWNlaXZlcxgGIAEoDRINCgVncm91cBgHIAEoCRIOCgZzb3VyY2UYCCABKAkSPgoKYXR0cmlidXRlcxgJIAMoCzIqLnN0cm9uZ3Jvb20uYWRtaW4udjEuUXVldWVNZXNzYWdlQXR0cmlidXRlIkIKFVF1ZXVlTWVzc2FnZUF0dHJpYnV0ZRIMCgRuYW1lGAEgASgJEgwKBHR5cGUYAiABKAkSDQoFdmFsdWUYAyABKAkiOQoJQWNjZXNzS2V5EgoKAmlkGAEgASgJEgwKBHVzZXIYAiABKAkSEgoKY3JlYXRlZF9tcxgDIAEoBCIyChFMaXN0UXVldWVzUmVxdWVzdBIOCgZwcmVmaXgYASABKAkSDQoFYWZ0ZXIYAiABKAkiTgoSTGlzdFF1ZXVlc1Jlc3BvbnNlEioKBnF1ZXVlcxgBIAMoCzIaLnN0cm9uZ3Jvb20uYWRtaW4udjEuUXVldWUSDAoEbmV4dBgCIAEoCSIzChNQZWVrTWVzc2FnZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEg0KBWNvdW50GAIgASgNIksKFFBlZWtNZXNzYWdlc1Jlc3BvbnNlEjMKCG1lc3NhZ2VzGAEgAygLMiEuc3Ryb25ncm9vbS5hZG1pbi52MS5RdWV1ZU1lc3NhZ2UiVAoSU2VuZE1lc3NhZ2VSZXF1ZXN0EhIKCnJlcXVlc3RfaWQYASABKAkSDQoFcXVldWUYAiABKAkSDAoEYm9keRgDIAEoCRINCgVncm91cBgEIAEoCSI2ChFQdXJnZVF1ZXVlUmVxdWVzdBISCgpyZXF1ZXN0X2lkGAEgASgJEg0KBXF1ZXVlGAIgASgJImsKE1JlZHJpdmVRdWV1ZVJlcXVlc3QSEgoKcmVxdWVzdF9pZBgBIAEoCRINCgVxdWV1ZRgCIAEoCRITCgtkZXN0aW5hdGlvbhgDIAEoCRIMCgRyYXRlGAQgASgNEg4KBmNhbmNlbBgFIAEoCCI6ChZDcmVhdGVBY2Nlc3NLZXlSZXF1ZXN0EhIKCnJlcXVlc3RfaWQYASABKAkSDAoEdXNlchgCIAEoCSIXChVMaXN0QWNjZXNzS2V5c1JlcXVlc3QiRgoWTGlzdEFjY2Vzc0tleXNSZXNwb25zZRIsCgRrZXlzGAEgAygLMh4uc3Ryb25ncm9vbS5hZG1pbi52MS5BY2Nlc3NLZXkiOAoWRGVsZXRlQWNjZXNzS2V5UmVxdWVzdBISCgpyZXF1ZXN0X2lkGAEgASgJEgoKAmlkGAIgASgJYgZwcm90bzM");
+  fileDesc("CiBzdHJvbmdyb29tL2FkbWluL3YxL3F1ZXVlcy5wcm90bxITc3Ryb25ncm9vbS5hZG1pbi52MSLJAwoFUXVldWUSDAoEbmFtZRgBIAEoCRIMCgRmaWZvGAIgASgIEg8KB3Zpc2libGUYAyABKAQSEQoJaW5fZmxpZ2h0GAQgASgEEg8KB2RlbGF5ZWQYBSABKAQSFQoNb2xkZXN0X2FnZV9tcxgGIAEoBBIZChFkZWFkX2xldHRlcl9xdWV1ZRgHIAEoCRIZChFtYXhfcmVjZWl2ZV9jb3VudBgIIAEoDRIPCgdzb3VyY2VzGAkgAygJEjEKBXRhc2tzGAogAygLMiIuc3Ryb25ncm9vbS5hZG1pbi52MS5RdWV1ZU1vdmVUYXNrEj4KCmF0dHJpYnV0ZXMYCyADKAsyKi5zdHJvbmdyb29tLmFkbWluLnYxLlF1ZXVlLkF0dHJpYnV0ZXNFbnRyeRIyCgR0YWdzGAwgAygLMiQuc3Ryb25ncm9vbS5hZG1pbi52MS5RdWV1ZS5UYWdzRW50cnkSCgoCaWQYDSABKAkaMQoPQXR0cmlidXRlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEaKwoJVGFnc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEihwEKDVF1ZXVlTW92ZVRhc2sSDgoGc3RhdHVzGAEgASgJEhMKC2Rlc3RpbmF0aW9uGAIgASgJEgwKBHJhdGUYAyABKA0SDQoFbW92ZWQYBCABKAQSDwoHdG9fbW92ZRgFIAEoBBISCgpzdGFydGVkX21zGAYgASgEEg8KB2ZhaWx1cmUYByABKAkizQEKDFF1ZXVlTWVzc2FnZRIKCgJpZBgBIAEoCRIMCgRib2R5GAIgASgJEhIKCmJvZHlfYnl0ZXMYAyABKA0SDQoFc3RhdGUYBCABKAkSDwoHc2VudF9tcxgFIAEoBBIQCghyZWNlaXZlcxgGIAEoDRINCgVncm91cBgHIAEoCRIOCgZzb3VyY2UYCCABKAkSPgoKYXR0cmlidXRlcxgJIAMoCzIqLnN0cm9uZ3Jvb20uYWRtaW4udjEuUXVldWVNZXNzYWdlQXR0cmlidXRlIkIKFVF1ZXVlTWVzc2FnZUF0dHJpYnV0ZRIMCgRuYW1lGAEgASgJEgwKBHR5cGUYAiABKAkSDQoFdmFsdWUYAyABKAkiOQoJQWNjZXNzS2V5EgoKAmlkGAEgASgJEgwKBHVzZXIYAiABKAkSEgoKY3JlYXRlZF9tcxgDIAEoBCIyChFMaXN0UXVldWVzUmVxdWVzdBIOCgZwcmVmaXgYASABKAkSDQoFYWZ0ZXIYAiABKAkiTgoSTGlzdFF1ZXVlc1Jlc3BvbnNlEioKBnF1ZXVlcxgBIAMoCzIaLnN0cm9uZ3Jvb20uYWRtaW4udjEuUXVldWUSDAoEbmV4dBgCIAEoCSIzChNQZWVrTWVzc2FnZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEg0KBWNvdW50GAIgASgNIksKFFBlZWtNZXNzYWdlc1Jlc3BvbnNlEjMKCG1lc3NhZ2VzGAEgAygLMiEuc3Ryb25ncm9vbS5hZG1pbi52MS5RdWV1ZU1lc3NhZ2UitwEKEkNyZWF0ZVF1ZXVlUmVxdWVzdBISCgpyZXF1ZXN0X2lkGAEgASgJEg0KBXF1ZXVlGAIgASgJEksKCmF0dHJpYnV0ZXMYAyADKAsyNy5zdHJvbmdyb29tLmFkbWluLnYxLkNyZWF0ZVF1ZXVlUmVxdWVzdC5BdHRyaWJ1dGVzRW50cnkaMQoPQXR0cmlidXRlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiVAoSU2VuZE1lc3NhZ2VSZXF1ZXN0EhIKCnJlcXVlc3RfaWQYASABKAkSDQoFcXVldWUYAiABKAkSDAoEYm9keRgDIAEoCRINCgVncm91cBgEIAEoCSI2ChFQdXJnZVF1ZXVlUmVxdWVzdBISCgpyZXF1ZXN0X2lkGAEgASgJEg0KBXF1ZXVlGAIgASgJImsKE1JlZHJpdmVRdWV1ZVJlcXVlc3QSEgoKcmVxdWVzdF9pZBgBIAEoCRINCgVxdWV1ZRgCIAEoCRITCgtkZXN0aW5hdGlvbhgDIAEoCRIMCgRyYXRlGAQgASgNEg4KBmNhbmNlbBgFIAEoCCI6ChZDcmVhdGVBY2Nlc3NLZXlSZXF1ZXN0EhIKCnJlcXVlc3RfaWQYASABKAkSDAoEdXNlchgCIAEoCSIXChVMaXN0QWNjZXNzS2V5c1JlcXVlc3QiRgoWTGlzdEFjY2Vzc0tleXNSZXNwb25zZRIsCgRrZXlzGAEgAygLMh4uc3Ryb25ncm9vbS5hZG1pbi52MS5BY2Nlc3NLZXkiOAoWRGVsZXRlQWNjZXNzS2V5UmVxdWVzdBISCgpyZXF1ZXN0X2lkGAEgASgJEgoKAmlkGAIgASgJYgZwcm90bzM");
 
 /**
  * @generated from message strongroom.admin.v1.Queue
@@ -370,6 +370,37 @@ export const PeekMessagesResponseSchema: GenMessage<PeekMessagesResponse> = /*@_
   messageDesc(file_strongroom_admin_v1_queues, 8);
 
 /**
+ * @generated from message strongroom.admin.v1.CreateQueueRequest
+ */
+export type CreateQueueRequest = Message<"strongroom.admin.v1.CreateQueueRequest"> & {
+  /**
+   * @generated from field: string request_id = 1;
+   */
+  requestId: string;
+
+  /**
+   * The name of a FIFO queue ends with `.fifo`.
+   *
+   * @generated from field: string queue = 2;
+   */
+  queue: string;
+
+  /**
+   * As in SQS, for example VisibilityTimeout or RedrivePolicy.
+   *
+   * @generated from field: map<string, string> attributes = 3;
+   */
+  attributes: { [key: string]: string };
+};
+
+/**
+ * Describes the message strongroom.admin.v1.CreateQueueRequest.
+ * Use `create(CreateQueueRequestSchema)` to create a new message.
+ */
+export const CreateQueueRequestSchema: GenMessage<CreateQueueRequest> = /*@__PURE__*/
+  messageDesc(file_strongroom_admin_v1_queues, 9);
+
+/**
  * @generated from message strongroom.admin.v1.SendMessageRequest
  */
 export type SendMessageRequest = Message<"strongroom.admin.v1.SendMessageRequest"> & {
@@ -401,7 +432,7 @@ export type SendMessageRequest = Message<"strongroom.admin.v1.SendMessageRequest
  * Use `create(SendMessageRequestSchema)` to create a new message.
  */
 export const SendMessageRequestSchema: GenMessage<SendMessageRequest> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_queues, 9);
+  messageDesc(file_strongroom_admin_v1_queues, 10);
 
 /**
  * @generated from message strongroom.admin.v1.PurgeQueueRequest
@@ -423,7 +454,7 @@ export type PurgeQueueRequest = Message<"strongroom.admin.v1.PurgeQueueRequest">
  * Use `create(PurgeQueueRequestSchema)` to create a new message.
  */
 export const PurgeQueueRequestSchema: GenMessage<PurgeQueueRequest> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_queues, 10);
+  messageDesc(file_strongroom_admin_v1_queues, 11);
 
 /**
  * @generated from message strongroom.admin.v1.RedriveQueueRequest
@@ -468,7 +499,7 @@ export type RedriveQueueRequest = Message<"strongroom.admin.v1.RedriveQueueReque
  * Use `create(RedriveQueueRequestSchema)` to create a new message.
  */
 export const RedriveQueueRequestSchema: GenMessage<RedriveQueueRequest> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_queues, 11);
+  messageDesc(file_strongroom_admin_v1_queues, 12);
 
 /**
  * @generated from message strongroom.admin.v1.CreateAccessKeyRequest
@@ -490,7 +521,7 @@ export type CreateAccessKeyRequest = Message<"strongroom.admin.v1.CreateAccessKe
  * Use `create(CreateAccessKeyRequestSchema)` to create a new message.
  */
 export const CreateAccessKeyRequestSchema: GenMessage<CreateAccessKeyRequest> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_queues, 12);
+  messageDesc(file_strongroom_admin_v1_queues, 13);
 
 /**
  * @generated from message strongroom.admin.v1.ListAccessKeysRequest
@@ -503,7 +534,7 @@ export type ListAccessKeysRequest = Message<"strongroom.admin.v1.ListAccessKeysR
  * Use `create(ListAccessKeysRequestSchema)` to create a new message.
  */
 export const ListAccessKeysRequestSchema: GenMessage<ListAccessKeysRequest> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_queues, 13);
+  messageDesc(file_strongroom_admin_v1_queues, 14);
 
 /**
  * @generated from message strongroom.admin.v1.ListAccessKeysResponse
@@ -520,7 +551,7 @@ export type ListAccessKeysResponse = Message<"strongroom.admin.v1.ListAccessKeys
  * Use `create(ListAccessKeysResponseSchema)` to create a new message.
  */
 export const ListAccessKeysResponseSchema: GenMessage<ListAccessKeysResponse> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_queues, 14);
+  messageDesc(file_strongroom_admin_v1_queues, 15);
 
 /**
  * @generated from message strongroom.admin.v1.DeleteAccessKeyRequest
@@ -542,5 +573,5 @@ export type DeleteAccessKeyRequest = Message<"strongroom.admin.v1.DeleteAccessKe
  * Use `create(DeleteAccessKeyRequestSchema)` to create a new message.
  */
 export const DeleteAccessKeyRequestSchema: GenMessage<DeleteAccessKeyRequest> = /*@__PURE__*/
-  messageDesc(file_strongroom_admin_v1_queues, 15);
+  messageDesc(file_strongroom_admin_v1_queues, 16);
 

@@ -1,0 +1,114 @@
+/**
+ * Assembles the resources of a node, or of a replica that a restore opens without serving it.
+ * @module
+ */
+import { hostname } from "node:os";
+import { type Audit, noAudit } from "../audit/event.ts";
+import { openDestination } from "../backup/write/start.ts";
+import type { AlarmListener } from "../base/alarm.ts";
+import type { StrongroomError } from "../base/errors.ts";
+import { type Build, thisBuild } from "../base/feature-level.ts";
+import type { Clock, Disk, Random, Scheduler, Watchdog } from "../base/ports.ts";
+import type { OpenKek } from "../crypto/kek/kek-set.ts";
+import { loadPrimitives, type Primitives } from "../platform/crypto/primitives.ts";
+import { systemRandom } from "../platform/crypto/random.ts";
+import { NodeDisk } from "../platform/disk/disk.ts";
+import { nativeEntries } from "../platform/native/entries.ts";
+import type { ObjectStore } from "../platform/objects/objects.ts";
+import { systemClock } from "../platform/process/clock.ts";
+import { memoryBytes } from "../platform/process/memory.ts";
+import { systemScheduler } from "../platform/process/scheduler.ts";
+import type { NodeOptions } from "../replica/api/api.ts";
+import { Observers } from "../replica/api/observers.ts";
+import type { ClusterParts } from "../replica/api/peer-api.ts";
+import { Peers } from "../replica/api/peers.ts";
+import { ProgressFile } from "../replica/apply/progress-file.ts";
+import { AlarmCounts } from "../replica/counters/alarms.ts";
+import { CommandProbe } from "../replica/counters/latency-probe.ts";
+import type { NodeSystem } from "../replica/node-context.ts";
+import { openScripts } from "../replica/scripts.ts";
+import { NodeSettings } from "../replica/settings.ts";
+import type { EntriesNative } from "../state/keyspace/resident/ports.ts";
+
+/** Overrides for system resources, used by tests and host programs. */
+export interface NodeDeps {
+  /** Overrides the supported feature levels in order to simulate another version. */
+  readonly build?: Build;
+  /** The program version, which is recorded in each base backup. */
+  readonly version?: string;
+  /** The host name, which is recorded in the backup. */
+  readonly host?: string;
+  /** Overrides the destination given by `backup`. */
+  readonly destination?: ObjectStore;
+  readonly clock?: Clock;
+  readonly disk?: Disk;
+  readonly random?: Random;
+  readonly scheduler?: Scheduler;
+  readonly primitives?: Primitives;
+  /** If null, the node runs every command in TypeScript, even if the addon is loaded. */
+  readonly nativeEntries?: EntriesNative | null;
+  /** Makes the node a member of a cluster. Without it, the node has its own log. */
+  readonly cluster?: ClusterParts;
+  /** Reports a problem to the operator. The message contains no keys and no user data. */
+  readonly alarm?: AlarmListener;
+  /** Records halts and automatic key rotations. */
+  readonly audit?: Audit;
+  /** Called when a client sends SHUTDOWN. */
+  readonly shutdown?: () => Promise<void>;
+  /** Called when `lockWithoutKekMs` has passed without a KEK. It must close the node. */
+  readonly revoked?: (error: StrongroomError) => void;
+  /** Opens the KEK that a spec describes. */
+  readonly openKek?: OpenKek;
+  /** True once the node has been asked to stop, which cancels a startup that is waiting. */
+  readonly stopping?: () => boolean;
+  /** Called once no other process can use the data directory. Startup waits for it. */
+  readonly locked?: () => Promise<void>;
+  /** Lets the node terminate the process if a request is stuck or has failed halfway. */
+  readonly watchdog?: Watchdog;
+  /** Called during startup, before each log entry is applied. */
+  readonly replaying?: (index: number, last: number) => void;
+}
+
+/** The node's resources, which are the system's unless `deps` overrides them. */
+export function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
+  const { clock = systemClock, scheduler = systemScheduler, audit = noAudit } = deps;
+  const alarmCounts = new AlarmCounts(audit, deps.alarm);
+  const disk = deps.disk ?? new NodeDisk();
+  const observers = new Observers(alarmCounts.alarm);
+  const skipping = {
+    index: options.skipEntry ?? 0,
+    clear(): void {
+      skipping.index = 0;
+    },
+  };
+  return {
+    options,
+    build: deps.build ?? thisBuild,
+    version: deps.version ?? "",
+    host: deps.host ?? hostname(),
+    destination: openDestination(options, disk, deps.destination),
+    startedMs: clock.monotonicMs(),
+    disk,
+    clock,
+    random: deps.random ?? systemRandom,
+    scheduler,
+    primitives: deps.primitives ?? loadPrimitives(),
+    nativeEntries: deps.nativeEntries === undefined ? nativeEntries : deps.nativeEntries,
+    settings: new NodeSettings(options, memoryBytes(disk)),
+    scripts: openScripts(),
+    observers,
+    probe: new CommandProbe(observers),
+    alarm: alarmCounts.alarm,
+    alarmCounts,
+    audit,
+    cluster: deps.cluster ?? null,
+    peers: deps.cluster?.peers ?? new Peers({ clock, scheduler }, null),
+    stopping: deps.stopping ?? (() => false),
+    skipping,
+    progress: new ProgressFile(),
+    watchdog: deps.watchdog ?? null,
+    replaying: deps.replaying ?? (() => {}),
+    shutdown: deps.shutdown ?? (() => Promise.resolve()),
+    revoked: deps.revoked ?? (() => {}),
+  };
+}
