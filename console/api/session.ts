@@ -32,7 +32,16 @@ export const useSession = (): Session => useContext(SessionContext);
 /** The states of `useKeptState` by name. They exist only in memory, until the user logs out. */
 const kept = new Map<string, unknown>();
 
-export const forgetKeptStates = (): void => kept.clear();
+let login = new AbortController();
+
+/** A signal for background work, which must not continue as another user. */
+export const untilLogout = (): AbortSignal => login.signal;
+
+export function forgetKeptStates(): void {
+  kept.clear();
+  login.abort();
+  login = new AbortController();
+}
 
 /** Like `useState`, but the state is still there when the user returns from another page. */
 export function useKeptState<T>(name: string, initial: T): [T, (state: T) => void] {

@@ -5,6 +5,7 @@
 import type { ComponentType } from "preact";
 import type { IconName } from "../ui/icon.tsx";
 import { Activity } from "./activity/activity.tsx";
+import { Analysis } from "./analysis/analysis.tsx";
 import { Backups } from "./backups/backups.tsx";
 import { Cluster } from "./cluster/cluster.tsx";
 import { Data } from "./data/data.tsx";
@@ -30,6 +31,7 @@ export const pages: readonly PageEntry[] = [
   { name: "backups", title: "Backups", icon: "history", needs: "status", view: Backups },
   { name: "data", title: "Data", icon: "data", needs: "user", view: Data },
   { name: "search", title: "Search", icon: "search", needs: "user", view: Search },
+  { name: "analysis", title: "Analysis", icon: "chart", needs: "user", view: Analysis },
   { name: "queues", title: "Queues", icon: "queue", needs: null, view: Queues },
   { name: "activity", title: "Activity", icon: "list", needs: null, view: Activity },
 ];

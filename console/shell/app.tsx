@@ -46,7 +46,7 @@ export function App() {
       history.replaceState(null, "", `${location.pathname}${location.search}`);
       logIn({ token })
         // If the user needs a password, the pages that show data ask for it.
-        .then(() => user && logIn({ user, password: "" }).catch(() => {}))
+        .then(() => (user ? logIn({ user, password: "" }).catch(() => {}) : undefined))
         .then(() => null, problemOf)
         .then(setProblem, reportError);
       return true;

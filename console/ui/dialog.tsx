@@ -7,8 +7,17 @@ import { useId, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { drawRequestId } from "../api/client.ts";
 import { type Problem, problemOf } from "../api/problem.ts";
 import { Button, type ButtonProps, Field } from "./controls.tsx";
+import type { Tone } from "./layout.tsx";
 import { ProblemBanner } from "./states.tsx";
 import { toast } from "./toast.tsx";
+
+/** The message after an action. A plain text means success, so anything less must give its tone. */
+export type Outcome = string | { readonly tone: Tone; readonly text: string };
+
+function report(outcome: Outcome): void {
+  if (typeof outcome === "string") toast(outcome);
+  else toast(outcome.text, outcome.tone);
+}
 
 interface DialogProps {
   title: string;
@@ -30,8 +39,10 @@ export function Dialog({ title, onClose, children }: DialogProps) {
       opener?.focus();
     };
   }, []);
+  // A dialog that has been removed reports its closing too, possibly after another has replaced it.
+  const closed = ({ currentTarget }: Event) => (currentTarget as Element).isConnected && onClose();
   return (
-    <dialog ref={dialog} aria-labelledby={id} onClose={onClose}>
+    <dialog ref={dialog} aria-labelledby={id} onClose={closed}>
       <div class="stack">
         <header class="row between">
           <h2 id={id}>{title}</h2>
@@ -49,7 +60,7 @@ interface ChangeProps extends DialogProps {
   /** The name that the user must type to confirm a destructive change. */
   typed?: string | undefined;
   /** Makes the change. @returns the message for a toast. Errors are shown in the dialog. */
-  run: (requestId: string) => Promise<string>;
+  run: (requestId: string) => Promise<Outcome>;
 }
 
 /**
@@ -60,6 +71,12 @@ export function ChangeDialog({ title, onClose, children, verb, typed, run }: Cha
   const [text, setText] = useState("");
   const [isBusy, setBusy] = useState(false);
   const [problem, setProblem] = useState<Problem | null>(null);
+  const isOpen = useRef(true);
+  useLayoutEffect(() => {
+    return () => {
+      isOpen.current = false;
+    };
+  }, []);
   const isReady = !isBusy && (typed === undefined || text === typed);
   const submit = async (event: Event) => {
     event.preventDefault();
@@ -67,9 +84,11 @@ export function ChangeDialog({ title, onClose, children, verb, typed, run }: Cha
     setBusy(true);
     setProblem(null);
     try {
-      toast(await run(requestId.current));
-      onClose();
+      report(await run(requestId.current));
+      if (isOpen.current) onClose();
     } catch (error) {
+      // The user may have closed the dialog while the change was running.
+      if (!isOpen.current) return reportFailure(error);
       const found = problemOf(error);
       if (found.kind !== "unreachable" && found.code !== "ADMIN_OUTCOME_UNKNOWN")
         requestId.current = drawRequestId();
@@ -115,6 +134,6 @@ export function reportFailure(error: unknown): void {
 }
 
 /** Runs an action that needs no confirmation, and shows its result or error in a toast. */
-export function attempt(run: (requestId: string) => Promise<string>): Promise<void> {
-  return run(drawRequestId()).then(toast, reportFailure);
+export function attempt(run: (requestId: string) => Promise<Outcome>): Promise<void> {
+  return run(drawRequestId()).then(report, reportFailure);
 }

@@ -22,6 +22,9 @@ function scaled(amount: Amount, base: number, units: readonly string[]): string 
   return `${short(value)}${units[unit]}`;
 }
 
+/** "42 %". It rounds down, so that unfinished work never appears as 100 %. */
+export const percent = (fraction: number): string => `${Math.floor(100 * fraction)} %`;
+
 /** "12.3k". */
 export const compact = (value: Amount): string => scaled(value, 1000, ["", "k", "M", "G"]);
 
@@ -54,4 +57,11 @@ export function ago(ms: Amount): string {
 export function time(ms: Amount): string {
   if (Number(ms) === 0) return "–";
   return `${new Date(Number(ms)).toISOString().slice(0, 19).replace("T", " ")} UTC`;
+}
+
+/** Returns milliseconds since 1970, or NaN unless the text is a valid date and time. */
+export function parseTime(text: string): number {
+  const [, day, clock] = /^(\d{4}-\d\d-\d\d)[ T]([\d:.]{5,12})( UTC|Z)?$/.exec(text.trim()) ?? [];
+  const ms = Date.parse(`${day}T${clock}Z`);
+  return ms >= 0 && time(ms).startsWith(day) ? ms : Number.NaN;
 }

@@ -6,7 +6,7 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { type Problem, problemOf } from "../api/problem.ts";
 import { Button } from "./controls.tsx";
-import { plural } from "./format.ts";
+import { percent, plural } from "./format.ts";
 import { Banner, Card, Progress } from "./layout.tsx";
 import { ProblemBanner } from "./states.tsx";
 
@@ -38,6 +38,7 @@ function Outcome({ step: { checked, failures, findings } }: { step: Step }) {
           </code>
         </p>
       ))}
+      {failures > Math.min(findings.length, 10) && <p>Only the first faults are listed.</p>}
     </Banner>
   );
 }
@@ -58,7 +59,12 @@ export function Verification(props: {
     setProblem(null);
     setStep({ part: 0, checked: null, failures: 0, findings: [] });
     try {
-      for await (const next of check(signal)) setStep(next);
+      let isComplete = false;
+      for await (const next of check(signal)) {
+        setStep(next);
+        isComplete = next.checked !== null;
+      }
+      if (!isComplete) throw new Error("The check ended before it was complete. Run it again");
     } catch (error) {
       setStep(null);
       if (!signal.aborted) setProblem(problemOf(error));
@@ -73,9 +79,7 @@ export function Verification(props: {
   const cancel = <Button onClick={() => stop.current?.abort()}>Cancel</Button>;
   return (
     <Card title={props.title} note={props.note} actions={isRunning ? cancel : starts}>
-      {isRunning && (
-        <Progress label="Checking" part={step.part} note={`${Math.floor(100 * step.part)} %`} />
-      )}
+      {isRunning && <Progress label="Checking" part={step.part} note={percent(step.part)} />}
       {step !== null && !isRunning && <Outcome step={step} />}
       {problem !== null && <ProblemBanner problem={problem} />}
     </Card>

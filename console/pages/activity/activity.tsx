@@ -1,5 +1,5 @@
 /**
- * The Activity page: a node's clients, slow commands, audit log and ACL users.
+ * The Activity page: a node's clients, live feeds, slow commands, audit log and ACL users.
  * @module
  */
 import { useMemo, useState } from "preact/hooks";
@@ -11,10 +11,18 @@ import { Loaded } from "../../ui/states.tsx";
 import { dataService, Redis } from "../data/redis.ts";
 import { AuditLog } from "./audit-log.tsx";
 import { Clients } from "./clients.tsx";
+import { Monitor, PubSub } from "./live.tsx";
 import { SlowLog } from "./slow-log.tsx";
 import { Users } from "./users.tsx";
 
-const views = { Clients, "Slow log": SlowLog, "Audit log": AuditLog, Users };
+const views = {
+  Clients,
+  Monitor,
+  "Pub/sub": PubSub,
+  "Slow log": SlowLog,
+  "Audit log": AuditLog,
+  Users,
+};
 type View = keyof typeof views;
 const titles = Object.keys(views).map((title) => [title as View, title] as const);
 
@@ -47,7 +55,11 @@ export function Activity() {
     </div>
   );
   return (
-    <Page title="Activity" note="The clients, logs and users of one node." actions={actions}>
+    <Page
+      title="Activity"
+      note="The clients, traffic, logs and users of one node."
+      actions={actions}
+    >
       {redis === undefined ? (
         <Loaded poll={poll}>{() => null}</Loaded>
       ) : (

@@ -78,7 +78,8 @@ export function Clients({ redis, nodeId }: { redis: Redis; nodeId: string }) {
   const end = async ({ id, address }: ClientInfo) => {
     const { ended } = await dataService.endClient({ nodeId, id, address });
     poll.reload();
-    return ended ? `Client ${id} was disconnected.` : `Client ${id} had already disconnected.`;
+    if (ended) return `Client ${id} was disconnected.`;
+    return { tone: "info", text: `Client ${id} had already disconnected.` } as const;
   };
   const part = rows.length < total ? `${count(rows.length)} of ` : "";
   const search = (

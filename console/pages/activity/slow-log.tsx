@@ -32,7 +32,9 @@ export function SlowLog({ nodeId }: { nodeId: string }) {
   const poll = usePoll((options) => dataService.getSlowLog({ nodeId }, options), [], 10_000);
   const { thresholdMicroseconds: least = 0n, hasArguments } = poll.data ?? {};
   const note = [
-    least < 0n ? "The slow log is off." : `Commands that took at least ${micro(least)}.`,
+    least < 0n
+      ? "The slow log is off."
+      : `The latest commands, up to 200, that took at least ${micro(least)}.`,
     hasArguments ? "" : "Arguments are shown only to ACL users who can read all keys and this log.",
   ];
   return (

@@ -40,12 +40,13 @@ function extended(timeline: Omit<Timeline, "isWritten">, statuses: readonly Stat
   return { ...timeline, isWritten: true, periods: [...periods.slice(0, -1), { ...last, toMs }] };
 }
 
-function Totals({ statuses }: { statuses: readonly Status[] }) {
+/** @param props.isComplete - False if the status of a group is missing. */
+function Totals({ statuses, isComplete }: { statuses: readonly Status[]; isComplete: boolean }) {
   const all = (name: "lagMs" | "oldestMs" | "baseMs" | "baseBytesLeft" | "uploadedBytes") =>
     statuses.map((one) => one[name]);
   const sum = (values: number[]) => values.reduce((total, one) => total + one, 0);
-  const isKnown = statuses.every(({ state }) => state !== "standby");
-  const oldestMs = Math.min(...all("oldestMs")) && Math.max(...all("oldestMs"));
+  const isKnown = isComplete && statuses.every(({ state }) => state === "current");
+  const oldestMs = isComplete ? Math.min(...all("oldestMs")) && Math.max(...all("oldestMs")) : 0;
   // A drill restores all groups, but only the nodes on the same machine know about it.
   const drillMs = Math.max(...statuses.map((one) => one.drillMs));
   const left = sum(all("baseBytesLeft"));
@@ -98,7 +99,7 @@ function Configured({ health, statuses }: { health: Health; statuses: readonly S
   return (
     <>
       <Alarms alarms={alarmsIn(health, "backup")} />
-      <Totals statuses={statuses} />
+      <Totals statuses={statuses} isComplete={statuses.length === health.groups.length} />
       <Loaded poll={poll}>
         {(found) => (
           <Restore

@@ -6,7 +6,7 @@ import { useState } from "preact/hooks";
 import type { ListBackupResponse } from "../../../src/proto/strongroom/admin/v1/admin_pb.ts";
 import type { Plain } from "../../../src/servers/admin/convert.ts";
 import { Button, Copyable, Field } from "../../ui/controls.tsx";
-import { bytes, duration, plural, time } from "../../ui/format.ts";
+import { bytes, duration, parseTime, plural, time } from "../../ui/format.ts";
 import { Badge, Banner, Card } from "../../ui/layout.tsx";
 
 type Listed = Plain<ListBackupResponse>;
@@ -14,13 +14,6 @@ export type Timeline = Listed["timelines"][number] & { readonly isWritten: boole
 type Backup = Omit<Listed, "timelines"> & { readonly timelines: readonly Timeline[] };
 
 const gapsShownMax = 3;
-
-/** Returns milliseconds since 1970, or NaN unless the text is a valid date and time. */
-function parseMoment(text: string): number {
-  const [, day, clock] = /^(\d{4}-\d\d-\d\d)[ T]([\d:.]{5,12})( UTC|Z)?$/.exec(text.trim()) ?? [];
-  const ms = Date.parse(`${day}T${clock}Z`);
-  return ms >= 0 && time(ms).startsWith(day) ? ms : Number.NaN;
-}
 
 const quoted = (word: string): string =>
   /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
@@ -157,7 +150,7 @@ function Tracks({
 export function Restore(props: { backup: Backup; groups: readonly number[]; inCluster: boolean }) {
   const { backup, groups, inCluster } = props;
   const [text, setText] = useState("");
-  const typed = parseMoment(text);
+  const typed = parseTime(text);
   const isInvalid = text !== "" && Number.isNaN(typed);
   const ms = Number.isNaN(typed) ? null : typed;
   const pick = (at: number) =>

@@ -6,7 +6,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import type { CommandHint } from "../../../src/proto/strongroom/admin/v1/data_pb.ts";
 import { problemOf } from "../../api/problem.ts";
 import { Button, Select } from "../../ui/controls.tsx";
-import { ChangeDialog } from "../../ui/dialog.tsx";
+import { ChangeDialog, type Outcome } from "../../ui/dialog.tsx";
 import { bytes, count } from "../../ui/format.ts";
 import { Card } from "../../ui/layout.tsx";
 import { type Bytes, escaped, quoted, wordsOf } from "./bytes.ts";
@@ -134,18 +134,21 @@ async function exchange(redis: Redis, words: readonly Bytes[], group: number, co
   return { output: lines.join("\n"), failed: reply.kind === "error" };
 }
 
+const outcomeOf = ({ failed, output }: Pick<Exchange, "failed" | "output">): Outcome =>
+  failed ? { tone: "bad", text: output.slice(0, 400) } : "The command has run.";
+
 export function CommandLine({ redis, onWrite }: { redis: Redis; onWrite: () => void }) {
   const { groups } = redis.info;
   const [group, setGroup] = useState(groups[0]);
   const [log, setLog] = useState<readonly Exchange[]>([]);
   const [asked, setAsked] = useState<{ line: string; name: string } | null>(null);
-  const order = useRef({ id: 0, last: Promise.resolve() }).current;
+  const order = useRef({ id: 0, last: Promise.resolve<unknown>(null) }).current;
   const output = useRef<HTMLDivElement>(null);
   useEffect(() => output.current?.scrollTo(0, output.current.scrollHeight), [log]);
   const run = (line: string, confirmed: boolean) => {
     const id = order.id++;
     setLog((old) => [...old, { id, line, output: "…", failed: false }].slice(-historyMax));
-    order.last = order.last
+    const done = order.last
       .then(() => exchange(redis, wordsOf(line), group, confirmed))
       .catch((error) => {
         const { what, todo } = problemOf(error);
@@ -154,12 +157,15 @@ export function CommandLine({ redis, onWrite }: { redis: Redis; onWrite: () => v
       .then((result) => {
         setLog((old) => old.map((one) => (one.id === id ? { ...one, ...result } : one)));
         if (calledBy(redis, line)?.changes) onWrite();
+        return result;
       });
+    order.last = done;
+    return done;
   };
   const take = (line: string) => {
     const command = calledBy(redis, line);
     if (command?.destructive && command.permitted) setAsked({ line, name: command.name });
-    else run(line, false);
+    else void run(line, false);
   };
   const options = groups.toSorted((a, b) => a - b).map((one) => [one, `Group ${one}`] as const);
   const actions = (
@@ -191,10 +197,7 @@ export function CommandLine({ redis, onWrite }: { redis: Redis; onWrite: () => v
           verb="Run"
           typed={asked.name}
           onClose={() => setAsked(null)}
-          run={async () => {
-            run(asked.line, true);
-            return "The command was sent.";
-          }}
+          run={() => run(asked.line, true).then(outcomeOf)}
         >
           <p>This command deletes data and cannot be undone.</p>
           <code>{asked.line.slice(0, 400)}</code>

@@ -101,6 +101,7 @@ function Browser({ info }: Pick<Redis, "info">) {
             version={version}
             onChange={onChange}
             onMoved={(to) => moved(selected, to)}
+            onRestored={(name) => moved(null, name)}
           />
         )}
       </div>

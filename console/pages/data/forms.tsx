@@ -10,7 +10,7 @@ import { ChangeDialog, Dialog } from "../../ui/dialog.tsx";
 import { Facts } from "../../ui/layout.tsx";
 import { toast } from "../../ui/toast.tsx";
 import { type Bytes, escaped, shortened, unescaped } from "./bytes.ts";
-import type { Change, Redis } from "./redis.ts";
+import type { Change, Redis, Reply, Words } from "./redis.ts";
 import { ValueField } from "./value.tsx";
 
 export interface Input {
@@ -94,6 +94,16 @@ function InputField({ input, onValue }: { input: Input; onValue: (v: Bytes | Err
   return <Select {...shared} options={kind.map((one) => [one, one] as const)} />;
 }
 
+/** The commands that reply with 0 if their key or element does not exist. */
+const countsMatches = /^(DEL|EXPIRE|[HX]DEL|[LSZ]REM|XACK|XGROUP DESTROY|JSON\.DEL) /;
+const missed = { tone: "warn", text: "Nothing was changed, because it no longer exists." } as const;
+
+/** True if a command has found nothing to change. HEXPIRE and HPERSIST report that as -2. */
+function hasMissed(words: Words, { kind, text, items }: Reply): boolean {
+  if (kind === "array") return items.every((item) => item.kind === "nil" || item.text === "-2");
+  return kind === "nil" || (text === "0" && countsMatches.test(`${words[0]} ${words[1]} `));
+}
+
 interface FormProps {
   redis: Redis;
   form: Form;
@@ -124,8 +134,10 @@ export function FormDialog({ redis, form, onDone, onClose, children }: FormProps
       if (value instanceof Error) throw value;
       return value;
     });
-    await redis.change(await change(values));
+    const wanted = await change(values);
+    const replies = await redis.change(wanted);
     onDone(values);
+    if (replies.every((reply, n) => hasMissed(wanted.commands[n], reply))) return missed;
     return destroys === undefined ? "Saved." : "Deleted.";
   };
   const typed = destroys === undefined ? undefined : typedFor(destroys);

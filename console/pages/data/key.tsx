@@ -5,6 +5,7 @@
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { usePoll } from "../../api/poll.ts";
 import { Button, Select } from "../../ui/controls.tsx";
+import { Opener } from "../../ui/dialog.tsx";
 import { bytes, count, duration, plural } from "../../ui/format.ts";
 import { Empty, Loaded } from "../../ui/states.tsx";
 import { type Bytes, shortened } from "./bytes.ts";
@@ -22,6 +23,7 @@ import {
 } from "./forms.tsx";
 import { JsonDocument, json } from "./json.tsx";
 import { useReload } from "./parts.tsx";
+import { Past } from "./past.tsx";
 import { type Change, checked, isCut, type Redis } from "./redis.ts";
 import { StringValue } from "./string.tsx";
 import { keyTypes } from "./types.ts";
@@ -108,9 +110,26 @@ interface KeyProps {
   onChange: () => void;
   /** Called with the key's new name, or with null if it was deleted. */
   onMoved: (to: Bytes | null) => void;
+  /** Called with the name under which an earlier value was put back. */
+  onRestored: (name: Bytes) => void;
 }
 
-export function KeyView({ redis, name, version, onChange: onDone, onMoved }: KeyProps) {
+function PastButton(props: Pick<KeyProps, "redis" | "name" | "onRestored">) {
+  return (
+    <Opener
+      small
+      icon="history"
+      needs="status"
+      disabled={!props.redis.permits("DUMP")}
+      dialog={(close) => <Past {...props} onClose={close} />}
+    >
+      Past
+    </Opener>
+  );
+}
+
+export function KeyView(props: KeyProps) {
+  const { redis, name, version, onChange: onDone, onMoved, onRestored } = props;
   const poll = usePoll(() => describe(redis, name), [], null);
   useReload(poll, version);
   const { expire, move, remove } = actionsOf(redis, name);
@@ -136,6 +155,7 @@ export function KeyView({ redis, name, version, onChange: onDone, onMoved }: Key
         </div>
         <div class="row">
           <Button small icon="refresh" label="Refresh key" onClick={onDone} />
+          <PastButton redis={redis} name={name} onRestored={onRestored} />
           {type !== "none" && (
             <>
               <ActionButton redis={redis} action={expire} onDone={onDone} />
@@ -157,7 +177,7 @@ export function KeyView({ redis, name, version, onChange: onDone, onMoved }: Key
           if (keyTypes[type] === json) return <JsonDocument {...editing} name={name} />;
           if (collections.length > 0)
             return <Elements key={type} {...editing} collections={collections} />;
-          return <Empty title="This key no longer exists." />;
+          return <Empty title="This key does not exist." />;
         }}
       </Loaded>
     </section>

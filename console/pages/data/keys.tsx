@@ -5,12 +5,11 @@
 import { useMemo, useRef, useState } from "preact/hooks";
 import { usePoll } from "../../api/poll.ts";
 import { Button, Select, Tabs } from "../../ui/controls.tsx";
-import { ChangeDialog } from "../../ui/dialog.tsx";
 import { count, duration, plural } from "../../ui/format.ts";
 import { Icon } from "../../ui/icon.tsx";
 import { Empty, Loaded } from "../../ui/states.tsx";
 import { type Bytes, escaped, shortened } from "./bytes.ts";
-import { typedFor } from "./forms.tsx";
+import { DeleteMatches } from "./delete-matches.tsx";
 import { TypeBadge, typeOptions } from "./key.tsx";
 import { SearchField } from "./parts.tsx";
 import type { Redis } from "./redis.ts";
@@ -80,6 +79,7 @@ function Tree(props: TreeProps) {
   const [focused, setFocused] = useState("");
   const rows = useMemo(() => treeRows(names, shown, isFlat), [names, shown, isFlat]);
   const facts = useFacts(props, rows);
+  const amount = narrow === null ? "" : "at least ";
   const idOf = ({ kind, path }: TreeRow) => `${kind} ${path}`;
   // The whole tree is a single tab stop.
   const stop = rows.find((row) => idOf(row) === focused) ?? rows[0];
@@ -110,7 +110,7 @@ function Tree(props: TreeProps) {
               <bdi class={kind === "more" ? "" : "mono"}>
                 {kind === "more" ? `Show more (${count(row.count)})` : shortened(label, 120)}
               </bdi>
-              {kind === "folder" && <small class="muted">{count(row.count)}</small>}
+              {kind === "folder" && <small class="muted">{amount + count(row.count)}</small>}
               {endMs > Date.now() && <small class="muted">{duration(endMs - Date.now())}</small>}
               {type !== "none" && <TypeBadge type={type} />}
             </button>
@@ -156,35 +156,14 @@ function useScan({ redis, round }: KeysProps, search: Search) {
   return { ...poll, data: state.scan?.names.size ? state.scan : poll.data, isBusy };
 }
 
-/** Deletes the keys that the search has found so far. */
-function DeleteFound(props: KeysProps & { search: Search; names: readonly Bytes[] }) {
-  const { redis, search, names, onRefresh } = props;
-  const [asked, setAsked] = useState<readonly Bytes[] | null>(null);
-  const run = async () => {
-    const commands = (asked ?? []).map((name) => ["DEL", name]);
-    const replies = await redis.all(commands, { confirmed: true });
-    const deleted = plural(replies.filter(({ text }) => text === "1").length, "key");
-    const failed = replies.find(({ kind }) => kind === "error");
-    if (failed !== undefined) throw new Error(`Deleted only ${deleted}. ${escaped(failed.text)}`);
-    onRefresh();
-    return `Deleted ${deleted}.`;
-  };
-  const title = `Delete ${plural(asked?.length ?? 0, "key")}`;
+/** A deleted key cannot be found, but it can be opened by its name to see its past. */
+function OpenDeleted(props: Pick<KeysProps, "onSelect"> & { name: Bytes; found: Bytes[] }) {
+  const { name, found, onSelect } = props;
+  if (/^$|[:*]$/.test(name) || found.includes(name)) return null;
   return (
-    <>
-      <Button small icon="trash" label="Delete the matching keys" onClick={() => setAsked(names)} />
-      {asked !== null && (
-        <ChangeDialog
-          title={title}
-          run={run}
-          verb="Delete"
-          typed={typedFor(search.text)}
-          onClose={() => setAsked(null)}
-        >
-          <p>The keys found by this search will be deleted. This cannot be undone.</p>
-        </ChangeDialog>
-      )}
-    </>
+    <Button small icon="history" needs="status" onClick={() => onSelect(name)}>
+      Open as a deleted key
+    </Button>
   );
 }
 
@@ -202,6 +181,7 @@ export function Keys(props: KeysProps) {
   const [search, setSearch] = useState<Search>({ text: "", type: "" });
   const [isFlat, setFlat] = useState(false);
   const [shown, setShown] = useState<TreeProps["shown"]>(new Map());
+  const [isAsking, ask] = useState(false);
   const poll = useScan(props, search);
   const scan = poll.data;
   const names = useMemo(() => {
@@ -254,14 +234,19 @@ export function Keys(props: KeysProps) {
               {poll.isBusy && <span class="spinner" />} Search further
             </Button>
           )}
+          <OpenDeleted name={search.text} found={names} onSelect={props.onSelect} />
           {mayDelete && (
-            <DeleteFound
-              {...props}
-              search={search}
-              names={names.filter((one) => scan.names.has(one))}
-            />
+            <Button small icon="trash" label="Delete the matching keys" onClick={() => ask(true)} />
           )}
         </footer>
+      )}
+      {isAsking && (
+        <DeleteMatches
+          redis={redis}
+          search={search}
+          onDone={onRefresh}
+          onClose={() => ask(false)}
+        />
       )}
     </section>
   );

@@ -10,6 +10,7 @@ export const dataService = clientOf(proto.DataService);
 
 /** The node responds within 16 s, even while it is waiting for a leader. */
 const callOptions = { timeoutMs: 30_000 };
+const callCommandsMax = 1000;
 
 export type Words = readonly (Bytes | number)[];
 
@@ -48,6 +49,21 @@ function replyOf({ kind, text, items, length }: proto.Reply): Reply {
 
 const commandOf = (words: Words) => ({ words: words.map((word) => toArray(String(word))) });
 
+/** Splits commands into lists that fit into one call. */
+function* inCalls(commands: readonly Words[]): Generator<Words[]> {
+  let part: Words[] = [];
+  let bytes = 0;
+  for (const words of commands) {
+    part.push(words);
+    for (const word of words) bytes += String(word).length;
+    if (part.length < callCommandsMax && bytes < valueBytesMax) continue;
+    yield part;
+    part = [];
+    bytes = 0;
+  }
+  if (part.length > 0) yield part;
+}
+
 /** @throws the error reply. */
 export function checked(reply: Reply): Reply {
   if (reply.kind === "error") throw new Error(escaped(reply.text));
@@ -71,9 +87,8 @@ export class Redis {
   /** Runs independent commands. Errors are returned as replies. */
   async all(commands: readonly Words[], options: RunOptions = {}): Promise<Reply[]> {
     const replies: Reply[] = [];
-    for (let at = 0; at < commands.length; at += 1000) {
-      const part = commands.slice(at, at + 1000).map(commandOf);
-      const request = { database: this.database, commands: part, ...options };
+    for (const part of inCalls(commands)) {
+      const request = { database: this.database, commands: part.map(commandOf), ...options };
       replies.push(...(await dataService.runCommands(request, callOptions)).replies.map(replyOf));
     }
     return replies;

@@ -25,6 +25,8 @@ const keysPerCall = 1000;
 const namesPerStep = 5000;
 const callsPerStep = 100;
 const nameBytesMax = 64 * 1024;
+/** A cursor is a position among the hashes of the names, and grows towards this number. */
+const cursorEnd = 2 ** 32;
 
 /** A key that matches the search exactly is found immediately, even among billions of keys. */
 export async function firstScan(redis: Redis, { text, type }: Search): Promise<Scan> {
@@ -34,17 +36,40 @@ export async function firstScan(redis: Redis, { text, type }: Search): Promise<S
   return { names: new Set(fits ? [text] : []), cursors, skipped: 0 };
 }
 
-async function scanGroup(redis: Redis, search: Search, scan: Scan, group: number): Promise<Scan> {
+async function scanPage(redis: Redis, search: Search, group: number, cursor: Bytes) {
   const filters = ["MATCH", patternOf(search.text), ...(search.type ? ["TYPE", search.type] : [])];
-  const words = ["SCAN", scan.cursors.get(group) as Bytes, "COUNT", keysPerCall, ...filters];
+  const words = ["SCAN", cursor, "COUNT", keysPerCall, ...filters];
   const [next, keys] = (await redis.one(words, { group, stringBytesMax: nameBytesMax })).items;
-  const whole = keys.items.filter((key) => !isCut(key)).map(({ text }) => text);
+  const names = keys.items.filter((key) => !isCut(key)).map(({ text }) => text);
+  return { names, skipped: keys.length - names.length, next: next.text };
+}
+
+async function scanGroup(redis: Redis, search: Search, scan: Scan, group: number): Promise<Scan> {
+  const cursor = scan.cursors.get(group) as Bytes;
+  const { names, skipped, next } = await scanPage(redis, search, group, cursor);
   const others = [...scan.cursors].filter(([other]) => other !== group);
   return {
-    names: whole.length === 0 ? scan.names : new Set([...scan.names, ...whole]),
-    cursors: new Map(next.text === "0" ? others : [...others, [group, next.text]]),
-    skipped: scan.skipped + keys.length - whole.length,
+    names: names.length === 0 ? scan.names : new Set([...scan.names, ...names]),
+    cursors: new Map(next === "0" ? others : [...others, [group, next]]),
+    skipped: scan.skipped + skipped,
   };
+}
+
+/**
+ * Yields all keys that match the pattern of a search, a page at a time, without keeping them.
+ * `part` is the completed fraction, which is 1 for the last page. The groups take turns.
+ */
+export async function* allMatches(redis: Redis, search: Search) {
+  const { groups } = redis.info;
+  const cursors = new Map(groups.map((group) => [group, "0"]));
+  while (cursors.size > 0) {
+    const [[group, cursor]] = cursors;
+    const { names, skipped, next } = await scanPage(redis, search, group, cursor);
+    cursors.delete(group);
+    if (next !== "0") cursors.set(group, next);
+    const left = [...cursors.values()].reduce((sum, at) => sum + 1 - Number(at) / cursorEnd, 0);
+    yield { names, skipped, part: 1 - left / groups.length };
+  }
 }
 
 /**

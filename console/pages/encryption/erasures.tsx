@@ -2,15 +2,17 @@
  * The erasures of a group, and their certificates. See docs/operations/erasure.md.
  * @module
  */
+import { useEffect, useState } from "preact/hooks";
 import type { Erasure } from "../../../src/proto/strongroom/admin/v1/admin_pb.ts";
 import { admin, inGroup } from "../../api/client.ts";
 import { usePoll } from "../../api/poll.ts";
-import { Button, download } from "../../ui/controls.tsx";
-import { attempt } from "../../ui/dialog.tsx";
+import { Button, download, Field, Select } from "../../ui/controls.tsx";
+import { attempt, ChangeDialog, Opener } from "../../ui/dialog.tsx";
 import { count, time } from "../../ui/format.ts";
-import { Badge, Card } from "../../ui/layout.tsx";
+import { Badge, Banner, Card } from "../../ui/layout.tsx";
 import { Loaded } from "../../ui/states.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
+import { toArray, unescaped } from "../data/bytes.ts";
 
 const shownMax = 20;
 
@@ -25,7 +27,11 @@ const save = (id: string) =>
 const columns: readonly Column<Erasure>[] = [
   { title: "Erasure", cell: ({ id }) => <span class="mono">{id}</span> },
   { title: "Requested", kind: "number", cell: ({ requestedMs }) => time(requestedMs) },
-  { title: "Keys", kind: "number", cell: ({ keys }) => count(keys) },
+  {
+    title: "Keys",
+    kind: "number",
+    cell: ({ keys, state }) => `${count(keys)}${state === "deleting" ? " so far" : ""}`,
+  },
   {
     title: "State",
     cell: ({ state, problem, expectedMs }) => (
@@ -47,12 +53,89 @@ const columns: readonly Column<Erasure>[] = [
   },
 ];
 
+const speeds = [
+  ["scheduled", "With the next cycle"],
+  ["urgent", "As soon as possible"],
+  ["now", "As soon as possible, and delete all older backups"],
+] as const;
+
+function StartErasure({ onDone, onClose }: { onDone: () => void; onClose: () => void }) {
+  const [text, setText] = useState("");
+  const [speed, setSpeed] = useState<(typeof speeds)[number][0]>("urgent");
+  const prefixes = text.split("\n").filter((line) => line.trim() !== "");
+  const open = prefixes.find((prefix) => /[\p{L}\p{N}]$/u.test(prefix));
+  const odd = prefixes.find((prefix) => /^\s|[\s*]$/.test(prefix));
+  const run = async (requestId: string) => {
+    const request = { requestId, urgent: speed === "urgent", now: speed === "now" };
+    await admin.erase({ ...request, prefixes: prefixes.map((one) => toArray(unescaped(one))) });
+    onDone();
+    return {
+      tone: "info",
+      text: "The erasure has started. The table shows its progress.",
+    } as const;
+  };
+  return (
+    <ChangeDialog title="Erase keys" verb="Erase" typed="erase" run={run} onClose={onClose}>
+      <p>
+        All keys with these prefixes are deleted in every database and group, and are then removed
+        from all files. This cannot be undone, not even from a backup.
+      </p>
+      <Field
+        mono
+        rows={4}
+        label="Prefixes"
+        placeholder="tenant:42:"
+        hint="One per line. Without a prefix, only data that is already deleted is erased."
+        value={text}
+        onValue={setText}
+      />
+      {open !== undefined && (
+        <Banner tone="warn" title={`“${open}” also matches longer names, such as “${open}0”.`}>
+          End a prefix with your separator, such as a colon.
+        </Banner>
+      )}
+      {odd !== undefined && (
+        <Banner tone="warn" title={`Spaces and asterisks in “${odd}” are part of the prefix.`}>
+          A prefix is not a pattern, so this one may match nothing.
+        </Banner>
+      )}
+      <Select label="Remove from the files" value={speed} onValue={setSpeed} options={speeds} />
+      {speed === "now" && (
+        <Banner tone="warn" title="No earlier time can be restored afterwards, for any key." />
+      )}
+    </ChangeDialog>
+  );
+}
+
+function ErasureTable({ erasures }: { erasures: readonly Erasure[] }) {
+  const newest = erasures.toSorted((one, other) => Number(other.requestedMs - one.requestedMs));
+  return (
+    <>
+      <Table
+        label="Erasures"
+        columns={columns}
+        rowKey={({ id }) => id}
+        rows={newest.slice(0, shownMax)}
+        empty="No erasure has been requested."
+      />
+      {erasures.length > shownMax && (
+        <p class="muted">
+          These are the newest {shownMax}. <code>strongroom erase status</code> lists the others.
+        </p>
+      )}
+    </>
+  );
+}
+
 export function Erasures({ group }: { group: number | null }) {
+  const [isActive, setActive] = useState(false);
   const poll = usePoll(
     (options) => admin.getErasures({}, inGroup(group, options)),
     [group],
-    10_000,
+    isActive ? 2000 : 10_000,
   );
+  const isWorking = ({ state }: Erasure) => state !== "erased" && state !== "expiring";
+  useEffect(() => setActive(poll.data?.erasures.some(isWorking) === true), [poll.data]);
   const isCertified = (poll.data?.certificate ?? 0) > 0;
   const note = isCertified
     ? `No file contains data that was deleted before ${time(poll.data?.erasedBeforeMs ?? 0)}.`
@@ -62,26 +145,23 @@ export function Erasures({ group }: { group: number | null }) {
       title="Erasures"
       note={note}
       actions={
-        isCertified && (
-          <Button icon="download" onClick={() => save("latest")}>
-            Newest certificate
-          </Button>
-        )
+        <>
+          {isCertified && (
+            <Button icon="download" onClick={() => save("latest")}>
+              Newest certificate
+            </Button>
+          )}
+          <Opener
+            needs="operator"
+            icon="trash"
+            dialog={(close) => <StartErasure onDone={poll.reload} onClose={close} />}
+          >
+            Erase keys
+          </Opener>
+        </>
       }
     >
-      <Loaded poll={poll}>
-        {({ erasures }) => (
-          <Table
-            label="Erasures"
-            columns={columns}
-            rowKey={({ id }) => id}
-            rows={erasures
-              .toSorted((one, other) => Number(other.requestedMs - one.requestedMs))
-              .slice(0, shownMax)}
-            empty="None has been requested with “strongroom erase”."
-          />
-        )}
-      </Loaded>
+      <Loaded poll={poll}>{({ erasures }) => <ErasureTable erasures={erasures} />}</Loaded>
     </Card>
   );
 }

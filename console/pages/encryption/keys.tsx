@@ -7,7 +7,7 @@ import type { Key, Keyring, Rewrite } from "../../../src/proto/strongroom/admin/
 import { toPlain } from "../../../src/servers/admin/convert.ts";
 import { admin, inGroup } from "../../api/client.ts";
 import { Button, download, Select, Tabs } from "../../ui/controls.tsx";
-import { attempt, ChangeDialog, Opener } from "../../ui/dialog.tsx";
+import { attempt, ChangeDialog, Opener, type Outcome } from "../../ui/dialog.tsx";
 import { bytes, duration, plural, time } from "../../ui/format.ts";
 import { Badge, Card, Progress, type Tone } from "../../ui/layout.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
@@ -91,13 +91,13 @@ function Retire({ ring, subject: { id }, close }: KeyDialog) {
   );
 }
 
-async function saveProof({ group }: Ring, keyId: number): Promise<string> {
+async function saveProof({ group }: Ring, keyId: number): Promise<Outcome> {
   const { proof } = toPlain(await admin.getProof({ keyId }, inGroup(group)));
   download(`proof-key-${keyId}.json`, `${JSON.stringify(proof, null, 2)}\n`);
   const left = proof?.counted.filter(({ count }) => count > 0).map(({ surface }) => surface);
-  return proof?.clean
-    ? `The proof is clean: nothing is left of ${nameOf(keyId)}.`
-    : `The proof was saved, but it is not clean. It found: ${left?.join(", ") || "an active key"}.`;
+  if (proof?.clean) return `The proof is clean: nothing is left of ${nameOf(keyId)}.`;
+  const found = left?.join(", ") || "an active key";
+  return { tone: "bad", text: `The proof is not clean. It was saved, and it lists: ${found}.` };
 }
 
 function Actions({ ring, subject }: Omit<KeyDialog, "close">) {

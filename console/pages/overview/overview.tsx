@@ -10,6 +10,7 @@ import { bytes, count, duration, plural } from "../../ui/format.ts";
 import { Icon, type IconName } from "../../ui/icon.tsx";
 import { Card, Facts, Page, type Tone } from "../../ui/layout.tsx";
 import { Loaded } from "../../ui/states.tsx";
+import { Checklist } from "./checklist.tsx";
 import { Load } from "./load.tsx";
 
 const useStatus = () => usePoll((options) => admin.getStatus({}, options), [], 10_000).data;
@@ -18,9 +19,14 @@ type Status = ReturnType<typeof useStatus>;
 const toneOf = (alarms: readonly Alarm[]) =>
   alarms.length === 0 ? "good" : alarms.some(({ isCritical }) => isCritical) ? "bad" : "warn";
 
+const hasBackup = ({ groups }: Health): boolean => groups.some((one) => one.backup !== undefined);
+
 function headline(health: Health): string {
   const { alarms } = health;
   const needs = `${plural(alarms.length, "alarm")} need${alarms.length === 1 ? "s" : ""}`;
+  // An operator may have accepted the risk of having no backup.
+  if (alarms.length === 0 && !hasBackup(health))
+    return "The database is healthy and encrypted, but it has no backup.";
   if (alarms.length === 0) return "The database is healthy, encrypted and backed up.";
   if (toneOf(alarmsIn(health, "service")) === "bad")
     return `The database is not working properly: ${needs} you now.`;
@@ -86,7 +92,7 @@ function Answers({ health, status }: { health: Health; status: Status }) {
   const [service, encryption, backup] = [["service"], ["encryption", "access"], ["backup"]].map(
     (areas) => toneOf(areas.flatMap((area) => alarmsIn(health, area))),
   );
-  const hasBackup = health.groups.some((one) => one.backup !== undefined);
+  const isProtectionKnown = health.groups.every((one) => one.answers);
   const isKnown = health.groups.every((one) => one.answers && one.backup?.state !== "standby");
   const isPlain = status?.node?.encryption === false;
   return (
@@ -103,11 +109,15 @@ function Answers({ health, status }: { health: Health; status: Status }) {
         page="encryption"
         icon="lock"
         question="Is the data protected?"
-        tone={encryption}
+        tone={encryption === "good" && !isProtectionKnown ? "neutral" : encryption}
         answer={
           isPlain
             ? "Not encrypted"
-            : { good: "Encrypted", warn: "Needs attention", bad: "At risk" }[encryption]
+            : {
+                good: isProtectionKnown ? "Encrypted" : "Unknown",
+                warn: "Needs attention",
+                bad: "At risk",
+              }[encryption]
         }
         facts={encryptionFacts(status)}
       />
@@ -115,9 +125,9 @@ function Answers({ health, status }: { health: Health; status: Status }) {
         page="backups"
         icon="history"
         question="Can I get it back?"
-        tone={backup === "good" && !isKnown ? "neutral" : backup}
+        tone={backup === "good" && !(isKnown && hasBackup(health)) ? "neutral" : backup}
         answer={
-          hasBackup
+          hasBackup(health)
             ? {
                 good: isKnown ? "Backed up" : "Unknown",
                 warn: "Needs attention",
@@ -173,6 +183,7 @@ export function Overview() {
             <Load groups={health.groups}>
               <Summary health={health} status={status} />
             </Load>
+            <Checklist health={health} isEncrypted={status?.node?.encryption} />
           </>
         )}
       </Loaded>

@@ -21,6 +21,68 @@ interface QueueChange {
   onClose: () => void;
 }
 
+export function NewQueue({ onDone, onClose }: { onDone: (name: string) => void; onClose(): void }) {
+  const [name, setName] = useState("");
+  const [timeout, setTimeoutText] = useState("30");
+  const [days, setDays] = useState("4");
+  const [target, setTarget] = useState("");
+  const [receives, setReceives] = useState("5");
+  const run = async (requestId: string) => {
+    // The node uses only the name in the ARN.
+    const deadLetterTargetArn = `arn:aws:sqs:us-east-1:000000000000:${target}`;
+    const policy = JSON.stringify({ deadLetterTargetArn, maxReceiveCount: Number(receives) });
+    const attributes = {
+      VisibilityTimeout: timeout,
+      MessageRetentionPeriod: String(Number(days) * 86_400),
+      ...(target === "" ? {} : { RedrivePolicy: policy }),
+    };
+    const { created } = await admin.createQueue({ requestId, queue: name, attributes });
+    onDone(name);
+    return created
+      ? `Created ${name}.`
+      : ({ tone: "info", text: `${name} already exists.` } as const);
+  };
+  const number = { type: "number", required: true } as const;
+  return (
+    <ChangeDialog title="New queue" verb="Create" run={run} onClose={onClose}>
+      <Field
+        mono
+        required
+        label="Name"
+        hint="Letters, digits, hyphens and underscores. End it with .fifo for a FIFO queue."
+        value={name}
+        onValue={setName}
+      />
+      <div class="form-row">
+        <Field
+          {...number}
+          label="Visibility timeout in seconds"
+          value={timeout}
+          onValue={setTimeoutText}
+        />
+        <Field {...number} label="Retention in days" value={days} onValue={setDays} />
+      </div>
+      <div class="form-row">
+        <Field
+          mono
+          label="Dead-letter queue"
+          placeholder="None"
+          value={target}
+          onValue={setTarget}
+        />
+        {target !== "" && (
+          <Field
+            {...number}
+            label="After how many receives"
+            value={receives}
+            onValue={setReceives}
+          />
+        )}
+      </div>
+    </ChangeDialog>
+  );
+}
+
 export function Send({ queue: { name, fifo }, onDone, onClose }: QueueChange) {
   const [body, setBody] = useState("");
   const [group, setGroup] = useState("");

@@ -6,12 +6,13 @@ import { useEffect, useState } from "preact/hooks";
 import type { Queue } from "../../../src/proto/strongroom/admin/v1/queues_pb.ts";
 import { admin } from "../../api/client.ts";
 import { usePoll } from "../../api/poll.ts";
+import { Opener } from "../../ui/dialog.tsx";
 import { count, duration } from "../../ui/format.ts";
 import { Badge, Card, Page, Stat } from "../../ui/layout.tsx";
 import { Empty, Loaded } from "../../ui/states.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
 import { Pager, SearchField } from "../data/parts.tsx";
-import { messagesIn } from "./changes.tsx";
+import { messagesIn, NewQueue } from "./changes.tsx";
 import { QueueView } from "./queue.tsx";
 
 const ageOf = (ms: number): string => (ms === 0 ? "–" : duration(Math.max(ms, 1000)));
@@ -65,7 +66,7 @@ function NoQueues() {
     <div class="card">
       <Empty icon="queue" title="No queues">
         <p>
-          There are no queues visible to you. Any Amazon SQS client can create one if the node is
+          There are no queues visible to you. Amazon SQS clients can use queues if the node is
           started with a flag such as <code class="whole">--sqs-port 9324</code>.
         </p>
       </Empty>
@@ -87,7 +88,22 @@ export function Queues() {
     setPrefix(text);
     setPath([]);
   };
-  const actions = <SearchField label="Name prefix" onSearch={search} />;
+  const show = (name: string) => {
+    select(name);
+    poll.reload();
+  };
+  const actions = (
+    <>
+      <SearchField label="Name prefix" onSearch={search} />
+      <Opener
+        kind="primary"
+        icon="plus"
+        dialog={(close) => <NewQueue onDone={show} onClose={close} />}
+      >
+        New queue
+      </Opener>
+    </>
+  );
   return (
     <Page title="Queues" note="Queues for Amazon SQS clients." actions={actions}>
       <Loaded poll={poll}>

@@ -3,7 +3,7 @@
  * @module
  */
 import { Opener } from "../../ui/dialog.tsx";
-import { count, plural } from "../../ui/format.ts";
+import { count, percent, plural } from "../../ui/format.ts";
 import { Badge, Banner, Card, Facts, Progress } from "../../ui/layout.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
 import { type Bytes, quoted, shortened } from "../data/bytes.ts";
@@ -11,8 +11,6 @@ import { KeyLink } from "../data/key-link.tsx";
 import type { Redis } from "../data/redis.ts";
 import { DropIndex } from "./changes.tsx";
 import type { Index, IndexField, IndexInfo } from "./indexes.ts";
-
-export const percent = (fraction: number): string => `${Math.floor(100 * fraction)} %`;
 
 const code = (text: Bytes) => <bdi class="mono">{shortened(text, 200)}</bdi>;
 const word = (text: Bytes): string => (/^[\w.]+$/.test(text) ? text : quoted(text));

@@ -6,7 +6,7 @@ import { useEffect, useMemo, useState } from "preact/hooks";
 import { usePoll } from "../../api/poll.ts";
 import { useKeptState } from "../../api/session.ts";
 import { Opener } from "../../ui/dialog.tsx";
-import { bytes, count } from "../../ui/format.ts";
+import { bytes, count, percent } from "../../ui/format.ts";
 import { Badge, Card, Page } from "../../ui/layout.tsx";
 import { Empty, Loaded } from "../../ui/states.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
@@ -14,7 +14,7 @@ import { type Bytes, shortened } from "../data/bytes.ts";
 import { DataInfoPage } from "../data/parts.tsx";
 import { Redis } from "../data/redis.ts";
 import { NewIndex } from "./changes.tsx";
-import { IndexDetails, percent, prefixesOf } from "./details.tsx";
+import { IndexDetails, prefixesOf } from "./details.tsx";
 import { type Index, type IndexInfo, loadIndexes } from "./indexes.ts";
 import { everything, QueryCard } from "./query.tsx";
 

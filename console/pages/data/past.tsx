@@ -1,0 +1,213 @@
+/**
+ * A key's past: its value at a chosen moment, read from the backup, and a way to put it back.
+ * @module
+ */
+import { useEffect, useRef, useState } from "preact/hooks";
+import * as proto from "../../../src/proto/strongroom/admin/v1/past_pb.ts";
+import { clientOf } from "../../api/client.ts";
+import { useHealth } from "../../api/health.ts";
+import { type Problem, problemOf, sentence } from "../../api/problem.ts";
+import { Button, Field } from "../../ui/controls.tsx";
+import { ChangeDialog, Dialog, type Outcome } from "../../ui/dialog.tsx";
+import { bytes, parseTime, percent, plural, time } from "../../ui/format.ts";
+import { Banner, Progress } from "../../ui/layout.tsx";
+import { ProblemBanner } from "../../ui/states.tsx";
+import { Table } from "../../ui/table.tsx";
+import { type Bytes, escaped, fromArray, shortened, toArray, unescaped } from "./bytes.ts";
+import { typedFor } from "./forms.tsx";
+import { TypeBadge } from "./key.tsx";
+import type { Redis } from "./redis.ts";
+import { ValueField } from "./value.tsx";
+
+const pastService = clientOf(proto.PastService);
+const minuteMs = 60_000;
+const shortcuts = [
+  ["5 minutes ago", 5 * minuteMs],
+  ["1 hour ago", 60 * minuteMs],
+  ["1 day ago", 1440 * minuteMs],
+] as const;
+const columnTitles: Readonly<Record<string, readonly string[]>> = {
+  hash: ["Field", "Value"],
+  zset: ["Member", "Score"],
+  stream: ["ID", "Fields"],
+  set: ["Member"],
+  list: ["Element"],
+};
+
+interface PastProps {
+  redis: Redis;
+  name: Bytes;
+  /** Called with the name under which the value was put back. */
+  onRestored: (name: Bytes) => void;
+  onClose: () => void;
+}
+
+interface Found {
+  readonly timeMs: number;
+  readonly value: proto.PastValue;
+}
+
+/** Follows a stream of the service, and cancels it when the component is removed. */
+function useReplay() {
+  const [progress, setProgress] = useState<Pick<proto.PastProgress, "step" | "part"> | null>(null);
+  const stop = useRef<AbortController | null>(null);
+  useEffect(() => () => stop.current?.abort(), []);
+  const follow = async <Response extends { progress?: proto.PastProgress | undefined }>(
+    call: (options: { signal: AbortSignal }) => AsyncIterable<Response>,
+  ): Promise<Response> => {
+    stop.current = new AbortController();
+    setProgress({ step: "starting", part: 0 });
+    try {
+      let last: Response | undefined;
+      for await (last of call({ signal: stop.current.signal })) setProgress(last.progress ?? null);
+      if (last !== undefined && last.progress === undefined) return last;
+      throw new Error("The node ended the call before it was complete");
+    } finally {
+      setProgress(null);
+    }
+  };
+  const bar = progress && (
+    <Progress label={sentence(progress.step)} part={progress.part} note={percent(progress.part)} />
+  );
+  return { follow, bar };
+}
+
+function PastValue({ found: { timeMs, value } }: { found: Found }) {
+  const { type, length, expireAtMs, complete } = value;
+  if (type === "none")
+    return (
+      <Banner tone="info" title={`The key did not exist at ${time(timeMs)}, or has been erased.`} />
+    );
+  const rows = value.rows.map(({ cells }, id) => ({ id, cells: cells.map(fromArray) }));
+  const titles = columnTitles[type];
+  const columns = (titles ?? []).map((title, n) => ({
+    title,
+    cell: ({ cells }: (typeof rows)[number]) => {
+      const own = cells.slice(n, n === titles.length - 1 ? undefined : n + 1);
+      return <bdi class="datum mono">{own.map((cell) => shortened(cell, 300)).join(" ")}</bdi>;
+    },
+  }));
+  return (
+    <>
+      <p>
+        <TypeBadge type={type} /> {titles ? plural(length, "element") : bytes(length)} at{" "}
+        {time(timeMs)}
+        {expireAtMs > 0n && `, with a TTL until ${time(expireAtMs)}`}
+      </p>
+      {titles === undefined ? (
+        <ValueField key={timeMs} label="Earlier value" initial={rows[0].cells[0]} />
+      ) : (
+        <Table
+          label="Earlier value"
+          columns={columns}
+          rows={rows}
+          rowKey={({ id }) => id}
+          empty="Empty."
+        />
+      )}
+      {!complete && (
+        <Banner tone="info" title="This is only the beginning. All of it can be put back." />
+      )}
+    </>
+  );
+}
+
+function PutBack({ redis, name, onRestored, onClose, found }: PastProps & { found: Found }) {
+  const { timeMs, value } = found;
+  const [target, setTarget] = useState(escaped(name));
+  const { follow, bar } = useReplay();
+  const to = unescaped(target);
+  const replace = to === name;
+  const run = async (): Promise<Outcome> => {
+    const what = { database: redis.database, keys: [toArray(name)], to: toArray(to) };
+    const request = { ...what, moment: { timeMs: BigInt(timeMs) }, replace, revive: true };
+    const result = await follow((options) => pastService.restorePastKeys(request, options));
+    if (result.existing > 0n) throw new Error("A key with this name already exists");
+    if (result.restored === 0n) throw new Error(result.failure || "The key has been erased");
+    onRestored(to);
+    return `Put back the value of ${time(timeMs)}.`;
+  };
+  const hasExpired = value.expireAtMs > 0n && value.expireAtMs <= Date.now();
+  return (
+    <ChangeDialog
+      title={`Put back the value of ${time(timeMs)}`}
+      verb="Put back"
+      typed={replace ? typedFor(name) : undefined}
+      run={run}
+      onClose={onClose}
+    >
+      <Field
+        mono
+        label="Name"
+        hint={replace ? "This replaces the key's current value." : "This creates a new key."}
+        value={target}
+        onValue={setTarget}
+      />
+      {hasExpired && <Banner tone="info" title="Its TTL has ended since, so it will not expire." />}
+      {bar}
+    </ChangeDialog>
+  );
+}
+
+/** The time span that the backups of all groups cover, as a sentence. */
+function useCoverage(): string {
+  const backups = useHealth(5000).data?.groups.map(({ backup }) => backup) ?? [];
+  if (backups.includes(undefined)) return "The database has no backup.";
+  const oldestMs = backups.map((backup) => backup?.oldestMs ?? 0);
+  if (oldestMs.length === 0 || oldestMs.includes(0)) return "";
+  const newestMs = Math.min(...backups.map((backup) => backup?.newestMs ?? 0));
+  return `The backup covers ${time(Math.max(...oldestMs))} to ${time(newestMs)}.`;
+}
+
+export function Past(props: PastProps) {
+  const { redis, name, onClose } = props;
+  const before = (ms: number): string => time(Date.now() - ms).slice(0, 19);
+  const [text, setText] = useState(() => before(shortcuts[0][1]));
+  const [result, setResult] = useState<{ found?: Found; problem?: Problem }>({});
+  const [isConfirming, setConfirming] = useState(false);
+  const { follow, bar } = useReplay();
+  const coverage = useCoverage();
+  const { found, problem } = result;
+  const load = async () => {
+    const timeMs = parseTime(text);
+    if (Number.isNaN(timeMs)) throw new Error("Enter the time as YYYY-MM-DD HH:MM:SS");
+    const moment = { timeMs: BigInt(timeMs) };
+    const request = { database: redis.database, key: toArray(name), moment };
+    const { value } = await follow((options) => pastService.getPastKey(request, options));
+    setResult({ found: { timeMs, value: value as proto.PastValue } });
+  };
+  const submit = (event: Event) => {
+    event.preventDefault();
+    setResult({});
+    load().catch((error) => setResult({ problem: problemOf(error) }));
+  };
+  if (isConfirming && found !== undefined) return <PutBack {...props} found={found} />;
+  return (
+    <Dialog title={`The past of ${shortened(name, 80)}`} onClose={onClose}>
+      <p class="muted past">{coverage} The node replays the backup, which can take a while.</p>
+      <form class="form-row" onSubmit={submit}>
+        <Field mono label="Time in UTC" value={text} onValue={setText} />
+        <Button submit kind="primary" disabled={bar !== null}>
+          Show
+        </Button>
+      </form>
+      <div class="row">
+        {shortcuts.map(([label, ms]) => (
+          <Button key={label} small onClick={() => setText(before(ms))}>
+            {label}
+          </Button>
+        ))}
+      </div>
+      {bar}
+      {problem !== undefined && <ProblemBanner problem={problem} />}
+      {found !== undefined && <PastValue found={found} />}
+      {found !== undefined && found.value.type !== "none" && (
+        <footer class="row end">
+          <Button disabled={!redis.permits("RESTORE")} onClick={() => setConfirming(true)}>
+            Put back…
+          </Button>
+        </footer>
+      )}
+    </Dialog>
+  );
+}
