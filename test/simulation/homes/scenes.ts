@@ -9,7 +9,7 @@ import { newHistoryId } from "../../../src/control/document.ts";
 import { KeyringFileKeeper } from "../../../src/control/keeper.ts";
 import { smallOptions } from "../../../src/node/testing/harness.ts";
 import { directoryAttacks } from "../attacks.ts";
-import { documentIn, etcdRoot, Group } from "../cluster.ts";
+import { documentIn, etcdRoot, Group, valueIn } from "../cluster.ts";
 import { EtcdService } from "../etcd/service.ts";
 import { EtcdStore } from "../etcd/store.ts";
 import { replaceEtcd } from "../faults.ts";
@@ -272,11 +272,15 @@ const outages: Readonly<Record<string, Scene>> = {
     const { cluster } = group;
     const { etcd, world, plan } = cluster;
     const isHidden = (): boolean => !seesLeaderOf(other.machines[0], group);
-    for (let n = 0; n < 4 && group.home !== etcd; n++) {
+    const record = `copy/1/life/${group.leaders[0].node?.cluster?.self.incarnation}`;
+    // With the interval between two copies, this exceeds the lease by less than a second.
+    const outageMs = 1.1 * plan.log.validMs + 400;
+    for (let n = 0; n < 2 && group.home !== etcd; n++) {
+      const before = valueIn(etcd, record);
+      await world.until(() => valueIn(etcd, record) !== before, 5000);
       cutFromDirectory(group);
-      // The leader could pause for this long, and still be alive for its own group.
-      world.after(0.85 * plan.log.validMs, () => etcd.barred.clear());
-      if (await world.until(isHidden, plan.log.validMs + world.between(1000, 1500)))
+      world.after(outageMs, () => etcd.barred.clear());
+      if (await world.until(isHidden, outageMs + 1000))
         throw new Finding("leader hidden", "by a late copy");
     }
   },
