@@ -252,3 +252,14 @@ test("queries: SLOP also applies inside unions, negations and weights", async ()
   for (const query of ["(x z) | other", "(x z)=>{$weight: 2}", "x -(-(x z))"])
     expect(await client.keys("i", query, "SLOP", 0), query).toEqual(["near"]);
 });
+
+test("queries: FT.INFO has the positions on which go-redis and node-redis 4 rely", async () => {
+  const { client } = await openSearchNode();
+  await client.send("FT.CREATE i STOPWORDS 1 the SCHEMA t TEXT");
+  const info = (await client.send("FT.INFO i")) as Plain[];
+  const names = [8, 38, 40, 42, 44, 46, 48].map((at) => info[at]).join(" ");
+  expect(names).toBe(
+    "num_docs hash_indexing_failures indexing percent_indexed gc_stats cursor_stats stopwords_list",
+  );
+  expect(info[47]).toHaveLength(8);
+});

@@ -1,8 +1,10 @@
 /**
  * FT.INFO index
  *
- * Reply: the definition and the statistics of an index, under Redis's names. The order of a field's
- * properties is also that of Redis, because RedisVL reads them by position.
+ * Reply: the definition and the statistics of an index, under Redis's names. Hazard: clients read
+ * it by position. RedisVL does so for a field's properties, go-redis for `cursor_stats`, and
+ * node-redis 4 for everything up to `stopwords_list`. So the figures of Redis's own data structures
+ * are present too, as zeros.
  * https://redis.io/docs/latest/commands/ft.info/
  * @module
  */
@@ -89,6 +91,20 @@ function describeDefinition(definition: IndexDefinition): Section {
   };
 }
 
+const zeros = (...names: string[]): Section =>
+  Object.fromEntries(names.map((name) => [name, new Double(0)]));
+
+const garbageCollection = zeros(
+  ...["bytes_collected", "total_ms_run", "total_cycles", "average_cycle_time_ms"],
+  ...["last_run_time_ms", "gc_numeric_trees_missed", "gc_blocks_denied"],
+);
+
+/** The global figures cover only this index, because the user may not see the others. */
+function describeCursors(count: number): Section {
+  const global = { global_idle: count, global_total: count };
+  return { ...global, index_capacity: cursorsMax, index_total: count };
+}
+
 function describeSize(statistics: IndexStatistics): Section {
   const { documents, postings, bytes, vectorBytes } = statistics.counts;
   return {
@@ -98,8 +114,11 @@ function describeSize(statistics: IndexStatistics): Section {
     num_records: postings,
     inverted_sz_mb: megabytes(bytes - vectorBytes),
     vector_index_sz_mb: megabytes(vectorBytes),
-    total_index_memory_sz_mb: megabytes(bytes),
+    total_inverted_index_blocks: 0,
+    ...zeros("offset_vectors_sz_mb", "doc_table_size_mb"),
+    ...zeros("sortable_values_size_mb", "key_table_size_mb"),
     records_per_doc_avg: new Double(postings / documents || 0),
+    ...zeros("bytes_per_record_avg", "offsets_per_term_avg", "offset_bits_per_record_avg"),
   };
 }
 
@@ -124,10 +143,12 @@ function describe(handle: IndexHandle, statistics: IndexStatistics, resp3: boole
     hash_indexing_failures: counts.failures,
     indexing: Number(statistics.isBuilding),
     percent_indexed: new Double(statistics.progress),
+    gc_stats: garbageCollection,
+    cursor_stats: describeCursors(counts.cursors),
+    stopwords_list: definition.stopWords,
+    total_index_memory_sz_mb: megabytes(counts.bytes),
     number_of_uses: statistics.uses,
     cleaning: 0,
-    cursor_stats: { index_capacity: cursorsMax, index_total: counts.cursors },
-    stopwords_list: definition.stopWords,
     "Index Errors": describeErrors(statistics),
   };
 }
