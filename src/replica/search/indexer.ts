@@ -29,6 +29,9 @@ export interface IndexerDeps extends StoredDocumentsDeps {
 /** The keys in one step of a build, and the cost of reading the name of one. */
 const stepKeys = 256;
 const nameUnits = 1500;
+/** The cost of setting up one field of an empty index, and one prefix. */
+const fieldUnits = 2000;
+const prefixUnits = 600;
 /** The blocks of deadlines that are examined in one step, and the cost of that step. */
 const deadlineBlocks = 4;
 const deadlineUnits = 50_000;
@@ -119,10 +122,14 @@ export class Indexer implements ChangeObserver {
     return this.all.some(({ index, isBuilt, isNew }) => index !== null && !isBuilt && !isNew);
   }
 
-  /** Creates, drops and restarts indexes as needed. Must be called inside a read. */
-  synchronize(): void {
+  /**
+   * Creates, drops and restarts indexes as needed. Must be called inside a read.
+   * @returns the units of work.
+   */
+  synchronize(): number {
     const { databases, settings } = this.deps;
-    const { seen, documents } = this;
+    const { seen, documents, budget } = this;
+    budget.reset();
     this.openBatches.clear();
     const isClockBack = databases.nowMs + clockStepMsMax < documents.expiredThroughMs;
     if (isClockBack) documents.expiredThroughMs = 0;
@@ -138,6 +145,7 @@ export class Indexer implements ChangeObserver {
     seen.erasures = databases.erasures.version;
     seen.bytesMax = settings.searchBytesMax;
     this.review();
+    return budget.used;
   }
 
   /** @returns true if an index was dropped or changed. */
@@ -149,14 +157,17 @@ export class Indexer implements ChangeObserver {
       const text = catalog.textOf(name) as string;
       const known = former.find((local) => local.name === name);
       if (known?.text === text) return known;
-      const schema = new Schema(catalog.definitionOf(name), new Budget());
+      const schema = new Schema(catalog.definitionOf(name), this.budget);
       const isNew = known?.isNew ?? this.seen.version >= 0;
       return this.restart(new LocalIndex(name, text, schema, isNew));
     });
     this.seen.version = indexes.version;
     const dropped = former.filter((local) => !this.all.includes(local));
-    if (dropped.length > 0 || this.all.length > former.length)
-      this.prefixes = new PrefixTable(this.all, ({ schema }) => schema.definition.prefixes);
+    if (dropped.length > 0 || this.all.length > former.length) {
+      const prefixesOf = ({ schema }: LocalIndex) => schema.definition.prefixes;
+      this.prefixes = new PrefixTable(this.all, prefixesOf);
+      this.budget.charge(this.all.flatMap(prefixesOf).length * prefixUnits);
+    }
     // Any observer slows the fast path down, so a node without indexes has none.
     if (this.all.length > 0) resident.changeObservers.add(this);
     else resident.changeObservers.delete(this);
@@ -167,6 +178,7 @@ export class Indexer implements ChangeObserver {
   private restart(local: LocalIndex): LocalIndex {
     const { databases, kernels } = this.deps;
     local.restart(new SearchIndex(local.schema, databases.resident.entries.secret, kernels));
+    this.budget.charge(local.schema.fields.length * fieldUnits);
     return local;
   }
 

@@ -2,6 +2,7 @@
 // never produce a partial answer.
 import { expect, test, vi } from "vitest";
 import { until } from "../../platform/testing/wait.ts";
+import { Budget } from "../../state/keyspace/budget.ts";
 import { DocumentTable } from "../../state/search/index/document-table.ts";
 import { Indexer } from "./indexer.ts";
 import { float32, type Plain, SearchClient, type Word } from "./testing/client.ts";
@@ -205,6 +206,21 @@ test("limits: nested proximity clauses pay for the clauses that they visit", asy
   await client.send("FT.CREATE i SCHEMA t TEXT");
   const query = `${"(".repeat(100)}${"* ".repeat(1000)}${"* )=>{$slop:1}".repeat(100)}`;
   expect(await client.keys("i", query)).toMatch(/SEARCH_TIMED_OUT/);
+});
+
+test("limits: a query pays for the indexes that it has to set up again", async () => {
+  const { client } = await openSearchNode();
+  const fields = times(500, (n) => `f${n} TAG`).join(" ");
+  await client.setUp(`FT.CREATE wide SCHEMA ${fields}`, "FT.CREATE i SCHEMA g TAG");
+  const paid = vi.spyOn(Budget.prototype, "pay");
+  const round = [
+    ["SWAPDB", "0", "1"],
+    ["FT.SEARCH", "i", "*"],
+  ];
+  await client.node.exec(...round, ...round);
+  const large = paid.mock.calls.filter(([units]) => units >= 1_000_000);
+  paid.mockRestore();
+  expect(large).toHaveLength(2);
 });
 
 test("limits: a build leaves the cache as it is", async () => {

@@ -139,7 +139,8 @@ export class SearchService implements SearchContext {
 
   handleOf(name: string): IndexHandle {
     if (this.deps.state.isStopping) throw errorReply("ERR", "NODE_STOPPING");
-    this.indexer.synchronize();
+    // A transaction could otherwise alternate SWAPDB and queries without reaching any limit.
+    this.deps.databases.budget.pay(this.indexer.synchronize());
     const local = this.localNamed(name) as LocalIndex;
     const { schema, cursors, uses } = local;
     return {

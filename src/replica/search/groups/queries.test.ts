@@ -2,10 +2,11 @@
 // while slots migrate and leaders change. It fails rather than return a partial or doubled answer.
 // Method: the same documents go into the cluster and into a single node. Matches are compared with
 // a plain evaluation, and whole replies with those of the single node.
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { leaderOf } from "../../../cluster/testing/nodes.ts";
 import { runSeed, sized } from "../../../platform/testing/sized.ts";
 import { until } from "../../../platform/testing/wait.ts";
+import { ScanQueue } from "../scan-queue.ts";
 import { fieldsOf, float32, type Plain, SearchClient, type Word } from "../testing/client.ts";
 import { SearchCluster } from "../testing/groups.ts";
 import { queryVector, RandomData, readDocuments, schemas } from "../testing/model.ts";
@@ -186,4 +187,25 @@ test("groups: large results arrive whole, up to a limit", async () => {
   const copies = Array.from({ length: 40 }, (_, n) => ["blob", "AS", `copy${n}`]).flat();
   const reply = await client.send("FT.SEARCH i * RETURN", copies.length, ...copies);
   expect(reply).toMatch(/^-ERR \[SEARCH_RESULT_TOO_LARGE\]/);
+});
+
+test("groups: the part of another group can wait for a vector scan", async () => {
+  const cluster = await SearchCluster.open();
+  const field = "$[*] AS v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2";
+  await cluster.at(0).setUp(`FT.CREATE i ON JSON SCHEMA ${field}`);
+  const points = (x: number): string => JSON.stringify(Array(5000).fill([x]));
+  // These keys belong to group 1, except for the last one.
+  const keys = ["{a}1", "{a}2", "{a}3", "{b}4"];
+  for (const [n, key] of keys.entries()) await cluster.route(["JSON.SET", key, "$", points(n)]);
+  const queued = vi.spyOn(ScanQueue.prototype, "add");
+  const more = ["PARAMS", 2, "q", float32(9), "DIALECT", 2];
+  const knn = "*=>[KNN 2 @v $q AS d]";
+  const found = await cluster.at(0).send("FT.SEARCH i", knn, "NOCONTENT", ...more);
+  const opened = await cluster.at(0).send("FT.AGGREGATE i", knn, "WITHCURSOR", "COUNT", 1, ...more);
+  const { length } = queued.mock.calls;
+  queued.mockRestore();
+  expect(length).toBeGreaterThanOrEqual(2);
+  expect(found).toEqual([2, "{b}4", "{a}3"]);
+  const rows = await drain([cluster.at(1)], opened);
+  expect(rows.map((row) => fieldsOf(row).d)).toEqual(["36", "49"]);
 });

@@ -153,3 +153,12 @@ test("vector kernels: the addon gives the same results, and checks its bounds", 
   ];
   for (const call of invalidCalls) expect(call).toThrow(RangeError);
 });
+
+test("vector scan: the expected work includes collecting many neighbours", () => {
+  const model = new Model(2, "L2");
+  for (let doc = 0; doc < 2000; doc++) model.set(doc, Float64Array.of(doc, 0));
+  const request = { column: model.column, vector: new Float64Array(2), effort: Infinity };
+  const scan = new VectorScan({ ...request, goal: { k: 1e9 } }, model.docs(2000));
+  scan.finish(new Budget());
+  expect(scan.units).toBeLessThan(2 * scan.expectedUnits);
+});

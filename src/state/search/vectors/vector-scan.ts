@@ -75,7 +75,7 @@ export class VectorScan {
   }
 
   private passOver(docs: BitSet) {
-    const { column, vector, effort } = this.request;
+    const { column, vector, effort, goal } = this.request;
     const count = docs.count();
     const rows = count * column.rowsPerDocument;
     const pages = rows < 4 * column.pages.length ? column.pagesOf(docs.toArray()) : column.pages;
@@ -87,7 +87,8 @@ export class VectorScan {
     const scanning = signs
       ? pageRows * this.signUnits
       : pageRows * filterUnits + rows * this.byteUnits;
-    this.expectedUnits = Math.round(preparing + scanning);
+    const collected = "k" in goal ? Math.min(rows, goal.k * column.rowsPerDocument) : 0;
+    this.expectedUnits = Math.round(preparing + scanning + collected * this.candidates.units);
     this.units += docs.capacity / 8 + column.pages.length + column.rowsPerPage;
     return { docs, pages: pages.values(), query: new PageQuery(vector, column, signs) };
   }
