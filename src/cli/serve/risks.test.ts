@@ -16,7 +16,8 @@ const dayMs = 86_400_000;
 const nowMs = 1000 * dayMs;
 const hash = `#${"0".repeat(64)}`;
 const ports = { port: 6380, "tls-port": 0, "sqs-port": 0, "sqs-tls-port": 0 };
-const local = { ...ports, bind: ["127.0.0.1", "-::1"], etcd: [], "accept-risk": [] };
+const etcds = { etcd: [], "directory-etcd": [] };
+const local = { ...ports, ...etcds, bind: ["127.0.0.1", "-::1"], "accept-risk": [] };
 const network = { bind: ["*"], port: 0, "tls-port": 6380 };
 
 function keyring(...changes: Partial<KeyInfo>[]): Pick<RiskFacts, "keyring"> {
@@ -65,6 +66,7 @@ test("risks: connections, keys and backups are reported, unless they are accepte
     [{ ...network, "sentinel-port": 26_379 }, {}, "sentinel-without-tls serious"],
     [{ etcd: ["http://[::1]:2379", "http://localhost", "https://10.0.0.1"] }, {}, ""],
     [{ etcd: ["https://10.0.0.1", "http://127.example.com"] }, {}, "etcd-without-tls serious"],
+    [{ "directory-etcd": ["http://10.0.0.1"] }, {}, "etcd-without-tls serious"],
     [{ "audit-log": "off" }, {}, "no-audit-log advisory"],
     [{}, { backup: undefined }, "no-backup advisory"],
     [{}, { backup: { drillMs: nowMs - 91 * dayMs } }, "no-drill advisory"],
