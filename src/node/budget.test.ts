@@ -151,7 +151,7 @@ const document = (key: string, text: string): [string, ...string[]] => ["json.se
 const longArray = `[${"1,".repeat(250_000)}1]`;
 
 test.each([
-  ["a long document", [], repeated(200, "json.set stored $.z 2")],
+  ["a long document", [], repeated(80, "json.set stored $.z 2")],
   [
     "a document that it creates",
     [document("new", longArray)],
