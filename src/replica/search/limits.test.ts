@@ -153,6 +153,19 @@ test("limits: near the memory limit, only writes that add to an index are refuse
   expect(await client.keys("i", "*")).toHaveLength(21);
 });
 
+test("limits: after a restart, an oversized index does not displace an older one", async () => {
+  const { client, restart } = await openSearchNode({ searchBytesMax: 4 * mebibyte });
+  await client.setUp(
+    "FT.CREATE old PREFIX 1 k: SCHEMA t TEXT",
+    ...times(60, (n) => wordy(`k:${n}`)),
+  );
+  expect(await client.keys("old", "*")).toHaveLength(60);
+  await client.send("FT.CREATE recent PREFIX 1 k: SCHEMA t TEXT NOSTEM");
+  await restart();
+  expect(await client.keys("old", "*")).toHaveLength(60);
+  expect(await client.keys("recent", "*")).toMatch(/SEARCH_INDEX_DISCARDED/);
+});
+
 test("limits: a document with too much data or a wrong value fails alone", async () => {
   const { client } = await openSearchNode({ valueBytesMax: 8 * mebibyte });
   await client.setUp(
@@ -161,11 +174,12 @@ test("limits: a document with too much data or a wrong value fails alone", async
     ["HSET", "unindexed", "c", "x".repeat(2 * mebibyte)],
     "HSET number n 12abc",
     "HSET point p 200,0",
+    ["HSET", "varied", "a", times(70_000, (n) => n.toString(36)).join(" ")],
   );
   expect(await client.keys("i", "*")).toEqual(["unindexed"]);
-  expect((await client.info("i")).hash_indexing_failures).toBe(3);
+  expect((await client.info("i")).hash_indexing_failures).toBe(4);
   await client.send("HSET number n 12");
-  expect(await client.info("i")).toMatchObject({ num_docs: 2, hash_indexing_failures: 2 });
+  expect(await client.info("i")).toMatchObject({ num_docs: 2, hash_indexing_failures: 3 });
 });
 
 test("limits: a log entry does not copy all its keys into each of many indexes", async () => {

@@ -9,6 +9,8 @@ import type { LocalIndex } from "./local-index.ts";
 /** The fraction of the limit above which a new index is given up, and writes are refused. */
 const newIndexShare = 0.8;
 const writesShare = 0.9;
+/** A smaller index is not regarded as the cause of a shortage. */
+const culpritShare = 0.1;
 /** The fraction that cursors may use. */
 const cursorsShare = 1 - writesShare;
 /**
@@ -42,7 +44,14 @@ export function indexToDiscard(indexes: Indexes, bytesMax: number): LocalIndex |
   if (bytes <= bytesMax * newIndexShare) return null;
   const bySize = indexes.filter(({ index }) => index !== null);
   bySize.sort((one, other) => other.bytes - one.bytes);
-  return bySize.find(({ isNew }) => isNew) ?? (bytes > bytesMax ? bySize[0] : null);
+  const fresh = bySize.find(({ isNew }) => isNew);
+  if (fresh !== undefined || bytes <= bytesMax) return fresh ?? null;
+  // After a restart no index is new, but one that never fitted must not displace an older one.
+  const building = bySize.filter(
+    (local) => !local.isBuilt && local.bytes > bytesMax * culpritShare,
+  );
+  const versionOf = ({ schema }: LocalIndex): number => schema.definition.version ?? 0;
+  return building.sort((one, other) => versionOf(other) - versionOf(one))[0] ?? bySize[0];
 }
 
 /** An index whose rebuild would free much memory that is needed, or null if there is none. */

@@ -31,6 +31,9 @@ export interface AnalyzedDocument {
 /** The cost of tokenizing and indexing one byte of text, and one element of a vector. */
 const textByteUnits = 12;
 const elementUnits = 3;
+/** The cost of adding a new term to an index and removing it again, with its stem. */
+const distinctTermUnits = 600;
+const uncountedTermsMax = 50;
 
 /** The term under which a tag is indexed and searched. */
 export function tagTerm(field: Field, tag: string): string {
@@ -112,7 +115,11 @@ export function analyze(
     }
     const texts = textsOf(document, field, budget);
     for (const text of texts ?? []) count(text.length, textByteUnits);
-    return texts === null ? null : analyzeTexts(schema, field, texts);
+    const analyzed = texts === null ? null : analyzeTexts(schema, field, texts);
+    const terms = analyzed?.terms ?? [];
+    // Most terms of a short text are already known, so they are cheaper, and not worth counting.
+    if (terms.length > uncountedTermsMax) budget.pay(new Set(terms).size * distinctTermUnits);
+    return analyzed;
   });
   const score = parseNumber(textAt(document, schema.scoreLocation, budget) ?? "");
   return { fields, score: Number.isFinite(score) ? score : schema.definition.score };

@@ -65,7 +65,7 @@ export class IndexCatalog {
   /** Creates or replaces an index. @throws CommandError, without a change, at a limit. */
   put(name: string, definition: IndexDefinition): void {
     const { indexesMax, definitionBytesMax, catalogBytesMax } = searchLimits;
-    const text = JSON.stringify(definition);
+    const text = JSON.stringify({ ...definition, version: this.version });
     const others = this.names.filter((other) => other !== name);
     const bytes = others.reduce((sum, other) => sum + (this.textOf(other)?.length ?? 0), 0);
     if (text.length > definitionBytesMax)

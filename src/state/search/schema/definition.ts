@@ -62,6 +62,8 @@ export interface IndexDefinition {
   /** Replaces the default stop words. */
   readonly stopWords?: readonly string[];
   readonly hints: readonly (typeof storageHints)[number][];
+  /** The catalog's version when the definition was stored, which orders the indexes by age. */
+  readonly version?: number;
 }
 
 /** These limits decide the replies of logged commands, so they belong to the feature level. */
