@@ -26,8 +26,11 @@ function newFindings(skips = false) {
   return { findings: new Findings(report, skips), lines };
 }
 
-const storedIn = ({ node }: SearchClient) =>
-  new Map([...replicaOf(node).databases.indexes.all].filter(([name]) => name !== "version"));
+/** The definitions and aliases, without the versions, which depend on the order of the changes. */
+function storedIn({ node }: SearchClient): Map<string, string> {
+  const rows = [...replicaOf(node).databases.indexes.all].filter(([name]) => name !== "version");
+  return new Map(rows.map(([name, text]) => [name, text.replace(/,"version":\d+/, "")]));
+}
 
 test("import: indexes and aliases arrive, and later changes replace them", async () => {
   const { client: source } = await openSearchNode();
