@@ -1,6 +1,6 @@
-import { createServer } from "node:http2";
+import { createServer, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { pause } from "../testing/wait.ts";
 import { GrpcConnection } from "./grpc.ts";
 
@@ -20,4 +20,33 @@ test("grpc: a connection may be closed before it is established", async () => {
   process.off("uncaughtException", note);
   server.close();
   expect(failures).toEqual([]);
+});
+
+const call = { path: "/a.B/C", message: [] };
+
+/** Connects to a server that answers every call with `respond`. */
+async function connectTo(respond: (stream: ServerHttp2Stream) => void): Promise<GrpcConnection> {
+  const server = createServer();
+  server.on("stream", (stream: ServerHttp2Stream) => {
+    stream.on("error", () => {});
+    stream.resume();
+    respond(stream);
+  });
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  const { port } = server.address() as AddressInfo;
+  const connection = new GrpcConnection(`http://127.0.0.1:${port}`);
+  onTestFinished(() => {
+    connection.close();
+    server.close();
+  });
+  return connection;
+}
+
+test.each([
+  ["100% wrong", "100% wrong"],
+  ["a%1B%5B2Jb", "a?[2Jb"],
+])("grpc: the status message %s fails only its call", async (sent, message) => {
+  const headers = { "grpc-status": "14", "grpc-message": sent };
+  const connection = await connectTo((stream) => stream.respond(headers, { endStream: true }));
+  await expect(connection.unary(call, 60_000)).rejects.toMatchObject({ status: 14, message });
 });

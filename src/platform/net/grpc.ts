@@ -52,6 +52,7 @@ export interface GrpcStreamEvents {
 /** Requests up to this size are copied into one write. */
 const copiedBytesMax = 4096;
 const prefixBytes = 5;
+const statusCharsMax = 1000;
 /**
  * The flow control window, which is large enough that a large response needs no extra round trips.
  */
@@ -67,6 +68,16 @@ function causeOf(error: Error): string {
   if (alert !== undefined) return `the server rejected the TLS connection: ${alert}`;
   if (inner.message.includes("wrong version number")) return "the server does not use TLS";
   return inner.message.split(/[;\n]/)[0];
+}
+
+/** Decodes `grpc-message`. The server is not trusted, and the text may end up in a terminal. */
+function statusText(encoded: string): string {
+  const start = encoded.slice(0, statusCharsMax);
+  try {
+    return decodeURIComponent(start).replace(/\p{Cc}/gu, "?");
+  } catch {
+    return start.replace(/\p{Cc}/gu, "?");
+  }
 }
 
 /** One connection to one server. After a connection error, open a new one. */
@@ -143,8 +154,7 @@ export class GrpcConnection {
     const readStatus = (headers: Readonly<Record<string, unknown>>): void => {
       const code = headers["grpc-status"];
       if (code === undefined) return;
-      const text = decodeURIComponent(String(headers["grpc-message"] ?? ""));
-      status = new GrpcError(Number(code), text);
+      status = new GrpcError(Number(code), statusText(String(headers["grpc-message"] ?? "")));
     };
     const frames = new MessageFrames((message) => {
       if (!over) events.message(message);
