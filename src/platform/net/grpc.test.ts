@@ -50,3 +50,12 @@ test.each([
   const connection = await connectTo((stream) => stream.respond(headers, { endStream: true }));
   await expect(connection.unary(call, 60_000)).rejects.toMatchObject({ status: 14, message });
 });
+
+test("grpc: a response above the limit fails its call before it has arrived", async () => {
+  const connection = await connectTo((stream) => {
+    stream.respond();
+    stream.write(Buffer.of(0, 0, 0, 4, 1));
+  });
+  const reply = connection.unary({ ...call, responseBytesMax: 1024 }, 60_000);
+  await expect(reply).rejects.toThrow("a response is too large");
+});

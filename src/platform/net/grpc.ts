@@ -41,6 +41,8 @@ export interface GrpcCall {
   /** The encoded message, in chunks. They must not be modified until the call completes. */
   readonly message: readonly Uint8Array[];
   readonly headers?: Readonly<Record<string, string>>;
+  /** A larger response message fails the call before it is received. Default: no limit. */
+  readonly responseBytesMax?: number | undefined;
 }
 
 export interface GrpcStreamEvents {
@@ -161,7 +163,12 @@ export class GrpcConnection {
     });
     stream.on("response", readStatus);
     stream.on("trailers", readStatus);
-    stream.on("data", (data: Buffer) => frames.add(data));
+    stream.on("data", (data: Buffer) => {
+      if (over || frames.add(data, call.responseBytesMax)) return;
+      status = new GrpcError(grpcStatus.resourceExhausted, `${this.url}: a response is too large`);
+      end();
+      stream.close(cancel);
+    });
     stream.on("error", (error) => {
       if (status === lost)
         status = new GrpcError(grpcStatus.unavailable, `${this.url}: ${causeOf(error)}`);
@@ -191,20 +198,23 @@ class MessageFrames {
     this.received = received;
   }
 
-  add(data: Buffer): void {
+  /** @returns false if a message announces more than `bytesMax`. */
+  add(data: Buffer, bytesMax = Number.POSITIVE_INFINITY): boolean {
     this.parts.push(data);
     this.bytes += data.length;
     while (this.bytes >= this.needed) {
       const all = this.parts.length === 1 ? this.parts[0] : Buffer.concat(this.parts);
       this.parts = [all];
       const end = prefixBytes + all.readUInt32BE(1);
+      if (end - prefixBytes > bytesMax) return false;
       this.needed = end;
-      if (this.bytes < end) return;
+      if (this.bytes < end) return true;
       this.parts = [all.subarray(end)];
       this.bytes -= end;
       this.needed = prefixBytes;
       this.received(all.subarray(prefixBytes, end));
     }
+    return true;
   }
 }
 

@@ -24,6 +24,8 @@ export interface EtcdServers {
   readonly endpoints: readonly string[];
   readonly tls?: GrpcTls;
   readonly login?: { readonly user: string; readonly password: string };
+  /** See `GrpcCall`. It does not apply to watches. */
+  readonly responseBytesMax?: number;
 }
 
 const loginTimeoutMs = 2000;
@@ -99,13 +101,11 @@ export class EtcdChannel {
   }
 
   private async headers(connection: GrpcConnection): Promise<Record<string, string>> {
-    const { login } = this.servers;
+    const { login, responseBytesMax } = this.servers;
     if (login === undefined) return {};
+    const request = (): Uint8Array[] => encodeLogin(login.user, login.password).finish();
     this.token ??= connection
-      .unary(
-        { path: method.authenticate, message: encodeLogin(login.user, login.password).finish() },
-        loginTimeoutMs,
-      )
+      .unary({ path: method.authenticate, message: request(), responseBytesMax }, loginTimeoutMs)
       .then((answer) => decodeAnswer(answer, decodeToken));
     try {
       return { token: await this.token };
@@ -118,10 +118,11 @@ export class EtcdChannel {
   /** @throws GrpcError. */
   async call(path: string, message: MessageWriter, timeoutMs: number): Promise<Buffer> {
     const connection = this.open();
+    const target = { path, responseBytesMax: this.servers.responseBytesMax };
     try {
       const call = async (): Promise<Buffer> =>
         connection.unary(
-          { path, message: message.finish(), headers: await this.headers(connection) },
+          { ...target, message: message.finish(), headers: await this.headers(connection) },
           Math.max(timeoutMs, this.timeoutMsMin),
         );
       return await call().catch((error: GrpcError) => {

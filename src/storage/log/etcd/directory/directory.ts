@@ -60,6 +60,11 @@ type Snapshot = Awaited<ReturnType<EtcdDirectory["read"]>>;
 const timeoutMs = 1500;
 /** A typical size of a read, from which the growth of the timeout is derived. */
 const readBytes = 20_000;
+/**
+ * Above etcd's default limit for one value. Without a limit, a separate directory could exhaust the
+ * memory of every node in the cluster.
+ */
+const responseBytesMax = 2 << 20;
 /** Below etcd's default limit for operations per transaction. */
 export const operationsMax = 100;
 /** A shorter outage is not a problem, and a new or emptied directory is filled within this time. */
@@ -106,7 +111,8 @@ export class EtcdDirectory implements GroupDirectory {
     this.neighbours = neighbours;
     this.isSeparate = directory !== undefined;
     this.homeChannel = new EtcdChannel(servers);
-    this.channel = directory === undefined ? this.homeChannel : new EtcdChannel(directory);
+    const limited = directory && new EtcdChannel({ ...directory, responseBytesMax });
+    this.channel = limited ?? this.homeChannel;
     this.keys = new ClusterKeys(root);
     this.original = this.keys.group(group);
     this.copied = this.keys.copyOf(group);
