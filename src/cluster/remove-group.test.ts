@@ -41,6 +41,14 @@ test("remove group: nothing changes until the log of the lost group is closed", 
   expect(rows).toEqual(before);
 });
 
+test("remove group: no heir takes the slots of a group that the directory hides", async () => {
+  const { rows, owned, deps } = cluster();
+  rows[1].set("group:0", `${"cd".repeat(16)} 5001`);
+  const removal = removeGroup({ ...deps, groups: [1, 2] }, 2, true, 1);
+  await expect(removal).rejects.toThrow("cannot find group 0");
+  expect(owned()).toEqual(["0-99", "200-16383"]);
+});
+
 test("remove group: no heir takes slots that are in use, move, or have old keys", async () => {
   await expect(removeGroup(cluster([0, 1, 2]).deps, 2, true, 0)).rejects.toThrow(
     "nodes are running",

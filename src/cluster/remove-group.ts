@@ -67,6 +67,17 @@ function orphansIn(states: readonly SlotState[]): SlotTable {
   return owned.map((isOwned) => 1 - isOwned);
 }
 
+/**
+ * The directory could hide a running group, whose slots would then look like those of the lost one.
+ * So every group that another one has in its replicated list must take part.
+ */
+function requireAllKnown(states: readonly SlotState[], known: readonly number[]): void {
+  const listed = states.flatMap(({ rows }) => [...readGroupList(rows)]);
+  const gone = listed.filter(([, { removed }]) => removed).map(([group]) => group);
+  const hidden = listed.find(([group]) => !known.includes(group) && !gone.includes(group));
+  if (hidden !== undefined) refuse(`this node cannot find group ${hidden[0]} in the directory`);
+}
+
 /** A migrating slot briefly has no owner, and must not be mistaken for a slot of the lost group. */
 function requireQuiet(states: readonly SlotState[], orphans: SlotTable, lost: number): void {
   const isSame = formatSlots(orphansIn(states)) === formatSlots(orphans);
@@ -122,8 +133,10 @@ export async function removeGroup(
   }
   const others = deps.groups.filter((one) => one !== group).map(deps.sideOf);
   const read = (): Promise<SlotState[]> => Promise.all(others.map((side) => side.state()));
-  const listed = (await read()).flatMap(({ rows }) => readGroupList(rows).get(group) ?? []);
+  const first = await read();
+  const listed = first.flatMap(({ rows }) => readGroupList(rows).get(group) ?? []);
   if (listed.length === 0) throw new StrongroomError("SLOTS_GROUP_UNKNOWN", `group ${group}`);
+  requireAllKnown(first, [...deps.groups, group]);
   if (!force && !listed.some(({ removed }) => removed)) await refuseMigrations(deps.sideOf(group));
   const states = await read();
   const isMigrating = states.some((state) => partnersOf(state).includes(group));

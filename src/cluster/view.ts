@@ -235,7 +235,8 @@ export class MemberView implements ClusterMembership {
     const all = this.groups?.all ?? [];
     const running = all.filter(({ members }) => members.some(({ alive }) => alive));
     const deps = {
-      groups: all.map((one) => one.group),
+      // This node's own group is missing from `all` while the directory lacks its slots.
+      groups: [...new Set([this.root.place.group, ...all.map((one) => one.group)])],
       running: running.map((one) => one.group),
       fence: (number: number) => this.fence(number, home),
       sideOf: (number: number) => this.slotsOf(number),
