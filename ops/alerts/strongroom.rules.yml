@@ -420,7 +420,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'The directory shows that the group of this node also exists in another etcd'
+          summary: 'The directory shows that the group of this node also exists in another etcd, or shares slots'
           description: 'Clients may reach either copy. Run `strongroom cluster doctor`, and stop the wrong nodes. See docs/operations/several-etcds.md'
       - alert: StrongroomDirectoryIncomplete
         expr: 'strongroom_cluster_directory_problem{code="DIRECTORY_INCOMPLETE"} > 0'

@@ -89,6 +89,7 @@ test("groups: all nodes see the slots and the leader of each group", async () =>
   await zero.directory.copy();
   await zero.refresh();
   expect(seen(zero)).toEqual(both);
+  expect(zero.contestant).toBeNull();
 
   // After a move, the new owner publishes last.
   one.publish("8000-16383", logs[1].log.self.incarnation);
@@ -97,9 +98,12 @@ test("groups: all nodes see the slots and the leader of each group", async () =>
     [1, "8000-16383", "node-1"],
   ];
   await expect.poll(() => seen(zero), generous).toEqual(moved);
+  // If the old owner keeps its claim, as a restored group does, both serve these slots.
+  await expect.poll(() => [zero.contestant, one.contestant], generous).toEqual([1, 0]);
 
   logs[1].network.cut = true;
   await expect.poll(() => zero.all[1]?.leader, generous).toBeNull();
+  expect(zero.contestant).toBeNull();
   logs[1].network.cut = false;
   for (const { log } of logs) await log.close();
 });

@@ -215,7 +215,7 @@ export const peerErrors = {
   },
   DIRECTORY_CONFLICT: {
     retryable: false,
-    what: "the directory shows that this group also exists in another etcd",
+    what: "the directory shows that this group also exists in another etcd, or shares slots",
     kept: "both sides keep their data, but clients may be sent to either of them",
     todo:
       "stop the nodes that have the wrong --etcd, --group or --etcd-root; if the named key " +

@@ -6,7 +6,7 @@
  * @module
  */
 import { isStrongroomError } from "../../../base/errors.ts";
-import { parseSlots, shareOfSlots, slotCount } from "../../../base/slots.ts";
+import { haveCommon, parseSlots, shareOfSlots, slotCount } from "../../../base/slots.ts";
 import { GrpcError } from "../../../platform/net/grpc.ts";
 import type { ClusterGroups, GroupSummary, GroupTrust } from "../cluster-groups.ts";
 import type { EtcdChannel } from "./client/channel.ts";
@@ -80,6 +80,8 @@ export class EtcdGroups implements ClusterGroups {
   private claimed = 0;
   /** The listed groups that have published no slots in this node's directory. */
   private missing: readonly number[] = [];
+  /** The other groups that have published some of this group's slots. */
+  private overlapping: readonly number[] = [];
   /** The groups as of the last time the listeners were called. */
   private reported = "";
 
@@ -92,6 +94,7 @@ export class EtcdGroups implements ClusterGroups {
     this.directory = new EtcdDirectory(options, {
       pauseMs: intervalMs,
       missing: () => this.missing,
+      contestant: () => this.contestant,
       published: () => void this.refresh(),
     });
   }
@@ -114,6 +117,16 @@ export class EtcdGroups implements ClusterGroups {
     if (found === count || (found > 0 && group >= found)) return null;
     const began = `--groups is ${count}, but etcd has ${found} in ${root}/groups`;
     return `${began}: use the same number for all nodes; if no group exists yet, delete that key`;
+  }
+
+  /**
+   * Another group that claims some of this group's slots, or null. A group without a leader does
+   * not count, because it cannot withdraw the slots that it has migrated.
+   */
+  get contestant(): number | null {
+    const led = this.all.filter(({ leader }) => leader !== null).map(({ group }) => group);
+    if (!led.includes(this.own)) return null;
+    return this.overlapping.find((group) => led.includes(group)) ?? null;
   }
 
   trust(trust: GroupTrust): void {
@@ -181,7 +194,10 @@ export class EtcdGroups implements ClusterGroups {
     this.updateViews(trusted, named);
     const owners = [...claims].filter(([group]) => this.views.has(group));
     const version = owners.map(([group, { modRevision }]) => `${group} ${modRevision}`).join();
-    if (version !== this.version) this.slots = slotsOf(owners);
+    if (version !== this.version) {
+      this.slots = slotsOf(owners);
+      this.overlapping = overlapsOf(this.own, new Map(owners));
+    }
     this.version = version;
     this.all = named
       .filter((group) => this.views.has(group) || trusted.listed.includes(group))
@@ -251,6 +267,16 @@ function slotsOf(owners: readonly (readonly [number, KeyValue])[]): Map<number, 
     slots.set(group, table);
   }
   return slots;
+}
+
+/** The other groups that have published a slot that `own` has published too. */
+function overlapsOf(own: number, claims: ReadonlyMap<number, KeyValue>): number[] {
+  const claim = claims.get(own);
+  if (claim === undefined) return [];
+  const slots = slotsIn(claim.value);
+  return [...claims]
+    .filter(([group, { value }]) => group !== own && haveCommon(slots, slotsIn(value)))
+    .map(([group]) => group);
 }
 
 /** A value that was not written by a leader contains no slots. */

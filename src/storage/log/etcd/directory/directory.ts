@@ -50,6 +50,8 @@ interface Neighbours {
   pauseMs(): number;
   /** The groups of the cluster of which the directory has no slots. */
   missing(): readonly number[];
+  /** See `EtcdGroups.contestant`. */
+  contestant(): number | null;
   /** Called after this node has published its slots. */
   published(): void;
 }
@@ -213,9 +215,9 @@ export class EtcdDirectory implements GroupDirectory {
       }
       if (leads) this.maintain(seen.revision, false);
       // Without a leader in this group, etcd may be awaiting the recovery of all of them.
-      const missing = seen.incarnation === "" ? [] : this.neighbours.missing();
-      if (missing.length === 0) this.failure = null;
-      else this.fail(new StrongroomError("DIRECTORY_INCOMPLETE", `groups ${missing.join(", ")}`));
+      const problem = seen.incarnation === "" ? null : this.slotsProblem();
+      if (problem === null) this.failure = null;
+      else this.fail(problem);
     } catch (error) {
       if (!isStrongroomError(error)) throw error;
       // An unresponsive home or KEK is reported by other alarms.
@@ -224,6 +226,16 @@ export class EtcdDirectory implements GroupDirectory {
     }
     if (!this.rounds.isStopped) trust.report(this.problem);
   };
+
+  /** Both conditions are normal for a moment: during a migration, or in a new directory. */
+  private slotsProblem(): StrongroomError | null {
+    const other = this.neighbours.contestant();
+    if (other !== null)
+      return new StrongroomError("DIRECTORY_CONFLICT", `group ${other} claims the same slots`);
+    const missing = this.neighbours.missing();
+    if (missing.length === 0) return null;
+    return new StrongroomError("DIRECTORY_INCOMPLETE", `groups ${missing.join(", ")}`);
+  }
 
   private fail(error: StrongroomError): void {
     const { failure, options } = this;
