@@ -2,6 +2,7 @@
 // node of the group knows them, also after a restart.
 
 import { expect, onTestFinished, test } from "vitest";
+import { StrongroomError } from "../base/errors.ts";
 import type { AdminBackend } from "../servers/admin/backend.ts";
 import { beginMigration } from "../servers/admin/slots.ts";
 import type { ClusterGroups } from "../storage/log/cluster-groups.ts";
@@ -65,5 +66,14 @@ test("groups: slots migrate only if users, functions and settings are equal", as
   const request = { source: 0, target: 1, slots: "5", force: false };
   await expect(beginMigration({ cluster: node.cluster } as AdminBackend, request)).rejects.toThrow(
     /SLOTS_GROUPS_DIFFER.*ACL users and functions and settings/,
+  );
+});
+
+test("groups: no migration begins while the directory is unreachable", async () => {
+  const directory = { problem: new StrongroomError("DIRECTORY_UNREACHABLE") };
+  const backend = { cluster: { groups: { all: [{ group: 1 }], directory } } };
+  const request = { source: 0, target: 1, slots: "5", force: true };
+  await expect(beginMigration(backend as unknown as AdminBackend, request)).rejects.toThrow(
+    "DIRECTORY_UNREACHABLE",
   );
 });

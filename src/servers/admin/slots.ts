@@ -54,8 +54,8 @@ function messageOf({ number, state, target, slots, problem }: OutgoingMigration)
 
 /**
  * @returns the migration's number.
- * @throws CLUSTER_NONE, ADMIN_REQUEST_INVALID, SLOTS_GROUPS_DIFFER, and the errors of
- *   `GroupSlots.begin`.
+ * @throws CLUSTER_NONE, ADMIN_REQUEST_INVALID, SLOTS_GROUPS_DIFFER, DIRECTORY_UNREACHABLE, and the
+ *   errors of `GroupSlots.begin`.
  */
 export async function beginMigration(
   { cluster }: AdminBackend,
@@ -66,6 +66,9 @@ export async function beginMigration(
   if (!isKnown || target === source)
     throw new StrongroomError("SLOTS_GROUP_UNKNOWN", `group ${target}`);
   const table = tableOf(slots);
+  // The migration would succeed, but no node could redirect clients to the new owner.
+  const problem = cluster.groups.directory?.problem;
+  if (problem?.code === "DIRECTORY_UNREACHABLE") throw problem;
   const differing = force ? [] : await cluster.compareGroups(source, target);
   if (differing.length > 0) {
     const detail = `groups ${source} and ${target} have different ${differing.join(" and ")}`;
