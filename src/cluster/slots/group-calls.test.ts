@@ -5,9 +5,9 @@ import { expect, test } from "vitest";
 import { LocalPeers } from "../../node/testing/local-peers.ts";
 import { systemScheduler } from "../../platform/process/scheduler.ts";
 import type { LocalPeer } from "../../replica/api/peer-network.ts";
-import type { Topology } from "../../replica/api/peers.ts";
+import type { Peers, Topology } from "../../replica/api/peers.ts";
 import type { MovedKey } from "../../state/commands/server/moved-keys.ts";
-import { SlotState } from "../../state/keyspace/slots/state.ts";
+import { type OutgoingMigration, SlotState } from "../../state/keyspace/slots/state.ts";
 import type { RowChange } from "../../state/keyspace/stored-rows.ts";
 import type { ClusterGroups } from "../../storage/log/cluster-groups.ts";
 import { groupCallsOf, RemoteSide, slotCalls } from "./group-calls.ts";
@@ -82,4 +82,13 @@ test("group calls: a request with wrong types is refused", async () => {
   ];
   for (const request of requests) await expect(request()).rejects.toThrow("FORMAT_RANGE");
   expect(side.calls).toEqual([]);
+});
+
+test("group calls: polling for a new owner ends when the caller gives up", async () => {
+  const timeout = new AbortController();
+  const refresh = async (): Promise<void> => timeout.abort();
+  const groups = { own: 0, all: [], refresh } as unknown as ClusterGroups;
+  const calls = groupCallsOf({} as Peers, groups, systemScheduler);
+  const migration = { target: 1 } as OutgoingMigration;
+  await expect(calls.isKnown(migration, timeout.signal)).resolves.toBeUndefined();
 });

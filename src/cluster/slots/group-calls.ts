@@ -105,8 +105,8 @@ export interface GroupCalls {
     call: PeerCall<LocalGroup, Request, Result>,
     request: Request,
   ): Promise<Result>;
-  /** Resolves when this node knows that the target of the migration owns the slots. */
-  isKnown(migration: OutgoingMigration): Promise<void>;
+  /** Resolves when this node knows that the target owns the slots, or the signal is aborted. */
+  isKnown(migration: OutgoingMigration, signal: AbortSignal): Promise<void>;
 }
 
 const ownerPollMs = 5;
@@ -133,8 +133,8 @@ export function groupCallsOf(
         throw error;
       }
     },
-    async isKnown({ target, slots }) {
-      for (;;) {
+    async isKnown({ target, slots }, signal) {
+      while (!signal.aborted) {
         const found = find(target);
         if (found !== undefined && !difference(slots, found.slots).includes(1)) return;
         await groups.refresh();

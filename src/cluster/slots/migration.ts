@@ -37,8 +37,8 @@ export interface MigrationDeps {
   readonly hold: () => () => void;
   /** True while an erasure is searching for keys, during which slots must not be migrated. */
   readonly isErasing: () => boolean;
-  /** Resolves once this node redirects clients to the new owner. */
-  readonly isKnown: (migration: OutgoingMigration) => Promise<void>;
+  /** Resolves once this node redirects clients to the new owner, or the signal is aborted. */
+  readonly isKnown: (migration: OutgoingMigration, signal: AbortSignal) => Promise<void>;
   readonly scheduler: Scheduler;
   readonly monotonicMs: () => number;
 }
@@ -135,7 +135,7 @@ class Migration {
       const isReady = await withTimeout(deps.scheduler, holdMsMax, () => this.prepare(end));
       if (!isReady) throw failed(copies.changes > 0 ? tooFast : "a group did not respond in time");
       await this.give();
-      await withTimeout(deps.scheduler, holdMsMax, this.taken());
+      await withTimeout(deps.scheduler, holdMsMax, (signal) => this.taken(signal));
     } finally {
       this.isOver = true;
       release();
@@ -191,11 +191,11 @@ class Migration {
   }
 
   /** Resolves once the target owns the slots and this node can redirect clients to it. */
-  private async taken(): Promise<void> {
+  private async taken(signal: AbortSignal): Promise<void> {
     const { deps } = this;
     const given = (await deps.own.state()).outgoing as OutgoingMigration;
     while (!(await isSettled(deps, given))) await deps.scheduler.delay(pauseMs);
-    await deps.isKnown(given);
+    await deps.isKnown(given, signal);
   }
 }
 

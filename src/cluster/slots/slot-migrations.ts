@@ -63,7 +63,7 @@ export class SlotMigrations implements LocalGroup {
       },
       hold: () => this.holdClients(),
       isErasing: () => replica.erasures.isDeleting,
-      isKnown: (migration) => groups.isKnown(migration),
+      isKnown: (migration, signal) => groups.isKnown(migration, signal),
       scheduler,
       monotonicMs,
     };
