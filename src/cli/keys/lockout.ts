@@ -44,6 +44,19 @@ async function kekIdOf(given: string): Promise<string> {
   }
 }
 
+/**
+ * Only a leader's list of its group is complete, because the directory could hide a node.
+ * @throws CLUSTER_NO_LEADER.
+ */
+export function requireLeaders(
+  groups: readonly { readonly group: number }[],
+  members: readonly Pick<ClusterMember, "group" | "leads">[],
+): void {
+  for (const { group } of groups)
+    if (!members.some((member) => member.group === group && member.leads))
+      throw new StrongroomError("CLUSTER_NO_LEADER", `group ${group}`);
+}
+
 class Lockout {
   private readonly context: CliContext;
   private readonly options: Options;
@@ -66,9 +79,14 @@ class Lockout {
     return new Lockout(context, options, groups, numbers.length > 0);
   }
 
-  private members(): Promise<ClusterMember[]> {
+  /** @param complete - The groups of which no node may be missing. */
+  private members(complete: readonly Group[] = []): Promise<ClusterMember[]> {
     if (!this.inCluster) return Promise.resolve([]);
-    return withRetries(this.context, () => allMembers(this.context, this.options));
+    return withRetries(this.context, async () => {
+      const members = await allMembers(this.context, this.options);
+      requireLeaders(complete, members);
+      return members;
+    });
   }
 
   private say(group: number, text: string): void {
@@ -92,7 +110,7 @@ class Lockout {
       const { events } = await client.getKeyHistory();
       wasUsed ||= events.some(({ detail }) => detail.split(/[,;]? /).includes(kekId));
     }
-    for (const { nodeId, alive, state, configuredKekIds } of await this.members()) {
+    for (const { nodeId, alive, state, configuredKekIds } of await this.members(this.groups)) {
       if (alive && state === "unreachable") refuse(`node ${nodeId} is not responding`);
       if (configuredKekIds.includes(kekId)) refuse(`${kekId} is configured on node ${nodeId}`);
     }
