@@ -78,14 +78,14 @@ LOOP uint64_t word_at(const uint8_t *bytes) {
   return word;
 }
 
-LOOP size_t screen(struct screening job) {
+LOOP size_t screen(struct screening job, size_t row_bytes) {
   size_t listed = 0;
   for (size_t row = 0; row < job.count; row++) {
     int first = 0, second = 0;
-    for (size_t at = 0; at < job.row_bytes; at += 8) {
-      uint64_t signs = word_at(job.signs + row * job.row_bytes + at);
+    for (size_t at = 0; at < row_bytes; at += 8) {
+      uint64_t signs = word_at(job.signs + row * row_bytes + at);
       first += __builtin_popcountll(signs ^ word_at(job.planes + at));
-      second += __builtin_popcountll(signs ^ word_at(job.planes + job.row_bytes + at));
+      second += __builtin_popcountll(signs ^ word_at(job.planes + row_bytes + at));
     }
     double product = job.numbers[2 * row + 1] * (job.base - job.high * first - job.low * second);
     if (!(job.numbers[2 * row] - product > job.limit)) job.out[listed++] = (int32_t)row;
@@ -93,7 +93,12 @@ LOOP size_t screen(struct screening job) {
   return listed;
 }
 
-WITH("popcnt") size_t screen_popcnt(struct screening job) { return screen(job); }
+/* The usual embedding sizes get their own copies, whose inner loops are unrolled. */
+WITH("popcnt") size_t screen_popcnt(struct screening job) {
+  if (job.row_bytes == 384 / 8) return screen(job, 384 / 8);
+  if (job.row_bytes == 768 / 8) return screen(job, 768 / 8);
+  return screen(job, job.row_bytes);
+}
 
 /* screenRows(planes, signs, numbers, weights, rows) */
 napi_value vectors_screen_rows(napi_env env, napi_callback_info info) {
@@ -116,5 +121,6 @@ napi_value vectors_screen_rows(napi_env env, napi_callback_info info) {
   const double *weight = weights;
   struct screening job = {(uint8_t *)planes, (uint8_t *)signs, numbers,   rows,      4 * words,
                           count,             weight[0],        weight[1], weight[2], weight[3]};
-  return int_value(env, (int64_t)(CPU_HAS("popcnt") ? screen_popcnt(job) : screen(job)));
+  size_t listed = CPU_HAS("popcnt") ? screen_popcnt(job) : screen(job, job.row_bytes);
+  return int_value(env, (int64_t)listed);
 }

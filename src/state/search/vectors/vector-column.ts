@@ -46,6 +46,11 @@ export class VectorColumn implements PageLayout {
     return this.pages.length * this.rowsPerPage * this.bytesPerRow;
   }
 
+  /** The number of vectors. */
+  get size(): number {
+    return this.rows.size;
+  }
+
   /** The average number of vectors in a document. */
   get rowsPerDocument(): number {
     return this.rows.size / this.documentCount || 0;

@@ -128,9 +128,10 @@ test("vector kernels: the addon gives the same results, and checks its bounds", 
   const codes = Int8Array.from({ length: 37 * 5 }, () => below(256));
   const rows = Int32Array.of(4, 0, 2);
   const words = (length: number) => Int32Array.from({ length }, () => below(2 ** 32));
-  const [planes, signs] = [words(8), words(4 * 50)];
+  const planes = words(24);
+  const signs = words(12 * 50);
   const numbers = Float32Array.from({ length: 100 }, () => 1 + below(4));
-  const weights = Float64Array.of(200, 2, 1, -10);
+  const weights = Float64Array.of(576, 2, 1, 0);
   const [fast, portable] = [native, portableKernels].map((kernels) => {
     const [products, listed] = [new Int32Array(3), new Int32Array(50)];
     kernels.dotProducts(query, codes, rows, 3, products);

@@ -23,7 +23,7 @@ export interface ScanRequest {
   readonly effort: number;
 }
 
-/** A search of at most this many vectors is always exact. */
+/** A field with at most this many vectors is always searched exactly. */
 const exactRowsMax = 100_000;
 /** The signs of a whole page are read, which is slower than bytes for a more selective filter. */
 const screenedShareMin = 1 / 16;
@@ -81,7 +81,7 @@ export class VectorScan {
     const pages = rows < 4 * column.pages.length ? column.pagesOf(docs.toArray()) : column.pages;
     const pageRows = pages.length * column.rowsPerPage;
     const isApproximate =
-      effort < Infinity && rows > exactRowsMax && rows > pageRows * screenedShareMin;
+      effort < Infinity && column.size > exactRowsMax && rows > column.size * screenedShareMin;
     const signs = isApproximate ? new SignQuery(vector.length, deviationsFor(effort)) : null;
     const preparing = vector.length * centerUnits * Math.ceil(pages.length / pagesPerCenter);
     const scanning = signs
