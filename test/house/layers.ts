@@ -179,8 +179,27 @@ const clocksAndChance: readonly RegExp[] = [
 
 const processState: readonly RegExp[] = [/\bprocess\.\w/, /(?<![.\w])fetch\(/];
 
+/** Their results differ between CPUs or versions of Node.js, so replicas would diverge. */
+const platformDependent: readonly RegExp[] = [
+  /\bMath\.(a?(sin|cos|tan)h?|atan2|cbrt|exp|expm1|hypot|log(2|10|1p)?|pow)\b/,
+  /\.(localeCompare|normalize|toLocale\w+)\(/,
+  /\bIntl\./,
+  /\bDate\.parse\b/,
+  // Unicode never changes the set of control characters.
+  /\\[pP]\{(?!Cc\})/,
+  // The functions of the search tokenizer. The methods are safe on one character per byte.
+  /(?<![.\w])to(Lower|Upper)Case\b/,
+];
+
+/** Search indexes and queries are local to each node. */
+const isReplicated = (path: string): boolean =>
+  isIn(path, ["state", "control", "formats"]) &&
+  !isIn(path, ["state/search"]) &&
+  !path.endsWith("commands/search/info.ts");
+
 /** Global names that the module at `path` must not use. */
 export function forbiddenNames(path: string): readonly RegExp[] {
+  if (isReplicated(path)) return [...clocksAndChance, ...processState, ...platformDependent];
   if (isIn(path, foldersWithIo)) return [];
   if (isIn(path, ["crypto/kek", "servers/redis"])) return clocksAndChance;
   return [...clocksAndChance, ...processState];

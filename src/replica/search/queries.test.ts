@@ -1,6 +1,8 @@
 // Goal: the query language and the options of FT.CREATE and FT.SEARCH behave as Redis documents
 // them, and an unsupported option is refused by name.
 import { expect, test } from "vitest";
+import { replicaOf } from "../../node/restore/testing/rig.ts";
+import { IndexCatalog } from "../../state/search/schema/catalog.ts";
 import { fieldsOf, float32, type Plain } from "./testing/client.ts";
 import { openSearchNode } from "./testing/rig.ts";
 
@@ -262,4 +264,15 @@ test("queries: FT.INFO has the positions on which go-redis and node-redis 4 rely
     "num_docs hash_indexing_failures indexing percent_indexed gc_stats cursor_stats stopwords_list",
   );
   expect(info[47]).toHaveLength(8);
+});
+
+test("queries: stop words match in any case, but are stored as given", async () => {
+  const { client } = await openSearchNode();
+  await client.setUp("FT.CREATE i STOPWORDS 1 ÜBER SCHEMA t TEXT", "HSET k t 'Über alles'");
+  const bytesOf = (text: string): string => Buffer.from(text).toString("latin1");
+  const { indexes } = replicaOf(client.node).databases;
+  expect(new IndexCatalog(indexes).definitionOf("i").stopWords).toEqual([bytesOf("ÜBER")]);
+  expect((await client.info("i")).stopwords_list).toEqual([bytesOf("über")]);
+  expect(await client.keys("i", "über")).toEqual([]);
+  expect(await client.keys("i", "üBER alles")).toEqual(["k"]);
 });

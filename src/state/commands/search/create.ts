@@ -13,7 +13,6 @@ import {
   storageHints,
 } from "../../search/schema/definition.ts";
 import { Schema } from "../../search/schema/schema.ts";
-import { toLowerCase } from "../../search/text/tokenizer.ts";
 import type { ArgumentReader } from "./arguments.ts";
 import { defineSearchCommand } from "./define.ts";
 import { parseFields } from "./field-syntax.ts";
@@ -38,8 +37,7 @@ function parseOption(reader: ArgumentReader, options: Options): void {
   else if (reader.take("SCORE_FIELD")) options.scoreField = reader.name("SCORE_FIELD");
   else if (reader.take("PAYLOAD_FIELD")) options.payloadField = reader.name("PAYLOAD_FIELD");
   else if (reader.take("LANGUAGE")) reader.language();
-  else if (reader.take("STOPWORDS"))
-    options.stopWords = reader.list("STOPWORDS", stopWordsMax).map(toLowerCase);
+  else if (reader.take("STOPWORDS")) options.stopWords = reader.list("STOPWORDS", stopWordsMax);
   else throw reader.unexpected(refused);
 }
 

@@ -18,6 +18,7 @@ import {
   type FieldDefinition,
   type IndexDefinition,
 } from "../../search/schema/definition.ts";
+import { toLowerCase } from "../../search/text/tokenizer.ts";
 import { defineSearchCommand, replyText, type SearchCall } from "./define.ts";
 import { combineStatistics, type IndexStatistics, statisticsOf } from "./index-statistics.ts";
 
@@ -145,7 +146,7 @@ function describe(handle: IndexHandle, statistics: IndexStatistics, resp3: boole
     percent_indexed: new Double(statistics.progress),
     gc_stats: garbageCollection,
     cursor_stats: describeCursors(counts.cursors),
-    stopwords_list: definition.stopWords,
+    stopwords_list: definition.stopWords?.map(toLowerCase),
     total_index_memory_sz_mb: megabytes(counts.bytes),
     number_of_uses: statistics.uses,
     cleaning: 0,

@@ -60,6 +60,7 @@ export interface IndexDefinition {
   readonly scoreField?: string;
   readonly payloadField?: string;
   /** Replaces the default stop words. */
+  /** As given to FT.CREATE, because their lower case depends on the version of Node.js. */
   readonly stopWords?: readonly string[];
   readonly hints: readonly (typeof storageHints)[number][];
   /** The catalog's version when the definition was stored, which orders the indexes by age. */

@@ -8,7 +8,7 @@ import type { Budget } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import { compileExpression, type Expression } from "../expressions/expression.ts";
 import { quote } from "../text/scanner.ts";
-import { defaultStopWords } from "../text/tokenizer.ts";
+import { defaultStopWords, toLowerCase } from "../text/tokenizer.ts";
 import type { FieldDefinition, FieldFlag, IndexDefinition } from "./definition.ts";
 
 /** The place of a value in a document: the name of a hash field, or a JSON path. */
@@ -32,6 +32,7 @@ export class Schema {
   readonly fields: readonly Field[];
   /** The TEXT fields that a term without a field name searches. */
   readonly textFields: readonly Field[];
+  /** In lower case, according to the Unicode tables of this node. */
   readonly stopWords: ReadonlySet<string>;
   readonly filter: Expression | null;
   readonly scoreLocation: Location | null;
@@ -56,7 +57,7 @@ export class Schema {
     this.textFields = this.fields.filter(
       (each) => each.type === "TEXT" && !hasFlag(each, "NOINDEX"),
     );
-    this.stopWords = new Set(stopWords ?? defaultStopWords);
+    this.stopWords = new Set(stopWords?.map(toLowerCase) ?? defaultStopWords);
     this.scoreLocation = scoreField === undefined ? null : locate(scoreField);
     this.payloadLocation = payloadField === undefined ? null : locate(payloadField);
     this.filter = filter === undefined ? null : compileExpression(filter, new Map(), budget);

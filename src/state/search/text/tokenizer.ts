@@ -23,6 +23,8 @@ const englishWord = /^[a-z]{3,64}$/;
 
 /**
  * Applies a Unicode conversion to UTF-8 text. Text that is not valid UTF-8 keeps its other bytes.
+ * Hazard: each version of Node.js has its own Unicode tables, so the result must never become part
+ * of the replicated state.
  */
 function convertCase(text: string, convert: (text: string) => string): string {
   if (!nonAscii.test(text)) return convert(text);
