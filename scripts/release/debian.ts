@@ -43,7 +43,8 @@ function placeDocuments(top: string, version: string, timeS: number): void {
 export function buildDebianPackage(release: Release, arch: Arch): void {
   // For dpkg, only "~" sorts a pre-release before its release.
   const version = release.version.replaceAll("-", "~");
-  const name = `strongroom_${version}_${cpus[arch].debian}`;
+  // The file name keeps the hyphen, because GitHub renames a release asset that contains "~".
+  const name = `strongroom_${release.version}_${cpus[arch].debian}`;
   const top = join(release.work, name);
   mkdirSync(join(top, "usr/lib"), { recursive: true });
   run(["cp", "-al", buildTree(release, arch), join(top, "usr/lib/strongroom")]);

@@ -16,10 +16,13 @@ export function buildNpmPackage(release: Release, arches: readonly Arch[]): void
   const path = join(folder, "package/package.json");
   // With these addons, no install script is needed.
   const { private: _, scripts, files, ...packed } = JSON.parse(readFileSync(path, "utf8"));
-  const own = { ...packed, version: release.version, files: [...files, "native/prebuilt"] };
+  const { version } = release;
+  // `npm install strongroom` must not pick a pre-release.
+  const publishConfig = { tag: version.includes("-") ? "next" : "latest" };
+  const own = { ...packed, version, publishConfig, files: [...files, "native/prebuilt"] };
   put(path, `${JSON.stringify(own, null, 2)}\n`);
   for (const arch of arches)
     for (const addon of [buildAddon(release, arch), buildMuslAddon(release, arch)])
       cpSync(addon, join(folder, "package/native/prebuilt", basename(addon)));
-  archive(release, join(release.out, `strongroom-${release.version}.tgz`), folder, "package");
+  archive(release, join(release.out, `strongroom-${version}.tgz`), folder, "package");
 }

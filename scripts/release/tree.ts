@@ -83,8 +83,10 @@ function commonTree({ work, version, timeS }: Release): string {
   put(join(top, "share/man/man1/strongroom.1"), manualPage(version, timeS));
   put(join(top, "share/bash-completion/completions/strongroom"), bashCompletion(version));
   put(join(top, "THIRD-PARTY-LICENSES"), containedPackages().map(licenseOf).join("\n\n"));
+  // After `npm run docs`, the site's folder contains VitePress.
+  const filter = (file: string) => file !== join(root, "docs/site");
   for (const name of ["LICENSE", "README.md", "SECURITY.md", "CHANGELOG.md", "docs"])
-    cpSync(join(root, name), join(top, name), { recursive: true });
+    cpSync(join(root, name), join(top, name), { recursive: true, filter });
   return top;
 }
 

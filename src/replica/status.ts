@@ -29,7 +29,7 @@ import type { Proposer } from "./propose/proposer.ts";
 interface StatusSource {
   readonly node: Pick<
     NodeContext,
-    "build" | "keeper" | "primitives" | "keystore" | "kekSet" | "trust"
+    "build" | "keeper" | "primitives" | "keystore" | "kekSet" | "trust" | "version"
   >;
   readonly executor: { readonly waiting: boolean };
   readonly machine: StateMachine;
@@ -107,6 +107,7 @@ export function statusOf(group: StatusSource): NodeStatus {
     keys,
     primitives: node.primitives.kind,
     ...(log.untilDurable === undefined ? {} : { appendfsync: "everysec" as const }),
+    version: node.version,
     featureLevel: control.featureLevel,
     featureLevelMax: node.build.levelMax,
     ...(failingJobs.length === 0 ? {} : { failingJobs }),

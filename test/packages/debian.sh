@@ -2,6 +2,8 @@
 . "$ROOT/test/packages/checks.sh"
 step "lintian"
 lintian --allow-root --fail-on error "$FILES/strongroom_${OLD}_amd64.deb"
+version() { dpkg-deb --field "$FILES/strongroom_$1_amd64.deb" Version; }
+dpkg --compare-versions "$(version "$OLD")" lt "$(version "$NEW")"
 
 mkdir system
 tar -xf "$ROOT/.release/debian.tar" -C system

@@ -11,7 +11,7 @@ echo '{ "private": true, "dependencies": { "@google-cloud/kms": "file:sdk" } }' 
 for version in "$OLD" "$NEW"; do
   step "install $version, kill"
   npm install --silent --ignore-scripts "$FILES/strongroom-$version.tgz"
-  prints "$version" node_modules/.bin/strongroom --version
+  [ "$(node_modules/.bin/strongroom --version)" = "$version" ]
   node_modules/.bin/strongroom serve --kek file:kek --state-dir state --port 0 --admin-port 0 \
     --unixsocket socket >>log 2>&1 &
   keeps_data

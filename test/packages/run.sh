@@ -19,7 +19,8 @@ sh scripts/conda.sh docker-compose=5.5.1 kubernetes-helm=4.2.0 coredns=1.8.4 \
   kubernetes-{server,node,client}=1.34.3
 sh scripts/etcd.sh
 
-export ROOT=$PWD FILES=$PWD/.release/test OLD=0.1.0 NEW=0.1.1
+# The upgrade from a pre-release to its release covers both forms of a version.
+export ROOT=$PWD FILES=$PWD/.release/test OLD=1.0.0-rc.1 NEW=1.0.0
 if [ -z "${KEEP:-}" ]; then
   rm -rf "$FILES"
   sh scripts/release.sh --version $OLD --out "$FILES"

@@ -15,6 +15,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import manifest from "../../package.json" with { type: "json" };
 import { open } from "../../src/index.ts";
 import { stateFolderOf } from "../../src/node/state-directory.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
@@ -143,7 +144,8 @@ test("audit: each event is recorded once, with source and result, no user data",
     "node stop ok",
   ]);
   const [start, ...others] = lines;
-  expect(start).toMatchObject({ detail: { version: "0.1.0", cluster: expect.any(String) } });
+  const { version } = manifest;
+  expect(start).toMatchObject({ detail: { version, cluster: expect.any(String) } });
   others.pop();
   const source = { from: "127.0.0.1", port: expect.any(Number), node: start?.node };
   for (const line of others) expect(line).toMatchObject(source);

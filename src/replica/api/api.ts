@@ -155,6 +155,8 @@ export interface NodeStatus {
   readonly primitives: "native" | "node";
   /** Present if the node replies to writes before they are durable. */
   readonly appendfsync?: "everysec";
+  /** The program version. It is empty in an embedded node, and the admin port omits it. */
+  readonly version?: string;
   /** The feature level of the database, and the highest one that this node supports. */
   readonly featureLevel: number;
   readonly featureLevelMax: number;

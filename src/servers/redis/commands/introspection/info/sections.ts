@@ -42,6 +42,7 @@ function serverSection(server: ServerContext): Field[] {
     ["executable", process.executable],
     ["config_file", settings.filePath],
     ["io_threads_active", 0],
+    ["strongroom_version", engine.status().version ?? ""],
     ["strongroom_node_id", engine.status().nodeId],
     ["strongroom_state", engine.status().state],
     ["strongroom_encryption", engine.status().encryption ? 1 : 0],
