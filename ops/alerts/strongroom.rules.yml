@@ -10,7 +10,7 @@ groups:
           severity: critical
         annotations:
           summary: 'The node has halted and executes no commands'
-          description: '`strongroom status` shows the log entry and the reason. See docs/operations/halted.md'
+          description: '`strongroom status` shows the log entry and the reason. See docs/operations/failed-entries.md'
       - alert: StrongroomWaiting
         expr: 'strongroom_state{state="waiting"} == 1'
         for: 1m

@@ -1,6 +1,6 @@
 /**
  * Lists, verifies and restores a backup for the library. The caller has checked the options. See
- * docs/operations/backup.md.
+ * docs/operations/backup.md and docs/operations/restore.md.
  * @module
  */
 import { describeAuthor } from "../backup/read/authorship.ts";

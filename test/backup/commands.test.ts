@@ -1,4 +1,4 @@
-// Goal: an operator gets data back with the commands of docs/operations/backup.md, from the backup
+// Goal: an operator gets data back with the commands of docs/operations/restore.md, from the backup
 // of a real node. Other programs can read the backup and its export.
 import { execFileSync } from "node:child_process";
 import {

@@ -84,7 +84,7 @@ function stateLines(facts: BannerFacts): string[] {
     return [
       `${name} is HALTED: it refuses all commands`,
       `  reason    ${haltReason}`,
-      "  resolve   see docs/operations/halted.md",
+      "  resolve   see docs/operations/failed-entries.md",
     ];
   if (writesRefused === undefined) return [`${name} is ready`];
   const clock = parseError(writesRefused)?.code.startsWith("NODE_CLOCK_");

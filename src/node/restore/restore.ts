@@ -1,6 +1,7 @@
 /**
  * Writes the data directories of a restore: for a single node, or for the first node of each group
- * of a new cluster. None of them can be used until all are complete. See docs/operations/backup.md.
+ * of a new cluster. None of them can be used until all are complete. See
+ * docs/operations/restore.md.
  * @module
  */
 import { join } from "node:path";
