@@ -1,7 +1,7 @@
 /**
  * The replicated row that identifies the group's timeline and its newest writer epoch. The leader
  * writes the row before it uses a writer epoch, so a copy of the data is outdated if its row has an
- * older epoch than the backup has used. See docs/formats/collections.md for the format.
+ * older epoch than the backup has used. See docs/formats/internal-database.md for the format.
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
