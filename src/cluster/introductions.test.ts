@@ -6,10 +6,10 @@ import { StrongroomError } from "../base/errors.ts";
 import { ManualTime } from "../platform/testing/manual-time.ts";
 import { StateHolder } from "../replica/api/replica-state.ts";
 import { ReplicaJobs } from "../replica/jobs.ts";
-import { readGroupList } from "../state/keyspace/slots/group-list.ts";
+import { listChanges, readGroupList } from "../state/keyspace/slots/group-list.ts";
 import { SlotState } from "../state/keyspace/slots/state.ts";
 import type { RowChange } from "../state/keyspace/stored-rows.ts";
-import { Introductions } from "./introductions.ts";
+import { Introductions, requireIntroduced } from "./introductions.ts";
 import type { GroupSide } from "./slots/group-side.ts";
 
 test("introductions: a group gets the list of the others once it is reachable", async () => {
@@ -35,4 +35,17 @@ test("introductions: a group gets the list of the others once it is reachable", 
   }
   const floors = [...readGroupList(rows)].map(([group, { floor }]) => `${group} ${floor}`);
   expect(floors).toEqual(["0 5001", "1 5002"]);
+});
+
+test("introductions: a group gets its first slots only once a third group lists it", async () => {
+  const listing = (...groups: number[]) => {
+    const list = new Map(groups.map((n) => [n, { cluster: `${n}`.repeat(32), floor: 5001 }]));
+    const rows = listChanges(new Map(), list).map(({ name, to }) => [name, to] as const);
+    return { state: async () => new SlotState(new Map([["owned", "none"], ...rows])) };
+  };
+  const migrate = (own: number[], others: number[]) =>
+    requireIntroduced({ own: listing(...own), group: () => listing(...others) }, 2);
+  await expect(migrate([1, 2], [0])).rejects.toThrow("SLOTS_GROUP_UNSEEN");
+  await migrate([1, 2], [0, 2]);
+  await migrate([2], []);
 });

@@ -5,8 +5,10 @@
  * list.
  * @module
  */
+
+import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import type { ReplicaJobs } from "../replica/jobs.ts";
-import { type GroupList, listChanges } from "../state/keyspace/slots/group-list.ts";
+import { type GroupList, listChanges, readGroupList } from "../state/keyspace/slots/group-list.ts";
 import type { GroupSide } from "./slots/group-side.ts";
 
 const retryMs = 1000;
@@ -46,4 +48,30 @@ export class Introductions {
     const changes = listChanges((await side.state()).rows, news);
     return changes.length === 0 || side.change(changes);
   }
+}
+
+interface Sides {
+  readonly own: Pick<GroupSide, "state">;
+  group(number: number): Pick<GroupSide, "state">;
+}
+
+/**
+ * Checks that a third group lists a group that is about to get its first slots. Otherwise, the
+ * directory could hide it from all others, and after the loss of this group, `remove-group` would
+ * give those slots to an heir as well.
+ * @throws SLOTS_GROUP_UNSEEN, and the errors of `GroupSide.state`.
+ */
+export async function requireIntroduced({ own, group }: Sides, target: number): Promise<void> {
+  const others = [...readGroupList((await own.state()).rows)]
+    .filter(([number, { removed }]) => number !== target && !removed)
+    .map(([number]) => number);
+  if (others.length === 0 || (await group(target).state()).owned.includes(1)) return;
+  for (const number of others) {
+    try {
+      if (readGroupList((await group(number).state()).rows).has(target)) return;
+    } catch (error) {
+      if (!isStrongroomError(error)) throw error;
+    }
+  }
+  throw new StrongroomError("SLOTS_GROUP_UNSEEN", `group ${target}`);
 }

@@ -6,12 +6,15 @@
 import type { LogIndex } from "../base/brand.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Position } from "../control/positions.ts";
+import { KeyRequests } from "../key-management/requests.ts";
+import { Rotation } from "../key-management/rotation.ts";
 import { durableCall, type PositionSource, positionCall } from "../replica/api/ask-positions.ts";
 import type { DigestReport } from "../replica/api/doctor-api.ts";
 import { definePeerCall } from "../replica/api/peer-call.ts";
 import type { HeldFiles, SnapshotNeed, SnapshotSource } from "../replica/api/peer-network.ts";
 import type { PositionReport } from "../replica/api/recovery-api.ts";
 import type { Replica } from "../replica/replica.ts";
+import { readGroupList } from "../state/keyspace/slots/group-list.ts";
 import { RunningDigest } from "./doctor/running-digest.ts";
 import { adoptCall } from "./recovery/recovery.ts";
 import type { Waiting } from "./recovery/waiting.ts";
@@ -29,6 +32,12 @@ export const digestCall = definePeerCall(
 );
 
 export const serviceCalls = [positionCall, durableCall, digestCall, adoptCall];
+
+function hasNeighbours(replica: Replica): boolean {
+  const others = [...readGroupList(replica.engine.slots.rows).values()];
+  if (others.every(({ removed }) => removed)) return false;
+  return !new Rotation(new KeyRequests(replica)).wasBecause("restore", "peer");
+}
 
 export class PeerService implements PositionSource, SnapshotSource {
   /** Changes when this node installs a snapshot. */
@@ -52,6 +61,7 @@ export class PeerService implements PositionSource, SnapshotSource {
       contains: others.map((position) => replica.contains(position)),
       generation: node.keeper.document.generation,
       hasData: store.durable.appliedIndex > 0 || !hasNoEpochs(node),
+      hasNeighbours: this.waiting !== null && hasNeighbours(replica),
       follows: this.follows,
       settledIn: this.waiting?.settledIn ?? null,
       haltReason: replica.state.waitReason === null ? replica.applier.haltReason : "",

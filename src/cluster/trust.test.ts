@@ -37,6 +37,7 @@ function trusting(documentOf = (_: number) => document, keystoreOf = (_: number)
   const system = {
     cluster: { root: { place: { root: "/r", group: 0 } }, groups },
     clock: { monotonicMs: () => nowMs },
+    scheduler: { delay: async (ms: number) => (nowMs += ms) },
     alarm: () => {},
     primitives: nodePrimitives,
     options: { encryption: "on" },
@@ -48,7 +49,7 @@ function trusting(documentOf = (_: number) => document, keystoreOf = (_: number)
     await trust.settled("directory");
     return trust.keysOf(group) !== null;
   };
-  return { trust, accepts };
+  return { trust, accepts, nowMs: () => nowMs };
 }
 
 test("trust: no other group is accepted before the node has its list of groups", async () => {
@@ -89,6 +90,14 @@ test("trust: a group that took its slots under another --groups is refused", asy
     expect(await accepts(1)).toBe(true);
     expect(await accepts(2)).toBe(isAccepted);
   }
+});
+
+test("trust: groups that the directory invents cost a few KEK calls per second", async () => {
+  const { trust, nowMs } = trusting();
+  trust.useList(new Map([[1, { cluster, floor: peerKey }]]));
+  for (let group = 2; group < 22; group++) trust.reread(group);
+  await trust.settled("directory");
+  expect(nowMs()).toBe(5000);
 });
 
 test("trust: a rotation drops the old peer key of the node's own group", async () => {

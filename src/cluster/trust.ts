@@ -70,8 +70,15 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
   /** Null until the node has applied the log. */
   private list: GroupList | null = null;
   private readonly readings = new Map<number, Reading>();
-  /** A directory that is not responding must not delay the reads from the home. */
-  private readonly turns = { home: new TurnQueue(), directory: new TurnQueue() };
+  /**
+   * A directory that is not responding must not delay the reads from the home, and groups that it
+   * has invented must not delay the listed ones.
+   */
+  private readonly turns = {
+    home: new TurnQueue(),
+    listed: new TurnQueue(),
+    unlisted: new TurnQueue(),
+  };
   private readonly alarmedMs = new Map<string, number>();
   private readonly listeners: (() => void)[] = [];
   private closed = false;
@@ -207,7 +214,7 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
 
   /** Only one read runs at a time. */
   reread(group = this.own): void {
-    const { clock } = this.system;
+    const { clock, scheduler } = this.system;
     if (this.list?.get(group)?.removed) return;
     // A restored copy would tell the other groups its peer key, and so lock out its original.
     if (group !== this.own && this.parts.groups?.directory && !this.directory.isAdmitted) return;
@@ -215,7 +222,8 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
     if (clock.monotonicMs() < reading.nextMs || (group !== this.own && this.list === null)) return;
     this.readings.set(group, reading);
     reading.nextMs = Number.POSITIVE_INFINITY;
-    void this.turns[group === this.own ? "home" : "directory"].run(async () => {
+    const queue = group === this.own ? "home" : this.list?.has(group) ? "listed" : "unlisted";
+    void this.turns[queue].run(async () => {
       const isNew = await this.read(group, reading).catch((error: Error) => {
         if (!isStrongroomError(error)) throw error;
         // An unresponsive etcd is reported by other alarms.
@@ -224,6 +232,8 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
       });
       reading.nextMs = clock.monotonicMs() + (isNew === null ? refusedRereadMs : rereadMs);
       if (isNew === true) void this.parts.groups?.refresh();
+      // Otherwise, a thousand invented groups would keep the KEK service busy.
+      if (isNew === null && queue === "unlisted" && !this.closed) await scheduler.delay(rereadMs);
     });
   }
 
@@ -319,8 +329,10 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
   }
 
   /** Resolves when all scheduled reads of documents from this etcd have finished. */
-  settled(from: "home" | "directory"): Promise<void> {
-    return this.turns[from].run(async () => {});
+  async settled(from: "home" | "directory"): Promise<void> {
+    const { home, listed, unlisted } = this.turns;
+    for (const queue of from === "home" ? [home] : [listed, unlisted])
+      await queue.run(async () => {});
   }
 
   report(problem: StrongroomError, group = this.own): void {

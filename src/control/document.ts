@@ -39,6 +39,11 @@ export interface KeyringFileDocument {
   /** The history id of the copy whose place this one has taken in a recovery, if any. */
   readonly replaces?: string | undefined;
   /**
+   * The active peer key of the data that `--replace-group` has replaced. Other groups remember it,
+   * and accept only a key with a higher id.
+   */
+  readonly replacedPeerKey?: number | undefined;
+  /**
    * The number of groups among which the slots were divided when this group was founded. Absent
    * for a single node, and for a restored or attached group.
    */

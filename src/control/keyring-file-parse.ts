@@ -76,6 +76,9 @@ export function parseKeyringFile(bytes: Buffer): ReadKeyringFile {
     replaces: Object.hasOwn(root, "replaces")
       ? text(root, "replaces", /^[0-9a-f]{32}$/)
       : undefined,
+    replacedPeerKey: Object.hasOwn(root, "replaced_peer_key")
+      ? integer(root, "replaced_peer_key", 1, 0xffff_ffff)
+      : undefined,
     groups: Object.hasOwn(root, "groups") ? integer(root, "groups", 1, 1000) : undefined,
     durableIndex: Object.hasOwn(root, "durable_index") ? index(root, "durable_index") : undefined,
     featureLevel: integer(root, "feature_level", 1, 0xffff_ffff),

@@ -176,6 +176,7 @@ interface RotationPlan {
 
 /**
  * First half of a rotation: creates a DEK with an id that was never used.
+ * @param above - The new id also exceeds this one.
  * @throws the same errors as `wrapDek`.
  */
 export async function planRotation(
@@ -183,6 +184,7 @@ export async function planRotation(
   purpose: RotatedPurpose,
   keks: readonly Kek[],
   random: Random,
+  above = 0,
 ): Promise<RotationPlan> {
   const active = state.active(purpose);
   if (active === null || state.cluster === null)
@@ -190,7 +192,7 @@ export async function planRotation(
   const alike = [...state.keys.values()].filter(
     (key) => (key.purpose === "peer") === (purpose === "peer"),
   );
-  const next = Math.max(...alike.map(({ id }) => id)) + 1;
+  const next = Math.max(above, ...alike.map(({ id }) => id)) + 1;
   const keyId = (next === firstKeyIds.peer ? next + peerIds : next) as KeyId;
   const { dek, wrappedKeys } = await newDek(purpose, keyId, state.cluster, keks, random);
   const previous = active.id;

@@ -32,7 +32,7 @@ interface Limits {
   readonly writes: number;
 }
 
-/** The peer key is rotated only on request. */
+/** No limit applies to the peer key. */
 type DataPurpose = "storage" | "log";
 
 type RotationPolicy = Readonly<Record<DataPurpose, Limits>>;
@@ -101,6 +101,12 @@ export function addRotationJobs(replica: Replica, policy: RotationPolicy): void 
   const canRotate = (): boolean => control.bootstrapped && proposer.refusing === null;
   jobs.whileLeading("subkey-renewal", options, async () => {
     if (canRotate() && session.sealed >= renewAt) await renewIncarnation(requests);
+  });
+  const isPeerKeyRefused = (): boolean =>
+    (control.active("peer")?.id ?? Infinity) <= (node.keeper.document.replacedPeerKey ?? 0);
+  // The other groups ignore this one in the meantime, so a failure is retried sooner.
+  jobs.whileLeading("peer-key-rotation", { ...options, backoff: 5 * checkMs }, async () => {
+    if (canRotate() && isPeerKeyRefused()) await rotation.because("replacement", "peer");
   });
   for (const purpose of ["storage", "log"] as const) {
     const first = control.active(purpose);

@@ -39,7 +39,7 @@ function fenceNow(requests: KeyRequests, request: Buffer, keyId: number): Promis
  * Implements `KeyOperations.retire`.
  * @throws CONTROL_KEY_UNKNOWN, CONTROL_KEY_ACTIVE; KEY_IN_USE with the data that remains under the
  *   key; CLEARING_INCOMPLETE if the key is retired but the request must be retried to purge the
- *   rest.
+ *   rest; LOG_UNREACHABLE or DIRECTORY_* if it is retired but etcd still has its wrapped copies.
  */
 export async function retire(
   requests: KeyRequests,
@@ -65,6 +65,7 @@ export async function retire(
     retireMsMax,
   );
   if (!applied.changed) await requests.exclusive(() => purgeRetiredKeys(replica), retireMsMax);
+  await replica.clusterRole.shareKeyring();
   return applied;
 }
 

@@ -117,7 +117,7 @@ export class Rewrapping {
   }
 
   /**
-   * Applies the change to the backup. Retrying a request also completes an interrupted purge.
+   * Applies the change to the backup and to etcd. A retry also completes an interrupted purge.
    * @param gone - The id of the KEK whose old wrapped keys must be removed from the backup.
    */
   private async cleared<T extends Applied>(applied: T, gone: string | undefined): Promise<T> {
@@ -125,6 +125,7 @@ export class Rewrapping {
     if (!applied.changed)
       await requests.exclusive(() => purgeRemovedWrappedKeys(requests.replica), rewrapMsMax);
     await requests.exclusive(() => rewrapBackup(requests.replica, gone), rewrapMsMax);
+    await requests.replica.clusterRole.shareKeyring();
     return applied;
   }
 

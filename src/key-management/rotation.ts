@@ -134,13 +134,14 @@ export class Rotation {
     kekIds: readonly string[],
   ): Promise<KeyId> {
     const { requests } = this;
-    const { kekSet, random } = requests.replica.node;
+    const { kekSet, random, keeper } = requests.replica.node;
     const { control } = requests.replica;
     const { executor } = requests.replica;
     // A missing key file may have been restored since startup.
     if (kekIds.some((id) => kekSet.of(id) === null)) await kekSet.retry();
     const keks = kekIds.map((id) => kekSet.of(id) ?? refuseMissing(id, kekSet));
-    const plan = await planRotation(control, purpose, keks, random).catch(throwKekNeeded);
+    const above = purpose === "peer" ? keeper.document.replacedPeerKey : 0;
+    const plan = await planRotation(control, purpose, keks, random, above).catch(throwKekNeeded);
     executor.prepare(plan.keyId, plan.add.wrappedKeys, plan.dek.raw);
     try {
       // The step's id includes the key id. An earlier attempt of this request may have added a key

@@ -246,7 +246,8 @@ async function withLineage(
   const shared = await checkGroup(options, own, { ...deps, root });
   const generation = Math.max(own.generation, firstGeneration);
   const historyId = own.historyId || (shared?.historyId ?? "");
-  return { ...own, generation, historyId, replaces: shared?.replaces, groups: shared?.groups };
+  const { replaces, replacedPeerKey, groups } = shared ?? {};
+  return { ...own, generation, historyId, replaces, replacedPeerKey, groups };
 }
 
 /** @param found - Null if the node would create a database. @throws CLUSTER_OTHER. */

@@ -92,8 +92,10 @@ const waitsFor = ({ node }: Machine, code: string): boolean =>
   node?.status().state === "waiting" && node.status().writesRefused?.includes(code) === true;
 
 /** With several etcds, the operator knows that the nodes are in the group's latest home. */
-const flagsFor = ({ cluster, mayFork }: Group) =>
-  cluster.plan.hasHomes ? { oldHomeEnd: positionAt(0, 0n), replacesGroup: mayFork } : {};
+function flagsFor({ cluster, mayFork }: Group) {
+  const flags = { oldHomeEnd: positionAt(0, 0n), replacesGroup: mayFork, cancelsMove: true };
+  return cluster.plan.hasHomes ? flags : {};
+}
 
 async function recoverGroup(group: Group, at: Machine): Promise<void> {
   const { world } = group.cluster;

@@ -58,7 +58,12 @@ export const sceneSafeguards: Readonly<Record<string, { scene: string; edits: Ed
   /** A recovery names the history that it replaces. */
   replaces: {
     scene: "replace-group",
-    edits: [[`${recovery}waiting.ts`, "...(replaces && { replaces })", ""]],
+    edits: [[`${recovery}waiting.ts`, "...replaced", ""]],
+  },
+  /** The replacement then gets a peer key that the other groups accept. */
+  "replaced-peer-key": {
+    scene: "replace-group",
+    edits: [["key-management/policy.ts", "canRotate() && isPeerKeyRefused()", "false"]],
   },
   /** A later generation in the directory stops the log in the old home. */
   "later-generation": {
@@ -109,6 +114,21 @@ export const sceneSafeguards: Readonly<Record<string, { scene: string; edits: Ed
   "home-changed": {
     scene: "move-after-kill",
     edits: [[checks, "listing.hasOtherHome && home.lacksLog", "false"]],
+  },
+  /** So does a recovery in an etcd that no other group uses as its directory. */
+  "blank-directory": {
+    scene: "move-without-directory",
+    edits: [[checks, "listing.isBlank &&", "false &&"]],
+  },
+  /** A log that was closed for a move stays closed, unless the move is canceled. */
+  "moved-home": {
+    scene: "stale-node-recovered-without-directory",
+    edits: [[checks, "listing.hasMoved &&", "false &&"]],
+  },
+  /** Founders that never find the other groups raise an alarm. */
+  "founded-groups": {
+    scene: "second-founders-without-directory",
+    edits: [[`${etcd}groups.ts`, "foundingMsMax = 60_000", "foundingMsMax = 1e15"]],
   },
   /** The end of the old home's log counts as a position. */
   "old-home-end": {

@@ -205,6 +205,22 @@ export const peerErrors = {
       "check --etcd; to move the group, add --old-home URL, or --home-destroyed if that etcd is " +
       "permanently gone (see docs/operations/several-etcds.md)",
   },
+  RECOVERY_GROUP_MOVED: {
+    retryable: false,
+    what: "the log in this etcd was closed when the group was moved to another etcd",
+    kept: "nothing was changed, and this node keeps its data",
+    todo:
+      "start the node with the group's current --etcd; if the move failed and the group has not " +
+      "run in the other etcd, add --cancel-move",
+  },
+  RECOVERY_DIRECTORY_EMPTY: {
+    retryable: false,
+    what: "none of the other groups has contacted this node's directory, so it may be the wrong etcd",
+    kept: "the nodes keep their data",
+    todo:
+      "to move the group, restart its nodes with --directory-etcd and add --old-home URL; if etcd " +
+      "has been lost, start the nodes of the other groups first, or add --home-destroyed",
+  },
   DIRECTORY_UNREACHABLE: {
     retryable: true,
     what: "the directory etcd is not responding, or refuses this node",
@@ -320,6 +336,12 @@ export const peerErrors = {
     what: "the target group does not exist or is the same as the source",
     kept: "nothing was changed",
     todo: "start the nodes of the group first; `strongroom cluster slots` lists all groups",
+  },
+  SLOTS_GROUP_UNSEEN: {
+    retryable: true,
+    what: "none of the other groups has found the new group in the directory yet",
+    kept: "nothing was changed",
+    todo: "check that the other groups have leaders, and that all nodes use the same --directory-etcd",
   },
   SLOTS_VALUE_TOO_LARGE: {
     retryable: false,

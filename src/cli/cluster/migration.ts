@@ -56,7 +56,7 @@ function begin(context: Context, connect: Connect, wanted: Migration, isRepeated
     wasSent = true;
     return (await client.moveSlots(wanted)).number;
   };
-  return retryOutages(context, step, ["SLOTS_MOVE_RUNNING"]);
+  return retryOutages(context, step, ["SLOTS_MOVE_RUNNING", "SLOTS_GROUP_UNSEEN"]);
 }
 
 /**

@@ -88,7 +88,8 @@ async function recover({ context, stop, parts }: RecoverDeps, options: Options):
   const oldHomeEnd = end ?? (options.homeDestroyed === true ? positionAt(0, 0n) : undefined);
   const requestId = context.random.bytes(16).toString("hex");
   const ignoreBackup = options.ignoreBackup === true;
-  const request = { requestId, nodes, from, ignoreBackup, replaceGroup, oldHomeEnd };
+  const cancelMove = options.cancelMove === true;
+  const request = { requestId, nodes, from, ignoreBackup, replaceGroup, cancelMove, oldHomeEnd };
   for (let shown = ""; stop.reason === null; await delay(pauseMs)) {
     const step: unknown = await client.recoverLog(request);
     const progress = step as RecoveryProgress;
@@ -125,7 +126,8 @@ export function addRecover(cluster: Command, deps: RecoverDeps): void {
     .option(
       "--replace-group",
       "continue with restored or older data, although the directory knows other data of the group",
-    );
+    )
+    .option("--cancel-move", "reopen the log that --old-home has closed, after a failed move");
   addHomeFlags(command, "old-home", "the etcd from which the group has moved; its log is closed")
     .addHelpText("after", "\nExample:\n  $ strongroom cluster recover --nodes 3 --data-dir rooms")
     .action((options: Options) => recover(deps, options));

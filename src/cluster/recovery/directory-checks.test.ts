@@ -19,10 +19,12 @@ const empty: Listing = {
   foreignMembers: [],
   isRemoved: false,
   hasOtherHome: false,
+  hasMoved: false,
+  isBlank: false,
   rival: null,
 };
 const request = { id: "", nodes: 1, from: "" };
-const newHome = { lacksLog: true, hasClosedCopy: false };
+const newHome = { lacksLog: true, isCurrent: true, hasClosedCopy: false };
 
 function withRival(kind: Rival["kind"]): Listing {
   const document = { generation: 3 } as KeyringFileDocument;
@@ -73,4 +75,12 @@ test("recovery: a move to another etcd must account for the old one", () => {
   expect(() => requireOwnGroup(moved, request, newHome)).toThrow("RECOVERY_HOME_CHANGED");
   const destroyed = { ...request, oldHomeEnd: positionAt(0, 0n) };
   expect(() => requireOwnGroup(moved, destroyed, newHome)).not.toThrow();
+});
+
+test("recovery: a log that was closed for a move is reopened only on request", () => {
+  const closed = { ...empty, hasMoved: true };
+  expect(() => requireOwnGroup(closed, request, newHome)).toThrow("RECOVERY_GROUP_MOVED");
+  expect(() => requireOwnGroup(closed, { ...request, cancelsMove: true }, newHome)).not.toThrow();
+  // The group is moving back to a former home.
+  expect(() => requireOwnGroup(closed, request, { ...newHome, isCurrent: false })).not.toThrow();
 });

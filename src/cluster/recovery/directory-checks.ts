@@ -41,6 +41,8 @@ export interface Listing extends DirectoryCondition {
 interface HomeFacts {
   /** True if the home has no log of the directory's generation, as is the case in a new etcd. */
   readonly lacksLog: boolean;
+  /** False if the node has been recovered elsewhere since it last used this home. */
+  readonly isCurrent: boolean;
   /** True if the operator has closed the other copy's log in an etcd that is also the directory. */
   readonly hasClosedCopy: boolean;
 }
@@ -48,7 +50,7 @@ interface HomeFacts {
 /**
  * The checks before the log is closed.
  * @throws RECOVERY_OTHER_DATABASE, RECOVERY_GROUP_EXISTS, RECOVERY_GROUP_REMOVED,
- *   RECOVERY_HOME_CHANGED.
+ *   RECOVERY_GROUP_MOVED, RECOVERY_HOME_CHANGED.
  */
 export function requireOwnGroup(listing: Listing, request: RecoveryRequest, home: HomeFacts): void {
   const { rival, documentKey } = listing;
@@ -57,8 +59,21 @@ export function requireOwnGroup(listing: Listing, request: RecoveryRequest, home
     throw new StrongroomError("RECOVERY_OTHER_DATABASE", `${documentKey} in the directory`);
   if (rival?.kind === "other-copy" && !request.replacesGroup && !home.hasClosedCopy)
     throw groupExists(listing, rival);
+  if (listing.hasMoved && home.isCurrent && !request.cancelsMove)
+    throw new StrongroomError("RECOVERY_GROUP_MOVED");
   if (listing.hasOtherHome && home.lacksLog && request.oldHomeEnd === undefined)
     throw new StrongroomError("RECOVERY_HOME_CHANGED");
+}
+
+/**
+ * For a group that has neighbours, in a home without its log. If `--directory-etcd` is forgotten
+ * during a move, the new home looks like an etcd that has lost everything, except that the other
+ * groups never appear in it. They have had the whole wait of the recovery to do so.
+ * @throws RECOVERY_DIRECTORY_EMPTY.
+ */
+export function requireKnownCluster(listing: Listing, request: RecoveryRequest): void {
+  if (listing.isBlank && request.oldHomeEnd === undefined)
+    throw new StrongroomError("RECOVERY_DIRECTORY_EMPTY");
 }
 
 /**

@@ -10,6 +10,7 @@
 import type { LogIndex } from "../../base/brand.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { TurnQueue } from "../../base/turn-queue.ts";
+import { activeKey } from "../../control/document.ts";
 import { type Position, positionAt } from "../../control/positions.ts";
 import { entryHeaderIn } from "../../formats/codec/log-entry.ts";
 import { askPositions, type PositionAnswer } from "../../replica/api/ask-positions.ts";
@@ -31,6 +32,7 @@ import type { DirectoryGuard } from "../directory-guard.ts";
 import {
   areOthersSilent,
   type Listing,
+  requireKnownCluster,
   requireLatest,
   requireOwnGroup,
 } from "./directory-checks.ts";
@@ -64,6 +66,8 @@ const readWindowsMs = 33_000;
 /** The recovery times out after this long, even if there is no leader yet. */
 const startMsMax = 60_000;
 const jobsMax = 16;
+/** With a leaked peer key, the directory could show a generation that has no successor. */
+const listedGenerationMax = 2 ** 32;
 
 interface Answer extends PositionAnswer {
   readonly report: PositionReport;
@@ -153,6 +157,7 @@ export class Recovery {
     const listedGeneration = claimedGeneration({ ...seen, document: listed.document }, node);
     requireOwnGroup(listing, request, {
       lacksLog: !seen.hasEntries || claimedGeneration(seen, node) < listedGeneration,
+      isCurrent: claimedGeneration(seen, node) >= own.generation,
       hasClosedCopy: !directory.isSeparate && lineageOf(seen, node) === "copy",
     });
     return listing;
@@ -187,11 +192,13 @@ export class Recovery {
     if (chosen === undefined || !log.self.alive) return { ...progress, phase: "positions" };
     const { member, report } = chosen;
     if (report.position.index === 0) throw new StrongroomError("RECOVERY_NO_DATA", member.nodeId);
+    const lacksLog = log.last < log.first || logGeneration < report.generation;
+    if (listing !== null && lacksLog && report.hasNeighbours) requireKnownCluster(listing, request);
     // A copy of etcd from before an earlier recovery may end with entries that the recovery
     // discarded.
     const end = logGeneration < report.generation ? positionAt(0, 0n) : await endOf(log);
     // The other copy's log says nothing about the data that replaces it.
-    const oldEnd = request.replacesGroup ? undefined : request.oldHomeEnd;
+    const oldEnd = request.replacesGroup && listing?.rival ? undefined : request.oldHomeEnd;
     const ends = oldEnd === undefined || oldEnd.index === 0 ? [end] : [end, oldEnd];
     const objection = request.from === "" ? await this.objection(chosen, answers, ends) : null;
     if (objection !== null) return { ...progress, phase: objection };
@@ -242,15 +249,20 @@ function successionOf(
   request: RecoveryRequest,
   answers: readonly Answer[],
   { listing, logGeneration }: ClosedLog,
-): Pick<AdoptionOrder, "generation" | "replaces"> {
+): Pick<AdoptionOrder, "generation" | "replaced"> {
   const generation = Math.max(...answers.map((one) => one.report.generation));
   if (listing?.rival == null) return { generation };
   const ofLog = Number.isFinite(logGeneration) ? logGeneration : 0;
   requireLatest(listing, request, Math.max(generation, ofLog));
   const { kind, document, isAuthentic } = listing.rival;
+  const history = kind === "other-copy" ? { replaces: document.historyId } : {};
+  if (!isAuthentic) return { generation, replaced: history };
+  const replacedPeerKey = activeKey(document, "peer");
+  // Without the flag, a rival of the same history is only a recovery that the coordinator has missed.
+  const isReplaced = replacedPeerKey > 0 && (kind === "other-copy" || request.replacesGroup);
   return {
-    generation: Math.max(generation, isAuthentic ? document.generation : 0),
-    ...(kind === "other-copy" && { replaces: document.historyId }),
+    generation: Math.max(generation, Math.min(document.generation, listedGenerationMax)),
+    replaced: isReplaced ? { ...history, replacedPeerKey } : history,
   };
 }
 

@@ -214,7 +214,7 @@ export class Waiting {
    * Handles `adoptCall`. The node reopens its group when it finds the log open.
    * @throws RECOVERY_INTERRUPTED, RECOVERY_BACKUP_*.
    */
-  adopt({ closure, position, generation, replaces, ignoresBackup }: AdoptionOrder): Promise<void> {
+  adopt({ closure, position, generation, replaced, ignoresBackup }: AdoptionOrder): Promise<void> {
     return this.turns.run(async () => {
       const { replica, shared } = this;
       const { keeper, alarm } = replica.node;
@@ -226,7 +226,7 @@ export class Waiting {
       await rewindKeyringFile(replica);
       const entry = await continuingEntry(replica);
       const { root } = this.parts;
-      const next = { ...keeper.document, generation: before + 1, ...(replaces && { replaces }) };
+      const next = { ...keeper.document, generation: before + 1, ...replaced };
       const document = encodeDocument(next, root.place, replica.node);
       const index = position.index + 1;
       const keepsEarlier = this.logMatch === "continues";

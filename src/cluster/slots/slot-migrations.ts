@@ -11,6 +11,7 @@ import type { ReplicaJobs } from "../../replica/jobs.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { statusCall } from "../../replica/status.ts";
 import { leftoverRow, SlotState, type SlotTable } from "../../state/keyspace/slots/state.ts";
+import { requireIntroduced } from "../introductions.ts";
 import { type CopiesDeps, SlotCopies } from "./copies.ts";
 import { environmentOf } from "./environment.ts";
 import { type GroupCalls, type LocalGroup, RemoteSide } from "./group-calls.ts";
@@ -115,6 +116,8 @@ export class SlotMigrations implements LocalGroup {
     this.isMigrating = true;
     try {
       await this.requireNoRedisReplicas(target);
+      if (this.replica.node.cluster?.groups?.directory?.isSeparate)
+        await requireIntroduced(this.deps, target);
       // The target then indexes the keys as they arrive.
       await this.replica.search.groups.shareDefinitions(target);
       const migration = await beginMigration(this.deps, target, slots);

@@ -14,6 +14,8 @@ export interface PositionReport {
   readonly generation: number;
   /** False for a node that started with an empty directory and has not joined yet. */
   readonly hasData: boolean;
+  /** True if the node's data has been in use beside other groups, and is not a restored copy. */
+  readonly hasNeighbours: boolean;
   /** True if the node is following the log or is the leader. Only such a node sends a snapshot. */
   readonly follows: boolean;
   /** Id of the log closure under which the node has applied everything it can; otherwise null. */
@@ -29,8 +31,8 @@ export interface AdoptionOrder {
   readonly position: Position;
   /** The highest generation of all nodes that have answered, and of the directory. */
   readonly generation: number;
-  /** The history id of the copy whose place the node takes, if any. */
-  readonly replaces?: string | undefined;
+  /** What the next keyring document records about the data whose place the node takes. */
+  readonly replaced?: { readonly replaces?: string; readonly replacedPeerKey?: number };
   readonly ignoresBackup: boolean;
 }
 
@@ -47,6 +49,8 @@ export interface RecoveryRequest {
   readonly ignoresBackup?: boolean;
   /** Continue even if the directory has another copy of the group, or a later recovery of it. */
   readonly replacesGroup?: boolean;
+  /** Continue even if the log was closed for a move to another etcd. */
+  readonly cancelsMove?: boolean;
   /**
    * If the group has moved: the last entry of the closed log in its former etcd. The index is 0 if
    * that etcd has been destroyed.

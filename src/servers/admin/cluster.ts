@@ -234,7 +234,8 @@ export async function recoverLog(
   if (end !== undefined && !/^[0-9a-f]{16}$/.test(end.session))
     throw new StrongroomError("ADMIN_REQUEST_INVALID", "a session has 16 hexadecimal digits");
   const oldHomeEnd = end && { index: Number(end.index), session: end.session };
-  const request = { id, nodes, from, ignoresBackup, replacesGroup: given.replaceGroup, oldHomeEnd };
+  const { replaceGroup: replacesGroup, cancelMove: cancelsMove } = given;
+  const request = { id, nodes, from, ignoresBackup, replacesGroup, cancelsMove, oldHomeEnd };
   const { isNew, ...progress } = await clusterOf(backend).recover(request);
   // The audit log records the responses that have this field.
   const applied = { appliedIndex: 0, changed: progress.phase !== "intact", requestId: id };

@@ -54,6 +54,10 @@ export interface DirectoryCondition {
   readonly isRemoved: boolean;
   /** True if the last leader reached its home at none of this node's addresses. */
   readonly hasOtherHome: boolean;
+  /** True if `cluster recover --old-home` has closed the log in this node's home. */
+  readonly hasMoved: boolean;
+  /** True if the directory has seen neither a leader of this group nor a node of any other. */
+  readonly isBlank: boolean;
 }
 
 export type ClosingReason = "move" | "removal";

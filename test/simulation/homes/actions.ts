@@ -48,7 +48,10 @@ function recoverAt(machine: Machine, cluster: Cluster): Promise<unknown> | undef
     cluster.isFaulty && mayRecover() && machine.process === process && group.home === home;
   if (!mayRecover()) return undefined;
   const flag = drawFlag(group, machine.home === home ? null : home);
-  return recoverWith(machine, group.machines.length, flag, { goesOn });
+  return recoverWith(machine, group.machines.length, flag, {
+    cancelsMove: machine.home === home,
+    goesOn,
+  });
 }
 
 const always: Readonly<Record<string, Action>> = {

@@ -65,7 +65,7 @@ export async function recoverWith(
   at: Machine,
   nodes: number,
   flag: HomeFlag,
-  { replacesGroup = false, goesOn = (): boolean => true } = {},
+  { replacesGroup = false, cancelsMove = false, goesOn = (): boolean => true } = {},
 ) {
   const { group } = at;
   const { world } = group.cluster;
@@ -76,7 +76,7 @@ export async function recoverWith(
     if (oldHomeEnd === undefined) return undefined;
   }
   const endMs = world.nowMs + 15_000;
-  const choice = { nodes, from: "", oldHomeEnd, replacesGroup };
+  const choice = { nodes, from: "", oldHomeEnd, replacesGroup, cancelsMove };
   if (!goesOn()) return undefined;
   return recover(at, choice, () => goesOn() && world.nowMs < endMs);
 }

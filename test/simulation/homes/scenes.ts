@@ -105,6 +105,13 @@ const moves: Readonly<Record<string, Scene>> = {
     const { leader, stale, old } = await moveLeader(group, true);
     await leader.stop();
     await startIn(stale, old);
+    await recoverWith(stale, 1, "destroyed", { cancelsMove: true });
+    await requireIdle(stale, 0);
+  },
+  "stale-node-recovered-without-directory": async (group) => {
+    const { stale, old } = await moveLeader(group, true);
+    stale.forgetsDirectory = true;
+    await startIn(stale, old);
     await recoverWith(stale, 1, "destroyed");
     await requireIdle(stale, 0);
   },
@@ -126,6 +133,17 @@ const moves: Readonly<Record<string, Scene>> = {
     await Promise.all(machines.map((machine) => startIn(machine, home)));
     await recoverWith(machines[0], machines.length, null);
     if (group.home === old) await recoverWith(machines[0], machines.length, old);
+  },
+  "move-without-directory": async (group, other) => {
+    const { machines, cluster } = group;
+    await need(group, "a list of groups", () => seesLeaderOf(group.leaders[0], other));
+    await cluster.world.sleep(1500);
+    await stopAll(machines);
+    const home = newEtcd(group, false);
+    for (const machine of machines) machine.forgetsDirectory = true;
+    await Promise.all(machines.map((machine) => startIn(machine, home)));
+    if ((await recoverWith(machines[0], machines.length, null)) === "done")
+      throw new Finding("two owners", "the log in the old home is still open");
   },
 };
 
@@ -154,9 +172,13 @@ const copies: Readonly<Record<string, Scene>> = {
     drill.kill({ kind: "kept" });
   },
   "replace-group": async (group, other) => {
+    const { cluster } = group;
     const [leader, follower] = rolesIn(group);
     const restored = await copyOf(leader, true);
     const former = await copyOf(leader, false);
+    // The other group remembers a peer key that is newer than the restored one.
+    await command(leader, "rotate", ({ keys }) => keys.rotate(cluster.requestId(), "peer", 0));
+    await cluster.world.sleep(2000);
     await stopAll([follower, leader]);
     group.mayFork = true;
     for (const machine of group.machines) machine.wipe();
@@ -197,6 +219,15 @@ const foundings: Readonly<Record<string, Scene>> = {
     }
     await restartIn(founder, newEtcd(group, false));
     await requireIdle(founder, 9000);
+  },
+  "second-founders-without-directory": async (group) => {
+    const { world } = group.cluster;
+    const founder = Object.assign(new Stray("founder", group), { founders: 1 });
+    founder.forgetsDirectory = true;
+    await restartIn(founder, newEtcd(group, false));
+    if (!(await world.until(() => founder.alarms.has("directory-conflict"), 80_000)))
+      throw new Finding("no alarm", founder.name);
+    founder.kill({ kind: "kept" });
   },
   "founders-without-directory": async (group, other) => {
     const { cluster } = group;

@@ -23,6 +23,8 @@ const pauseMs = 400;
 const lonePauseMs = 2000;
 /** How much later than the original the copy of a liveness record may change. */
 const copyDelayMs = 1000;
+/** The time that the groups of a new cluster get to start. */
+const foundingMsMax = 60_000;
 /** Exceeds the longest text representation of a set of slots. */
 const slotsBytesMax = 6 * slotCount;
 
@@ -73,12 +75,13 @@ export class EtcdGroups implements ClusterGroups {
   private readonly views = new Map<number, GroupView>();
   private readonly listeners: (() => void)[] = [];
   private readonly rounds: Rounds;
+  private readonly startedMs: number;
   /** The slots of each trusted group, and the revisions that wrote them. */
   private slots: ReadonlyMap<number, Uint8Array> = new Map();
   private version = "";
   /** Number of groups that have published slots, trusted or not. */
   private claimed = 0;
-  /** The listed groups that have published no slots in this node's directory. */
+  /** The expected groups that have published no slots in this node's directory. */
   private missing: readonly number[] = [];
   /** The other groups that have published some of this group's slots. */
   private overlapping: readonly number[] = [];
@@ -89,6 +92,7 @@ export class EtcdGroups implements ClusterGroups {
     const intervalMs = (): number => (this.claimed <= 1 ? lonePauseMs : pauseMs);
     this.options = options;
     this.own = options.group;
+    this.startedMs = options.clock.monotonicMs();
     this.keys = new ClusterKeys(options.root);
     this.rounds = new Rounds(options.scheduler, intervalMs, () => this.read());
     this.directory = new EtcdDirectory(options, {
@@ -190,7 +194,7 @@ export class EtcdGroups implements ClusterGroups {
     }
     const named = [...new Set([...claims.keys(), ...trusted.listed])].sort((a, b) => a - b);
     this.claimed = named.length;
-    this.missing = trusted.listed.filter((group) => !claims.has(group));
+    this.missing = this.expected(trusted).filter((group) => !claims.has(group));
     this.updateViews(trusted, named);
     const owners = [...claims].filter(([group]) => this.views.has(group));
     const version = owners.map(([group, { modRevision }]) => `${group} ${modRevision}`).join();
@@ -202,6 +206,17 @@ export class EtcdGroups implements ClusterGroups {
     this.all = named
       .filter((group) => this.views.has(group) || trusted.listed.includes(group))
       .map((group) => summaryOf(group, this.slots, this.views.get(group)));
+  }
+
+  /**
+   * The groups that the directory should have. Founders that were given the wrong directory never
+   * meet the other groups, but know how many there should be.
+   */
+  private expected({ listed, directory }: GroupTrust): readonly number[] {
+    if (this.options.clock.monotonicMs() < this.startedMs + foundingMsMax) return listed;
+    const founded = Array.from({ length: directory.foundingCount }, (_, group) => group);
+    const others = founded.filter((one) => one !== this.own && !directory.removed.includes(one));
+    return [...new Set([...listed, ...others])];
   }
 
   /** Keeps a view of each named group whose liveness records this node can authenticate. */

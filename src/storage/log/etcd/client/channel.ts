@@ -14,7 +14,12 @@ import {
   encodeTransaction,
   method,
 } from "./requests.ts";
-import { decodeToken, decodeTransaction, type TransactionResult } from "./responses.ts";
+import {
+  decodeToken,
+  decodeTransaction,
+  requireFewFields,
+  type TransactionResult,
+} from "./responses.ts";
 
 type GrpcConnect = (url: string, tls: GrpcTls) => GrpcConnection;
 
@@ -26,6 +31,8 @@ export interface EtcdServers {
   readonly login?: { readonly user: string; readonly password: string };
   /** See `GrpcCall`. It does not apply to watches. */
   readonly responseBytesMax?: number;
+  /** The maximum number of protobuf fields in the response to a transaction. */
+  readonly responseFieldsMax?: number;
 }
 
 const loginTimeoutMs = 2000;
@@ -147,6 +154,8 @@ export class EtcdChannel {
   /** @throws GrpcError. */
   async transact(transaction: EtcdTransaction, timeoutMs: number): Promise<TransactionResult> {
     const answer = await this.call(method.transaction, encodeTransaction(transaction), timeoutMs);
+    const fieldsMax = this.servers.responseFieldsMax;
+    if (fieldsMax !== undefined) decodeAnswer(answer, () => requireFewFields(answer, fieldsMax));
     const result = decodeAnswer(answer, decodeTransaction);
     const executed = result.succeeded ? transaction.success : (transaction.failure ?? []);
     const reads = executed.filter(({ kind }) => kind === "get").length;

@@ -18,6 +18,7 @@ import {
   decodeToken,
   decodeTransaction,
   decodeWatch,
+  requireFewFields,
 } from "./responses.ts";
 import vectors from "./testdata/messages.json" with { type: "json" };
 
@@ -154,4 +155,16 @@ test("responses: truncations and flipped bits give a result or a coded error", (
       }
     expect(refused).toBeGreaterThan(whole.length / 2);
   }
+});
+
+test("responses: a flood of empty keys is refused before it is decoded", () => {
+  const flood = (tag: number, keys: number): Buffer => {
+    const range = Buffer.alloc(2 * keys, Buffer.of(tag, 0));
+    return Buffer.from([0x1a, range.length + 2, 0x0a, range.length, ...range]);
+  };
+  expect(decodeTransaction(flood(0x12, 50)).ranges[0].found).toHaveLength(50);
+  expect(() => requireFewFields(flood(0x12, 50), 52)).not.toThrow();
+  expect(() => requireFewFields(flood(0x12, 50), 51)).toThrow("more than 51 fields");
+  expect(() => requireFewFields(flood(0x10, 5), 51)).toThrow("wire type 0");
+  expect(() => requireFewFields(bytes("txnResponse"), 100)).not.toThrow();
 });

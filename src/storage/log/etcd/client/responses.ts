@@ -4,7 +4,8 @@
  * may send more.
  * @module
  */
-import { type DescMessage, fromBinary, type MessageShape } from "@bufbuild/protobuf";
+import { type DescMessage, fromBinary, type MessageShape, ScalarType } from "@bufbuild/protobuf";
+import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
 import { StrongroomError } from "../../../../base/errors.ts";
 import * as etcd from "../../../../proto/strongroom/etcd/v3/responses_pb.ts";
 
@@ -79,6 +80,36 @@ function decode<Schema extends DescMessage>(
     const code = error instanceof RangeError ? "FORMAT_TRUNCATED" : "FORMAT_RANGE";
     throw new StrongroomError(code, `${schema.name}: ${(error as Error).message}`);
   }
+}
+
+/**
+ * Counts the fields of a message without allocating them. Hazard: `fromBinary` ignores wire types,
+ * so a wrong one could hide fields from this count.
+ * @throws an Error for a malformed message.
+ */
+function fieldCount(schema: DescMessage, bytes: Uint8Array, max: number): number {
+  const reader = new BinaryReader(bytes);
+  let count = 0;
+  while (reader.pos < reader.len && count++ < max) {
+    const [number, wireType] = reader.tag();
+    const field = schema.fields.find((one) => one.number === number);
+    const isDelimited = field?.message !== undefined || field?.scalar === ScalarType.BYTES;
+    if (field && wireType !== (isDelimited ? WireType.LengthDelimited : WireType.Varint))
+      throw new StrongroomError("FORMAT_RANGE", `${schema.name}: wire type ${wireType}`);
+    if (field?.message === undefined) reader.skip(wireType, number);
+    else count += fieldCount(field.message, reader.bytes(), max - count);
+  }
+  return count;
+}
+
+/**
+ * Refuses a transaction's response that would be expensive to decode. An empty key takes two bytes,
+ * so a limit on the size is not enough.
+ * @throws an Error.
+ */
+export function requireFewFields(response: Buffer, max: number): void {
+  if (fieldCount(etcd.TxnResponseSchema, response, max) > max)
+    throw new StrongroomError("FORMAT_RANGE", `the response has more than ${max} fields`);
 }
 
 /** @throws FORMAT_RANGE if a double cannot represent the value exactly. */

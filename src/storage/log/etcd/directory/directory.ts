@@ -63,10 +63,10 @@ const timeoutMs = 1500;
 /** A typical size of a read, from which the growth of the timeout is derived. */
 const readBytes = 20_000;
 /**
- * Above etcd's default limit for one value. Without a limit, a separate directory could exhaust the
- * memory of every node in the cluster.
+ * Without limits, a separate directory could exhaust the memory and the CPU of every node. They
+ * allow for etcd's largest value, and for all records of the 50 groups that are read together.
  */
-const responseBytesMax = 2 << 20;
+const responseLimits = { responseBytesMax: 2 << 20, responseFieldsMax: 40_000 } as const;
 /** Below etcd's default limit for operations per transaction. */
 export const operationsMax = 100;
 /** A shorter outage is not a problem, and a new or emptied directory is filled within this time. */
@@ -113,7 +113,7 @@ export class EtcdDirectory implements GroupDirectory {
     this.neighbours = neighbours;
     this.isSeparate = directory !== undefined;
     this.homeChannel = new EtcdChannel(servers);
-    const limited = directory && new EtcdChannel({ ...directory, responseBytesMax });
+    const limited = directory && new EtcdChannel({ ...directory, ...responseLimits });
     this.channel = limited ?? this.homeChannel;
     this.keys = new ClusterKeys(root);
     this.original = this.keys.group(group);
@@ -317,7 +317,17 @@ export class EtcdDirectory implements GroupDirectory {
       foreignMembers: this.records.foreignMembers,
       isRemoved: closedFor === "removal" || seen.isRemoved(this.options.group),
       hasOtherHome: !marks.some((mark) => this.homeMarks.includes(mark)),
+      hasMoved: closedFor === "move",
+      isBlank: seen.home === undefined && !(await this.hasOtherGroups()),
     };
+  }
+
+  private async hasOtherGroups(): Promise<boolean> {
+    const success = this.keys
+      .copiesExcept(this.options.group)
+      .map((range): Operation => ({ kind: "get", ...range, limit: 1, keysOnly: true }));
+    const { ranges } = await this.transact(this.channel, { success });
+    return ranges.some(({ found }) => found.length > 0);
   }
 
   async recordCount(): Promise<number> {

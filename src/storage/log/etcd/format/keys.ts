@@ -56,6 +56,16 @@ export class ClusterKeys {
     return new GroupKeys(`${this.root}/copy/${group}`);
   }
 
+  /** The copies of the groups that sort before and after this one. */
+  copiesExcept(group: number): Required<EtcdKeyRange>[] {
+    const all = below(`${this.root}/copy/`);
+    const own = below(`${this.root}/copy/${group}/`);
+    return [
+      { key: all.key, end: own.key },
+      { key: own.end, end: all.end },
+    ];
+  }
+
   /** Identifies the etcd in which the last leader of a group had its log. */
   homeOf(group: number): Buffer {
     return Buffer.from(`${this.root}/copy/${group}/home`);
