@@ -35,7 +35,7 @@ const onlyInLongRun = [
   "test/backup/{commands,s3}.test.ts",
   "test/clients/{examples,large,search-libraries,sentinel}.test.ts",
   "test/cluster/{groups,recovery,redis-replicas,search,several-etcds}.test.ts",
-  "test/cluster/etcd-reports.test.ts",
+  "test/cluster/{directory,etcd-reports}.test.ts",
   "test/console/{cluster,data,data-cluster,operating,past,reverse-proxy,search}.test.ts",
   "test/differential/{config-file,replicas,restarts/restarts}.test.ts",
   "test/docs/{site,tutorials}.test.ts",

@@ -3,41 +3,16 @@
 // Method: a real etcd server that refuses everything else.
 // @module-tag etcd
 
-import { execFileSync } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { expect, test } from "vitest";
 import { GrpcConnection, type GrpcTls } from "../../src/platform/net/grpc.ts";
 import { until } from "../../src/platform/testing/wait.ts";
 import { ListNode } from "../../src/storage/log/cluster-suite.ts";
-import { MessageWriter } from "../../src/storage/log/etcd/client/protobuf.ts";
 import { EtcdCluster } from "../support/etcd.ts";
+import { createCertificates, requireLogin } from "../support/etcd-access.ts";
 import { openTestLog, openTestRoot } from "../support/etcd-log.ts";
-import { temporaryFolder } from "../support/server.ts";
-
-/** Creates a CA, and certificates for the server and a client. @returns the folder. */
-function createCertificates(): string {
-  const folder = temporaryFolder();
-  const run = (...args: string[]): void => {
-    execFileSync("openssl", args, { cwd: folder, stdio: "ignore" });
-  };
-  const key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2"];
-  run("req", "-x509", ...key, "-keyout", "ca.key", "-out", "ca.pem", "-subj", "/CN=test");
-  writeFileSync(join(folder, "names"), "subjectAltName=IP:127.0.0.1");
-  for (const name of ["server", "client"]) {
-    run("req", ...key, "-keyout", `${name}.key`, "-out", `${name}.csr`, "-subj", `/CN=${name}`);
-    const ca = ["-CA", "ca.pem", "-CAkey", "ca.key", "-CAcreateserial", "-extfile", "names"];
-    run("x509", "-req", "-in", `${name}.csr`, ...ca, "-out", `${name}.pem`, "-days", "2");
-  }
-  return folder;
-}
 
 test("access: TLS with client certificates", { tags: "openssl" }, async () => {
-  const folder = createCertificates();
-  const path = (name: string): string => join(folder, name);
-  const pem = (name: string): string => readFileSync(path(name), "utf8");
-  const clientTls = { ca: pem("ca.pem"), cert: pem("client.pem"), key: pem("client.key") };
-  const tls = { ca: path("ca.pem"), cert: path("server.pem"), key: path("server.key") };
+  const { tls, clientTls } = createCertificates();
   const etcd = await EtcdCluster.start({ tls, clientTls });
   const { log } = await openTestLog(etcd, "A", { servers: { tls: clientTls } });
   const node = new ListNode(log);
@@ -57,24 +32,8 @@ test("access: TLS with client certificates", { tags: "openssl" }, async () => {
 
 test("access: a user who may only use the cluster's keys, and whose token expires", async () => {
   const etcd = await EtcdCluster.start();
-  const text = (...fields: string[]): MessageWriter => {
-    const message = new MessageWriter();
-    for (const [n, field] of fields.entries()) message.data(n + 1, Buffer.from(field));
-    return message;
-  };
-  const manage = (name: string, message?: MessageWriter) =>
-    etcd.call(`/etcdserverpb.Auth/${name}`, message);
-  await manage("UserAdd", text("root", "root"));
-  await manage("UserGrantRole", text("root", "root"));
-  await manage("UserAdd", text("node", "secret"));
-  await manage("RoleAdd", text("strongroom"));
-  const permission = new MessageWriter().integer(1, 2).data(2, Buffer.from("/cluster/"));
-  permission.data(3, Buffer.from("/cluster0"));
-  await manage("RoleGrantPermission", text("strongroom").message(2, permission));
-  await manage("UserGrantRole", text("node", "strongroom"));
-  await manage("AuthEnable");
-
   const root = "/cluster";
+  await requireLogin(etcd, root, "secret");
   const servers = { login: { user: "node", password: "secret" } };
   const other = { root: "/other", servers };
   const wrong = { root, servers: { login: { user: "node", password: "no" } } };

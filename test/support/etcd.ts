@@ -144,7 +144,8 @@ export class EtcdCluster {
 
   /** Calls one method without any retry. */
   async call(path: string, message = new MessageWriter()): Promise<Buffer> {
-    const channel = new EtcdChannel({ connect, endpoints: this.endpoints });
+    const tls = this.options.clientTls ?? {};
+    const channel = new EtcdChannel({ connect, endpoints: this.endpoints, tls });
     try {
       return await channel.call(path, message, 10_000);
     } finally {
