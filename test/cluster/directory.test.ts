@@ -1,7 +1,7 @@
 // Goal: a cluster works with a dedicated directory when every etcd has its own credentials, and the
 // directory's copies follow retirements and restores.
 // Method: two groups of one real process each. The directory and the home of group 1 require TLS,
-// a client certificate and a login. Each test continues with the cluster that the previous one left.
+// a client certificate and a login. Each test continues where the previous one has ended.
 // @module-tag etcd
 // @module-tag openssl
 

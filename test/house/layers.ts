@@ -147,7 +147,7 @@ export function mayImportBuiltin(path: string, name: string): boolean {
 const packageFolders: Readonly<Record<string, readonly string[]>> = {
   "@bufbuild/protobuf": ["proto", "servers/admin", "storage/log/etcd/client"],
   "@bufbuild/protobuf/codegenv2": ["proto"],
-  "@bufbuild/protobuf/wire": ["servers/admin"],
+  "@bufbuild/protobuf/wire": ["servers/admin", "storage/log/etcd/client"],
   "@connectrpc/connect": ["servers/admin"],
   "@connectrpc/connect-node": ["servers/admin"],
   porter2: ["state/search/text"],

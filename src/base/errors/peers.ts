@@ -215,11 +215,11 @@ export const peerErrors = {
   },
   RECOVERY_DIRECTORY_EMPTY: {
     retryable: false,
-    what: "none of the other groups has contacted this node's directory, so it may be the wrong etcd",
+    what: "no other group has contacted this node's directory, so it may be the wrong etcd",
     kept: "the nodes keep their data",
     todo:
-      "to move the group, restart its nodes with --directory-etcd and add --old-home URL; if etcd " +
-      "has been lost, start the nodes of the other groups first, or add --home-destroyed",
+      "to move the group, restart its nodes with --directory-etcd and add --old-home URL; if " +
+      "etcd has been lost, start the nodes of the other groups first, or add --home-destroyed",
   },
   DIRECTORY_UNREACHABLE: {
     retryable: true,
@@ -341,7 +341,7 @@ export const peerErrors = {
     retryable: true,
     what: "none of the other groups has found the new group in the directory yet",
     kept: "nothing was changed",
-    todo: "check that the other groups have leaders, and that all nodes use the same --directory-etcd",
+    todo: "check that the other groups have leaders and use the same --directory-etcd",
   },
   SLOTS_VALUE_TOO_LARGE: {
     retryable: false,

@@ -127,7 +127,7 @@ export const settingTable = {
     kind: "switch",
     default: false,
     help:
-      "compress string values of 4 KiB or more (zstd); their sizes then reveal something about " +
+      "compress records of 4 KiB or more (zstd); their sizes then reveal something about " +
       "them",
   },
   appendfsync: {

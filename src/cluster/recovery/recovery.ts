@@ -258,7 +258,7 @@ function successionOf(
   const history = kind === "other-copy" ? { replaces: document.historyId } : {};
   if (!isAuthentic) return { generation, replaced: history };
   const replacedPeerKey = activeKey(document, "peer");
-  // Without the flag, a rival of the same history is only a recovery that the coordinator has missed.
+  // Without the flag, a rival of the same history is a recovery that only this node has missed.
   const isReplaced = replacedPeerKey > 0 && (kind === "other-copy" || request.replacesGroup);
   return {
     generation: Math.max(generation, Math.min(document.generation, listedGenerationMax)),

@@ -17,8 +17,9 @@ const lingerMsMax = 25_000;
 
 /** Completes the removal of a group, whose nodes may have returned in the meantime. */
 async function finishRemoval(heirs: Group, lost: Group): Promise<void> {
-  for (const machine of lost.machines) machine.kill({ kind: "kept" });
   await need(heirs, `removal of group ${lost.number}`, async () => {
+    // A node whose start was refused is restarted a little later.
+    for (const machine of lost.machines) machine.kill({ kind: "kept" });
     const [leader] = heirs.leaders;
     if (leader === undefined) return false;
     return (await removeWith(leader, lost, lost.home)) || removeWith(leader, lost, "destroyed");
