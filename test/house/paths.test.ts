@@ -10,7 +10,7 @@ const existing = code.map((file) => `/${file.path}`);
 /** Files that the reader creates in the recipes of CONTRIBUTING.md. */
 const examples = [
   "src/backup/write/destination-check.ts",
-  "src/state/commands/hashes/hgetdel.ts",
+  "src/state/commands/hashes/htake.ts",
   "src/servers/redis/commands/introspection/connections.ts",
 ];
 
