@@ -1,14 +1,14 @@
 /**
  * The feature level is the version of a database. It determines what a log entry does, and which
  * formats and peer messages the nodes use. A build supports a range of levels, so that nodes of two
- * builds can share a log. CONTRIBUTING.md says which changes need a new level.
+ * builds can share a log. Level 1 is frozen; CONTRIBUTING.md says which changes need a new level.
  * @module
  */
 
 export interface Build {
   readonly levelMin: number;
   readonly levelMax: number;
-  /** The level that introduced each data command added after level 1, by command name. */
+  /** The level that introduced each command added after level 1, by command name. */
   readonly commandLevels: ReadonlyMap<string, number>;
 }
 

@@ -36,7 +36,7 @@ type TestLogOptions = Partial<Omit<EtcdRootOptions, "servers">> & {
 };
 
 export function openTestRoot(
-  etcd: EtcdCluster,
+  etcd: Pick<EtcdCluster, "endpoints">,
   options: TestLogOptions = {},
 ): { root: EtcdRoot; network: Network } {
   const network = new Network();

@@ -3,6 +3,7 @@
  * @module
  */
 import { TestCluster } from "../../src/cluster/testing/nodes.ts";
+import { systemClock } from "../../src/platform/process/clock.ts";
 import type { ClusterRoot } from "../../src/storage/log/cluster-log.ts";
 import type { LogRecovery } from "../../src/storage/log/cluster-recovery.ts";
 import type { EtcdLogLimits } from "../../src/storage/log/etcd/format/limits.ts";
@@ -18,16 +19,19 @@ export class EtcdNodes extends TestCluster {
   limits: Partial<EtcdLogLimits> = { keptMs: 300_000 };
   /** The connections of each node to etcd. */
   readonly networks = new Map<string, Network>();
-  private readonly etcd: EtcdCluster;
+  /** The clock of the next nodes' logs. */
+  clock = systemClock;
+  private readonly etcd: Pick<EtcdCluster, "endpoints">;
   private readonly logs: EtcdLog[] = [];
 
-  constructor(etcd: EtcdCluster) {
+  constructor(etcd: Pick<EtcdCluster, "endpoints">) {
     super();
     this.etcd = etcd;
   }
 
   protected override connect(nodeId = ""): ClusterRoot {
-    const { root, network } = openTestRoot(this.etcd, { root: this.root, limits: this.limits });
+    const { limits, clock } = this;
+    const { root, network } = openTestRoot(this.etcd, { root: this.root, limits, clock });
     this.networks.set(nodeId, network);
     const openLog = root.openLog.bind(root);
     root.openLog = async (...all) => {

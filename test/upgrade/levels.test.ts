@@ -1,23 +1,30 @@
-// Goal: this build applies the log of each feature level that it supports with the same result as
-// the build that wrote it. If this fails, the change needs a new level. Before the first release,
-// run `npm run level:record` instead.
-// Method: a stored log of random commands, scripts and writes to queues, and its digests.
-import { readFileSync } from "node:fs";
+// Goal: this build applies the log of each feature level with the same result as the build that
+// wrote it. If this fails for a frozen level, the change needs a new level (see CONTRIBUTING.md).
+// Method: a stored log of commands, scripts and writes to queues, with its digests and costs.
 import { expect, test } from "vitest";
 import { thisBuild } from "../../src/base/feature-level.ts";
 import { Server } from "../support/server.ts";
-import { pathOf, serve, unpack } from "./stored-log.ts";
+import { checksumOf, frozenFiles, levelFile, readRecording } from "./frozen.ts";
+import { commandsAt, replay, type StoredLog } from "./stored-log.ts";
 
-const { levelMin, levelMax } = thisBuild;
-const levels = Array.from({ length: levelMax - levelMin + 1 }, (_, n) => levelMin + n);
+const { levelMax } = thisBuild;
+// Every 1.x version supports all levels from 1, so `levelMin` is deliberately not consulted.
+const levels = Array.from({ length: levelMax }, (_, n) => n + 1);
 
 test.each(levels)("levels: the stored log of level %i gives the same data", async (level) => {
-  const { digest, state, disk } = unpack(readFileSync(pathOf(level)));
-  const { node, digests, close } = await serve(disk);
-  expect(node.status()).toMatchObject({ state: "serving", featureLevel: level });
-  expect(digest).not.toMatch(/^0+$/);
-  expect(await digests()).toEqual({ digest, state });
-  await close();
+  const stored = readRecording<StoredLog>(levelFile(level));
+  const { status, digests, costs } = await replay(stored.files);
+  expect(status).toMatchObject({ state: "serving", featureLevel: level });
+  expect(digests.data).not.toMatch(/^0+$/);
+  expect(digests).toEqual(stored.digests);
+  expect(costs).toEqual(stored.costs);
+  expect(commandsAt(level)).toEqual(stored.commands);
+});
+
+test("levels: no frozen recording has changed", () => {
+  const frozen = frozenFiles();
+  expect([...frozen.keys()]).toContain(levelFile(1));
+  expect(new Map([...frozen.keys()].map((name) => [name, checksumOf(name)]))).toEqual(frozen);
 });
 
 test("levels: upgrade shows the levels of a node, and is safe to repeat", async () => {

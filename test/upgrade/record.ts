@@ -1,9 +1,9 @@
 /**
- * `npm run level:record` writes the stored log of this build's newest feature level. The log of a
- * released level must never be written again.
+ * `npm run level:record` writes the stored log of this build's newest feature level, unless a
+ * release has frozen that level.
  * @module
  */
-import { writeFileSync } from "node:fs";
+import { deepStrictEqual } from "node:assert";
 import { thisBuild } from "../../src/base/feature-level.ts";
 import { fresh } from "../../src/node/testing/harness.ts";
 import { MemoryDisk } from "../../src/platform/testing/memory-disk.ts";
@@ -11,15 +11,23 @@ import { scriptCommands } from "../differential/generate/scripts.ts";
 import { Words } from "../differential/generate/words.ts";
 import { randomCommand } from "../differential/generator.ts";
 import { Choices } from "../differential/random.ts";
+import { connect } from "./connect.ts";
+import { conversationDatabase, conversations, converse, definitions } from "./conversations.ts";
+import { filesAfterKill } from "./files.ts";
+import { levelFile, refuseFrozen, writeRecording } from "./frozen.ts";
 import { queuesMs, useQueues } from "./queues.ts";
-import { pack, pathOf, serve } from "./stored-log.ts";
+import { commandsAt, digestsOf, openAtFixedTime, replay, type StoredLog } from "./stored-log.ts";
 
-const count = 12_000;
+const level = thisBuild.levelMax;
+refuseFrozen(levelFile(level), "To change behavior, add a feature level (see CONTRIBUTING.md).");
+
 /**
  * Number of commands that share a database. A command that empties it then hides only a few others.
  */
-const perDatabase = count / 16;
-const choices = new Choices(thisBuild.levelMax);
+const perDatabase = 500;
+const randomConversations = 10;
+const perConversation = 200;
+const choices = new Choices(level);
 const scripts = scriptCommands(() => randomCommand(choices));
 
 function next(): Buffer[] {
@@ -28,18 +36,35 @@ function next(): Buffer[] {
   return words.map((word) => Buffer.from(word as string, "latin1"));
 }
 
+async function sendCommands(): Promise<void> {
+  await using client = await connect(test);
+  for (let db = 0; db < conversationDatabase; db++) {
+    const batch = choices.list(perDatabase, next).filter((words) => !/flushall/i.test(`${words}`));
+    await Promise.all([["SELECT", `${db}`], ...batch].map((words) => client.send(...words)));
+  }
+  for (const commands of conversations()) await converse(client, 2, commands);
+  for (let n = 0; n < randomConversations; n++) {
+    const commands = choices.list(perConversation, () => randomCommand(choices));
+    await converse(client, 3, commands);
+  }
+  await client.call("SELECT", 0);
+  for (const words of definitions) await client.call(...words);
+}
+
 const disk = new MemoryDisk();
 let earlierMs = queuesMs;
-const { test, node, client, digests, close } = await serve(disk, () => earlierMs);
-await node.keys.raiseLevel(fresh(), thisBuild.levelMax);
+const test = await openAtFixedTime(disk, () => earlierMs);
+await test.node.keys.raiseLevel(fresh(), level);
 await useQueues(test, choices, (ms) => {
   earlierMs -= ms;
 });
-for (let db = 0; db * perDatabase < count; db++) {
-  const batch = choices.list(perDatabase, next).filter((words) => !/flushall/i.test(`${words}`));
-  await Promise.all([["SELECT", `${db}`], ...batch].map((words) => client.send(...words)));
-}
-const stored = { ...(await digests()), disk: disk.fork({ kind: "kept" }) };
-writeFileSync(pathOf(thisBuild.levelMax), pack(stored));
-await close();
-console.log(`recorded level ${thisBuild.levelMax}, digest ${stored.digest}`);
+await sendCommands();
+const digests = await digestsOf(test);
+const files = filesAfterKill(disk);
+await test.node.close();
+
+const replayed = await replay(files);
+deepStrictEqual(replayed.digests, digests, "the replay differs from the original run");
+const stored: StoredLog = { files, digests, costs: replayed.costs, commands: commandsAt(level) };
+writeRecording(levelFile(level), stored);
+console.log(`recorded level ${level}, digest ${digests.data}`);

@@ -1,72 +1,85 @@
 /**
- * The stored log of a feature level: the files of a node that was killed before it flushed, and the
- * digest of its data.
+ * The stored log of a feature level: the files of a node that was killed before it flushed, and
+ * what every build must compute from them.
  * @module
  */
 import { hash } from "node:crypto";
-import { gunzipSync, gzipSync } from "node:zlib";
-import { openTestNode } from "../../src/node/testing/harness.ts";
+import { hasCommand, thisBuild } from "../../src/base/feature-level.ts";
+import { replicaOf } from "../../src/node/restore/testing/rig.ts";
+import { openTestNode, type TestNode } from "../../src/node/testing/harness.ts";
 import { systemClock } from "../../src/platform/process/clock.ts";
-import { MemoryDisk } from "../../src/platform/testing/memory-disk.ts";
-import type { Replica } from "../../src/replica/replica.ts";
-import { serveRedis } from "../../src/servers/net/listen.ts";
-import { commands } from "../../src/state/commands/table.ts";
+import type { MemoryDisk } from "../../src/platform/testing/memory-disk.ts";
+import { listedCommands } from "../../src/state/acl/catalog.ts";
+import { codeToSpec } from "../../src/state/commands/table.ts";
+import type { Budget } from "../../src/state/keyspace/budget.ts";
+import { EntryBudget } from "../../src/state/machine/entry-budget.ts";
 import { stateHash } from "../../src/state/machine/testing/state-hash.ts";
-import { Client } from "../support/resp.ts";
+import { connect, withoutFlushes } from "./connect.ts";
+import { diskWith, type Files } from "./files.ts";
 
-interface StoredLog {
+interface Digests {
   /** The reply of DEBUG DIGEST. */
-  readonly digest: string;
-  /** The digest that also covers scripts and queues. */
+  readonly data: string;
+  /** Also covers encodings, scripts and queues. */
   readonly state: string;
-  readonly disk: MemoryDisk;
+  /** Covers the ACL users and the definitions of search indexes. */
+  readonly definitions: string;
 }
 
-export const pathOf = (level: number): URL =>
-  new URL(`testdata/level-${level}.json.gz`, import.meta.url);
-
-const calm = { flushIntervalMs: 3_600_000, flushBytes: 1 << 28, cacheBytes: 1 << 30 };
+export interface StoredLog {
+  readonly files: Files;
+  readonly digests: Digests;
+  /** The units of work that each entry costs. They decide which requests exceed their budget. */
+  readonly costs: readonly number[];
+  /** See `commandsAt`. */
+  readonly commands: readonly string[];
+}
 
 /** Starts a node on the disk. @param earlierMs - Sets its clock back. */
-export async function serve(disk: MemoryDisk, earlierMs = () => 0) {
-  const clock = {
-    ...systemClock,
-    // The time stands still, so that the same keys have expired in every run.
-    nowMs: () => Date.UTC(2027, 0) - earlierMs(),
-  };
-  const test = await openTestNode(disk, calm, clock);
-  const { node } = test;
-  const report = (error: unknown): never => {
-    throw error;
-  };
-  const settings = { "enable-debug-command": "yes" } as const;
-  const server = await serveRedis({ engine: node.engine, commands, port: 0, report, settings });
-  const client = await Client.open({ port: server.port });
-  const close = async (): Promise<void> => {
-    client.close();
-    await server.close();
-    await node.close();
-  };
-  const digests = async (): Promise<Omit<StoredLog, "disk">> => {
-    const digest = String(await client.call("DEBUG", "DIGEST"));
-    const { databases }: Replica = Reflect.get(node, "replica");
-    const state = stateHash(databases, (data) => hash("sha256", data, "buffer")).toString("hex");
-    return { digest, state };
-  };
-  return { test, node, client, digests, close };
+export function openAtFixedTime(disk: MemoryDisk, earlierMs = () => 0): Promise<TestNode> {
+  // The clock is stopped, so that the same keys have expired in every run.
+  const clock = { ...systemClock, nowMs: () => Date.UTC(2027, 0) - earlierMs() };
+  return openTestNode(disk, withoutFlushes, clock);
 }
 
-export function pack({ disk, ...digests }: StoredLog): Buffer {
-  const files = [...disk.contents()].map(([path, bytes]) => [path, bytes.toString("base64")]);
-  return gzipSync(JSON.stringify({ ...digests, files }));
+export async function digestsOf(test: TestNode): Promise<Digests> {
+  await using client = await connect(test);
+  const data = String(await client.call("DEBUG", "DIGEST"));
+  const users = await client.call("ACL", "LIST");
+  const { databases } = replicaOf(test);
+  const state = stateHash(databases, (bytes) => hash("sha256", bytes, "buffer")).toString("hex");
+  const indexes = [...databases.indexes.all].map((row) => row.join(" ")).sort();
+  return { data, state, definitions: hash("sha256", JSON.stringify([users, indexes])) };
 }
 
-export function unpack(packed: Buffer): StoredLog {
-  const { digest, state, files } = JSON.parse(gunzipSync(packed).toString());
-  const disk = new MemoryDisk();
-  for (const [path, text] of files as [string, string][]) {
-    disk.makeDirectory(path.slice(0, path.lastIndexOf("/")));
-    disk.replaceFile(path, Buffer.from(text, "base64"));
+/** Replays the log in these files. */
+export async function replay(files: Files) {
+  const costs: number[] = [];
+  const { beginEntry } = EntryBudget.prototype;
+  // Until the next entry begins, the budget holds the total of the previous one.
+  EntryBudget.prototype.beginEntry = function (...args) {
+    costs.push((Reflect.get(this, "budget") as Budget).used);
+    beginEntry.apply(this, args);
+  };
+  const test = await openAtFixedTime(diskWith(files)).finally(() => {
+    EntryBudget.prototype.beginEntry = beginEntry;
+  });
+  try {
+    return { costs, status: test.node.status(), digests: await digestsOf(test) };
+  } finally {
+    await test.node.close();
   }
-  return { digest, state, disk };
+}
+
+/** Describes the names that ACL rules accept at a level, and the command codes in its log. */
+export function commandsAt(level: number): string[] {
+  const exists = ({ name }: { name: string }): boolean => hasCommand(thisBuild, level, name);
+  const lines = listedCommands
+    .filter(exists)
+    .map(({ name, categories }) => `${name} @${categories.toSorted().join(" @")}`);
+  for (let code = 0; code <= 0xffff; code++) {
+    const spec = codeToSpec(code);
+    if (spec !== undefined && exists(spec)) lines.push(`${code} ${spec.name} ${spec.arity}`);
+  }
+  return lines;
 }
