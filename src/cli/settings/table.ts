@@ -126,9 +126,7 @@ export const settingTable = {
   compress: {
     kind: "switch",
     default: false,
-    help:
-      "compress records of 4 KiB or more (zstd); their sizes then reveal something about " +
-      "them",
+    help: "compress records of 4 KiB or more (zstd); their sizes then reveal something about them",
   },
   appendfsync: {
     kind: "choice",
