@@ -380,7 +380,7 @@ test("help: every command and every option of serve has a section", async () => 
 test("verify: reports counts and corruption, and fails on corruption", async () => {
   mkdirSync(dataDir);
   expect(await strongroom("verify", "--data-dir", dataDir, "--kek", "file:/k")).toBe(0);
-  expect(out.join("\n")).toMatch(/records {2}3[\s\S]*damage: 0/);
+  expect(out.join("\n")).toMatch(/records {2}3[\s\S]*no corruption found/);
   expect(events).toEqual(["verify file:/k", "release"]);
   const problem = "[CRYPTO_TAG_MISMATCH] record";
   verified = { counts: { records: 2 }, corruption: [{ path: "store/1", offset: 9, problem }] };
@@ -397,7 +397,7 @@ test("verify: the running node checks the data while it serves", async () => {
       served!.progress = [{ ...step, phase: "done", clean: true }];
       out = [];
       expect(await strongroom("verify", "--data-dir", dataDir)).toBe(0);
-      expect(out.join("\n")).toMatch(/records +7\nlog entries +2\ndamage: 0/);
+      expect(out.join("\n")).toMatch(/records +7\nlog entries +2\nno corruption found/);
       const findings = [{ code: "CRYPTO_TAG_MISMATCH", place: "segment 4 at offset 4096" }];
       served!.progress = [{ ...step, phase: "done", clean: false, failures: 3, findings }];
       expect(await strongroom("verify", "--data-dir", dataDir)).toBe(1);

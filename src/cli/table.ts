@@ -32,3 +32,8 @@ export function renderBytes(bytes: number): string {
   }
   return `${step === 0 ? value : value.toFixed(1)} ${steps[step]}`;
 }
+
+/** The last line of a verification. */
+export function renderVerdict(problems: number): string {
+  return problems === 0 ? "no corruption found" : `found ${problems} problem(s)`;
+}

@@ -117,7 +117,7 @@ test("a FLUSHALL is found and undone, and the directory passes its own check", a
   const args = ["restore", "--data-dir", restored.dataDir, "--before", `${flush.index}`];
   const { status, output } = await backup(...args);
   expect([status, output]).toEqual([0, expect.stringContaining("restored 11 keys")]);
-  expect((await restored.run("verify")).output).toContain("damage: 0");
+  expect((await restored.run("verify")).output).toContain("no corruption found");
   await restored.start();
   expect(await replies(await restored.client(), [...expiries, ...reads])).toEqual(withExpiries);
   await restored.stop();

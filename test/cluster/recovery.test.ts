@@ -70,7 +70,7 @@ test("recovery: from a single node to a cluster, through a restored etcd, and ba
   await b.stop();
   const copy = new Server({ kek: a.kek, dataDir: join(b.folder, "copy") });
   cpSync(b.dataDir, copy.dataDir, { recursive: true });
-  await need(copy.run("verify"), 0, "damage: 0");
+  await need(copy.run("verify"), 0, "no corruption found");
   await need(copy.refused(), 1, "strongroom cluster detach");
   await need(copy.run("cluster", "detach"), 0, /log index \d+/);
   expect(await count(await copy.start(), 1)).toBe(151);

@@ -102,7 +102,7 @@ async function expectClean(server: Server): Promise<void> {
   const stopped = await server.stop();
   expect(stopped.status, stopped.output.slice(-2000)).toBe(0);
   const verified = await server.run("verify", "--kek", `file:${server.kek}`);
-  expect(verified.output).toMatch(/damage: 0/);
+  expect(verified.output).toMatch(/no corruption found/);
   expect(verified.status).toBe(0);
 }
 

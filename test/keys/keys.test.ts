@@ -98,7 +98,10 @@ describe("keys: a directory with data", () => {
     const client = await server.client();
     expect(await client.call("SET", "after", "1")).toBe("OK");
     const verified = await server.run("verify", "--kek", `file:${server.kek}`);
-    expect([verified.status, verified.output]).toEqual([0, expect.stringContaining("damage: 0")]);
+    expect([verified.status, verified.output]).toEqual([
+      0,
+      expect.stringContaining("no corruption found"),
+    ]);
     client.close();
     await server.kill();
     const stale = await server.run("status");

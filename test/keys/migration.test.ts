@@ -167,7 +167,7 @@ test(`migration: ${keys} keys while clients write (seed ${seed})`, {
   await secrets.check(again, keys);
   expect((await server.stop()).status).toBe(0);
   const verified = await server.run("verify", "--kek", `file:${server.kek}`);
-  expect(verified.output).toMatch(/damage: 0/);
+  expect(verified.output).toMatch(/no corruption found/);
 });
 
 const steps = [

@@ -211,7 +211,7 @@ class Incarnations {
     expect((await this.server.stop()).status).toBe(0);
     expect(enter(this.ledger, this.server.dataDir).repeated).toEqual([]);
     const verified = await this.server.run("verify", "--kek", this.server.spec);
-    expect(verified.output).toMatch(/damage: 0/);
+    expect(verified.output).toMatch(/no corruption found/);
   }
 }
 

@@ -110,7 +110,7 @@ test("places: verify reads a read-only backup, with and without a lock file", {
     const before = readdirSync(from);
     const args = ["verify", "--data-dir", place, "--kek", server.spec];
     const { status, output } = await mounted(readOnly(from), ...args);
-    expect(output).toMatch(/log entries +20\n[\s\S]*damage: 0/);
+    expect(output).toMatch(/log entries +20\n[\s\S]*no corruption found/);
     expect(status).toBe(0);
     expect(readdirSync(from)).toEqual(before);
   }
@@ -121,7 +121,7 @@ test("places: verify on a read-only mount asks the node that uses the directory"
 }, async () => {
   const server = await filled();
   const { status, output } = await mounted(readOnly(server.dataDir), "verify", "--data-dir", place);
-  expect(output).toMatch(/^records +\d+\nlog entries +\d+\ndamage: 0/);
+  expect(output).toMatch(/^records +\d+\nlog entries +\d+\nno corruption found/);
   expect(status).toBe(0);
   await server.stop();
 });

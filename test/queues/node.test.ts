@@ -106,7 +106,7 @@ test("queues: a stop ends waiting receives, and a restore has messages and keys"
   expect((await waiting).Messages).toBeUndefined();
   const restored = new Server({ kek: server.kek, flags: ["--sqs-port", `${ports.plain}`] });
   expect((await restored.run("backup", "restore", "--backup", backup)).status).toBe(0);
-  expect((await restored.run("verify")).output).toContain("damage: 0");
+  expect((await restored.run("verify")).output).toContain("no corruption found");
   const rdb = join(restored.folder, "dump.rdb");
   const exporting = ["export", "--backup", backup, "--rdb", rdb];
   expect(await cli("backup", ...exporting)).toMatch(/RESTORE_DIFFERS.*no SQS queues/);

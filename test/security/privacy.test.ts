@@ -134,7 +134,7 @@ test("privacy: no canary in any file or output; files 0600, folders 0700", async
   expect(problemsOf(server)).toEqual([]);
   const verified = await server.run("verify", "--scan", ...Object.values(canaries));
   expect(verified.output).toMatch(/found 0/);
-  expect(verified.output).toMatch(/damage: 0/);
+  expect(verified.output).toMatch(/no corruption found/);
   expect(verified.status, verified.output).toBe(0);
 });
 

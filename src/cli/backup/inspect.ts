@@ -13,7 +13,7 @@ import { printable } from "../../backup/read/timeline.ts";
 import { type Verified, verifyTimeline } from "../../backup/read/verify.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { TimelineName } from "../../formats/backup/names.ts";
-import { renderBytes, renderTable } from "../table.ts";
+import { renderBytes, renderTable, renderVerdict } from "../table.ts";
 import { listOf, type Session } from "./session.ts";
 import { parseTime } from "./time.ts";
 
@@ -110,7 +110,7 @@ export async function verify(session: Session): Promise<number> {
     ]),
     ...unusedLines(timelines.flatMap((one) => one.unused)),
     ...problems.map(({ code, detail }) => `Damage [${code}] ${detail}`),
-    `damage: ${problems.length}${full ? "" : "; --full also reads the content of the parts"}`,
+    `${renderVerdict(problems.length)}${full ? "" : "; --full also reads the content of the parts"}`,
   ]);
   if (problems.length > 0) return 1;
   // Otherwise the operator would assume that this KEK can also decrypt the backup.

@@ -12,7 +12,7 @@ import type { CliContext } from "../context.ts";
 import { defaultKeyPath } from "../key-file.ts";
 import { type PlaintextScan, patternsOf, scanDirectory } from "../scan.ts";
 import type { Settings } from "../settings/resolve.ts";
-import { renderTable } from "../table.ts";
+import { renderTable, renderVerdict } from "../table.ts";
 import { verifyOnline } from "./online.ts";
 
 export interface VerifyParts {
@@ -94,7 +94,7 @@ function printOpened(context: CliContext, result: VerifyResult): void {
   for (const line of renderTable(counts)) context.out(line);
   for (const { path, offset, problem } of result.corruption)
     context.out(`Damage ${path}${offset < 0 ? "" : ` at ${offset}`}: ${problem}`);
-  context.out(`damage: ${result.corruption.length}`);
+  context.out(renderVerdict(result.corruption.length));
 }
 
 /**
