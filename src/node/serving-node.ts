@@ -61,8 +61,8 @@ export interface StrongroomNode {
     progress: BackupSource["progress"],
   ): { readonly source: BackupSource; readonly keks: readonly string[] };
   /**
-   * Reads keys as they were at an earlier time. Calls must not overlap.
-   * @throws BACKUP_NOT_CONFIGURED, and the errors of `readPastKeys`.
+   * Reads keys as they were at an earlier time. Only one call can run at a time.
+   * @throws PAST_BUSY, BACKUP_NOT_CONFIGURED, and the errors of `readPastKeys`.
    */
   readPastKeys(
     request: PastRequest,
@@ -108,7 +108,7 @@ export class ServingNode implements StrongroomNode {
   private readonly closers: Close[];
   private readonly member: ServingMember | null;
   private rejoining: Promise<void> = Promise.resolve();
-  private readingPast: Promise<void> = Promise.resolve();
+  private readingPast: Promise<void> | null = null;
   private readonly ending = new AbortController();
   private closing: Promise<void> | null = null;
   private readonly lockTimer: NodeJS.Timeout | undefined;
@@ -216,11 +216,14 @@ export class ServingNode implements StrongroomNode {
   }
 
   readonly readPastKeys: StrongroomNode["readPastKeys"] = async (request, options, visit) => {
+    if (this.readingPast !== null) throw new StrongroomError("PAST_BUSY");
     const signal = AbortSignal.any([options.signal, this.ending.signal]);
     const { source } = this.openBackup(signal, options.progress);
     const timeline = this.replica.backup?.status().timeline ?? "";
     const parts = { node: this.node, source, erasure: this.erasure, timeline };
-    const reading = readPastKeys(parts, request, visit);
+    const reading = readPastKeys(parts, request, visit).finally(() => {
+      this.readingPast = null;
+    });
     this.readingPast = reading.catch(() => {});
     return reading;
   };

@@ -156,6 +156,8 @@ test("past: a follower restores the keys of all groups, each within its group's 
   expect((await run("get a")).output).toContain('"old a"');
   for (const line of ["get a", "restore-keys a --to b"])
     expect((await run(`${line} --user ann`)).output).toContain("DATA_FORBIDDEN");
+  await second.acl("SETUSER", "ann", "%W~a");
+  expect((await run("restore-keys --prefix a --user ann")).output).toContain("restored 0 key(s)");
   expect((await run("restore-keys --prefix a --prefix c")).output).toContain("restored 2 key(s)");
   expect([await first.get("c"), await second.get("a")]).toEqual(["old c", "old a"]);
 });

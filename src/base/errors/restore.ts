@@ -41,6 +41,12 @@ export const restoreErrors = {
       "choose a time from `strongroom backup list`; a restore or an export without --time and " +
       "--before gets the newest state",
   },
+  PAST_BUSY: {
+    retryable: true,
+    what: "this node is already reading earlier values for another request",
+    kept: "nothing was read or changed",
+    todo: "try again when that request has finished, or ask another node",
+  },
   PAST_ERASURE_PENDING: {
     retryable: true,
     what: "earlier values cannot be read now, because an erasure may cover them",

@@ -145,11 +145,9 @@ async function restore(cli: Cli, keys: string[], options: Options): Promise<bool
     if (soFar > 0n) context.err(`${progress} before this error:`);
     throw error;
   });
-  const counts = [last.restored, last.existing, last.expired, last.failed].map(Number);
-  const [restored, existing, expired, failed] = counts;
-  const found = restored + existing + expired + failed;
-  // With a prefix, the number of missing keys is not known.
-  const missing = prefixes.length === 0 ? new Set(keys).size - found : 0;
+  const counts = [last.restored, last.existing, last.expired, last.failed, last.missing];
+  const [restored, existing, expired, failed, missing] = counts.map(Number);
+  const others = existing + expired + failed + missing;
   const answer = { dryRun, restored, existing, expired, failed, missing, failure: last.failure };
   print(context, options, answer, () =>
     [
@@ -158,9 +156,10 @@ async function restore(cli: Cli, keys: string[], options: Options): Promise<bool
       expired > 0 && `left out ${expired} that have expired since; --revive restores them`,
       failed > 0 && `${failed} FAILED, the first with: ${last.failure}`,
       missing > 0 && `${missing} did not exist at that time, or have been erased since`,
+      restored + others === 0 && "no key that this user may read had such a prefix at that time",
     ].filter((line) => line !== false),
   );
-  return restored > 0 && restored === found + missing;
+  return restored > 0 && others === 0;
 }
 
 export function addPastCommands(backup: Command, cli: Cli): void {

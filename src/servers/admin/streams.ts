@@ -11,10 +11,10 @@ import type { RewriteInfo } from "../../replica/api/key-api.ts";
 import { wireError } from "./errors.ts";
 
 /**
- * Maximum number of concurrent streams. Two verifications would only be slower, and two replays
- * of the backup would need the same directory.
+ * Maximum number of concurrent streams. Two verifications would only be slower. The node limits
+ * the replays of its backup itself, so that a client that stops reading cannot block the next one.
  */
-const streamsMax = { verify: 1, replay: 1, watch: 16 } as const;
+const streamsMax = { verify: 1, replay: Number.POSITIVE_INFINITY, watch: 16 } as const;
 type StreamKind = keyof typeof streamsMax;
 
 const watchMs = 250;

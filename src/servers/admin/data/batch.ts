@@ -102,6 +102,14 @@ async function converse(
   return failed ?? (isolates ? transact : oneByOne)(connection, commands);
 }
 
+/** Answers a dry run, like ACL DRYRUN. */
+function verdictOn({ entry, args }: Parsed, user: User, database: number): Reply {
+  const isSelectable = database === 0 || mayRun(user, "select");
+  if (entry === null || !isSelectable || user.denial(entry.access, args, database) !== null)
+    return errorReply("NOPERM the user may not run this command");
+  return { kind: "status", text: Buffer.from("OK"), items: [], length: 2 };
+}
+
 /** @throws DATA_FORBIDDEN, DATA_CHANGED, DATA_OUTCOME_UNKNOWN. */
 export async function runBatch(
   server: RedisServer,
@@ -115,6 +123,7 @@ export async function runBatch(
     throw new StrongroomError("DATA_FORBIDDEN", `group ${group} has no such user or password`);
   }
   const commands = request.commands.map(({ words }) => parseCommand(server.table, words));
+  if (request.dryRun) return commands.map((one) => verdictOn(one, user, request.database));
   const connection = new CallConnection(server, user, actor.address, limitsOf(request, share));
   const cancel = server.host.later(share.msMax, () => connection.end());
   try {

@@ -113,6 +113,7 @@ class Call {
 
   /** Writes one line for all changes with the same name and result. */
   private audit(group: number, part: number[], failureOf: (n: number) => { code?: string }): void {
+    if (this.request.dryRun) return;
     const changing = part.filter((n) => changes(this.commands[n].entry));
     const nameOf = (n: number) => this.commands[n].entry?.name ?? "";
     const { database: db } = this.request;

@@ -19,10 +19,13 @@ const batchBytesMax = 1 << 20;
 export class Restoring {
   /** See `RestorePastKeysResponse` in past.proto. */
   readonly counts = { restored: 0n, existing: 0n, expired: 0n, failed: 0n, failure: "" };
+  /** The named keys that have not been found yet, in latin1. */
+  readonly unseen: Set<string>;
   private readonly request: RestorePastKeysRequest;
   private readonly run: Run;
 
   constructor(request: RestorePastKeysRequest, run: Run) {
+    this.unseen = new Set(request.keys.map((key) => Buffer.from(key).toString("latin1")));
     this.request = request;
     this.run = run;
   }
@@ -33,7 +36,9 @@ export class Restoring {
     let bytes = 0;
     for (const key of keys) {
       const words = this.commandFor(page, key);
-      if (words === null) continue;
+      if (words === "absent") continue;
+      this.unseen.delete(key.toString("latin1"));
+      if (words === "counted") continue;
       batch.push(words);
       for (const word of words) bytes += word.length;
       if (bytes < batchBytesMax) continue;
@@ -44,26 +49,26 @@ export class Restoring {
     if (batch.length > 0) await this.send(page, batch);
   }
 
-  /** Null if the key is left out, in which case it has been counted. */
-  private commandFor(page: PastPage, key: Buffer): Words | null {
+  /** "counted" if the key is left out, and `counts` says why. */
+  private commandFor(page: PastPage, key: Buffer): Words | "counted" | "absent" {
     const { to = key, replace, revive, dryRun } = this.request;
     const expireAt = page.read(({ db }) => db.expireAt(key));
     const hasExpired = expireAt > 0 && expireAt <= Date.now();
     if (hasExpired && !revive) {
       this.counts.expired++;
-      return null;
+      return "counted";
     }
     if (dryRun) return ["EXISTS", to];
     try {
       const payload = page.read(({ db }) => payloadOf(db, key, db.typeOf(key)));
       // All fields of the hash had expired by then.
-      if (payload === null) return null;
+      if (payload === null) return "absent";
       const expiry = expireAt > 0 && !hasExpired ? String(expireAt) : "0";
       return ["RESTORE", to, expiry, payload, "ABSTTL", ...(replace ? ["REPLACE"] : [])];
     } catch (error) {
       if (!(error instanceof CommandError)) throw error;
       this.fail(error.message);
-      return null;
+      return "counted";
     }
   }
 

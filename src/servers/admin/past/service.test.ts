@@ -109,6 +109,42 @@ test("past: today's rules apply, although the backup's user could read everythin
   expect([await run("exists own:1"), await run("dbsize")]).toEqual([":1\r\n", ":1\r\n"]);
 });
 
+test("past: a user who can use no earlier value cannot start a replay", async () => {
+  const { setUser, restore } = await open("set a 1");
+  const everything = { prefixes: bytes("none:") };
+  for (const [rules, more] of [
+    ["-@all +info", {}],
+    ["-@all +info +dump", {}],
+    ["+@all -dump", { dryRun: true }],
+    ["+@all -select", { database: 1 }],
+  ] as const) {
+    await setUser("app", rules);
+    const restoring = restore("app", { ...everything, ...more });
+    await expect(restoring, rules).rejects.toEqual(coded("DATA_FORBIDDEN"));
+  }
+});
+
+test("past: one replay runs at a time, and it ends when its user is disabled", async () => {
+  const { objects, run, setUser, get, restore, leftovers } = await open("set a 1");
+  const reading = Promise.withResolvers<void>();
+  const gate = Promise.withResolvers<null>();
+  objects.fault = (call) => {
+    if (call !== "get") return null;
+    reading.resolve();
+    return gate.promise;
+  };
+  const running = restore("app", { prefixes: bytes("none:") });
+  const ended = expect(running).rejects.toEqual(coded("DATA_FORBIDDEN"));
+  await reading.promise;
+  await expect(get("root", "a")).rejects.toEqual(coded("PAST_BUSY"));
+  await setUser("app", "off");
+  gate.resolve(null);
+  await ended;
+  expect([await run("dbsize"), leftovers()]).toEqual([":0\r\n", false]);
+  const asked = { keys: bytes("a", "typo"), prefixes: bytes("b") };
+  expect(await restore("root", asked)).toMatchObject({ restored: 1n, missing: 1n });
+});
+
 test("past: an erasure hides its keys, whether the backup lists it yet or not", async () => {
   const { rig, objects, get, restore, erase, leftovers } = await open("mset gone:1 a kept:1 b");
   const stateOf = async () => (await rig.node.erasure.status("")).erasures[0].state;

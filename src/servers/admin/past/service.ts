@@ -12,14 +12,10 @@ import { StrongroomError } from "../../../base/errors.ts";
 import type { PastPage, PastRequest } from "../../../node/restore/past-keys.ts";
 import { RunCommandsRequestSchema } from "../../../proto/strongroom/admin/v1/data_pb.ts";
 import type * as proto from "../../../proto/strongroom/admin/v1/past_pb.ts";
-import { denialOf } from "../../../state/acl/refusal.ts";
-import { Args } from "../../../state/commands/args.ts";
-import type { CommandSpec } from "../../../state/commands/command.ts";
-import { commandNamed } from "../../../state/commands/table.ts";
 import { callerKey } from "../auditing.ts";
 import type { AdminBackend } from "../backend.ts";
 import type { Sessions } from "../console/sessions.ts";
-import { actorOf, userOf } from "../data/actor.ts";
+import { actorOf, mayRun, titleOf, userOf } from "../data/actor.ts";
 import { errorOf } from "../data/replies.ts";
 import type { DataHandlers } from "../data/service.ts";
 import { isOperator, principalKey, principalOf } from "../rights.ts";
@@ -72,7 +68,9 @@ class PastCall {
     this.context = context;
   }
 
-  readonly run: Run = async (commands) => {
+  readonly run: Run = (commands) => this.send(commands, false);
+
+  private async send(commands: Parameters<Run>[0], dryRun: boolean) {
     const request = create(RunCommandsRequestSchema, {
       database: this.request.database,
       commands: commands.map((words) => ({
@@ -80,32 +78,34 @@ class PastCall {
       })),
       confirmed: true,
       stringBytesMax: 1,
+      dryRun,
     });
     return (await this.deps.data.runCommands(request, this.context)).replies;
-  };
-
-  /** The keys that the user may read, by the rules of this node's group. @throws DATA_FORBIDDEN. */
-  readable(keys: readonly Buffer[]): Buffer[] {
-    const user = userOf(this.deps.backend.engine.users, actorOf(this.context));
-    if (user === null) throw forbidden("earlier values require logging in as an ACL user");
-    const dump = commandNamed("dump") as CommandSpec;
-    return keys.filter((key) => denialOf(user, dump, Args.of(key), this.request.database) === null);
   }
 
-  /** Also asks the key's own group, whose rules may differ. @throws DATA_FORBIDDEN. */
-  async requireReadable(key: Buffer): Promise<void> {
-    if (this.readable([key]).length === 0) throw forbidden("the user may not run DUMP on this key");
-    const error = errorOf((await this.run([["DUMP", key]]))[0]);
-    if (error === null) return;
-    const code = /^ERR \[(\w+)\]/.exec(error)?.[1];
-    // These errors concern the current value, so the permission has been granted.
-    if (code !== undefined && /^(REQUEST_TOO_|STRING_TOO_|READ_TIMED_OUT|STORE_)/.test(code))
-      return;
-    if (error.startsWith("NOPERM")) throw forbidden("the key's group does not allow DUMP on it");
-    throw new StrongroomError(
-      "DATA_UNAVAILABLE",
-      `DUMP failed with ${code ?? error.split(" ")[0]}`,
-    );
+  /** @throws DATA_FORBIDDEN unless the user may still run the commands that the call needs. */
+  private requireCommands(): void {
+    const { request } = this;
+    const user = userOf(this.deps.backend.engine.users, actorOf(this.context));
+    if (user === null) throw forbidden("earlier values require logging in as an ACL user");
+    const writing = "dryRun" in request ? [request.dryRun ? "exists" : "restore"] : [];
+    const needed = ["dump", ...writing, ...(request.database === 0 ? [] : ["select"])];
+    const denied = needed.find((name) => !mayRun(user, name));
+    if (denied !== undefined) throw forbidden(`the user may not run ${titleOf(denied)}`);
+  }
+
+  /** The keys that the user may read, by the rules of their groups. @throws DATA_FORBIDDEN. */
+  async readable(keys: readonly Buffer[]): Promise<Buffer[]> {
+    this.requireCommands();
+    const dumps = keys.map((key) => ["DUMP", key]);
+    const replies = await this.send(dumps, true);
+    return keys.filter((_, n) => errorOf(replies[n]) === null);
+  }
+
+  /** @throws DATA_FORBIDDEN. */
+  async requireReadable(keys: readonly Buffer[]): Promise<void> {
+    if ((await this.readable(keys)).length === keys.length) return;
+    throw forbidden(`the user may not run DUMP on ${keys.length === 1 ? "this" : "every"} key`);
   }
 
   read(wanted: Pick<PastRequest, "keys" | "prefixes">, visit: (page: PastPage) => Promise<void>) {
@@ -114,6 +114,8 @@ class PastCall {
     if (database >= backend.engine.databaseCount) throw invalid("there is no such database");
     const request = { ...wanted, database, target: targetOf(this.request) };
     const progress = (step: string, part: number): void => {
+      // Disabling a user is the operator's way to end a replay that disturbs the node.
+      this.requireCommands();
       this.progress = { step, part };
     };
     return backend.readPastKeys(request, { signal: this.context.signal, progress }, visit);
@@ -143,12 +145,12 @@ class PastCall {
 
 async function getKey(call: PastCall, key: Buffer) {
   let value: Partial<ReturnType<typeof describeValue>> = { type: "none", complete: true };
-  await call.requireReadable(key);
+  await call.requireReadable([key]);
   await call.read({ keys: [key], prefixes: [] }, async (page) => {
     value = page.read((context) => describeValue(context, key));
     await page.confirm();
   });
-  await call.requireReadable(key);
+  await call.requireReadable([key]);
   return { value };
 }
 
@@ -159,14 +161,11 @@ async function restoreKeys(call: PastCall, request: proto.RestorePastKeysRequest
   if (count === 0 || count > keysMax) throw invalid(`give 1 to ${keysMax} keys or prefixes`);
   const isRenamed = request.to !== undefined;
   if (isRenamed && (count > 1 || keys.length === 0)) throw invalid("a new name needs a single key");
-  if (call.readable(keys).length < keys.length)
-    throw forbidden("the user may not run DUMP on a key");
-  await call.read({ keys, prefixes }, async (page) => {
-    // The copy may be in another group, whose rules would then decide who reads the value.
-    if (isRenamed) await call.requireReadable(keys[0]);
-    await to.restore(page, call.readable(page.keys));
-  });
-  return to.counts;
+  await call.requireReadable(keys);
+  await call.read({ keys, prefixes }, async (page) =>
+    to.restore(page, await call.readable(page.keys)),
+  );
+  return { ...to.counts, missing: BigInt(to.unseen.size) };
 }
 
 export function pastHandlers(deps: PastDeps): ServiceImpl<typeof proto.PastService> {
