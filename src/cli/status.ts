@@ -16,7 +16,9 @@ function backupFacts(backup: BackupStatus): string[][] {
     backup.drillMs === 0 ? "none on this machine" : renderTime(backup.drillMs),
   ];
   if (state === "standby") return [place, ["", "the leader writes it"], drill];
-  const restores = `restores ${renderTime(oldestMs)} to ${renderTime(newestMs)}`;
+  // Rounded up, so that `--time` accepts it.
+  const fromMs = Math.ceil(oldestMs / 1000) * 1000;
+  const restores = `restores ${renderTime(fromMs)} to ${renderTime(newestMs)}`;
   const behind = `${(lagMs / 1000).toFixed(1)} s behind`;
   const progress = {
     starting: "NOT READY: it has no base backup yet, or the node could not read it",

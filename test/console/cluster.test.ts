@@ -4,6 +4,7 @@
 // @module-tag chromium
 // @module-tag etcd
 import { join } from "node:path";
+import type { Route } from "playwright-core";
 import { beforeAll, expect, test } from "vitest";
 import { until } from "../../src/platform/testing/wait.ts";
 import { settingsInToken } from "../../src/servers/admin/join-token.ts";
@@ -71,6 +72,7 @@ test("cluster: a follower shows all groups, their backups and keys, and a join t
   await operator.press("Rotate", operator.dialog);
   await operator.page.getByRole("button", { name: "Rotate key 4" }).waitFor();
   expect((await alone.status()).active).toMatchObject({ storage: 4 });
+  await operator.sees("Erasures in group 1");
   await operator.go("Cluster");
   await operator.sees(/Fullest: slots 3264-3327 of group 0, (about )?3 keys/);
   const card = (name: string) => operator.page.getByRole("region", { name });
@@ -128,6 +130,23 @@ test("cluster: a user of a follower reaches the keys of each group, under its ru
   await visitor.go("Data");
 });
 
+test("cluster: an analysis during which slots move does not claim to be complete", async () => {
+  const visitor = await Visitor.at(adminUrl(own.dataDir));
+  await visitor.logIn("ann", "secret");
+  await visitor.go("Analysis");
+  const move = ["cluster", "move", "--from", "1", "--to", "0", "--slots", "3264-3327"];
+  const delayed = async (route: Route) => {
+    const response = await route.fetch();
+    await own.run(...move);
+    await route.fulfill({ response });
+  };
+  await visitor.page.route(/RunCommands$/, delayed, { times: 1 });
+  await visitor.press("Analyze");
+  await visitor.sees("Slots have moved to another group");
+  await visitor.sees("Keys, incomplete");
+  await visitor.close();
+});
+
 test("cluster: the lead is handed over and back, and a killed leader is replaced", async () => {
   await operator.press(`Make leader: ${address(own)}`);
   await operator.press("Fail over", operator.dialog);
@@ -147,4 +166,6 @@ test("cluster: the lead is handed over and back, and a killed leader is replaced
   await operator.go("Overview");
   await operator.sees("Group 1: its leader is not responding.");
   await operator.sees("Failing");
+  await operator.go("Backups");
+  await operator.sees("The state of its backup is unknown.");
 });

@@ -38,7 +38,7 @@ const ended: Problem = {
   kind: "failed",
   code: "",
   what: "The node has ended the feed.",
-  todo: "The tab was inactive for too long, or the connection was closed. Start it again.",
+  todo: "The tab was inactive for too long, or your user's rules have changed. Start it again.",
 };
 
 /** @param isMonitor - The arguments of a command are already escaped. */

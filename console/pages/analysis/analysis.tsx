@@ -30,7 +30,7 @@ function Status({ run }: { run: AnalysisRun }) {
       {(state === "stopped" || state === "failed") && (
         <Banner
           tone="warn"
-          title={`The analysis is incomplete: it covers ${percent(part)} of the keys.`}
+          title={`The analysis is incomplete: it covers about ${percent(part)} of the keys.`}
         >
           Keys are scanned in a random order, so the shares are estimates for the whole database.
         </Banner>

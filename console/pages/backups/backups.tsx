@@ -10,7 +10,7 @@ import { usePoll } from "../../api/poll.ts";
 import { Alarms } from "../../ui/alarms.tsx";
 import { Copyable } from "../../ui/controls.tsx";
 import { ago, bytes, duration, plural, time } from "../../ui/format.ts";
-import { Page, Stat } from "../../ui/layout.tsx";
+import { Banner, Page, Stat } from "../../ui/layout.tsx";
 import { Empty, Loaded } from "../../ui/states.tsx";
 import { type Step, Verification } from "../../ui/verification.tsx";
 import { Restore, type Timeline } from "./restore.tsx";
@@ -64,7 +64,7 @@ function Totals({ statuses, isComplete }: { statuses: readonly Status[]; isCompl
       />
       <Stat
         label="Newest base"
-        value={ago(Math.min(...all("baseMs")))}
+        value={isComplete ? ago(Math.min(...all("baseMs"))) : "–"}
         note={left > 0 ? `the next one has ${bytes(left)} left` : "a full copy; the log follows it"}
       />
       <Stat
@@ -74,7 +74,7 @@ function Totals({ statuses, isComplete }: { statuses: readonly Status[]; isCompl
       />
       <Stat
         label="Uploaded"
-        value={bytes(sum(all("uploadedBytes")))}
+        value={isComplete ? bytes(sum(all("uploadedBytes"))) : "–"}
         note="since the leader started"
       />
     </div>
@@ -96,8 +96,14 @@ function Configured({ health, statuses }: { health: Health; statuses: readonly S
     if (listed.current !== shape.join()) poll.reload();
     listed.current = shape.join();
   });
+  const silent = health.groups.filter(({ answers }) => !answers);
   return (
     <>
+      {silent.map(({ group }) => (
+        <Banner key={group} tone="bad" title={`Group ${group} is not responding.`}>
+          The state of its backup is unknown.
+        </Banner>
+      ))}
       <Alarms alarms={alarmsIn(health, "backup")} />
       <Totals statuses={statuses} isComplete={statuses.length === health.groups.length} />
       <Loaded poll={poll}>

@@ -149,24 +149,36 @@ function PutBack({ redis, name, onRestored, onClose, found }: PastProps & { foun
   );
 }
 
-/** The time span that the backups of all groups cover, as a sentence. */
-function useCoverage(): string {
-  const backups = useHealth(5000).data?.groups.map(({ backup }) => backup) ?? [];
-  if (backups.includes(undefined)) return "The database has no backup.";
-  const oldestMs = backups.map((backup) => backup?.oldestMs ?? 0);
-  if (oldestMs.length === 0 || oldestMs.includes(0)) return "";
-  const newestMs = Math.min(...backups.map((backup) => backup?.newestMs ?? 0));
-  return `The backup covers ${time(Math.max(...oldestMs))} to ${time(newestMs)}.`;
+/** The time span that the backups of all groups cover. `fromMs` is 0 if it is not known. */
+function useCoverage(): { fromMs: number; text: string } {
+  const groups = useHealth(5000).data?.groups ?? [];
+  if (groups.some(({ answers, backup }) => answers && backup === undefined))
+    return { fromMs: 0, text: "The database has no backup." };
+  const oldestMs = groups.map(({ backup }) => backup?.oldestMs ?? 0);
+  if (oldestMs.length === 0 || oldestMs.includes(0)) return { fromMs: 0, text: "" };
+  // Times are entered in whole seconds.
+  const fromMs = Math.ceil(Math.max(...oldestMs) / 1000) * 1000;
+  const newestMs = Math.min(...groups.map(({ backup }) => backup?.newestMs ?? 0));
+  return { fromMs, text: `The backup covers ${time(fromMs)} to ${time(newestMs)}.` };
 }
+
+/** Five minutes ago or, in a younger backup, the middle of the time that it covers. */
+function suggestedMs(nowMs: number, fromMs: number): number {
+  const usualMs = nowMs - shortcuts[0][1];
+  return usualMs >= fromMs ? usualMs : Math.max(fromMs, (fromMs + nowMs) / 2);
+}
+
+const timeText = (ms: number): string => time(ms).slice(0, 19);
 
 export function Past(props: PastProps) {
   const { redis, name, onClose } = props;
-  const before = (ms: number): string => time(Date.now() - ms).slice(0, 19);
-  const [text, setText] = useState(() => before(shortcuts[0][1]));
+  const [openedMs] = useState(() => Date.now());
+  const [entered, setText] = useState<string | null>(null);
   const [result, setResult] = useState<{ found?: Found; problem?: Problem }>({});
   const [isConfirming, setConfirming] = useState(false);
   const { follow, bar } = useReplay();
   const coverage = useCoverage();
+  const text = entered ?? timeText(suggestedMs(openedMs, coverage.fromMs));
   const { found, problem } = result;
   const load = async () => {
     const timeMs = parseTime(text);
@@ -184,7 +196,7 @@ export function Past(props: PastProps) {
   if (isConfirming && found !== undefined) return <PutBack {...props} found={found} />;
   return (
     <Dialog title={`The past of ${shortened(name, 80)}`} onClose={onClose}>
-      <p class="muted past">{coverage} The node replays the backup, which can take a while.</p>
+      <p class="muted past">{coverage.text} The node replays the backup, which can take a while.</p>
       <form class="form-row" onSubmit={submit}>
         <Field mono label="Time in UTC" value={text} onValue={setText} />
         <Button submit kind="primary" disabled={bar !== null}>
@@ -193,7 +205,12 @@ export function Past(props: PastProps) {
       </form>
       <div class="row">
         {shortcuts.map(([label, ms]) => (
-          <Button key={label} small onClick={() => setText(before(ms))}>
+          <Button
+            key={label}
+            small
+            disabled={Date.now() - ms < coverage.fromMs}
+            onClick={() => setText(timeText(Date.now() - ms))}
+          >
             {label}
           </Button>
         ))}

@@ -3,7 +3,7 @@
  * @module
  */
 import type { Bytes } from "./bytes.ts";
-import { isCut, type Redis } from "./redis.ts";
+import { dataService, isCut, type Redis } from "./redis.ts";
 import { patternOf } from "./tree.ts";
 
 export interface Search {
@@ -55,18 +55,25 @@ async function scanGroup(redis: Redis, search: Search, scan: Scan, group: number
   };
 }
 
+async function requireSameSlots(layout: string): Promise<void> {
+  if ((await dataService.getDataInfo({})).slotLayout === layout) return;
+  throw new Error("Slots have moved to another group, so keys may have been missed. Try again");
+}
+
 /**
  * Yields all keys that match the pattern of a search, a page at a time, without keeping them.
  * `part` is the completed fraction, which is 1 for the last page. The groups take turns.
+ * @throws instead of the last page if slots have moved, because the pages may then be incomplete.
  */
 export async function* allMatches(redis: Redis, search: Search) {
-  const { groups } = redis.info;
+  const { groups, slotLayout } = await dataService.getDataInfo({});
   const cursors = new Map(groups.map((group) => [group, "0"]));
   while (cursors.size > 0) {
     const [[group, cursor]] = cursors;
     const { names, skipped, next } = await scanPage(redis, search, group, cursor);
     cursors.delete(group);
     if (next !== "0") cursors.set(group, next);
+    else if (cursors.size === 0) await requireSameSlots(slotLayout);
     const left = [...cursors.values()].reduce((sum, at) => sum + 1 - Number(at) / cursorEnd, 0);
     yield { names, skipped, part: 1 - left / groups.length };
   }

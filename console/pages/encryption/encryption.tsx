@@ -108,6 +108,7 @@ export function Encryption() {
     (one) =>
       [one.members.some(({ self }) => self) ? null : one.group, `Group ${one.group}`] as const,
   );
+  const groupName = groups.length > 1 ? groups.find(([id]) => id === group)?.[1] : undefined;
   const done = () => {
     poll.reload();
     health.reload();
@@ -139,7 +140,7 @@ export function Encryption() {
                   checks={{ Verify: verify }}
                 />
               )}
-              <Erasures group={group} />
+              <Erasures group={group} groupName={groupName} />
             </>
           )
         }

@@ -127,7 +127,9 @@ function ErasureTable({ erasures }: { erasures: readonly Erasure[] }) {
   );
 }
 
-export function Erasures({ group }: { group: number | null }) {
+/** @param props.groupName - Such as "Group 1". Absent if the database has only one group. */
+export function Erasures(props: { group: number | null; groupName: string | undefined }) {
+  const { group, groupName } = props;
   const [isActive, setActive] = useState(false);
   const poll = usePoll(
     (options) => admin.getErasures({}, inGroup(group, options)),
@@ -137,13 +139,15 @@ export function Erasures({ group }: { group: number | null }) {
   const isWorking = ({ state }: Erasure) => state !== "erased" && state !== "expiring";
   useEffect(() => setActive(poll.data?.erasures.some(isWorking) === true), [poll.data]);
   const isCertified = (poll.data?.certificate ?? 0) > 0;
+  const files = groupName === undefined ? "No file" : "No file of this group";
   const note = isCertified
-    ? `No file contains data that was deleted before ${time(poll.data?.erasedBeforeMs ?? 0)}.`
+    ? `${files} contains data that was deleted before ${time(poll.data?.erasedBeforeMs ?? 0)}.`
     : "An erasure removes deleted keys from every file, and ends with a signed certificate.";
+  const scope = " The counts and states cover only this group; an erasure must end in all of them.";
   return (
     <Card
-      title="Erasures"
-      note={note}
+      title={groupName === undefined ? "Erasures" : `Erasures in ${groupName.toLowerCase()}`}
+      note={groupName === undefined ? note : note + scope}
       actions={
         <>
           {isCertified && (

@@ -110,7 +110,7 @@ export async function verify(session: Session): Promise<number> {
     ]),
     ...unusedLines(timelines.flatMap((one) => one.unused)),
     ...problems.map(({ code, detail }) => `Damage [${code}] ${detail}`),
-    `${renderVerdict(problems.length)}${full ? "" : "; --full also reads the content of the parts"}`,
+    renderVerdict(problems.length) + (full ? "" : "; --full also reads the content of the parts"),
   ]);
   if (problems.length > 0) return 1;
   // Otherwise the operator would assume that this KEK can also decrypt the backup.

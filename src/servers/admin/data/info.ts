@@ -3,6 +3,7 @@
  * @module
  */
 import type { MessageInitShape } from "@bufbuild/protobuf";
+import { formatSlots } from "../../../base/slots.ts";
 import type { GetDataInfoResponseSchema } from "../../../proto/strongroom/admin/v1/data_pb.ts";
 import type { ClusterView } from "../../../replica/api/peer-api.ts";
 import { usageOf } from "../../../state/commands/syntax.ts";
@@ -49,5 +50,6 @@ export function dataInfo(
     groups: [...new Set([own, ...all.map(({ group }) => group)])],
     nodes: nodesOf(view),
     commands,
+    slotLayout: all.map(({ group, slots }) => `${group}:${formatSlots(slots)}`).join(" "),
   };
 }
