@@ -19,6 +19,8 @@ import { initialData, mail, traffic } from "./shop.ts";
 
 const startMsMax = 120_000;
 const trafficEveryMs = 400;
+/** These come with any temporary setup. The console's checklist shows them as accepted. */
+const acceptedRisks = ["kek-on-same-disk", "backup-on-data-disk", "no-password", "no-drill"];
 const program = join(import.meta.dirname, "../strongroom.sh");
 
 /** Hazard: the user's own settings could point the demo at a real backup, cluster or KEK. */
@@ -82,7 +84,7 @@ async function openShop(port: number, sqsPort: number): Promise<() => Promise<vo
   const send = () => sqs("SendMessage", { QueueUrl, MessageBody: mail() });
   for (let n = 0; n < 25; n++) await send();
   return async () => {
-    await redis.exchange(traffic(Date.now()));
+    for (const commands of traffic(Date.now())) await redis.exchange(commands);
     await send();
     for (const { ReceiptHandle } of (await sqs("ReceiveMessage", { QueueUrl })).Messages ?? [])
       await sqs("DeleteMessage", { QueueUrl, ReceiptHandle });
@@ -95,10 +97,13 @@ const sqsPort = await freePortFrom(port + 1);
 const directory = mkdtempSync(join(tmpdir(), "strongroom-demo-"));
 const inside = (name: string): string => join(directory, name);
 mkdirSync(inside("keys"), { mode: 0o700 });
-makeKeyFile(new NodeDisk(), systemRandom, inside("keys/kek"));
+const keyFiles = ["keys/kek", "keys/spare"].map(inside);
+for (const path of keyFiles) makeKeyFile(new NodeDisk(), systemRandom, path);
 const place = ["--data-dir", inside("data"), "--state-dir", inside("state")];
 const serve = [
-  ...["serve", ...place, "--kek", `file:${inside("keys/kek")}`, "--backup", inside("backup")],
+  ...["serve", ...place, "--backup", inside("backup")],
+  ...keyFiles.flatMap((path) => ["--kek", `file:${path}`]),
+  ...acceptedRisks.flatMap((risk) => ["--accept-risk", risk]),
   ...["--port", String(port), "--sqs-port", String(sqsPort), "--admin-port", "0"],
 ];
 const guardArguments = [join(import.meta.dirname, "node.sh"), directory, "sh", program, ...serve];
@@ -131,6 +136,9 @@ Things to try in another terminal:
   redis-cli -p ${port} HGETALL customer:42
   redis-cli -p ${port} FT.SEARCH products "wool @price:[0 50]" DIALECT 2
   grep -r example.org ${inside("data")} ${inside("backup")}    # finds nothing
+
+The demo has no password, and keeps its keys and its backup next to its data. A real node would
+raise alarms about that; here the setup checklist lists these risks as accepted.
 
 Press Ctrl-C to stop the demo and delete its files.`);
   // The visitor may pause the node, delete the queue or set a password, and the demo continues.

@@ -52,6 +52,7 @@ function visit(): Command[] {
   return [
     ["SET", `session:${randomUUID()}`, session, "EX", String(60 + randomInt(3600))],
     ["HGETALL", `customer:${who}`],
+    ["GET", `cache:page:/products/${what}`],
     ["JSON.GET", `product:${what}`, "$.price"],
     ["SET", `cache:page:/products/${what}`, `<h1>Product ${what}</h1>`.repeat(40), "EX", "300"],
     ["INCR", "stats:visits"],
@@ -86,15 +87,21 @@ export function initialData(): Command[] {
   ];
 }
 
-/** The commands of one moment. Their number rises and falls, so that the charts have a shape. */
-export function traffic(nowMs: number): Command[] {
+const isRead = ([name]: Command): boolean => /GET|SEARCH/.test(name);
+
+/**
+ * The commands of one moment. Their number rises and falls, so that the charts have a shape.
+ * @returns the reads and the writes apart, because a read waits for earlier writes in its pipeline.
+ */
+export function traffic(nowMs: number): Command[][] {
   const visitors = Math.round(3 + 2 * Math.sin(nowMs / 15_000));
-  return [
+  const all = [
     ...times(visitors, visit).flat(),
     ...purchase(),
     words("XREADGROUP GROUP shipping warehouse COUNT 2 NOACK STREAMS orders >"),
     ["FT.SEARCH", "products", `${pick(articles)} @color:{${pick(colors)}}`, "DIALECT", "2"],
   ];
+  return [all.filter(isRead), all.filter((command) => !isRead(command))];
 }
 
 /** The body of a message in the queue of outgoing mail. */

@@ -5,6 +5,7 @@
  * @module
  */
 import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { resolve } from "node:path";
 import type { Command } from "commander";
 import { whereStateUsable } from "../node/state-directory.ts";
@@ -20,7 +21,7 @@ function opener({ BROWSER, DISPLAY, WAYLAND_DISPLAY }: CliContext["environment"]
   return DISPLAY || WAYLAND_DISPLAY ? "xdg-open" : null;
 }
 
-function openBrowser(context: CliContext, options: Options, url: string): void {
+async function openBrowser(context: CliContext, options: Options, url: string): Promise<void> {
   const program = opener(context.environment);
   if (program === null) return;
   const folder = settingsOf(context, { ...options })["state-dir"];
@@ -30,9 +31,11 @@ function openBrowser(context: CliContext, options: Options, url: string): void {
     context.disk.makeDirectory(folder);
     context.disk.replaceFile(path, Buffer.from(page));
   });
-  spawn(program, [path], { stdio: "ignore", detached: true })
-    .on("error", () => context.err(`${program} did not start; open the address yourself`))
-    .unref();
+  const browser = spawn(program, [path], { stdio: "ignore", detached: true });
+  browser.unref();
+  await once(browser, "spawn").catch(() =>
+    context.err(`${program} did not start; open the address yourself`),
+  );
 }
 
 export function addConsole(program: Command, context: CliContext): void {
@@ -58,6 +61,6 @@ export function addConsole(program: Command, context: CliContext): void {
       print(context, options, { url, validMs }, () => [url]);
       if (options.json !== true)
         context.err(`This address can be used once, within ${validMs / 60_000} minutes.`);
-      if (options.open === true) openBrowser(context, options, url);
+      if (options.open === true) await openBrowser(context, options, url);
     });
 }

@@ -95,6 +95,27 @@ test("cluster: slots move with their keys", async () => {
   expect(output).toMatch(/1 +3264-3327 +3\n/);
 });
 
+test("cluster: an analysis during which slots move does not claim to be complete", async () => {
+  for (const leader of [other, alone])
+    await call(leader, ..."acl setuser analyst on >secret ~* +@all".split(" "));
+  await expect.poll(() => call(own, "ACL", "USERS")).toContain("analyst");
+  const visitor = await Visitor.at(adminUrl(own.dataDir));
+  await visitor.logIn("analyst", "secret");
+  await visitor.go("Analysis");
+  await visitor.sees("See what takes up the space");
+  const begun = Promise.withResolvers<Route>();
+  await visitor.page.route(/GetDataInfo$/, begun.resolve, { times: 1 });
+  await visitor.press("Analyze");
+  const route = await begun.promise;
+  const response = await route.fetch();
+  const moved = await own.run("cluster", "move", "--from", "0", "--to", "1", "--slots", "0-63");
+  expect(moved).toMatchObject({ status: 0 });
+  await route.fulfill({ response });
+  await visitor.sees("Slots have moved to another group");
+  await visitor.sees("Keys, incomplete");
+  await visitor.close();
+});
+
 test("cluster: a user of a follower reaches the keys of each group, under its rules", async () => {
   // The slots of c and f belong to group 0, those of a, d and e to group 1.
   for (const line of ["acl setuser ann on >secret ~* +@all -sqs", "set f 1", "set c 2"])
@@ -128,23 +149,6 @@ test("cluster: a user of a follower reaches the keys of each group, under its ru
   for (const leader of [other, alone]) expect(await call(leader, "ACL", "USERS")).toContain("bot");
   await visitor.sees("~a ~e");
   await visitor.go("Data");
-});
-
-test("cluster: an analysis during which slots move does not claim to be complete", async () => {
-  const visitor = await Visitor.at(adminUrl(own.dataDir));
-  await visitor.logIn("ann", "secret");
-  await visitor.go("Analysis");
-  const move = ["cluster", "move", "--from", "1", "--to", "0", "--slots", "3264-3327"];
-  const delayed = async (route: Route) => {
-    const response = await route.fetch();
-    await own.run(...move);
-    await route.fulfill({ response });
-  };
-  await visitor.page.route(/RunCommands$/, delayed, { times: 1 });
-  await visitor.press("Analyze");
-  await visitor.sees("Slots have moved to another group");
-  await visitor.sees("Keys, incomplete");
-  await visitor.close();
 });
 
 test("cluster: the lead is handed over and back, and a killed leader is replaced", async () => {

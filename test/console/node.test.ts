@@ -66,6 +66,12 @@ async function saved(button: string): Promise<string> {
   return file.path();
 }
 
+test("console: the command says so if the browser does not start", async () => {
+  const words = ["console", "--data-dir", server.dataDir];
+  const { output } = await runProgram(words, { BROWSER: "no-such-browser" });
+  expect(output).toContain("no-such-browser did not start");
+});
+
 test("overview: it has the three answers, and an alarm with its remedy", async () => {
   await operator.sees("The database is healthy, encrypted and backed up.");
   await expect.poll(() => operator.page.locator(".chart .line").count()).toBeGreaterThan(5);

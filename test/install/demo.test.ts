@@ -27,6 +27,7 @@ async function startDemo() {
 test("demo: the console shows its data without a login", { tags: "chromium" }, async () => {
   const { demo, port, leftovers } = await startDemo();
   const visitor = await Visitor.at(/http:\S+/.exec(demo.output)?.[0] as string);
+  await visitor.sees("The database is healthy, encrypted and backed up.");
   await visitor.go("Queues");
   await visitor.sees("mail");
   await visitor.go("Data");

@@ -110,7 +110,8 @@ function GroupBox({ group, done }: { group: Group; done(): void }) {
   const leaders = list(true);
   const followers = list(false);
   const slots = plural(sizeOf(members[0]?.slots ?? "none"), "slot");
-  const data = group.answers ? ` · ${compact(group.keys)} keys · ${bytes(group.storeBytes)}` : "";
+  const keys = `${compact(group.keys)} ${group.keys === 1 ? "key" : "keys"}`;
+  const data = group.answers ? ` · ${keys} · ${bytes(group.storeBytes)}` : "";
   return (
     <section class={`card group ${colourOf(group.group)}`} aria-label={`Group ${group.group}`}>
       <header class="heading">

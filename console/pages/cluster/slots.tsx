@@ -68,7 +68,7 @@ function HeatMap({ groups, round }: { groups: readonly SlotGroup[]; round: numbe
       </div>
       <figcaption class="row between muted">
         <small>{note}</small>
-        <small>Each cell covers {cellSlots} slots. A stronger colour means more keys.</small>
+        <small>Each cell covers {cellSlots} slots. A stronger color means more keys.</small>
       </figcaption>
     </figure>
   );
