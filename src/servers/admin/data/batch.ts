@@ -9,7 +9,13 @@ import type { RedisServer } from "../../redis/server/server.ts";
 import { type Actor, mayRun, userOf } from "./actor.ts";
 import { CallConnection } from "./connection.ts";
 import { errorOf, errorReply, type Reply, type ReplyLimits } from "./replies.ts";
-import { type Parsed, parseCommand, refusalOf, withoutForeignKeys } from "./rules.ts";
+import {
+  type Parsed,
+  parseCommand,
+  refusalOf,
+  slotOfCommand,
+  withoutForeignKeys,
+} from "./rules.ts";
 
 /** The limits for a whole call. */
 const replyLimits: ReplyLimits = {
@@ -103,7 +109,11 @@ async function converse(
 }
 
 /** Answers a dry run, like ACL DRYRUN. */
-function verdictOn({ entry, args }: Parsed, user: User, database: number): Reply {
+function verdictOn({ engine }: RedisServer, command: Parsed, user: User, database: number): Reply {
+  const { entry, args } = command;
+  // Only the rules of the key's own group count. The caller retries after this error.
+  if (engine.slots.table?.[slotOfCommand(command)] === 0)
+    return errorReply("CLUSTERDOWN Hash slot not served");
   const isSelectable = database === 0 || mayRun(user, "select");
   if (entry === null || !isSelectable || user.denial(entry.access, args, database) !== null)
     return errorReply("NOPERM the user may not run this command");
@@ -123,7 +133,7 @@ export async function runBatch(
     throw new StrongroomError("DATA_FORBIDDEN", `group ${group} has no such user or password`);
   }
   const commands = request.commands.map(({ words }) => parseCommand(server.table, words));
-  if (request.dryRun) return commands.map((one) => verdictOn(one, user, request.database));
+  if (request.dryRun) return commands.map((one) => verdictOn(server, one, user, request.database));
   const connection = new CallConnection(server, user, actor.address, limitsOf(request, share));
   const cancel = server.host.later(share.msMax, () => connection.end());
   try {

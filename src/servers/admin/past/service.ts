@@ -98,8 +98,10 @@ class PastCall {
   async readable(keys: readonly Buffer[]): Promise<Buffer[]> {
     this.requireCommands();
     const dumps = keys.map((key) => ["DUMP", key]);
-    const replies = await this.send(dumps, true);
-    return keys.filter((_, n) => errorOf(replies[n]) === null);
+    const errors = (await this.send(dumps, true)).map(errorOf);
+    if (errors.some((error) => error?.startsWith("NOPERM") === false))
+      throw new StrongroomError("DATA_UNAVAILABLE", "no group serves the slot of a key");
+    return keys.filter((_, n) => errors[n] === null);
   }
 
   /** @throws DATA_FORBIDDEN. */
