@@ -93,17 +93,29 @@ test("directory: groups find each other, and one moves out of an etcd with a log
   const writer = await one.client();
   await writer.call("SET", "a", "kept");
   writer.close();
-  await one.stop();
-  one = new Server({ kek, environment, dataDir: one.dataDir, flags: await flagsOf(1, shared) });
-  servers.push(one);
-  await untilWaiting(one);
   const oldHome = ["--old-home", firstHome.url, ...firstHome.credentials("--home")];
-  const recover = (password: string) =>
-    runProgram(["cluster", "recover", "--nodes", "1", "--data-dir", one.dataDir, ...oldHome], {
-      STRONGROOM_HOME_PASSWORD: password,
-    });
-  expect((await recover("wrong")).output).toContain("LOG_ACCESS_DENIED");
-  expect((await recover(firstHome.password)).output).toContain("recovered: the log continues");
+  const recover = async (flags: string[], password = firstHome.password) => {
+    const command = ["cluster", "recover", "--nodes", "1", "--data-dir", one.dataDir, ...flags];
+    return (await runProgram(command, { STRONGROOM_HOME_PASSWORD: password })).output;
+  };
+  const before = one;
+  const { dataDir } = one;
+  const moved = new Server({ kek, environment, dataDir, flags: await flagsOf(1, shared) });
+  servers.push(moved);
+  const switchTo = async (server: Server): Promise<void> => {
+    await one.stop();
+    one = server;
+    await untilWaiting(one);
+  };
+  await switchTo(moved);
+  expect(await recover(oldHome, "wrong")).toContain("LOG_ACCESS_DENIED");
+  // This fails after it has closed the old log, and the operator goes back.
+  expect(await recover([...oldHome, "--from", "typo"])).toContain("CLUSTER_NODE_UNKNOWN");
+  await switchTo(before);
+  expect(await recover([])).toContain("RECOVERY_GROUP_MOVED");
+  expect(await recover(["--cancel-move"])).toContain("recovered: the log continues");
+  await switchTo(moved);
+  expect(await recover(oldHome)).toContain("recovered: the log continues");
   await untilRouted();
 });
 

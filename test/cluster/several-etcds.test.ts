@@ -165,7 +165,6 @@ test("several etcds: a group moves to another etcd, and its old home stays close
   await checkWrites();
 
   await restart(ones[1], 1);
-  await need(ones[1].run("cluster", "recover", "--nodes", "1"), 1, "RECOVERY_GROUP_MOVED");
   await checkWrites();
   await ones[1].stop();
   ones[1].flags = await flagsOf(1, 2, homeIn(2));
