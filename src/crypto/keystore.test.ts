@@ -56,7 +56,6 @@ test("keystore: a key is refused for any other purpose", () => {
   for (const keyId of [1, 3])
     expect(() => keystore.derive({ ...place(keyId), use: "log" })).toThrow(refused);
   for (const keyId of [1, 2]) expect(() => keystore.physicalKeys(keyId, 0)).toThrow(refused);
-  expect(keystore.derive({ ...place(1), use: "snapshot" })).toHaveLength(32);
 });
 
 test("keystore: a missing key is reported as unknown and retryable", () => {
@@ -112,7 +111,6 @@ test("keystore: keys derived for different kinds, ids and places differ", () => 
     keystore.macKey(2, "segment"),
     keystore.derive(place(1)),
     keystore.derive(place(2)),
-    keystore.derive({ ...place(1), use: "snapshot" }),
     keystore.derive({ ...place(1), epoch: 2 }),
     dek(1),
   ];

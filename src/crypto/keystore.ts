@@ -29,7 +29,6 @@ interface Held {
 
 const purposeOfUse: Readonly<Record<SubkeyUse, KeyPurpose>> = {
   storage: "storage",
-  snapshot: "storage",
   log: "log",
 };
 

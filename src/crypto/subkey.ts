@@ -5,7 +5,7 @@
 //                        node16 u16 | local_epoch u16, 32)
 //   MAC key HKDF-SHA-256(DEK, no salt, "strongroom/1/mac/" | kind | key_id u32, 32)
 /**
- * Derives subkeys. A DEK never encrypts data itself: each log session, store segment and snapshot
+ * Derives subkeys. A DEK never encrypts data itself: each log session and store segment
  * uses a new random salt and its own subkey. A restored backup or a cloned disk therefore counts
  * its nonces from 1 under a different key. RFC 5869. Format: docs/formats/envelope.md.
  * @module
@@ -14,11 +14,8 @@ import { assert, assertInteger } from "../base/assert.ts";
 import type { Primitives } from "../platform/crypto/primitives.ts";
 import type { Writer } from "./nonce.ts";
 
-/**
- * The use of a subkey. Storage and snapshot keys derive from the storage DEK, log keys from the log
- * DEK.
- */
-export type SubkeyUse = "storage" | "log" | "snapshot";
+/** The use of a subkey, which derives from the DEK with that purpose. */
+export type SubkeyUse = "storage" | "log";
 
 const saltBytes = 32;
 export const dekBytes = 32;

@@ -274,7 +274,6 @@ function sealingSuite(primitives: Primitives): void {
       { node16: 0xabce },
       { epoch: 4 },
       { salt: counting(32, 33) },
-      { use: "snapshot" as const },
       { use: "log" as const, keyId: 9 },
     ])
       expect(opens({ ...place, ...change }, prefix, sealed)).toBe(false);

@@ -59,7 +59,7 @@ const errorReply = (prefix: string, code: StrongroomError["code"]): CommandError
 export class SearchService implements SearchContext {
   readonly settings: SearchSettings;
   readonly groups: ClusterSearch;
-  /** That of the running search command. Undefined inside a transaction. */
+  /** Lets the running search command wait for the disk. Undefined inside a transaction. */
   private wait: DiskWait | undefined;
   private readonly deps: SearchDeps;
   private readonly indexer: Indexer;

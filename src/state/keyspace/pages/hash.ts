@@ -1,8 +1,9 @@
 /**
- * A keyed 32-bit hash for the resident table. Clients choose keys, and must not be able to choose
- * keys that collide. The hash mixes like MurmurHash3 (public domain, github.com/aappleby/smhasher)
- * but with secret multipliers: the published multipliers have collisions that hold for every seed
- * (Aumasson and Bernstein, oCERT-2012-001). The order of the hashes is never visible to clients.
+ * A keyed 32-bit hash for tables in memory, and for the order of the elements in large collections,
+ * which makes it part of the storage format. Clients must not be able to choose keys that collide.
+ * The hash mixes like MurmurHash3 (public domain, github.com/aappleby/smhasher) but with secret
+ * multipliers: the published multipliers have collisions that hold for every seed (Aumasson and
+ * Bernstein, oCERT-2012-001).
  * @module
  */
 

@@ -133,7 +133,8 @@ test("vector kernels: the addon gives the same results, and checks its bounds", 
   const numbers = Float32Array.from({ length: 100 }, () => 1 + below(4));
   const weights = Float64Array.of(576, 2, 1, 0);
   const [fast, portable] = [native, portableKernels].map((kernels) => {
-    const [products, listed] = [new Int32Array(3), new Int32Array(50)];
+    const products = new Int32Array(3);
+    const listed = new Int32Array(50);
     kernels.dotProducts(query, codes, rows, 3, products);
     return { products, listed, count: kernels.screenRows(planes, signs, numbers, weights, listed) };
   });

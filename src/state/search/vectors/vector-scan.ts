@@ -101,9 +101,11 @@ export class VectorScan {
   /** Scans the next page. @returns the units of work. */
   step(): number {
     const before = this.units;
-    const page = this.pass?.pages.next().value;
-    if (page === undefined || this.pass === null) this.pass = null;
-    else this.scanPage(page, this.pass.docs, this.pass.query);
+    const { pass } = this;
+    if (pass === null) return 0;
+    const page = pass.pages.next().value;
+    if (page === undefined) this.pass = null;
+    else this.scanPage(page, pass.docs, pass.query);
     return this.units - before;
   }
 
