@@ -34,7 +34,7 @@ wait_for_child() {
 }
 
 while [ -z "$stopping" ]; do
-  began=$(date +%s) status=
+  began=$(command -p date +%s) status=
   # A command in the background would read from /dev/null.
   { "$@" <&9 9<&- & } 9<&0
   child=$!
@@ -43,11 +43,11 @@ while [ -z "$stopping" ]; do
   # 70 is a crash. Above 128, a signal has ended the node; SIGINT and SIGTERM are meant to.
   case $status in 130 | 143) exit "$status" ;; esac
   [ -z "$stopping" ] && { [ "$status" -eq 70 ] || [ "$status" -gt 128 ]; } || exit "$status"
-  [ $(($(date +%s) - began)) -lt 60 ] || crashes=0
+  [ $(($(command -p date +%s) - began)) -lt 60 ] || crashes=0
   crashes=$((crashes + 1))
   # One request may need two restarts. A node that keeps crashing waits longer.
   pause=$((crashes <= 4 ? 0 : crashes <= 8 ? 1 : 5))
   # If nobody reads the log any more, SIGPIPE ends only the subshell.
   (echo "strongroom: the node ended with status $status; starting it again in $pause s") >&2
-  sleep "$pause"
+  command -p sleep "$pause"
 done

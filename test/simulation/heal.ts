@@ -8,6 +8,7 @@ import type { Clients } from "./clients.ts";
 import type { Cluster, Group } from "./cluster.ts";
 import { EtcdStore } from "./etcd/store.ts";
 import { foreignPrefix, replaceEtcd } from "./faults.ts";
+import { restartIn } from "./homes/commands.ts";
 import type { Machine } from "./machine.ts";
 import { command, recover } from "./operator.ts";
 import { Finding } from "./world.ts";
@@ -125,7 +126,11 @@ async function recoverGroup(group: Group, at: Machine): Promise<void> {
 /** Takes the steps that the alarms of the nodes ask for. */
 async function operate(group: Group): Promise<void> {
   const { machines, mayFork, mayNeedRecovery, failures, leaders, cluster } = group;
-  for (const machine of machines) machine.start();
+  for (const machine of machines) {
+    // A recovery that the operator had given up on may still have moved the group.
+    if (machine.home !== group.home) await restartIn(machine, group.home);
+    machine.start();
+  }
   const waiting = machines.filter((machine) => waitsFor(machine, "LOG_LOST"));
   if (waiting.length > 0 && mayNeedRecovery) await recoverGroup(group, cluster.world.pick(waiting));
   // etcd was restored to another history and not closed, and no node has that history.
