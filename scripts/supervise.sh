@@ -8,7 +8,10 @@
 if [ $$ -eq 1 ] || [ -n "${NOTIFY_SOCKET:-}" ]; then exec "$@"; fi
 
 # Where util-linux is installed, a SIGKILL to this script ends the node, too.
-if setpriv --pdeathsig KILL true 2>/dev/null; then set -- setpriv --pdeathsig KILL "$@"; fi
+setpriv=$(command -v setpriv || command -pv setpriv)
+if "$setpriv" --pdeathsig KILL /bin/sh -c : 2>/dev/null; then
+  set -- "$setpriv" --pdeathsig KILL "$@"
+fi
 
 # A daemon may have no standard input.
 { true 9<&0; } 2>/dev/null || exec </dev/null
