@@ -134,11 +134,16 @@ export async function requireLevelAtMembers(replica: KeyFiles, level: number): P
   if (problem !== null) refuse(`node ${problem.nodeId}: ${problem.text}`);
 }
 
-/** @throws KEY_NODE_DOWN if a node in the cluster is not running. */
+/**
+ * Hazard: the other checks skip a node that is down. A caller that needs every node must therefore
+ * contact them immediately after this check, and repeat it before each retry.
+ * @throws KEY_NODE_DOWN if a node in the cluster is not running.
+ */
 export async function requireAllRunning(replica: KeyFiles): Promise<void> {
   const { identity, cluster } = replica.node;
+  const known = (await cluster?.root.nodes()) ?? [];
   const alive = new Set([identity.id, ...others(replica).map(({ nodeId }) => nodeId)]);
-  for (const { nodeId, clientAddress } of (await cluster?.root.nodes()) ?? [])
+  for (const { nodeId, clientAddress } of known)
     if (!alive.has(nodeId))
       throw new StrongroomError("KEY_NODE_DOWN", `node ${nodeId}, last seen at ${clientAddress}`);
 }
@@ -156,9 +161,9 @@ export async function requireUnusedByMembers(replica: KeyFiles, keyId: number): 
     const found = counted.find(({ count }) => count > 0);
     return clean || found === undefined ? null : `${found.count} ${found.surface}(s)`;
   };
-  await requireAllRunning(replica);
   // A follower learns with a short delay that the leader has deleted log entries.
   await retry({ scheduler }, memberRetries, async () => {
+    await requireAllRunning(replica);
     const problem = await firstProblem(replica, left);
     if (problem === null) return;
     throw new StrongroomError(

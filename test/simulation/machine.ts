@@ -284,7 +284,8 @@ export class Machine {
     const isClosed = await closing?.then(() => true).catch(() => false);
     if (!process.alive) return;
     this.note(isClosed ? "has stopped" : "is killed, because it does not stop");
-    if (isClosed) this.end(process, { kind: "kept" });
+    // On a full disk, the last flush may have failed, so that only etcd has the last writes.
+    if (isClosed && this.disk.capacityBytes === Infinity) this.end(process, { kind: "kept" });
     else this.kill({ kind: "kept" });
   }
 

@@ -1,0 +1,36 @@
+// Goal: a check that needs every node never skips one that falls silent while the check is running.
+import { expect, test } from "vitest";
+import type { KeyFiles } from "./key-files.ts";
+import { requireLevelAtMembers, requireUnusedByMembers } from "./members.ts";
+
+/** A leader whose follower has an old build and old data, and is declared dead at that step. */
+function leaderOf(diesDuring: "listing" | "call"): KeyFiles {
+  const self = { nodeId: "a", incarnation: "1", alive: true };
+  const other = { nodeId: "b", incarnation: "2", alive: true, clientAddress: "b:6380" };
+  const answer = async <T>(step: typeof diesDuring, result: T): Promise<T> => {
+    if (step === diesDuring) other.alive = false;
+    return result;
+  };
+  const report = { featureLevelMax: 1, clean: false, counted: [{ surface: "record", count: 1 }] };
+  const cluster = {
+    self,
+    members: [self, other],
+    root: { nodes: () => answer("listing", [other]) },
+  };
+  const node = {
+    cluster,
+    identity: { id: "a" },
+    build: { levelMax: 2 },
+    scheduler: { delay: async () => {} },
+    peers: { atNode: () => answer("call", report) },
+  };
+  return { node, cluster } as unknown as KeyFiles;
+}
+
+test.each(["listing", "call"] as const)(
+  "members: a node that dies during a %s counts",
+  async (step) => {
+    await expect(requireLevelAtMembers(leaderOf(step), 2)).rejects.toThrow("UPGRADE_REFUSED");
+    await expect(requireUnusedByMembers(leaderOf(step), 1)).rejects.toThrow("KEY_NODE_DOWN");
+  },
+);
