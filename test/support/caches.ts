@@ -40,8 +40,20 @@ function randomChange(choices: Choices): Line[] {
   return [choices.of(lines)];
 }
 
-/** Changes of all keys. node-redis keeps the reply of a read that crosses their message. */
+/** Commands that invalidate all keys. */
 const remapping: readonly Line[] = [["SWAPDB", "0", "1"], ["FLUSHDB"], ["FLUSHALL"]];
+
+/**
+ * When all keys are invalidated, node-redis 6.3 does not invalidate its pending reads. If a reply
+ * and the invalidation that follows it arrive together, it therefore caches the old value. A test
+ * cannot avoid that by waiting for the flush, because a follower applies it later than the leader.
+ */
+class Cache extends BasicClientSideCache {
+  override clear(resetStats?: boolean): void {
+    for (const [, entry] of this.entryEntries()) entry.invalidate();
+    super.clear(resetStats);
+  }
+}
 
 interface Reader {
   get(key: string): Promise<string | null>;
@@ -67,7 +79,7 @@ export async function checkCaches(
   rounds: number,
 ): Promise<void> {
   const choices = new Choices(31);
-  const caches = readers.map(() => new BasicClientSideCache({ ttl: 0, maxEntries: 0 }));
+  const caches = readers.map(() => new Cache({ ttl: 0, maxEntries: 0 }));
   const clients = readers.map(({ port, readonly }, n) =>
     createClient({
       url: `redis://127.0.0.1:${port}`,
