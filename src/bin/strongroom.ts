@@ -8,7 +8,7 @@
  */
 import { readFileSync } from "node:fs";
 import { flushCompileCache } from "node:module";
-import { homedir } from "node:os";
+import { constants, homedir } from "node:os";
 import { setFlagsFromString } from "node:v8";
 import type { Audit } from "../audit/event.ts";
 import type { AlarmListener } from "../base/alarm.ts";
@@ -250,8 +250,15 @@ process.stdout.on("error", (error) => {
 process.stderr.on("error", () => {});
 process.on("uncaughtException", crash);
 process.on("unhandledRejection", crash);
+// These commands watch `stop`, because they have something to clean up or to report. All others
+// must exit here, or they would ignore Ctrl-C and go on to their next step.
+const stoppable = /^(import |erase |backup (?!prune$)|cluster (recover|attach|detach)$)/;
+const stopsItself = serves || stoppable.test(`${command} ${subcommand}`);
 for (const name of ["SIGTERM", "SIGINT"] as const)
-  process.on(name, () => stop.request({ kind: "signal", name }));
+  process.on(name, () => {
+    if (stopsItself) stop.request({ kind: "signal", name });
+    else exitNow(128 + constants.signals[name]);
+  });
 
 const status = await run(process.argv.slice(2), { context, parts, stop, version: version() });
 // Output that a pipe has not accepted yet would be lost. A reader like `head` may leave early.
