@@ -33,10 +33,16 @@ export const digestCall = definePeerCall(
 
 export const serviceCalls = [positionCall, durableCall, digestCall, adoptCall];
 
-function hasNeighbours(replica: Replica): boolean {
+/** A restore ends by rotating the peer key, and every recovery begins a new session. */
+function isFreshlyRestored(replica: Replica): boolean {
+  if (!new Rotation(new KeyRequests(replica)).wasBecause("restore", "peer")) return false;
+  const index = replica.control.active("peer")?.activated ?? 0;
+  return replica.contains({ index, session: replica.position.session });
+}
+
+export function hasNeighbours(replica: Replica): boolean {
   const others = [...readGroupList(replica.engine.slots.rows).values()];
-  if (others.every(({ removed }) => removed)) return false;
-  return !new Rotation(new KeyRequests(replica)).wasBecause("restore", "peer");
+  return others.some(({ removed }) => !removed) && !isFreshlyRestored(replica);
 }
 
 export class PeerService implements PositionSource, SnapshotSource {

@@ -14,7 +14,7 @@ export interface PositionReport {
   readonly generation: number;
   /** False for a node that started with an empty directory and has not joined yet. */
   readonly hasData: boolean;
-  /** True if the node's data has been in use beside other groups, and is not a restored copy. */
+  /** True if the node's data has been in use beside other groups, and is not freshly restored. */
   readonly hasNeighbours: boolean;
   /** True if the node is following the log or is the leader. Only such a node sends a snapshot. */
   readonly follows: boolean;

@@ -1,0 +1,30 @@
+// Goal: restored data is exempt from RECOVERY_DIRECTORY_EMPTY only until it has been recovered.
+import { expect, onTestFinished, test } from "vitest";
+import { KeyRequests } from "../key-management/requests.ts";
+import { Rotation } from "../key-management/rotation.ts";
+import type { TestNode } from "../node/testing/harness.ts";
+import type { Replica } from "../replica/replica.ts";
+import { listChanges } from "../state/keyspace/slots/group-list.ts";
+import { hasNeighbours } from "./peer-service.ts";
+import { leaderOf, recover, TestCluster } from "./testing/nodes.ts";
+
+const replicaOf = ({ node }: TestNode) => (node as unknown as { replica: Replica }).replica;
+
+test("position: a restored group expects its neighbours again once it has run", async () => {
+  const cluster = new TestCluster();
+  const first = await leaderOf([await cluster.open("a")]);
+  const { slots } = replicaOf(first).engine;
+  const neighbours = new Map([[1, { cluster: "0".repeat(32), floor: 0 }]]);
+  await slots.change(listChanges(slots.rows, neighbours));
+  expect(hasNeighbours(replicaOf(first))).toBe(true);
+  await new Rotation(new KeyRequests(replicaOf(first))).because("restore", "peer");
+  await first.node.close();
+  cluster.group.lose(0);
+
+  const restored = await cluster.start("a");
+  onTestFinished(() => restored.node.close());
+  expect(hasNeighbours(replicaOf(restored))).toBe(false);
+  await recover(restored, {});
+  await restored.node.joined;
+  expect(hasNeighbours(replicaOf(restored))).toBe(true);
+});
