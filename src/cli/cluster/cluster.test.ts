@@ -60,9 +60,14 @@ test("cluster: with several groups, the table shows the slots of each", () => {
   expect(problemsOf([...members, member("b", { slots: "0-8999" })])).toEqual([]);
   const [first, second] = problemsOf([member("a", { slots: "0-8999" }), member("b")]);
   expect([first, second]).toEqual([
-    expect.stringMatching(/^some hash slots have no group/),
+    expect.stringMatching(/^some hash slots have no group.*--directory-etcd/),
     undefined,
   ]);
+});
+
+test("cluster: the doctor names a group that has no running node", () => {
+  const members = [member("a", { slots: "0-8999" }), member("b", { slots: "0-8999" })];
+  expect(problemsOf(members, 2, [0, 1])).toEqual([expect.stringMatching(/^group 1: none of its/)]);
 });
 
 const unwell: readonly [string, readonly ClusterMember[], RegExp][] = [

@@ -108,7 +108,7 @@ export async function diagnose(context: CliContext, options: Options): Promise<D
   };
   const all = hasQuorum(home) ? await allMembers(context, options).catch(unlisted) : null;
   const members = all ?? (await asked.getCluster({ runningOnly: true })).members;
-  problems.push(...problemsOf(members, home.copies));
+  problems.push(...problemsOf(members, home.copies, (await asked.getStatus()).groups));
   const groups = groupsOf(members);
   const parts: GroupDiagnosis[] = [];
   for (const group of groups) {

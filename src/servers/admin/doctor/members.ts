@@ -85,19 +85,31 @@ export function problemsOfGroup(members: readonly ClusterMember[], copies: numbe
 
 /**
  * @param copies - The `copies` setting. If it is 1, a group may intentionally have only one node.
+ * @param known - The numbers of all groups, including those without a member in the directory.
  */
-export function problemsOf(members: readonly ClusterMember[], copies = 2): string[] {
+export function problemsOf(
+  members: readonly ClusterMember[],
+  copies = 2,
+  known: readonly number[] = [],
+): string[] {
   const groups = groupsOf(members);
   const found = groups.flatMap(([group, nodes]) => {
     const inGroup = groups.length === 1 ? "" : `group ${group}: `;
     return problemsOfGroup(nodes, copies).map((problem) => inGroup + problem);
   });
+  const absent = known.filter((number) => !members.some(({ group }) => group === number));
+  for (const group of absent)
+    found.push(
+      `group ${group}: none of its nodes is visible: start them, and check their etcd and their ` +
+        "--directory-etcd",
+    );
   const served = groups
     .map(([, [node]]) => parseSlots(node?.slots ?? "none"))
     .reduce(union, new Uint8Array(slotCount));
-  if (served.includes(0))
+  if (absent.length === 0 && served.includes(0))
     found.push(
-      "some hash slots have no group: if this persists for more than a minute, restart all " +
+      "some hash slots have no group: if this persists for more than a minute, check that every " +
+        "group is running and that all nodes use the same --directory-etcd; if so, restart all " +
         "nodes of every group",
     );
   return [...found, ...backupProblems(members)];
