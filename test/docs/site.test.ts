@@ -31,3 +31,15 @@ test("site: the search finds a page, whose diagram is drawn", async () => {
   expect(visitor.faults).toEqual([]);
   await visitor.close();
 });
+
+test("site: it does not serve the clone's other files, which can include keys", async () => {
+  const port = await freePort();
+  const server = docs("--port", String(port));
+  onTestFinished(() => server.signal("SIGKILL"));
+  await expect.poll(() => server.output, { timeout: 120_000 }).toContain("Local");
+  const statusOf = async (path: string) => (await fetch(`http://localhost:${port}${path}`)).status;
+  for (const path of ["/package.json", "/LICENSE?raw", `/@fs${join(root, "LICENSE")}`])
+    expect(await statusOf(path), path).toBe(403);
+  for (const path of ["/SECURITY.md?import", "/bench/README.md?import", "/docs/speed.svg"])
+    expect(await statusOf(path), path).toBe(200);
+});

@@ -4,7 +4,7 @@
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { defineConfig } from "vitepress";
+import { defineConfig, type Plugin } from "vitepress";
 import { isPage, markdown } from "./markdown.ts";
 import { nav, root, sidebar } from "./sidebar.ts";
 
@@ -14,6 +14,18 @@ const icon = `data:image/svg+xml;base64,${readFileSync(join(root, "console/icon.
 const withoutPages = readdirSync(root).filter(
   (name) => name !== "docs" && !isPage(name) && !isPage(`${name}/README.md`),
 );
+
+/**
+ * Hazard: VitePress adds `srcDir` to `server.fs.allow`, which would let every user of the machine
+ * download any file of the clone, including the KEK and the admin tokens of `npm run cluster`.
+ */
+const serveOnlyPages: Plugin = {
+  name: "serve-only-pages",
+  configResolved({ server }) {
+    const pages = readdirSync(root).flatMap((name) => [name, `${name}/README.md`].filter(isPage));
+    server.fs.allow = ["docs", ...pages].map((path) => join(root, path));
+  },
+};
 
 export default defineConfig({
   title: "Strongroom",
@@ -34,6 +46,7 @@ export default defineConfig({
     search: { provider: "local" },
   },
   vite: {
+    plugins: [serveOnlyPages],
     // The pages lie outside this folder, so they would not find its packages.
     resolve: {
       alias: [
@@ -45,7 +58,6 @@ export default defineConfig({
       ],
     },
     server: {
-      fs: { allow: [join(root, "docs")] },
       watch: { ignored: withoutPages.map((name) => join(root, name, "**")) },
     },
     build: { chunkSizeWarningLimit: 4000 },
