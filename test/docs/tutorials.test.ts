@@ -72,10 +72,12 @@ function newClone(): { clone: string; home: string } {
   return { clone, home };
 }
 
-async function follow(path: string, before = ""): Promise<void> {
+const read = (path: string): string => readFileSync(join(root, path), "utf8");
+
+async function follow(markdown: string): Promise<void> {
   const { clone, home } = newClone();
   const port = await freePort();
-  const page = (before + readFileSync(join(root, path), "utf8"))
+  const page = markdown
     .replace(/\b(?:6380|700(\d))\b/g, (_, node = "0") => String(port + Number(node)))
     .replace("$ npm run cluster", `$& -- --port ${port}`);
   const isCluster = page.includes("$ npm run cluster");
@@ -96,13 +98,16 @@ async function follow(path: string, before = ""): Promise<void> {
     } else await client.run(step, false);
 }
 
-test("README: its commands work", () =>
-  follow("README.md", "```console\n$ npm start\nStrongroom … is ready\n```\n"));
+test("README: its commands work, and the first tutorial can continue with the same node", () => {
+  const start = "```console\n$ npm start\nStrongroom … is ready\n```\n";
+  const [storing] = /^## Store a secret.*?^## /ms.exec(read("docs/tutorials/first-node.md"))!;
+  return follow(start + read("README.md") + storing);
+});
 
 test.each(["first-node", "backup", "keys"])("tutorials: the commands of %s work", (name) =>
-  follow(`docs/tutorials/${name}.md`),
+  follow(read(`docs/tutorials/${name}.md`)),
 );
 
 test("tutorials: the commands of cluster work", { tags: "etcd" }, () =>
-  follow("docs/tutorials/cluster.md"),
+  follow(read("docs/tutorials/cluster.md")),
 );
