@@ -14,7 +14,7 @@ import {
   type ServerHttp2Session,
 } from "node:http2";
 import { createServer as createHttps, type Server as HttpsServer } from "node:https";
-import type { AddressInfo, Socket } from "node:net";
+import { type AddressInfo, Socket } from "node:net";
 import { createSecureContext } from "node:tls";
 import { StrongroomError } from "../../base/errors.ts";
 
@@ -42,6 +42,8 @@ export const listenerLimits: HttpLimits = {
 };
 
 const minVersion = "TLSv1.2";
+/** How much of a request is still read and discarded after the connection's last response. */
+const lingerBytesMax = 64 * 1024;
 
 export interface HttpTls {
   readonly cert: Buffer;
@@ -146,6 +148,7 @@ function firstVersion(
 ): Server {
   const answer = (request: IncomingMessage, response: ServerResponse): Access => {
     const access = bounded(request, limits, () => listener(request, response));
+    lingerUntilReceived(request, limits.requestMsMax / 10);
     if (!isKnown(access)) endAfter(response);
     return access;
   };
@@ -176,6 +179,27 @@ function firstVersion(
   });
   server.on("connect", (_request, socket) => socket.destroy());
   return server;
+}
+
+/**
+ * Delays the closing of the connection until the request has arrived, for at most `msMax`. A client
+ * that is still sending would otherwise get a reset instead of an early response, such as a refusal
+ * (RFC 9112, section 9.6). Node closes the connection by calling `destroySoon`.
+ */
+function lingerUntilReceived(request: IncomingMessage, msMax: number): void {
+  const { socket } = request;
+  const close = (): void => Socket.prototype.destroySoon.call(socket);
+  socket.destroySoon = () => {
+    // A client that expects "100 Continue" sends no body after a refusal.
+    if (request.complete || request.headers.expect !== undefined) return close();
+    request.once("end", close);
+    const bytesMax = socket.bytesRead + lingerBytesMax;
+    socket.on("data", () => {
+      if (socket.bytesRead > bytesMax) socket.destroy();
+    });
+    const late = setTimeout(close, msMax);
+    socket.once("close", () => clearTimeout(late));
+  };
 }
 
 /** Closes the connection after the response to a client that is not authenticated. */
