@@ -120,6 +120,14 @@ export class DirectoryGuard implements DirectoryTrust {
     return { leader, document: isOutdated && !(await this.isNewer(copy, own.document)) };
   }
 
+  supersedes(original: Buffer, copy: Buffer): boolean {
+    const { own } = this;
+    if (own === null || !original.equals(own.bytes) || copy.equals(original)) return false;
+    const claimed = claimedDocument(copy, this.root.place);
+    if (claimed === null || kindOf(claimed, own.document) !== null) return false;
+    return compareDocuments(claimed, own.document) <= 0;
+  }
+
   /**
    * @param copy - The group's document in the directory.
    * @throws a retryable KEK_* error.

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { GrpcConnection } from "../../src/platform/net/grpc.ts";
 import { until } from "../../src/platform/testing/wait.ts";
-import { EtcdChannel } from "../../src/storage/log/etcd/client/channel.ts";
+import { EtcdChannel, type EtcdServers } from "../../src/storage/log/etcd/client/channel.ts";
 import { MessageWriter } from "../../src/storage/log/etcd/client/protobuf.ts";
 import { EtcdCluster } from "../support/etcd.ts";
 import { createCertificates, requireLogin } from "../support/etcd-access.ts";
@@ -62,8 +62,8 @@ async function untilRouted(): Promise<void> {
 }
 
 /** @returns the response with the copy of the keyring document of group 0, or the error. */
-async function copiedDocument(revision = 0): Promise<string> {
-  const channel = new EtcdChannel(directory.access);
+async function copiedDocument(revision = 0, etcd: EtcdServers = directory.access): Promise<string> {
+  const channel = new EtcdChannel(etcd);
   const range = new MessageWriter().data(1, Buffer.from("/strongroom/copy/0/keyring"));
   const answer = channel.call("/etcdserverpb.KV/Range", range.integer(4, revision), 30_000);
   return answer.then(String, String).finally(() => channel.close());
@@ -131,6 +131,26 @@ test("directory: a retirement does not succeed while the directory has the key",
   expect(await copiedDocument()).toContain('"retired"');
 });
 
+test("directory: a retirement reaches the copy that a forgotten flag left behind", async () => {
+  const home = { endpoints: [shared[1]], connect: () => new GrpcConnection(shared[1]) };
+  const flags = [...shared, "--groups", "2", "--copies", "1", "--peer-port", `${await freePort()}`];
+  const forgetful = new Server({ kek, dataDir: zero.dataDir, flags: [...flags, ...backup] });
+  servers.push(forgetful);
+  await zero.stop();
+  await forgetful.start();
+  await until(async () => (await copiedDocument(0, home)).includes('"active"'));
+  await forgetful.stop();
+  await zero.start();
+  const retiredKeys = async () => (await copiedDocument(0, home)).split('"retired"').length;
+  const before = await retiredKeys();
+  await zero.rotate("storage");
+  for (const command of ["rewrite 1 --wait", "retire 1 --yes"]) {
+    const { status, output } = await zero.run("keys", ...command.split(" "), "--group", "0");
+    expect(status, output).toBe(0);
+  }
+  expect(await retiredKeys()).toBeGreaterThan(before);
+});
+
 test("directory: other groups accept a restored group whose peer key they had seen", async () => {
   const rotate = () => one.run("keys", "rotate", "peer", "--group", "1");
   await one.stop();
@@ -164,4 +184,11 @@ test("directory: other groups accept a restored group whose peer key they had se
 
 test("directory: the leaders discard its old revisions", async () => {
   await until(async () => (await copiedDocument(2)).includes("has been compacted"));
+});
+
+test("directory: `cluster close` names a group that has another home, and skips it", async () => {
+  const place = ["--etcd", etcds[3].endpoints[0], "--directory-etcd", directory.url];
+  const { output } = await runProgram(["cluster", "close", ...place, "--groups", "2"]);
+  expect(output).toMatch(/group 0 has no log in this etcd.*not closed/);
+  expect(output).toContain("the log of group 1 is closed");
 });

@@ -34,6 +34,7 @@ const anyLiveness: LivenessKeys = {
 
 const directory: DirectoryTrust = {
   permit: async () => ({ document: false, leader: true }),
+  supersedes: () => false,
   livenessKeys: anyLiveness,
   conflict: null,
   foundingCount: 0,

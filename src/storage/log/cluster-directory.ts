@@ -23,6 +23,8 @@ export interface DirectoryTrust {
    * @returns null if this node must not write to the directory.
    */
   permit(copy: Buffer | null, original: Buffer | null): Promise<CopyPermit | null>;
+  /** True if `original` is this node's document, and `copy` claims to be an earlier version. */
+  supersedes(original: Buffer, copy: Buffer): boolean;
   /** Authenticates the records of this node's group. Only valid after a permit. */
   readonly livenessKeys: LivenessKeys;
   /** The reason for the last refusal of a permit, if an operator must act on it. */

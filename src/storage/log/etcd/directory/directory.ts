@@ -185,7 +185,10 @@ export class EtcdDirectory implements GroupDirectory {
     });
     const end = options.clock.monotonicMs();
     const atHome = await transact(this.homeChannel, {
-      success: documentLeaderAndRecords(original),
+      success: [
+        ...documentLeaderAndRecords(original),
+        ...(this.isSeparate ? [get(copied.keyring)] : []),
+      ],
     });
     const [document, leader, , count, slots, home] = ranges.map(({ found }) => found.at(0));
     const [homeDocument, homeLeader] = atHome.ranges.map(({ found }) => found.at(0)?.value ?? null);
@@ -195,7 +198,8 @@ export class EtcdDirectory implements GroupDirectory {
     const isRemoved = (group: number): boolean =>
       ranges[6].found.some(({ key }) => key.equals(keys.removalOf(group)));
     const incarnation = /^[0-9a-f]{32}$/.exec(homeLeader?.toString("latin1") ?? "")?.[0] ?? "";
-    return { revision, document, leader, count, slots, home, isRemoved, homeDocument, incarnation };
+    const inHome = { homeDocument, incarnation, leftover: atHome.ranges.at(3)?.found.at(0) };
+    return { revision, document, leader, count, slots, home, isRemoved, ...inHome };
   }
 
   private readonly round = async (): Promise<void> => {
@@ -212,6 +216,7 @@ export class EtcdDirectory implements GroupDirectory {
       if (permit !== null) {
         const slots = leads && permit.leader ? claim.slots : null;
         await Promise.all([this.copyGroup(seen, permit, slots), this.copyRecords(seen, trust)]);
+        await this.updateLeftover(seen, trust);
       }
       if (leads) this.maintain(seen.revision, false);
       // Without a leader in this group, etcd may be awaiting the recovery of all of them.
@@ -289,6 +294,21 @@ export class EtcdDirectory implements GroupDirectory {
     if (seen.document !== undefined)
       compare.push(writtenAt(this.copied.keyring, seen.document.modRevision));
     await this.attempt(this.channel, { compare, success: changes.map((one) => one.operation) });
+  }
+
+  /**
+   * A home that was once used as the directory still has a copy of the document, which would
+   * preserve retired keys. It is updated rather than deleted, because other nodes may still use it.
+   */
+  private async updateLeftover(seen: Snapshot, trust: DirectoryTrust): Promise<void> {
+    const { leftover, homeDocument: value } = seen;
+    if (leftover === undefined || value === null || !trust.supersedes(value, leftover.value))
+      return;
+    const key = this.copied.keyring;
+    await this.attempt(this.homeChannel, {
+      compare: [writtenAt(key, leftover.modRevision)],
+      success: [{ kind: "put", key, value }],
+    });
   }
 
   /** Discards old values, because a directory that is nobody's home has no other maintenance. */
