@@ -163,6 +163,7 @@ function adviceFor(restored: readonly RestoredGroup[], isCluster: boolean): stri
     "Start one node on each directory, with its --group, the --groups that the cluster was created",
     "with, and an --etcd-root that is not in use. Run `strongroom cluster recover --nodes 1` on",
     "each of them. Then start empty nodes.",
+    "To replace one group of a running cluster instead, see docs/operations/restore.md.",
   ];
 }
 
