@@ -55,6 +55,7 @@ export function charts(series: Series, minutes: number): string {
   const size = `width="${columns * panel.width}" height="${height}"`;
   const plots = [...series].map(([name, values], at) => plot(name, values, minutes, at));
   return `<svg xmlns="http://www.w3.org/2000/svg" ${size} font-family="sans-serif" font-size="11">
+<title>Resource use and latency during the soak test</title>
 <rect ${size} fill="#fff"/>
 ${plots.join("\n")}
 </svg>
