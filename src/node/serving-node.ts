@@ -60,6 +60,8 @@ export interface StrongroomNode {
     signal: AbortSignal,
     progress: BackupSource["progress"],
   ): { readonly source: BackupSource; readonly keks: readonly string[] };
+  /** Raises `backup-damaged` for a problem that a verification of the backup has found. */
+  reportBackupCorruption(problem: StrongroomError): void;
   /**
    * Reads keys as they were at an earlier time. Only one call can run at a time.
    * @throws PAST_BUSY, BACKUP_NOT_CONFIGURED, and the errors of `readPastKeys`.
@@ -213,6 +215,10 @@ export class ServingNode implements StrongroomNode {
     const source = { objects, keks: kekSet.keks, primitives, scheduler, signal, progress };
     // A user is waiting in the console, which cannot display an outage.
     return { source: { ...source, retryMs: 8000, warn: () => {} }, keks: [...kekSet.named] };
+  }
+
+  reportBackupCorruption(problem: StrongroomError): void {
+    this.node.alarm("backup-damaged", problem, problem.explain());
   }
 
   readonly readPastKeys: StrongroomNode["readPastKeys"] = async (request, options, visit) => {

@@ -6,7 +6,7 @@
  * @module
  */
 import { detachBuffer, equalBytes } from "../../base/bytes.ts";
-import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { type ErrorCode, isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Base, Entries } from "../../formats/backup/content.ts";
 import {
   objectName,
@@ -29,7 +29,7 @@ import {
 
 export interface Problem {
   readonly object: string;
-  readonly code: string;
+  readonly code: ErrorCode;
   readonly detail: string;
 }
 

@@ -4,8 +4,7 @@
  * @module
  */
 export const alarmMessages: Readonly<Record<string, string>> = {
-  "backup-damaged":
-    "the backup has lost an object; the next base backup will upload its data again",
+  "backup-damaged": "the backup has a missing or corrupted object; see docs/operations/backup.md",
   "backup-failed": "the backup is not making progress; writes continue, and the node will retry",
   "backup-gap":
     "the backup is missing some writes; it will be complete again after the next base backup",

@@ -24,6 +24,7 @@ export interface AdminBackend {
    */
   verify(bytesPerSecond: number): AsyncIterable<VerifyProgress>;
   openBackup: StrongroomNode["openBackup"];
+  reportBackupCorruption: StrongroomNode["reportBackupCorruption"];
   readPastKeys: StrongroomNode["readPastKeys"];
   /** The values from which metrics are computed. */
   metrics(): NodeMetrics;

@@ -81,6 +81,11 @@ export async function* verifyBackup(
   const work = verifyAll(all, full, (nth, of) => {
     before = nth;
     count = of;
+  }).then((result) => {
+    // An old timeline may be intact, but need a KEK that the node no longer has.
+    const found = result.findings.find(({ code }) => code !== "KEK_WRONG");
+    if (found) backend.reportBackupCorruption(new StrongroomError(found.code, found.place));
+    return result;
   });
   yield* withProgress(work, () => ({ part }));
 }

@@ -59,7 +59,7 @@ const verifyBackup =
 
 /** Logged events that leave no other trace. They are reported for ten minutes. */
 const eventAlarms: Readonly<Record<string, readonly [Area, ...Row]>> = {
-  "backup-damaged": ["backup", true, "the backup has lost an object", verifyBackup],
+  "backup-damaged": ["backup", true, "the backup has a missing or corrupted object", verifyBackup],
   "backup-new-timeline": ["backup", false, "the backup has started a new timeline", verifyBackup],
   "entry-dropped": [
     "service",

@@ -136,6 +136,8 @@ export class NodeDouble implements AdminBackend, KeyOperations {
     }
   }
 
+  reportBackupCorruption(): void {}
+
   openBackup(): never {
     throw new StrongroomError("BACKUP_NOT_CONFIGURED");
   }
