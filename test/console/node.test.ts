@@ -166,17 +166,14 @@ test("encryption: the certificate of an erasure is valid", async () => {
 });
 
 test("cluster: an upgrade needs its name, and the dialog shows a refusal", async () => {
-  // This build has only one level, so the browser is told of another one.
-  await operator.page.route(
-    "**/GetStatus",
-    async (route) => {
-      const status = fromBinary(GetStatusResponseSchema, await (await route.fetch()).body());
-      if (status.node) status.node.featureLevelMax = 999;
-      const body = Buffer.from(toBinary(GetStatusResponseSchema, status));
-      await route.fulfill({ body, contentType: "application/proto" });
-    },
-    { times: 1 },
-  );
+  // This build has only one level, so every poll of the status is told of another one.
+  await operator.page.route("**/GetStatus", async (route) => {
+    const status = fromBinary(GetStatusResponseSchema, await (await route.fetch()).body());
+    if (status.node) status.node.featureLevelMax = 999;
+    const body = Buffer.from(toBinary(GetStatusResponseSchema, status));
+    await route.fulfill({ body, contentType: "application/proto" });
+  });
+  onTestFinished(() => operator.page.unrouteAll({ behavior: "ignoreErrors" }));
   await operator.go("Cluster");
   await operator.sees("This is a single node");
   await operator.press("Upgrade");
