@@ -2,13 +2,10 @@
 import { expect, onTestFinished, test } from "vitest";
 import { KeyRequests } from "../key-management/requests.ts";
 import { Rotation } from "../key-management/rotation.ts";
-import type { TestNode } from "../node/testing/harness.ts";
-import type { Replica } from "../replica/replica.ts";
+import { replicaOf } from "../node/restore/testing/rig.ts";
 import { listChanges } from "../state/keyspace/slots/group-list.ts";
 import { hasNeighbours } from "./peer-service.ts";
 import { leaderOf, recover, TestCluster } from "./testing/nodes.ts";
-
-const replicaOf = ({ node }: TestNode) => (node as unknown as { replica: Replica }).replica;
 
 test("position: a restored group expects its neighbours again once it has run", async () => {
   const cluster = new TestCluster();

@@ -198,8 +198,19 @@ export class EtcdDirectory implements GroupDirectory {
     const isRemoved = (group: number): boolean =>
       ranges[6].found.some(({ key }) => key.equals(keys.removalOf(group)));
     const incarnation = /^[0-9a-f]{32}$/.exec(homeLeader?.toString("latin1") ?? "")?.[0] ?? "";
-    const inHome = { homeDocument, incarnation, leftover: atHome.ranges.at(3)?.found.at(0) };
-    return { revision, document, leader, count, slots, home, isRemoved, ...inHome };
+    const leftover = atHome.ranges.at(3)?.found.at(0);
+    return {
+      revision,
+      document,
+      leader,
+      count,
+      slots,
+      home,
+      isRemoved,
+      homeDocument,
+      incarnation,
+      leftover,
+    };
   }
 
   private readonly round = async (): Promise<void> => {
