@@ -210,6 +210,7 @@ const parts: Parts<StrongroomNode & ServedNode> = {
   convertDirectory: async (how, settings) => {
     const { convertDirectory } = await import("../node/open.ts");
     const alarm = alarmOf(openLogger(settings["log-level"]));
+    stop.catchSignals();
     const stopping = (): boolean => stop.reason !== null;
     return convertDirectory(how, nodeOptions(settings), { alarm, stopping });
   },
@@ -237,11 +238,6 @@ function version(): string {
 process.on("SIGUSR1", () => {});
 const [, , command, subcommand] = process.argv;
 const serves = command === "serve" || (command === "cluster" && subcommand === "join");
-// As in Redis, SIGHUP never stops a node, because the terminal that started it may be closed.
-// Node.js does not honor nohup, so this listener must be installed from the start.
-if (serves) process.on("SIGHUP", () => reload());
-// When its terminal is closed, a drill or an export must still remove its files.
-if (command === "backup") process.on("SIGHUP", (name) => stop.request({ kind: "signal", name }));
 // A node can do without its banner, as its output may be a file on a full disk. Other commands fail
 // if they cannot print.
 process.stdout.on("error", (error) => {
@@ -250,13 +246,13 @@ process.stdout.on("error", (error) => {
 process.stderr.on("error", () => {});
 process.on("uncaughtException", crash);
 process.on("unhandledRejection", crash);
-// These commands watch `stop`, because they have something to clean up or to report. All others
-// must exit here, or they would ignore Ctrl-C and go on to their next step.
-const stoppable = /^(import |erase |backup (?!prune$)|cluster (recover|attach|detach)$)/;
-const stopsItself = serves || stoppable.test(`${command} ${subcommand}`);
-for (const name of ["SIGTERM", "SIGINT"] as const)
+if (serves) stop.catchSignals();
+for (const name of ["SIGTERM", "SIGINT", "SIGHUP"] as const)
   process.on(name, () => {
-    if (stopsItself) stop.request({ kind: "signal", name });
+    // As in Redis, SIGHUP never stops a node, because the terminal that started it may be closed.
+    // Node.js does not honor nohup, so this listener must be installed from the start.
+    if (serves && name === "SIGHUP") reload();
+    else if (stop.catchesSignals) stop.request({ kind: "signal", name });
     else exitNow(128 + constants.signals[name]);
   });
 

@@ -9,7 +9,7 @@ import type { RedisClient } from "./client.ts";
 import { Findings } from "./findings.ts";
 import { readIndexes } from "./indexes/copy.ts";
 import { type ImportRecord, readRecord } from "./record.ts";
-import { type ImportRequest, mebibytes } from "./report.ts";
+import { checkStop, type ImportRequest, mebibytes } from "./report.ts";
 import type { Shard } from "./shards.ts";
 import type { Survey } from "./survey.ts";
 import { keyCounts, type Route, type Target, takenOver } from "./target.ts";
@@ -145,6 +145,7 @@ export async function prepareTarget(plan: Plan): Promise<Records> {
   }
   if (loses)
     await target.each(async (client) => {
+      checkStop(request.report);
       await client.call("FLUSHALL");
       await client.call("FUNCTION", "FLUSH");
     });

@@ -8,6 +8,7 @@ import { readFileSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { rdbFile } from "../../src/import/testing/rdb.ts";
 import { pause } from "../../src/platform/testing/wait.ts";
 import { RawClient } from "../differential/client.ts";
 import { randomCommand } from "../differential/generator.ts";
@@ -191,6 +192,25 @@ test("import: a file resumes after a lost connection, and no command runs twice"
   expect([status, output]).toEqual([0, expect.stringContaining("trying again")]);
   await target.call("SELECT", "0");
   expect(String(await target.call("GET", "n"))).toBe("$5\r\n20000\r\n");
+});
+
+test("import: --flush deletes nothing after Ctrl-C", async () => {
+  const file = join(temporaryFolder(), "empty.rdb");
+  writeFileSync(file, rdbFile([]));
+  await target.call("SET", "kept", "1");
+  // The import counts the target's keys after it has read the whole file.
+  await using proxy = createServer((near) => {
+    const far = connect(node.port, "127.0.0.1");
+    near.on("data", (bytes) => bytes.includes("keyspace") && child.signal("SIGINT"));
+    near.on("error", () => far.destroy());
+    near.pipe(far).pipe(near);
+  });
+  await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
+  const to = `redis://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+  const child = new Process([process.execPath, program, "import", file, "--flush", "--to", to]);
+  const { output } = await child.ended;
+  expect(String(await target.call("DEL", "kept"))).toBe(":1\r\n");
+  expect(output).toContain("IMPORT_INTERRUPTED");
 });
 
 test("import: a password in an address is soon hidden, and in no output", async () => {

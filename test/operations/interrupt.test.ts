@@ -12,6 +12,8 @@ test.for([
   ["cluster balance", "SIGINT", 130],
   ["cluster remove-group 1 --force --give-slots-to 0", "SIGTERM", 143],
   ["keys rewrite 1 --wait", "SIGINT", 130],
+  ["erase --prefix customer:", "SIGINT", 130],
+  ["erase status", "SIGHUP", 129],
 ] as const)("interrupt: `%s` ends on %s", async ([command, signal, status]) => {
   await using silent = createServer((socket) => socket.on("error", () => {}).resume());
   const port = await freePort();

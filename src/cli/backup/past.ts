@@ -57,6 +57,7 @@ async function clientOf({ context, stop }: Cli, options: Options) {
   const place = { dataDir, stateDir, config, url, tokenFile, tlsCa, tlsCert, tlsKey };
   const { connectPast } = await import("../../servers/admin/past/client.ts");
   const stopped = new AbortController();
+  stop.catchSignals();
   void stop.requested.then(() => stopped.abort());
   return connectPast(targetOf(context, place), stopped.signal);
 }

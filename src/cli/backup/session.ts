@@ -93,6 +93,7 @@ export async function withSession<T>(
   };
   for (const { error } of kekSet.broken) warn(error.message);
   const stopped = new AbortController();
+  stop.catchSignals();
   void stop.requested.then(() => stopped.abort());
   const system = {
     primitives: loadPrimitives(),

@@ -90,6 +90,7 @@ async function recover({ context, stop, parts }: RecoverDeps, options: Options):
   const ignoreBackup = options.ignoreBackup === true;
   const cancelMove = options.cancelMove === true;
   const request = { requestId, nodes, from, ignoreBackup, replaceGroup, cancelMove, oldHomeEnd };
+  stop.catchSignals();
   for (let shown = ""; stop.reason === null; await delay(pauseMs)) {
     const step: unknown = await client.recoverLog(request);
     const progress = step as RecoveryProgress;

@@ -147,6 +147,7 @@ async function follow(
   id: string,
   stop: StopRequest,
 ): Promise<Seen> {
+  stop.catchSignals();
   const report = new Report(context);
   const ask = async () =>
     stop.reason === null ? askGroups(context, options, (client) => statusOf(client, id)) : null;

@@ -206,6 +206,7 @@ export function addImport(program: Command, context: CliContext, stop: StopReque
   command.action(async (source: string, options: Options) => {
     // Removes the passwords in the addresses from the process list.
     process.title = "strongroom import";
+    stop.catchSignals();
     const report = new ImportReport(context, stop);
     try {
       await run(await stepsOf(context, source, options, report), options, report);

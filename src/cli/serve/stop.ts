@@ -12,6 +12,7 @@ export type StopReason =
 
 export class StopRequest {
   #reason: StopReason | null = null;
+  #catchesSignals = false;
   #resolve: (reason: StopReason) => void = () => {};
   /** Resolves with the reason for the first stop request. */
   readonly requested: Promise<StopReason>;
@@ -24,6 +25,18 @@ export class StopRequest {
 
   get reason(): StopReason | null {
     return this.#reason;
+  }
+
+  get catchesSignals(): boolean {
+    return this.#catchesSignals;
+  }
+
+  /**
+   * From now on, a signal requests a stop instead of ending the process, so that the command can
+   * clean up or report. The caller must check for that request before each further change.
+   */
+  catchSignals(): void {
+    this.#catchesSignals = true;
   }
 
   request(reason: StopReason): void {
