@@ -45,12 +45,22 @@ export async function listBackup(backend: AdminBackend) {
   };
 }
 
-async function verifyAll(all: Timelines, full: boolean, begins: (nth: number, of: number) => void) {
+async function verifyAll(
+  backend: AdminBackend,
+  all: Timelines,
+  full: boolean,
+  begins: (nth: number, of: number) => void,
+) {
+  const own = (await backend.status()).backup?.timeline;
   const names = await timelinesAt(all.source);
   const results = [];
   for (const [nth, name] of names.entries()) {
     begins(nth, names.length);
-    results.push(await verifyTimeline(all.of(name), full));
+    const result = await verifyTimeline(all.of(name), full);
+    // Another timeline may be intact, but need a KEK that this node does not have.
+    const found = result.problems.find(({ code }) => code !== "KEK_WRONG" || name.timeline === own);
+    if (found) backend.reportBackupCorruption(new StrongroomError(found.code, found.detail));
+    results.push(result);
   }
   const problems = results.flatMap((one) => one.problems);
   if (problems.length === 0 && !results.some(({ overview }) => overview?.base))
@@ -78,14 +88,9 @@ export async function* verifyBackup(
     part = (before + own) / count;
   });
   await using all = new Timelines(source);
-  const work = verifyAll(all, full, (nth, of) => {
+  const work = verifyAll(backend, all, full, (nth, of) => {
     before = nth;
     count = of;
-  }).then((result) => {
-    // An old timeline may be intact, but need a KEK that the node no longer has.
-    const found = result.findings.find(({ code }) => code !== "KEK_WRONG");
-    if (found) backend.reportBackupCorruption(new StrongroomError(found.code, found.place));
-    return result;
   });
   yield* withProgress(work, () => ({ part }));
 }
