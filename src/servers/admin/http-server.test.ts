@@ -1,4 +1,5 @@
 // Goal: a client receives a refusal, not a connection reset, if it is still sending its request.
+// It cannot make further requests on that connection.
 import { once } from "node:events";
 import { connect } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
@@ -29,4 +30,25 @@ test.for([
     socket.write("{}");
   }
   await ended;
+});
+
+test.for([
+  ["unauthenticated", 1],
+  ["anonymous", 1],
+  ["operator", 100],
+] as const)("pipelining: as %s, %i of 100 requests are processed", async ([access, expected]) => {
+  let processed = 0;
+  const server = await openHttpServer(
+    (_request, response) => {
+      processed++;
+      response.end();
+      return access;
+    },
+    { host: "127.0.0.1", port: 0 },
+  );
+  onTestFinished(() => server.close());
+  const socket = connect(server.port, "127.0.0.1").resume();
+  socket.end("GET / HTTP/1.1\r\nHost: a\r\n\r\n".repeat(100));
+  await once(socket, "close");
+  expect(processed).toBe(expected);
 });

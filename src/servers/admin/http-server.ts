@@ -146,10 +146,19 @@ function firstVersion(
   limits: HttpLimits,
   tls: HttpTls | undefined,
 ): Server {
+  const closing = new WeakSet<Socket>();
   const answer = (request: IncomingMessage, response: ServerResponse): Access => {
+    // One packet can hold hundreds of pipelined requests, none of which would get its response.
+    if (closing.has(request.socket)) {
+      request.socket.destroy();
+      return "unauthenticated";
+    }
     const access = bounded(request, limits, () => listener(request, response));
     lingerUntilReceived(request, limits.requestMsMax / 10);
-    if (!isKnown(access)) endAfter(response);
+    if (!isKnown(access)) {
+      closing.add(request.socket);
+      endAfter(response);
+    }
     return access;
   };
   const options = {
