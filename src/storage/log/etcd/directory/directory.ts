@@ -227,13 +227,13 @@ export class EtcdDirectory implements GroupDirectory {
       if (permit !== null) {
         const slots = leads && permit.leader ? claim.slots : null;
         await Promise.all([this.copyGroup(seen, permit, slots), this.copyRecords(seen, trust)]);
-        await this.updateLeftover(seen, trust);
       }
       if (leads) this.maintain(seen.revision, false);
       // Without a leader in this group, etcd may be awaiting the recovery of all of them.
       const problem = seen.incarnation === "" ? null : this.slotsProblem();
       if (problem === null) this.failure = null;
       else this.fail(problem);
+      if (permit !== null) await this.updateLeftover(seen, trust);
     } catch (error) {
       if (!isStrongroomError(error)) throw error;
       // An unresponsive home or KEK is reported by other alarms.
