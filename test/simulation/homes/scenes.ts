@@ -161,7 +161,10 @@ const copies: Readonly<Record<string, Scene>> = {
     const { history_id: real } = documentIn(cluster.etcd, "copy/1");
     drill.forgetsDirectory = true;
     await startIn(drill, newEtcd(group, false));
-    await recoverWith(drill, 1, null);
+    await need(group, "a running drill", async () => {
+      await recoverWith(drill, 1, "destroyed");
+      return leads(drill);
+    });
     await command(drill, "rotate", ({ keys }) => keys.rotate(cluster.requestId(), "peer", 0));
     drill.forgetsDirectory = false;
     await restartIn(drill, drill.home);
