@@ -361,11 +361,12 @@ test.each([
   ["start", "`strongroom serve`?"],
   ["restor", "`strongroom backup restore`?"],
   ["keys-rotate", "`strongroom keys rotate`?"],
+  ["help bakup", "`strongroom backup`?"],
   ["stop", "SIGTERM"],
   ["--port", "strongroom serve"],
   ["zebra", "strongroom --help"],
-])("help: the unknown command %s gets a hint", async (word, hint) => {
-  expect(await strongroom(word)).toBe(2);
+])("help: the unknown command %s gets a hint", async (line, hint) => {
+  expect(await strongroom(...line.split(" "))).toBe(2);
   expect(err[1]).toContain(hint);
 });
 

@@ -334,7 +334,7 @@ export async function run<Node extends ServedNode>(
     const program = build({ ...on, redisFlags: lines }, (ended) => {
       status = ended;
     });
-    const unknown = unknownCommand(program, argv[0] ?? "");
+    const unknown = unknownCommand(program, argv[argv[0] === "help" ? 1 : 0] ?? "");
     if (unknown !== null) {
       for (const line of unknown) on.context.err(line);
       return exitStatus.usage;

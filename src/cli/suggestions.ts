@@ -40,7 +40,7 @@ function commandsLike(program: Command, word: string): string[] {
 }
 
 /**
- * @param word - The first argument of the command line.
+ * @param word - The first argument of the command line, or the one after `help`.
  * @returns the lines of an error message, or null if Commander should handle the word.
  */
 export function unknownCommand(program: Command, word: string): string[] | null {
