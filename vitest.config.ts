@@ -27,32 +27,9 @@ const fewerCollections = [
   "--initial-old-space-size=512",
 ];
 
-/**
- * `npm test` must stay below 15 minutes on two cores, so only `npm run test:long` runs these. Each
- * starts many processes, mostly for properties that quicker tests check as well.
- */
-const onlyInLongRun = [
-  "test/backup/{commands,s3}.test.ts",
-  "test/clients/{examples,large,search-libraries,sentinel}.test.ts",
-  "test/cluster/{groups,recovery,redis-replicas,search,several-etcds}.test.ts",
-  "test/cluster/{directory,etcd-reports}.test.ts",
-  "test/console/{cluster,data,data-cluster,operating,past,reverse-proxy,search}.test.ts",
-  "test/differential/{config-file,replicas,restarts/restarts}.test.ts",
-  "test/docs/{site,tutorials}.test.ts",
-  "test/durability/{full,pages,rollback}.test.ts",
-  "test/etcd/{hostile,members,recovery,space}.test.ts",
-  "test/faults/faults.test.ts",
-  "test/install/{bundle,chart,demo,package}.test.ts",
-  "test/keys/{keys,kms,kms-cloud,migration,mutators,rewrite}.test.ts",
-  "test/operations/{company-network,json,places,reload}.test.ts",
-  "test/operations/import-{hosted-faults,sources}.test.ts",
-  "test/poison/{cluster,single}.test.ts",
-  "test/queues/clients.test.ts",
-];
-
 const timeoutMs = sized(300_000, 3_600_000);
 const shared = {
-  tags,
+  tags: [...tags, { name: "slow" }],
   pool: "forks",
   // More workers than two cores, because many tests wait for timers or for other processes.
   maxWorkers: 4,
@@ -75,7 +52,7 @@ export default defineConfig({
       {
         name: "process",
         include: ["test/**/*.test.ts"],
-        exclude: ["test/house/**", ...sized(onlyInLongRun, [])],
+        exclude: ["test/house/**"],
       },
     ].map((project) => ({ test: { ...shared, ...project } })),
     coverage: { provider: "v8", include: ["src/**/*.ts"], exclude: ["src/**/*.test.ts"] },

@@ -1,6 +1,6 @@
 /**
  * The background jobs of a replica. Each job belongs to a state of the replica: it starts only in
- * that state, and is aborted when the state ends. CONTRIBUTING.md shows how to add one.
+ * that state, and is aborted when the state ends. docs/development shows how to add one.
  * @module
  */
 import { isStrongroomError } from "../base/errors.ts";

@@ -7,7 +7,7 @@ import { type SourceFile, sourceFiles } from "./sources.ts";
 const code = sourceFiles("", [".ts", ".c", ".h", ".sh"]);
 const existing = code.map((file) => `/${file.path}`);
 
-/** Files that the reader creates in the recipes of CONTRIBUTING.md. */
+/** Files that the reader creates in docs/development/recipes.md. */
 const examples = [
   "src/backup/write/destination-check.ts",
   "src/state/commands/hashes/htake.ts",

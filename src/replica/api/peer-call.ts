@@ -1,5 +1,5 @@
 /**
- * Defines a call between nodes. `peers.ts` sends and answers such calls, and CONTRIBUTING.md
+ * Defines a call between nodes. `peers.ts` sends and answers such calls, and docs/development
  * explains how to add one.
  * @module
  */
