@@ -11,7 +11,11 @@ import { gunzipSync, gzipSync } from "node:zlib";
 const folder = join(import.meta.dirname, "testdata");
 const listPath = join(folder, "SHA256SUMS");
 
-export const levelFile = (level: number): string => `level-${level}.json.gz`;
+/** The stored logs of a level: one of ordinary commands, and one of special cases. */
+export const levelFiles = (level: number): [string, string] => [
+  `level-${level}.json.gz`,
+  `level-${level}-special.json.gz`,
+];
 
 export const checksumOf = (name: string): string =>
   hash("sha256", readFileSync(join(folder, name)));

@@ -4,18 +4,20 @@
 import { expect, test } from "vitest";
 import { thisBuild } from "../../src/base/feature-level.ts";
 import { Server } from "../support/server.ts";
-import { checksumOf, frozenFiles, levelFile, readRecording } from "./frozen.ts";
+import { checksumOf, frozenFiles, levelFiles, readRecording } from "./frozen.ts";
 import { commandsAt, replay, type StoredLog } from "./stored-log.ts";
 
 const { levelMax } = thisBuild;
 // Every 1.x version supports all levels from 1, so `levelMin` is deliberately not consulted.
 const levels = Array.from({ length: levelMax }, (_, n) => n + 1);
+const logs = levels.flatMap((level) => levelFiles(level).map((file) => [file, level] as const));
 
-test.each(levels)("levels: the stored log of level %i gives the same data", async (level) => {
-  const stored = readRecording<StoredLog>(levelFile(level));
-  const { status, digests, costs } = await replay(stored.files);
+test.each(logs)("levels: the stored log %s gives the same results", async (file, level) => {
+  const stored = readRecording<StoredLog>(file);
+  const { status, digests, costs, replies } = await replay(stored.files);
   expect(status).toMatchObject({ state: "serving", featureLevel: level });
   expect(digests.data).not.toMatch(/^0+$/);
+  if (stored.replies !== undefined) expect(replies).toEqual(stored.replies);
   expect(digests).toEqual(stored.digests);
   expect(costs).toEqual(stored.costs);
   expect(commandsAt(level)).toEqual(stored.commands);
@@ -23,7 +25,7 @@ test.each(levels)("levels: the stored log of level %i gives the same data", asyn
 
 test("levels: no frozen recording has changed", () => {
   const frozen = frozenFiles();
-  expect([...frozen.keys()]).toContain(levelFile(1));
+  expect([...frozen.keys()]).toEqual(expect.arrayContaining(levelFiles(1)));
   expect(new Map([...frozen.keys()].map((name) => [name, checksumOf(name)]))).toEqual(frozen);
 });
 

@@ -1,11 +1,12 @@
 /**
- * `npm run level:record` writes the stored log of this build's newest feature level, unless a
+ * `npm run level:record` writes the stored logs of this build's newest feature level, unless a
  * release has frozen that level.
  * @module
  */
+
 import { deepStrictEqual } from "node:assert";
 import { thisBuild } from "../../src/base/feature-level.ts";
-import { fresh } from "../../src/node/testing/harness.ts";
+import { fresh, type TestNode } from "../../src/node/testing/harness.ts";
 import { MemoryDisk } from "../../src/platform/testing/memory-disk.ts";
 import { scriptCommands } from "../differential/generate/scripts.ts";
 import { Words } from "../differential/generate/words.ts";
@@ -14,12 +15,14 @@ import { Choices } from "../differential/random.ts";
 import { connect } from "./connect.ts";
 import { conversationDatabase, conversations, converse, definitions } from "./conversations.ts";
 import { filesAfterKill } from "./files.ts";
-import { levelFile, refuseFrozen, writeRecording } from "./frozen.ts";
+import { levelFiles, refuseFrozen, writeRecording } from "./frozen.ts";
 import { queuesMs, useQueues } from "./queues.ts";
+import { specialMs, useSpecialCases } from "./special/index.ts";
 import { commandsAt, digestsOf, openAtFixedTime, replay, type StoredLog } from "./stored-log.ts";
 
 const level = thisBuild.levelMax;
-refuseFrozen(levelFile(level), "To change behavior, add a feature level (see CONTRIBUTING.md).");
+const [ordinaryFile, specialFile] = levelFiles(level);
+refuseFrozen(ordinaryFile, "To change behavior, add a feature level (see CONTRIBUTING.md).");
 
 /**
  * Number of commands that share a database. A command that empties it then hides only a few others.
@@ -36,7 +39,8 @@ function next(): Buffer[] {
   return words.map((word) => Buffer.from(word as string, "latin1"));
 }
 
-async function sendCommands(): Promise<void> {
+async function useOrdinaryCases(test: TestNode, c: Choices, pass: (ms: number) => void) {
+  await useQueues(test, c, pass);
   await using client = await connect(test);
   for (let db = 0; db < conversationDatabase; db++) {
     const batch = choices.list(perDatabase, next).filter((words) => !/flushall/i.test(`${words}`));
@@ -51,20 +55,25 @@ async function sendCommands(): Promise<void> {
   for (const words of definitions) await client.call(...words);
 }
 
-const disk = new MemoryDisk();
-let earlierMs = queuesMs;
-const test = await openAtFixedTime(disk, () => earlierMs);
-await test.node.keys.raiseLevel(fresh(), level);
-await useQueues(test, choices, (ms) => {
-  earlierMs -= ms;
-});
-await sendCommands();
-const digests = await digestsOf(test);
-const files = filesAfterKill(disk);
-await test.node.close();
+async function record(file: string, use: typeof useOrdinaryCases, spanMs: number, options = {}) {
+  const disk = new MemoryDisk();
+  let earlierMs = spanMs;
+  const test = await openAtFixedTime(disk, () => earlierMs, options);
+  await test.node.keys.raiseLevel(fresh(), level);
+  await use(test, choices, (ms) => {
+    earlierMs -= ms;
+  });
+  const digests = await digestsOf(test);
+  const files = filesAfterKill(disk);
+  await test.node.close();
 
-const replayed = await replay(files);
-deepStrictEqual(replayed.digests, digests, "the replay differs from the original run");
-const stored: StoredLog = { files, digests, costs: replayed.costs, commands: commandsAt(level) };
-writeRecording(levelFile(level), stored);
-console.log(`recorded level ${level}, digest ${digests.data}`);
+  const { costs, replies, ...replayed } = await replay(files);
+  deepStrictEqual(replayed.digests, digests, "the replay differs from the original run");
+  const stored: StoredLog = { files, digests, costs, replies, commands: commandsAt(level) };
+  writeRecording(file, stored);
+  console.log(`recorded ${file}: ${costs.length} entries, digest ${digests.data}`);
+}
+
+await record(ordinaryFile, useOrdinaryCases, queuesMs);
+// A small budget stops the endless scripts quickly.
+await record(specialFile, useSpecialCases, specialMs, { workBudget: 10_000_000 });

@@ -3,16 +3,22 @@
  * what every build must compute from them.
  * @module
  */
+
 import { hash } from "node:crypto";
 import { hasCommand, thisBuild } from "../../src/base/feature-level.ts";
 import { replicaOf } from "../../src/node/restore/testing/rig.ts";
 import { openTestNode, type TestNode } from "../../src/node/testing/harness.ts";
 import { systemClock } from "../../src/platform/process/clock.ts";
 import type { MemoryDisk } from "../../src/platform/testing/memory-disk.ts";
+import type { NodeOptions } from "../../src/replica/api/api.ts";
+import { RespWriter } from "../../src/resp/writer.ts";
 import { listedCommands } from "../../src/state/acl/catalog.ts";
 import { codeToSpec } from "../../src/state/commands/table.ts";
 import type { Budget } from "../../src/state/keyspace/budget.ts";
+import { discardSink } from "../../src/state/machine/discard.ts";
 import { EntryBudget } from "../../src/state/machine/entry-budget.ts";
+import { StateMachine } from "../../src/state/machine/machine.ts";
+import type { BatchSink } from "../../src/state/machine/ports.ts";
 import { stateHash } from "../../src/state/machine/testing/state-hash.ts";
 import { connect, withoutFlushes } from "./connect.ts";
 import { diskWith, type Files } from "./files.ts";
@@ -31,15 +37,21 @@ export interface StoredLog {
   readonly digests: Digests;
   /** The units of work that each entry costs. They decide which requests exceed their budget. */
   readonly costs: readonly number[];
+  /** A digest of the replies of each entry. The first log of level 1 has none. */
+  readonly replies?: readonly string[];
   /** See `commandsAt`. */
   readonly commands: readonly string[];
 }
 
 /** Starts a node on the disk. @param earlierMs - Sets its clock back. */
-export function openAtFixedTime(disk: MemoryDisk, earlierMs = () => 0): Promise<TestNode> {
+export function openAtFixedTime(
+  disk: MemoryDisk,
+  earlierMs = () => 0,
+  options: Partial<NodeOptions> = {},
+): Promise<TestNode> {
   // The clock is stopped, so that the same keys have expired in every run.
   const clock = { ...systemClock, nowMs: () => Date.UTC(2027, 0) - earlierMs() };
-  return openTestNode(disk, withoutFlushes, clock);
+  return openTestNode(disk, { ...withoutFlushes, ...options }, clock);
 }
 
 export async function digestsOf(test: TestNode): Promise<Digests> {
@@ -52,6 +64,19 @@ export async function digestsOf(test: TestNode): Promise<Digests> {
   return { data, state, definitions: hash("sha256", JSON.stringify([users, indexes])) };
 }
 
+/** A sink that writes all replies to `reply`, where a replay would discard them. */
+function replyingTo(reply: RespWriter): BatchSink {
+  return {
+    ...discardSink,
+    replyFor: () => reply,
+    replyInTransaction: () => reply,
+    replyToWaiter: () => reply,
+    replyInBulk(_, count, replies) {
+      for (let n = 0; n < count; n++) replies.write(n, reply);
+    },
+  };
+}
+
 /** Replays the log in these files. */
 export async function replay(files: Files) {
   const costs: number[] = [];
@@ -61,11 +86,20 @@ export async function replay(files: Files) {
     costs.push((Reflect.get(this, "budget") as Budget).used);
     beginEntry.apply(this, args);
   };
+  const replies: string[] = [];
+  const reply = new RespWriter();
+  const { apply } = StateMachine.prototype;
+  StateMachine.prototype.apply = function (index, header, payload, at, end) {
+    apply.call(this, index, header, payload, at, end, replyingTo(reply));
+    const bytes = reply.take();
+    if (bytes.length > 0) replies.push(`${index} ${hash("sha256", bytes).slice(0, 8)}`);
+  };
   const test = await openAtFixedTime(diskWith(files)).finally(() => {
+    StateMachine.prototype.apply = apply;
     EntryBudget.prototype.beginEntry = beginEntry;
   });
   try {
-    return { costs, status: test.node.status(), digests: await digestsOf(test) };
+    return { costs, replies, status: test.node.status(), digests: await digestsOf(test) };
   } finally {
     await test.node.close();
   }
