@@ -147,7 +147,7 @@ export class ChangeCollector implements ChangeObserver {
     for (const [id, keyspace] of this.keys) if (this.select(keyspace)) this.writeKey(id);
     for (const { keyspace, key } of this.discarded) {
       if (!this.select(keyspace)) continue;
-      this.databases.beginInspection();
+      this.databases.beginCommand(false);
       if (!databases.database(this.selected).exists(key)) out.command("UNLINK", key);
     }
     out.command("EXEC");
@@ -174,7 +174,7 @@ export class ChangeCollector implements ChangeObserver {
   }
 
   private writeLibraries(): void {
-    this.databases.beginInspection();
+    this.databases.beginCommand(false);
     this.out.command("FUNCTION", "FLUSH");
     for (const { source } of librarySources(this.databases))
       this.out.command("FUNCTION", "LOAD", source);
@@ -204,7 +204,7 @@ export class ChangeCollector implements ChangeObserver {
   /** The key must be alive, and its database must be selected. */
   private storedKey(id: number): StoredKey {
     const { databases, entries } = this;
-    this.databases.beginInspection();
+    this.databases.beginCommand(false);
     const db = databases.database(this.selected);
     const key = keyOf(entries, id);
     const type = db.typeOf(key);

@@ -106,7 +106,8 @@ export class FrozenStore {
     const state = { databases: this.databases, timeMs: 0, timeLogical: 0 };
     for (const { table, value } of store.controls()) restoreRecord(state, table, value);
     // The clock would be too late: the next entry may still see a key that has expired since.
-    this.databases.readAt(state.timeMs);
+    // This keyspace serves nothing else, so it never leaves the mode.
+    this.databases.execution.enter("inspect", state.timeMs);
   }
 
   /** Runs a read at the time of the store's last entry. Earlier results become invalid. */

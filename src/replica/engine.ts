@@ -20,7 +20,7 @@ import {
   type SubscribersByChannel,
 } from "../state/commands/scripting/subscribers.ts";
 import { get } from "../state/commands/strings/get.ts";
-import type { Modified } from "../state/keyspace/api.ts";
+import type { Budget } from "../state/keyspace/budget.ts";
 import { databasesMax } from "../state/keyspace/encoding-limits.ts";
 import type { RequestLimits } from "../state/keyspace/memory-limits.ts";
 import type { AccessPolicy } from "../state/keyspace/resident/access.ts";
@@ -373,16 +373,16 @@ export class GroupEngine implements Engine {
 
   changesNothing(spec: CommandSpec, db: number, args: Args, wait?: DiskWait): boolean {
     if (spec.changesNothing === undefined) return false;
-    this.setReadTime();
-    const { databases } = this.deps.machine;
-    databases.counting = databases.accesses.noting = false;
-    if (wait === undefined) return changesNothing(spec, this.contexts[db], args);
-    this.cold.begin(wait);
+    const { execution } = this.deps.machine.databases;
+    if (wait !== undefined) this.cold.begin(wait);
+    const outer = execution.enter("dry-run", this.readTime);
     try {
+      if (!changesNothing(spec, this.contexts[db], args)) return false;
       // After a cache miss, the write is submitted and waits at that stage.
-      return changesNothing(spec, this.contexts[db], args) && !this.cold.hasMissed;
+      return wait === undefined || !this.cold.hasMissed;
     } finally {
-      this.cold.endLook(wait);
+      execution.leave(outer);
+      if (wait !== undefined) this.cold.endLook(wait);
     }
   }
 
@@ -405,11 +405,7 @@ export class GroupEngine implements Engine {
     this.permissions.begin(user, client);
     if (isScript) this.beginReadScript(spec, args, client);
     else if (spec.group === "search") search.beginRead(client, wait);
-    this.setReadTime();
-    const { databases } = machine;
-    databases.beginCommand(true);
     const isQuiet = client?.session?.noTouch === true && spec.name !== "touch";
-    databases.accesses.noting = spec.touches !== false && !isQuiet;
     const mark = reply.mark ?? 0;
     const group = machine.midEntry ? machine.appliedIndex + 1 : this.transaction;
     const { cold, turnUnits } = this;
@@ -417,9 +413,8 @@ export class GroupEngine implements Engine {
     if (attempt !== undefined) cold.begin(attempt);
     if (spec.isOwn !== true) reply.refuseAbove?.(this.memoryLimits.temporaryMax);
     try {
-      // A single GET needs no budget, because the size of one value bounds its work.
-      if (group === 0 && spec === get) spec.run(this.contexts[db], args, reply);
-      else this.readWithin(group, spec, db, args, reply);
+      const budget = this.budgetFor(spec, group, 1);
+      this.run(spec.isOwn ? "inspect" : "read", budget, spec, db, args, reply, isQuiet);
     } catch (error) {
       failure = error;
     }
@@ -455,7 +450,6 @@ export class GroupEngine implements Engine {
    */
   private looks(commands: readonly Look[], watches: readonly WatchToken[], wait: DiskWait) {
     const { cold, readCommands, turnUnits } = this;
-    const { databases } = this.deps.machine;
     if (!this.proposes) return true;
     readCommands.failed = readCommands.called = () => {};
     const group = -++this.transactions;
@@ -466,10 +460,7 @@ export class GroupEngine implements Engine {
         if (spec === null || isWrite(spec) || spec.group === "search") continue;
         if (!cold.mayMiss(spec, db, args)) continue;
         this.permissions.begin(user, null);
-        this.setReadTime();
-        databases.beginCommand(true);
-        databases.accesses.noting = false;
-        this.readWithin(group, spec, db, args, discardReply, lookShare);
+        this.run("inspect", this.budgetFor(spec, group, lookShare), spec, db, args, discardReply);
       } catch {
         // The command itself will report the error.
       }
@@ -486,31 +477,32 @@ export class GroupEngine implements Engine {
     this.readCommands.called = (...call) => this.keyEvents.scriptCalled(...call, client);
   }
 
-  /**
-   * Runs a read within a budget. @param timeShare - The fraction of the time limit that it may use.
-   */
-  private readWithin(
-    group: number,
+  /** @param timeShare - The fraction of the time limit that the read may use. */
+  private budgetFor(spec: CommandSpec, group: number, timeShare: number): Budget | null {
+    if (group === 0 && spec === get) return null;
+    if (spec.isOwn) return this.readBudget.beginOwn(group);
+    return this.readBudget.begin(group, this.deps.settings.readMsMax * timeShare);
+  }
+
+  private run(
+    kind: "read" | "inspect",
+    budget: Budget | null,
     spec: CommandSpec,
     db: number,
     args: Args,
     reply: Reply,
-    timeShare = 1,
+    isQuiet = false,
   ): void {
-    const { resident } = this.deps.machine.databases;
-    const outer = resident.budget;
-    const msMax = this.deps.settings.readMsMax * timeShare;
-    const budget = spec.isOwn
-      ? this.readBudget.beginOwn(group)
-      : this.readBudget.begin(group, msMax);
-    const { used } = budget;
-    resident.budget = budget;
+    const { databases } = this.deps.machine;
+    const used = budget === null ? 0 : budget.used;
+    const outer = databases.execution.enter(kind, this.readTime, budget ?? databases.budget);
     try {
-      payForArguments(budget, spec, args);
+      databases.beginCommand(true, spec.touches !== false && !isQuiet);
+      if (budget !== null) payForArguments(budget, spec, args);
       spec.run(this.contexts[db], spec.parse(args), reply);
     } finally {
-      resident.budget = outer;
-      this.turnUnits += budget.used - used;
+      databases.execution.leave(outer);
+      if (budget !== null) this.turnUnits += budget.used - used;
     }
   }
 
@@ -527,12 +519,8 @@ export class GroupEngine implements Engine {
   }
 
   /** Reads use the time of the newest entry or of the clock, whichever is later. */
-  private get readTime(): number {
+  get readTime(): number {
     return Math.max(this.deps.machine.timeMs, this.nowMs());
-  }
-
-  setReadTime(): void {
-    this.deps.machine.databases.nowMs = this.readTime;
   }
 
   /** The current time, read once per event loop tick and shared by all clients' commands. */
@@ -677,19 +665,12 @@ export class GroupEngine implements Engine {
   }
 
   private holds({ db, key, index, ordinal }: Token): boolean {
-    const { machine } = this.deps;
-    this.setReadTime();
-    try {
-      return machine.watchHolds(db, key, index, ordinal);
-    } catch (error) {
-      throw readError(error);
-    }
+    return this.inspect(() => this.deps.machine.watchHolds(db, key, index, ordinal));
   }
 
   watch(db: number, key: Uint8Array): WatchToken {
     const { machine } = this.deps;
-    this.setReadTime();
-    const modified = this.modified(db, key);
+    const modified = this.inspect(() => machine.databases.database(db).modified(key));
     const token: Token = {
       db,
       database: db,
@@ -700,9 +681,9 @@ export class GroupEngine implements Engine {
     return token;
   }
 
-  private modified(db: number, key: Uint8Array): Modified | null {
+  private inspect<Result>(read: () => Result): Result {
     try {
-      return this.deps.machine.databases.database(db).modified(key);
+      return this.deps.machine.databases.execution.inspect(this.readTime, read);
     } catch (error) {
       throw readError(error);
     }

@@ -4,6 +4,7 @@
  * path produces the error or waits.
  * @module
  */
+
 import type { Args } from "../state/commands/args.ts";
 import { price } from "../state/keyspace/budget.ts";
 import { slotBytesMax } from "../state/keyspace/resident/arena.ts";
@@ -29,7 +30,7 @@ interface FastRequestsDeps extends AdmissionDeps {
 /** The state that all reads of an engine share. */
 interface Reads {
   turnUnits: number;
-  setReadTime(): void;
+  readonly readTime: number;
 }
 
 export class FastRequests implements FastPathApi, EncodedWrites {
@@ -68,8 +69,14 @@ export class FastRequests implements FastPathApi, EncodedWrites {
     let end = to;
     // A write that changes nothing must still be refused where any other write would be.
     if (!this.acceptsWrites) for (end = from; end < to && scanned.isRead(end); ) end++;
-    engine.setReadTime();
-    const done = path.read(db, from, end, output.resp3, client.session?.noTouch === true);
+    const { execution } = this.deps.machine.databases;
+    const outer = execution.enter("read", engine.readTime);
+    let done: number;
+    try {
+      done = path.read(db, from, end, output.resp3, client.session?.noTouch === true);
+    } finally {
+      execution.leave(outer);
+    }
     if (done === 0) return 0;
     engine.turnUnits += done * price.command + path.outputEnd * price.examinedByte;
     output.rawFrom(path.output, 0, path.outputEnd);

@@ -186,8 +186,8 @@ export class Nodes {
   /** The digest of each node's keys and scripts, at the time of its last entry. */
   digests(): string[] {
     return this.all.map(({ replica: { databases, machine } }) => {
-      databases.nowMs = machine.timeMs;
-      return stateHash(databases, (data) => nodePrimitives.sha256(data)).toString("hex");
+      const hash = () => stateHash(databases, (data) => nodePrimitives.sha256(data));
+      return databases.execution.inspect(machine.timeMs, hash).toString("hex");
     });
   }
 

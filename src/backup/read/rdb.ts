@@ -141,9 +141,8 @@ export function readAt<T>(replica: BackupReplica, timeMs: number, work: () => T)
   let outcome = null as { value: T } | { error: unknown } | null;
   // The engine would turn an exception into an error reply.
   const spec = look(() => {
-    replica.databases.readAt(timeMs);
     try {
-      outcome = { value: work() };
+      outcome = { value: replica.databases.execution.inspect(timeMs, work) };
     } catch (error) {
       outcome = { error };
     }

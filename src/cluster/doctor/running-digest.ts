@@ -148,10 +148,7 @@ export class RunningDigest implements ChangeObserver {
   /** Runs reads at the log's time. The node evicts the loaded records afterwards. */
   private read(work: () => void): void {
     const { engine, databases, machine } = this.replica;
-    const spec = look(() => {
-      databases.readAt(machine.timeMs);
-      work();
-    });
+    const spec = look(() => databases.execution.inspect(machine.timeMs, work));
     engine.read(spec, 0, noArgs, noReply);
   }
 

@@ -126,8 +126,8 @@ export async function closeAll(nodes: readonly TestNode[]): Promise<void> {
 /** Digest of all keys of a node. */
 export function hashOf({ node }: TestNode): string {
   const { databases } = (node as unknown as { replica: Replica }).replica;
-  databases.nowMs = 0;
-  return stateHash(databases, (data) => nodePrimitives.sha256(data)).toString("hex");
+  const hash = () => stateHash(databases, (data) => nodePrimitives.sha256(data));
+  return databases.execution.inspect(0, hash).toString("hex");
 }
 
 /** Resolves once all nodes have applied the same entries. */

@@ -2,7 +2,9 @@
  * Commands that create collections with pages of their own, and the contents of all databases.
  * @module
  */
+
 import { elementsOf } from "../../state/commands/testing/contents.ts";
+import type { Databases } from "../../state/keyspace/databases.ts";
 import type { TestNode } from "./harness.ts";
 import { databasesOf } from "./page-audit.ts";
 
@@ -27,7 +29,10 @@ export const zadd = (key: string): string[] => [
 /** All elements of all databases. */
 export function contents(node: TestNode, nowMs = Date.now()): string {
   const databases = databasesOf(node.node);
-  databases.nowMs = nowMs;
+  return databases.execution.inspect(nowMs, () => contentsOf(databases));
+}
+
+function contentsOf(databases: Databases): string {
   const rows: string[] = [];
   for (let number = 0; number < databases.databaseCount; number++) {
     const db = databases.database(number);

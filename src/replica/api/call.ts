@@ -139,7 +139,6 @@ export function readInternalLocally<Result>(
   return attempting((wait, done) => {
     let result: Result | undefined;
     const spec = look(({ keyspace }) => {
-      keyspace.counting = false;
       result = read(keyspace.internal);
     });
     engine.read(spec, 0, noArgs, discardReply, null, null, wait);

@@ -81,8 +81,9 @@ export class MemoryLimit {
     this.victims = new Victims(deps, () => this.step());
     const { databases, source } = deps;
     source.accessed = (field) => {
-      const { policy, noting } = databases.accesses;
-      const isNoted = policy.bytesMax > 0 && noting && !policy.name.endsWith("-lrm");
+      const { policy } = databases.accesses;
+      const { notesAccesses } = databases.execution;
+      const isNoted = policy.bytesMax > 0 && notesAccesses && !policy.name.endsWith("-lrm");
       return isNoted ? databases.accesses.next(field, databases.nowMs) : 0;
     };
   }

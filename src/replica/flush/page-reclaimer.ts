@@ -91,6 +91,16 @@ export class PageReclaimer {
    * reads.
    */
   step(isReady: IsReady = () => true, pages = pagesPerStep): void {
+    const { execution } = this.databases;
+    const outer = execution.enter("reclaim", execution.nowMs);
+    try {
+      this.deletePages(isReady, pages);
+    } finally {
+      execution.leave(outer);
+    }
+  }
+
+  private deletePages(isReady: IsReady, pages: number): void {
     const { dropped } = this.databases.resident;
     for (let left = pages; left > 0; left--) {
       const { first: collection } = dropped;

@@ -40,6 +40,7 @@ const drawn = fc.record({
 
 function rig(primitives: Parameters<typeof nativePrimitives>[0]) {
   const resident = new ResidentSet({ load: () => null } as unknown as RecordSource, 7);
+  resident.execution.enter("apply", 0);
   const databases = { resident, ids } as unknown as Databases;
   const keys = new PhysicalKeys(nativePrimitives(primitives), Buffer.alloc(32, 5), 0x1234);
   const marked: string[] = [];

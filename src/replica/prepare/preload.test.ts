@@ -25,6 +25,7 @@ import { commandNamed } from "../../state/commands/table.ts";
 import { ResidentSubject } from "../../state/commands/testing/resident.ts";
 import { Budget } from "../../state/keyspace/budget.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
+import { switchMode } from "../../state/keyspace/testing/mode.ts";
 import { ScriptRuntime } from "../../state/lua/runtime.ts";
 import { discardReply } from "../../state/machine/discard.ts";
 import { ScriptPermissions } from "../../state/machine/script-permissions.ts";
@@ -131,7 +132,7 @@ class Replicas {
     if (choices.once(2)) corrupted.resident.evictAll();
     const replies = [whole, corrupted].map((subject, n) => {
       subject.nextEntry();
-      subject.keyspace.nowMs = this.nowMs;
+      switchMode(subject.keyspace, "apply", this.nowMs);
       const writer = new RespWriter();
       runCommand(spec, this.contexts[n]?.[0], args, writer);
       return writer.take().toString("latin1");
@@ -284,7 +285,7 @@ test("preload: an expired key is deleted without its record, except for one seco
       subject.unload();
       if (corrupted) subject.shelf.corrupted.add("1:a");
       subject.nextEntry();
-      subject.keyspace.nowMs = nowMs;
+      switchMode(subject.keyspace, "apply", nowMs);
       return subject;
     });
     const expired = subjects.map(

@@ -52,6 +52,7 @@ import type { Databases } from "../../state/keyspace/databases.ts";
 import { DryRunKeyspace } from "../../state/keyspace/dry-run/database.ts";
 import type { Pending } from "../../state/keyspace/dry-run/renamed.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
+import type { OuterMode } from "../../state/keyspace/execution.ts";
 import { internalKeyspace } from "../../state/keyspace/internal-database.ts";
 import { type RequestLimits, widestLimits } from "../../state/keyspace/memory-limits.ts";
 import { existsByIndex, unreadable } from "../../state/keyspace/removal.ts";
@@ -136,7 +137,6 @@ export class WritePreloader implements KeyPreload {
   private readonly served: ServedWaiters;
   /** Maximum number of elements that the current write may add to a list. */
   private addedMax = 0;
-  private nowMs = 0;
   readonly dryRun: DryRunKeyspace;
   private readonly scripts: DryRunCommands;
   private readonly whole: WholeCollections;
@@ -321,13 +321,11 @@ export class WritePreloader implements KeyPreload {
   /**
    * Begins a request.
    * @param share - The share of the budget that it may use.
-   * @returns the budget that `end` must restore, because a request may arrive while an entry is
-   *   being applied.
+   * @returns the mode to which `end` returns.
    */
-  private begin(nowMs: number, share: number, bytes: number): Budget {
-    const { budget, resident } = this;
+  private begin(nowMs: number, share: number, bytes: number): OuterMode {
+    const { budget } = this;
     const { workBudget, memory } = this.limits;
-    this.nowMs = nowMs;
     this.memory.maySwap = this.pending.swapping > 0;
     if (this.targets.size > 0) this.targets.clear();
     this.sizes.inTransaction = false;
@@ -339,13 +337,11 @@ export class WritePreloader implements KeyPreload {
     budget.allow(workBudget * share);
     budget.memory = memory;
     budget.allowChanges(bytes + memory.requestChangeMax * (1 + overheadShare));
-    const outer = resident.budget;
-    resident.budget = budget;
-    return outer;
+    return this.databases.execution.enter("dry-run", nowMs, budget);
   }
 
-  private end(outer: Budget): void {
-    this.resident.budget = outer;
+  private end(outer: OuterMode): void {
+    this.databases.execution.leave(outer);
     this.turnUnits += this.budget.used;
     this.dryRun.changes.endRequest();
   }
@@ -432,8 +428,6 @@ export class WritePreloader implements KeyPreload {
    */
   private run(spec: CommandSpec, args: Args, db: number): void {
     const { databases, dryRun, budget } = this;
-    databases.nowMs = this.nowMs;
-    databases.counting = databases.accesses.noting = false;
     databases.collections.reset();
     dryRun.beginCommand();
     try {
@@ -482,9 +476,7 @@ export class WritePreloader implements KeyPreload {
    */
   private runScript(spec: CommandSpec, parsed: unknown, db: number): void {
     const { databases, scripts, budget } = this;
-    databases.nowMs = this.nowMs;
-    databases.counting = databases.accesses.noting = false;
-    databases.isScripted = this.dryRun.changes.isScripted = true;
+    databases.execution.beginScript();
     const { used, left } = budget;
     budget.allow(this.memory.scriptUnitsLeft);
     try {
@@ -492,7 +484,7 @@ export class WritePreloader implements KeyPreload {
     } catch (error) {
       if (isStrongroomError(error)) throw error;
     } finally {
-      databases.isScripted = this.dryRun.changes.isScripted = false;
+      databases.execution.endScript();
     }
     this.memory.scriptUnitsLeft -= budget.used - used;
     budget.allow(left);
@@ -505,8 +497,6 @@ export class WritePreloader implements KeyPreload {
    */
   private loadForWaiting(): void {
     const { awaited, contexts, databases, waiting } = this;
-    databases.nowMs = this.nowMs;
-    databases.counting = false;
     databases.collections.reset();
     this.budget.isStrict = true;
     try {
@@ -607,9 +597,6 @@ export class WritePreloader implements KeyPreload {
   /** Loads the pages to which a waiting client may move an element. */
   private loadEnds(db: number, key: Buffer): void {
     if (this.sizes.pagedEntry === 0 || this.holdsAll) return;
-    const { databases } = this;
-    databases.nowMs = this.nowMs;
-    databases.counting = databases.accesses.noting = false;
     const database = this.dryRun.database(db);
     if (database.typeOf(key) !== "list") return;
     const list = database.list(key);
@@ -619,7 +606,7 @@ export class WritePreloader implements KeyPreload {
   private lookup(keyspace: number, buffer: Buffer, start: number, end: number): void {
     const { resident } = this;
     const { count } = resident.entries;
-    const id = resident.lookup(keyspace, buffer, start, end, this.nowMs);
+    const id = resident.lookup(keyspace, buffer, start, end, this.databases.nowMs);
     this.dependent.usesKey();
     if (id === 0) return;
     const pagesBytes = allPagesBytes(resident.entries, id);
@@ -646,7 +633,8 @@ export class WritePreloader implements KeyPreload {
 
   /** True if the index alone shows whether the key will exist. */
   private isKnown(db: number, key: Buffer): boolean {
-    const { resident, databases, nowMs } = this;
+    const { resident, databases } = this;
+    const { nowMs } = databases;
     const until = nowMs + applyMsMax;
     const known = (id: number): boolean =>
       existsByIndex(resident, id, key, 0, key.length, nowMs, until) !== null;

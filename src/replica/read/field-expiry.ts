@@ -96,11 +96,9 @@ export class FieldExpiry {
   /** Null if a record is corrupted. The error is left to the clients that read it. */
   private reading<Result>(nowMs: number, read: () => Result): Result | null {
     const { databases } = this;
-    databases.nowMs = nowMs;
     databases.collections.reset();
-    databases.counting = databases.accesses.noting = false;
     try {
-      return read();
+      return databases.execution.inspect(nowMs, read);
     } catch (error) {
       if (!isStrongroomError(error)) throw error;
       return null;

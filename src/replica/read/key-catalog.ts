@@ -73,7 +73,7 @@ export class NodeKeyCatalog implements KeyCatalog {
    * all replicas.
    */
   private charge(units: number): void {
-    if (!this.data.isScripted) this.data.budget.charge(units);
+    if (!this.data.execution.isScripted) this.data.budget.charge(units);
   }
 
   /** Number of keys and pages in the index, including those that the next flush will add. */

@@ -62,7 +62,6 @@ export class NamedRecords {
 
   private ofPages(spec: CommandSpec, number: number, key: Buffer, args: Args): void {
     const { databases } = this;
-    databases.counting = databases.accesses.noting = false;
     databases.collections.reset();
     const db = databases.database(number);
     const type = db.typeOf(key);
@@ -87,15 +86,11 @@ export class NamedRecords {
 
   /** The work is not charged to any request, and the command itself reports any error. */
   private guessing(guess: () => void): void {
-    const { resident } = this.databases;
-    const outer = resident.budget;
-    resident.budget = this.budget;
+    const { execution } = this.databases;
     try {
-      guess();
+      execution.inspect(execution.nowMs, guess, this.budget);
     } catch {
       // This usually means that the record is on disk, and the fetcher has queued it.
-    } finally {
-      resident.budget = outer;
     }
   }
 }

@@ -47,6 +47,8 @@ const clockStepMsMax = 5000;
 const lagMsMax = 1000;
 
 export class Indexer implements ChangeObserver {
+  /** The time that the last call of `advance` saw. */
+  advancedAtMs = 0;
   readonly documents: StoredDocuments;
   all: readonly LocalIndex[] = [];
   prefixes = new PrefixTable<LocalIndex>([], () => []);
@@ -196,12 +198,12 @@ export class Indexer implements ChangeObserver {
    * @throws StrongroomError if a record cannot be read now. The work so far is kept.
    */
   advance(indexes: readonly LocalIndex[], unitsMax: number): number {
-    const { resident, nowMs } = this.deps.databases;
-    const outer = resident.budget;
+    const { execution, nowMs } = this.deps.databases;
     const { budget } = this;
     budget.reset();
     this.sharedUnits = 0;
-    resident.budget = budget;
+    this.advancedAtMs = nowMs;
+    const outer = execution.enter("inspect", nowMs, budget);
     this.documents.bypassesCache = true;
     try {
       while (budget.used < unitsMax) {
@@ -212,7 +214,7 @@ export class Indexer implements ChangeObserver {
       }
       return budget.used;
     } finally {
-      resident.budget = outer;
+      execution.leave(outer);
       this.documents.bypassesCache = false;
     }
   }

@@ -212,8 +212,10 @@ export class SearchService implements SearchContext {
 
   private waitsForIndex(error: unknown, wait: DiskWait): boolean {
     if (!(error instanceof IndexNotReady)) return false;
-    const { databases } = this.deps;
-    return this.park(wait, () => this.localNamed(error.index)?.hasWork(databases.nowMs) !== true);
+    return this.park(
+      wait,
+      () => this.localNamed(error.index)?.hasWork(this.indexer.advancedAtMs) !== true,
+    );
   }
 
   private park(wait: DiskWait, mayResume: () => boolean): boolean {

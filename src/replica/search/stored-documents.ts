@@ -72,7 +72,7 @@ export class StoredDocuments implements DocumentReader {
     const { resident, nowMs } = databases;
     const { entries } = resident;
     const countBefore = entries.count;
-    databases.counting = databases.accesses.noting = false;
+    databases.execution.ignoreLookups();
     const id = resident.lookup(databases.ids[0], key, 0, key.length, 0);
     if (id === 0) return null;
     const wasLoaded = entries.count > countBefore;
@@ -130,15 +130,9 @@ export class StoredDocuments implements DocumentReader {
    */
   scan(cursor: bigint, count: number): ScanPage {
     const { databases, catalog, machine } = this.deps;
-    const { nowMs } = databases;
-    databases.nowMs = machine.timeMs;
-    try {
-      const page = catalog.scan(0, cursor, count);
-      this.requireFetched();
-      return page;
-    } finally {
-      databases.nowMs = nowMs;
-    }
+    const page = databases.execution.inspect(machine.timeMs, () => catalog.scan(0, cursor, count));
+    this.requireFetched();
+    return page;
   }
 
   /** Stops an attempt that the engine is going to discard, before it has any further effect. */

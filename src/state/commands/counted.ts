@@ -8,17 +8,17 @@ import type { Keyspace } from "../keyspace/api.ts";
 
 /** Counts the lookups of `read` within a write command. */
 export function countingHits<Result>(keyspace: Keyspace, read: () => Result): Result {
-  keyspace.counting = true;
+  keyspace.execution.countHits(true);
   const result = read();
-  keyspace.counting = false;
+  keyspace.execution.countHits(false);
   return result;
 }
 
 /** Does not count the lookups of `read`, for a key that has already been counted. */
 export function withoutHits<Result>(keyspace: Keyspace, read: () => Result): Result {
-  const { counting } = keyspace;
-  keyspace.counting = false;
+  const { countsHits } = keyspace.execution;
+  keyspace.execution.countHits(false);
   const result = read();
-  keyspace.counting = counting;
+  keyspace.execution.countHits(countsHits);
   return result;
 }

@@ -25,8 +25,7 @@ export function runCommand(
 ): string | null {
   try {
     if (!hasArity(spec, args)) throw wrongArity(spec.name);
-    context.keyspace.beginCommand(spec.code === 0);
-    context.keyspace.accesses.noting = spec.touches !== false;
+    context.keyspace.beginCommand(spec.code === 0, spec.touches !== false);
     payForArguments(context.keyspace.budget, spec, args);
     spec.run(context, spec.parse(args), reply);
     return null;

@@ -4,7 +4,7 @@
  */
 import { type CommandSpec, defineCommand } from "./command.ts";
 
-/** A read command that writes no reply of its own. */
+/** A read command that writes no reply of its own, and whose lookups appear in no statistics. */
 export function look(run: CommandSpec["run"]): CommandSpec {
   return defineCommand<null>({
     name: "look",
@@ -14,7 +14,6 @@ export function look(run: CommandSpec["run"]): CommandSpec {
     keys: { first: 0, last: 0, step: 0 },
     group: "server",
     summary: "Look at data",
-    touches: false,
     isOwn: true,
     parse: () => null,
     run,

@@ -10,6 +10,7 @@ import { Choices } from "../../../test/differential/random.ts";
 import { sized } from "../../platform/testing/sized.ts";
 import { RespWriter } from "../../resp/writer.ts";
 import type { Keyspace } from "../keyspace/api.ts";
+import { switchMode } from "../keyspace/testing/mode.ts";
 import { Args } from "./args.ts";
 import { runCommand } from "./dispatch.ts";
 import { commandNamed } from "./table.ts";
@@ -66,8 +67,8 @@ test.each(sized([1], [1, 2, 3]))(
       resident.nextEntry();
       moving.nextEntry();
       if (choices.once(3)) moving.unload();
-      resident.keyspace.nowMs = oracle.nowMs;
-      moving.keyspace.nowMs = oracle.nowMs;
+      switchMode(resident.keyspace, "apply", oracle.nowMs);
+      switchMode(moving.keyspace, "apply", oracle.nowMs);
       const expected = answer(oracle, args);
       for (const { keyspace } of [resident, moving]) {
         const actual = answer(keyspace, args);

@@ -20,6 +20,7 @@ import type {
   StringView,
 } from "./collections.ts";
 import type { EncodingLimits } from "./encoding-limits.ts";
+import type { CommandExecution } from "./execution.ts";
 import type { HashSecret } from "./pages/hash.ts";
 import type { TextRows } from "./stored-rows.ts";
 
@@ -69,11 +70,6 @@ export interface Accesses {
 
 /** The access statistics of a new key, as created by COPY. */
 export const accessesOfNew: Accesses = { idleSeconds: 0, frequency: 5 };
-
-export interface AccessNotes {
-  /** Whether lookups count as accesses. Set for each command; false for TYPE, TTL and others. */
-  noting: boolean;
-}
 
 /** Maximum number of keys that `Database.prefetch` prepares in one call. */
 export const prefetchKeysMax = 16;
@@ -242,11 +238,13 @@ export interface KeyCatalog {
 /** All databases of a group. */
 export interface Keyspace {
   readonly databaseCount: number;
-  /** Call before each command. */
-  beginCommand(isRead: boolean): void;
-  /** If true, lookups are counted as hits and misses. `beginCommand` sets it for reads. */
-  counting: boolean;
-  readonly accesses: AccessNotes;
+  /**
+   * Call before each command.
+   * @param isRead - The lookups of a read count as hits and misses.
+   * @param touches - Whether lookups count as accesses, which is the default.
+   */
+  beginCommand(isRead: boolean, touches?: boolean): void;
+  readonly execution: CommandExecution;
   readonly directory: KeyCatalog;
   /** Thresholds of the compact encodings. Only a write may change them. */
   readonly limits: EncodingLimits;

@@ -1,9 +1,11 @@
 // Goal: the database interface handles its edge cases: views passed back in, expiry, rename,
 // deletion and copy-on-write during a flush, swapped databases, eviction order.
 // Method: one short scenario per case.
+
 import { expect, test, vi } from "vitest";
 import type { Databases } from "./databases.ts";
 import type { ResidentSet } from "./resident/resident.ts";
+import { switchMode } from "./testing/mode.ts";
 import { bytes, Model } from "./testing/model.ts";
 import { nameOf, type Shelf } from "./testing/shelf.ts";
 
@@ -94,9 +96,9 @@ test("databases: a key is absent from its expiry on, without becoming dirty", ()
   const { databases, resident } = fresh();
   const one = databases.database(0);
   one.setString(bytes("k"), bytes("v"), { expireAt: 2000 });
-  databases.nowMs = 1999;
+  switchMode(databases, "apply", 1999);
   expect(one.exists(bytes("k"))).toBe(true);
-  databases.nowMs = 2000;
+  switchMode(databases, "apply", 2000);
   const dirty = [...resident.dirty.view];
   expect(one.exists(bytes("k"))).toBe(false);
   expect(one.modified(bytes("k"))).toBe(null);
@@ -104,7 +106,7 @@ test("databases: a key is absent from its expiry on, without becoming dirty", ()
   expect(one.setExpireAt(bytes("k"), 5000)).toBe(false);
   expect([...resident.dirty.view]).toEqual(dirty);
   // A read at a later time does not affect an entry with an earlier time.
-  databases.nowMs = 1500;
+  switchMode(databases, "apply", 1500);
   expect(one.getString(bytes("k"))).toEqual(bytes("v"));
 });
 
@@ -222,13 +224,13 @@ test("databases: a corrupted record can be deleted, except just before its expir
       const whole = fresh();
       const corrupted = fresh();
       const deleted = [whole, corrupted].map(({ databases, resident, shelf }, n) => {
-        databases.nowMs = 900;
+        switchMode(databases, "apply", 900);
         databases.database(0).setString(bytes("k"), bytes("v"), { expireAt });
         shelf.begin();
         shelf.land();
         resident.evictAll();
         if (n === 1) shelf.corrupted.add(nameOf(1, bytes("k")));
-        databases.nowMs = nowMs;
+        switchMode(databases, "apply", nowMs);
         resident.index = 2;
         try {
           return databases.database(0).delete(bytes("k"));

@@ -9,6 +9,7 @@ import type { KeyCatalog, Keyspace } from "./api.ts";
 import type { Budget } from "./budget.ts";
 import { Draws } from "./draws.ts";
 import { databasesDefault, databasesMax, EncodingLimits } from "./encoding-limits.ts";
+import type { Execution } from "./execution.ts";
 import { ImpliedEvents, type KeyEventListener } from "./implied-events.ts";
 import { dropAllIndexes } from "./index-rows.ts";
 import { InternalDatabase, internalKeyspace } from "./internal-database.ts";
@@ -39,11 +40,7 @@ export class Databases implements Keyspace, SharedState {
   private readonly catalog: KeyCatalog;
   /** The equivalent catalog for scripts that run in log entries. */
   readonly scriptCatalog: ScriptCatalog;
-  /**
-   * True while a script is running as part of a log entry. Its reads must also return the same
-   * results on every replica.
-   */
-  isScripted = false;
+  readonly execution: Execution;
   readonly resident: ResidentSet;
   readonly prefetch: KeyPrefetch;
   /** Keyspace id of each possible database. */
@@ -56,9 +53,6 @@ export class Databases implements Keyspace, SharedState {
   changed = true;
   /** True if the next command is the first one of the current entry. Set before each command. */
   firstInEntry = false;
-  /** The current time as commands see it. Set before each entry and each read. */
-  nowMs = 0;
-  counting = false;
   /** If the resident set exceeds this size, GET caches a value only if it is read again soon. */
   fullBytes = Number.POSITIVE_INFINITY;
   readonly accesses: AccessRecorder;
@@ -95,6 +89,7 @@ export class Databases implements Keyspace, SharedState {
   constructor(resident: ResidentSet, directory: KeyCatalog, orderSeed = 0) {
     const secret = hashSecret(orderSeed);
     this.orderSecret = secret;
+    this.execution = resident.execution;
     this.accesses = new AccessRecorder(resident.entries);
     this.collections = new Collections(resident, secret, this);
     this.draws = new Draws(secret);
@@ -124,11 +119,15 @@ export class Databases implements Keyspace, SharedState {
   }
 
   get directory(): KeyCatalog {
-    return this.isScripted ? this.scriptCatalog : this.catalog;
+    return this.execution.isScripted ? this.scriptCatalog : this.catalog;
   }
 
   get budget(): Budget {
-    return this.resident.budget;
+    return this.execution.budget;
+  }
+
+  get nowMs(): number {
+    return this.execution.nowMs;
   }
 
   database(number: number): ResidentDatabase {
@@ -139,25 +138,14 @@ export class Databases implements Keyspace, SharedState {
     return this.ids.indexOf(keyspaceId);
   }
 
-  /** Prepares an internal read at the given time. Hits and misses are not counted. */
-  readAt(nowMs: number): void {
-    this.nowMs = nowMs;
-    this.counting = false;
-  }
-
-  beginCommand(isRead: boolean): void {
-    this.counting = isRead;
-    this.accesses.noting = true;
+  beginCommand(isRead: boolean, touches = true): void {
+    const { execution } = this;
+    execution.beginCommand(isRead, touches);
+    this.accesses.beginCommand();
     this.collections.reset();
     this.implied.begin();
     this.resident.reportedId = 0;
-    this.draws.begin(isRead && !this.isScripted, this.resident.index, this.resident.ordinal);
-  }
-
-  /** Begins one of the node's own reads, whose lookups count neither as hits nor as accesses. */
-  beginInspection(): void {
-    this.beginCommand(false);
-    this.accesses.noting = false;
+    this.draws.begin(isRead && !execution.isScripted, this.resident.index, this.resident.ordinal);
   }
 
   random(bound: number): number {
@@ -174,6 +162,7 @@ export class Databases implements Keyspace, SharedState {
   }
 
   flush(database: number): void {
+    this.execution.assertApplying();
     assertInteger(database, { min: 0, max: this.databaseCount - 1 });
     this.droppedKeyspaces.push(this.ids[database]);
     this.ids[database] = this.nextId++;
@@ -187,6 +176,7 @@ export class Databases implements Keyspace, SharedState {
   }
 
   swap(one: number, other: number): void {
+    this.execution.assertApplying();
     const id = this.ids[one];
     this.ids[one] = this.ids[other];
     this.ids[other] = id;

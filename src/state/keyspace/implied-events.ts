@@ -32,7 +32,6 @@ interface Observed {
   /** Keyspace id of each database. */
   readonly ids: Uint32Array;
   readonly nowMs: number;
-  readonly counting: boolean;
   readonly listener: KeyEventListener | null;
 }
 
@@ -64,7 +63,8 @@ export class ImpliedEvents {
     const { owner } = this;
     if (database < 0) return;
     if (this.writing) this.findExpired(database, buffer, start, end);
-    if (owner.counting) this.report("m", "keymiss", database, buffer.subarray(start, end));
+    if (owner.resident.execution.countsHits)
+      this.report("m", "keymiss", database, buffer.subarray(start, end));
   }
 
   /**

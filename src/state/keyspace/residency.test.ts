@@ -7,6 +7,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { sized } from "../../platform/testing/sized.ts";
+import { switchMode } from "./testing/mode.ts";
 import { bytes, keys, Model } from "./testing/model.ts";
 
 const db = fc.integer({ min: 0, max: 2 });
@@ -68,7 +69,7 @@ const change: fc.Arbitrary<Step> = fc.oneof(
   fc.nat(50).map(
     (ms): Step =>
       (m) =>
-        (m.databases.nowMs += ms),
+        switchMode(m.databases, "apply", m.now + ms),
   ),
   fc.tuple(db, key).map(
     ([d, k]): Step =>

@@ -17,6 +17,7 @@ import type {
 } from "./collections.ts";
 import type { EncodingLimits } from "./encoding-limits.ts";
 import { notADocument, wrongType } from "./errors.ts";
+import type { Execution } from "./execution.ts";
 import type { ImpliedEvents, KeyEventListener } from "./implied-events.ts";
 import { shortStringBytesMax } from "./pages/chunks.ts";
 import type { HashSecret } from "./pages/hash.ts";
@@ -63,12 +64,10 @@ export interface SharedState {
   readonly prefetch: KeyPrefetch;
   /** Keyspace id of each database. */
   readonly allIds: Uint32Array;
-  readonly nowMs: number;
   readonly listener: KeyEventListener | null;
   readonly implied: ImpliedEvents;
   readonly accesses: AccessRecorder;
   readonly timedHashes: FieldExpiryIndex;
-  counting: boolean;
   readonly fullBytes: number;
   count(found: boolean): void;
 }
@@ -77,15 +76,17 @@ export class ResidentDatabase implements Database {
   readonly number: number;
   private readonly owner: SharedState;
   private readonly resident: ResidentSet;
+  private readonly execution: Execution;
 
   constructor(owner: SharedState, number: number) {
     this.owner = owner;
     this.resident = owner.resident;
+    this.execution = owner.resident.execution;
     this.number = number;
   }
 
   get nowMs(): number {
-    return this.owner.nowMs;
+    return this.execution.nowMs;
   }
   get keyspaceId(): number {
     return this.owner.allIds[this.number];
@@ -96,7 +97,7 @@ export class ResidentDatabase implements Database {
   }
 
   get budget(): Budget {
-    return this.resident.budget;
+    return this.execution.budget;
   }
 
   reserve(_key: Uint8Array, { units, bytes }: ValueSize): void {
@@ -108,12 +109,12 @@ export class ResidentDatabase implements Database {
    * @param reports - Whether a miss generates a keyspace event.
    */
   find(buffer: Buffer, start: number, end: number, reports = true): number {
-    const now = this.owner.nowMs;
+    const now = this.nowMs;
     const resident = this.resident;
     resident.budget.charge(keyUnits(end - start));
     const id = resident.lookup(this.keyspaceId, buffer, start, end, now);
     const { owner } = this;
-    if (id !== 0 && owner.accesses.noting) owner.accesses.note(id, now);
+    if (id !== 0 && this.execution.notesAccesses) owner.accesses.note(id, now);
     this.count(id !== 0);
     if (id === 0 && reports && owner.listener !== null)
       owner.implied.missed(this.number, buffer, start, end);
@@ -123,7 +124,7 @@ export class ResidentDatabase implements Database {
   replyWithString(reply: BulkReply, buffer: Buffer, start: number, end: number): void {
     const { owner, resident } = this;
     const { entries } = resident;
-    const now = owner.nowMs;
+    const now = this.nowMs;
     resident.budget.charge(keyUnits(end - start));
     let id = resident.peek(this.keyspaceId, buffer, start, end, now);
     const passes =
@@ -136,7 +137,7 @@ export class ResidentDatabase implements Database {
     }
     this.count(true);
     this.mustBeString(id);
-    if (owner.accesses.noting) owner.accesses.note(id, now);
+    if (this.execution.notesAccesses) owner.accesses.note(id, now);
     if (this.isLong(id)) {
       reply.bulkOf(this.stringAt(id, noKey).pieces(0, Number.POSITIVE_INFINITY));
       return;
@@ -149,8 +150,8 @@ export class ResidentDatabase implements Database {
 
   /** @returns false for a long string, whose root must be resident. */
   private replyFromStore(reply: BulkReply, buffer: Buffer, start: number, end: number): boolean {
-    const { owner, resident } = this;
-    const root = resident.readRefused(this.keyspaceId, buffer, start, end, owner.nowMs);
+    const { resident } = this;
+    const root = resident.readRefused(this.keyspaceId, buffer, start, end, this.nowMs);
     if (root === null) {
       this.replyMissed(reply, buffer, start, end);
       return true;
@@ -185,7 +186,7 @@ export class ResidentDatabase implements Database {
    * value.
    */
   private findUncounted(key: Uint8Array): number {
-    this.owner.counting = this.owner.accesses.noting = false;
+    this.execution.ignoreLookups();
     return this.findKey(key);
   }
 
@@ -524,7 +525,7 @@ export class ResidentDatabase implements Database {
   }
 
   accesses(key: Uint8Array): Accesses | null {
-    this.owner.accesses.noting = false;
+    this.execution.ignoreAccesses();
     const id = this.find(asBuffer(key), 0, key.length, false);
     return id === 0 ? null : this.owner.accesses.of(id, this.nowMs);
   }
@@ -536,7 +537,7 @@ export class ResidentDatabase implements Database {
 
   /** Counts a hit or a miss, except in the internal database, which only the node itself reads. */
   private count(isHit: boolean): void {
-    if (this.owner.counting && this.number >= 0) this.owner.count(isHit);
+    if (this.execution.countsHits && this.number >= 0) this.owner.count(isHit);
   }
 
   /**

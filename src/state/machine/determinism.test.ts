@@ -4,11 +4,13 @@
 // Method: three machines apply the same random entries. The first never evicts. The second evicts,
 // reloads, reads and flushes at random between entries and commands. The third restarts from the
 // last finished flush. Replies and the digest of all keys must be equal.
+
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { expireCode } from "../../formats/codec/batch.ts";
 import type { BatchItem, Command, Transaction } from "../../formats/codec/testing/batches.ts";
 import { sized } from "../../platform/testing/sized.ts";
+import { switchMode } from "../keyspace/testing/mode.ts";
 import { keyState } from "./key-state.ts";
 import { Restless, type Storage, storageSteps } from "./testing/restless.ts";
 import { command, Rig } from "./testing/rig.ts";
@@ -180,7 +182,7 @@ const entry = fc.record({
 });
 
 function watchesOf(rig: Rig, { watched, list }: Plan): Transaction {
-  rig.databases.nowMs = rig.machine.timeMs;
+  switchMode(rig.databases, "read", rig.machine.timeMs);
   const watches = watched.map(([database, name]) => {
     const bytes = Buffer.from(name);
     const now = rig.databases.database(database).modified(bytes);
@@ -249,6 +251,7 @@ test("state hash: depends on every property of a key, and returns when the prope
   const one = databases.database(0);
   const name = Buffer.from("k");
   resident.index = 1;
+  switchMode(databases, "apply");
   const set = (): void => one.setString(name, Buffer.from("12"));
   const changes: (() => unknown)[] = [
     set,

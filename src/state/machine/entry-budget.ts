@@ -7,10 +7,11 @@
  * it.
  * @module
  */
+
 import type { BatchDecoder } from "../../formats/codec/batch.ts";
 import { Budget, OverBudget, shortWrite } from "../keyspace/budget.ts";
+import type { Execution } from "../keyspace/execution.ts";
 import { MemoryLimits } from "../keyspace/memory-limits.ts";
-import type { ResidentSet } from "../keyspace/resident/resident.ts";
 
 /**
  * After an entry has exhausted one budget, its single commands still share this fraction of a
@@ -59,7 +60,7 @@ export class EntryBudget {
    */
   scriptUnits = 0;
   private readonly budget = new Budget("ENTRY_CHANGES_TOO_MUCH");
-  private readonly resident: ResidentSet;
+  private readonly execution: Execution;
   /** The budget for all work that is not part of a request. It has no limits. */
   private readonly idle: Budget;
   private units = 0;
@@ -75,9 +76,9 @@ export class EntryBudget {
   /** The share of those units for each client that has been checked and may be checked again. */
   private readonly lookUnits = new Map<object, number>();
 
-  constructor(resident: ResidentSet) {
-    this.resident = resident;
-    this.idle = resident.budget;
+  constructor(execution: Execution) {
+    this.execution = execution;
+    this.idle = execution.budget;
   }
 
   /** Units that the current or last entry has used. */
@@ -201,11 +202,11 @@ export class EntryBudget {
    */
   resume(): void {
     this.budget.isStrict = false;
-    this.resident.budget = this.budget;
+    this.execution.chargeTo(this.budget);
   }
 
   pause(): void {
     this.idle.isStrict = false;
-    this.resident.budget = this.idle;
+    this.execution.chargeTo(this.idle);
   }
 }

@@ -2,11 +2,13 @@
 // agree, whatever they keep in memory, and the index finds every due field.
 // Method: random writes on a machine that keeps everything, on one that evicts and reloads, and on
 // a plain model. All three are compared after each entry.
+
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { expireFieldsCode } from "../../formats/codec/batch.ts";
 import type { Command } from "../../formats/codec/testing/batches.ts";
 import { payloadOf } from "../commands/rdb/dumping.ts";
+import { switchMode } from "../keyspace/testing/mode.ts";
 import { Restless } from "./testing/restless.ts";
 import { command, Rig } from "./testing/rig.ts";
 
@@ -17,7 +19,7 @@ const bytes = (text: string): Buffer => Buffer.from(text, "latin1");
 /** The fields as commands see them. Also checks each way to reach a field. */
 function shown(rig: Rig, key: string): Fields {
   rig.databases.beginCommand(true);
-  rig.databases.nowMs = rig.machine.timeMs;
+  switchMode(rig.databases, "read", rig.machine.timeMs);
   const hash = rig.databases.database(0).hash(bytes(key));
   const found: Fields = new Map();
   hash.visit(0, hash.length, (field, start, end, buffer, from, to, expireAt = 0) => {
@@ -41,7 +43,7 @@ function shown(rig: Rig, key: string): Fields {
 
 /** The command of the active expiry, as the leader would propose it. */
 function expiry(rig: Rig, nowMs: number): Command {
-  rig.databases.nowMs = nowMs;
+  switchMode(rig.databases, "read", nowMs);
   return { code: expireFieldsCode, database: 0, args: rig.databases.timedHashes.due(0, 100) };
 }
 

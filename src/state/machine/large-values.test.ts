@@ -1,6 +1,7 @@
 // Goal: commands that handle large values in bulk give the same results as element by element, and
 // their work does not grow with data that they leave alone.
 // Method: a state machine with real pages. Work is measured in budget units, never in time.
+
 import { expect, test } from "vitest";
 import { RespWriter } from "../../resp/writer.ts";
 import { Args } from "../commands/args.ts";
@@ -9,6 +10,7 @@ import { rdbType, sealPayload } from "../commands/rdb/payload.ts";
 import { encodeLength, encodeString } from "../commands/rdb/strings.ts";
 import { commandNamed } from "../commands/table.ts";
 import { budgetMax } from "../keyspace/budget.ts";
+import { switchMode } from "../keyspace/testing/mode.ts";
 import { command, Rig } from "./testing/rig.ts";
 
 type Word = string | Buffer;
@@ -44,7 +46,7 @@ class Node {
     const [name, ...words] = line.split(" ");
     const { databases } = this.rig;
     const writer = new RespWriter();
-    databases.nowMs = this.nowMs;
+    switchMode(databases, "read", this.nowMs);
     databases.collections.reset();
     const context = { keyspace: databases, db: databases.database(0) };
     runCommand(commandNamed(name)!, context, Args.of(...words, ...more), writer);

@@ -1,12 +1,14 @@
 // Goal: every opcode works as documented in docs/formats/log-entry.md. An entry that a correct log
 // cannot contain is an error, and does not advance the applied index. Time never goes back.
 // Method: entries from the real encoder, with the real commands, and a short history per test.
+
 import { expect, test } from "vitest";
 import { AssertionError } from "../../base/assert.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { absentOrdinal, expireCode } from "../../formats/codec/batch.ts";
 import { opcode } from "../../formats/codec/log-entry.ts";
 import { writeBatch } from "../../formats/codec/testing/batches.ts";
+import { switchMode } from "../keyspace/testing/mode.ts";
 import { discardSink } from "./discard.ts";
 import { command, Rig } from "./testing/rig.ts";
 
@@ -15,14 +17,14 @@ const set = (key: string, value: string, ...options: string[]) =>
 
 /** The watch token of a key in its present state. */
 function watch(rig: Rig, key: string, database = 0) {
-  rig.databases.nowMs = rig.machine.timeMs;
+  switchMode(rig.databases, "read", rig.machine.timeMs);
   const now = rig.databases.database(database).modified(Buffer.from(key));
   const { index, ordinal } = now ?? { index: rig.machine.appliedIndex, ordinal: absentOrdinal };
   return { database, key: Buffer.from(key), index, ordinal };
 }
 
 function get(rig: Rig, key: string, database = 0): string | null {
-  rig.databases.nowMs = rig.machine.timeMs;
+  switchMode(rig.databases, "read", rig.machine.timeMs);
   return rig.databases.database(database).getString(Buffer.from(key))?.toString() ?? null;
 }
 
@@ -97,7 +99,7 @@ test("machine: time is the greatest timestamp applied and never goes back", () =
   rig.batch({ ms: 4000, logical: 9 }, set("b", "1", "PX", "100"));
   rig.batch({ ms: 5000, logical: 2 });
   expect([machine.timeMs, machine.timeLogical]).toEqual([5000, 3]);
-  rig.databases.nowMs = 0;
+  switchMode(rig.databases, "read", 0);
   expect(rig.databases.database(0).expireAt(Buffer.from("b"))).toBe(5100);
   rig.batch({ ms: 5000, logical: 4 });
   expect([machine.timeMs, machine.timeLogical]).toEqual([5000, 4]);
@@ -122,13 +124,14 @@ test("machine: a clock ceiling advances the time and changes nothing else", () =
 test("machine: reads between the commands change neither time nor place", () => {
   const rig = new Rig();
   rig.sink.between = () => {
-    rig.databases.nowMs = 99_999;
-    rig.databases.database(0).exists(Buffer.from("a"));
+    rig.databases.execution.inspect(99_999, () =>
+      rig.databases.database(0).exists(Buffer.from("a")),
+    );
     rig.resident.evictAll();
   };
   const transaction = { watches: [], commands: [set("t", "1", "PX", "50"), set("u", "1")] };
   rig.batch(1000, set("a", "1", "PX", "50"), transaction, set("b", "1", "PX", "50"));
-  rig.databases.nowMs = 1000;
+  switchMode(rig.databases, "read", 1000);
   for (const [key, ordinal] of [
     ["a", 0],
     ["t", 1],
@@ -243,7 +246,7 @@ test("machine: an expire entry deletes only keys that have expired at its time",
   expect(rig.machine.expiredKeys).toBe(0);
   rig.batch(1500, expire);
   expect(rig.machine.expiredKeys).toBe(1);
-  rig.databases.nowMs = 0;
+  switchMode(rig.databases, "read", 0);
   const exists = keys.map((key) => rig.databases.database(0).exists(key));
   expect(exists).toEqual([false, true, true, false]);
 });

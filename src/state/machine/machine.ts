@@ -89,7 +89,7 @@ export class StateMachine {
     this.databases = databases;
     this.commands = commands;
     this.control = control;
-    this.budget = new EntryBudget(databases.resident);
+    this.budget = new EntryBudget(databases.execution);
     this.inner = new EntryCommands(scripts, this.contexts, new ScriptPermissions(databases));
     const { inner } = this;
     for (let n = 0; n < databasesMax; n++)
@@ -181,6 +181,18 @@ export class StateMachine {
     reader.begin(payload, at, end);
     this.budget.beginEntry(reader, end - at);
     this.advanceTime(reader.hlcMs, reader.hlcLogical);
+    const { execution } = this.databases;
+    const outer = execution.enter("apply", this.timeMs);
+    try {
+      this.budget.pause();
+      this.applyCommands(index, sink);
+    } finally {
+      execution.leave(outer);
+    }
+  }
+
+  private applyCommands(index: number, sink: BatchSink): void {
+    const { reader } = this;
     const { count } = reader;
     this.fastPath?.beginEntry();
     let touchedTo = 0;
@@ -199,7 +211,6 @@ export class StateMachine {
 
   private place(index: number, ordinal: number): void {
     const { databases } = this;
-    databases.nowMs = this.timeMs;
     databases.resident.index = index;
     databases.resident.ordinal = ordinal;
   }
@@ -225,7 +236,6 @@ export class StateMachine {
       if (fastPath === null) break;
       const max = sink.bulkMax(ordinal, Math.min(first + left - ordinal, commandsMax));
       if (max === 0) break;
-      // Also resets the time, which reads run by the sink may have changed.
       this.place(index, ordinal);
       sink.running(reader.nextCode, ordinal);
       const done = fastPath.apply(reader.buffer, reader.at, reader.end, max);
@@ -255,7 +265,6 @@ export class StateMachine {
 
   private applyNext(index: number, ordinal: number, sink: BatchSink): void {
     const { reader, databases } = this;
-    // Also resets the time, which reads run by the sink may have changed.
     this.place(index, ordinal);
     const { at } = reader;
     reader.command();
@@ -270,10 +279,9 @@ export class StateMachine {
     else {
       reader.arguments();
       const reply = sink.replyFor(ordinal);
-      databases.nowMs = this.timeMs;
       if (!this.applyFastAlone(at, reply, sink)) this.runAlone(reply, sink);
     }
-    if (this.waiting.queue.hasReady) this.waiting.serve(this.timeMs, sink);
+    if (this.waiting.queue.hasReady) this.waiting.serve(sink);
   }
 
   private checkDatabase(number: number): void {
@@ -284,7 +292,6 @@ export class StateMachine {
   private endWaits(ordinal: number, sink: BatchSink): void {
     this.reader.arguments();
     const reply = sink.replyFor(ordinal);
-    this.databases.nowMs = this.timeMs;
     this.waiting.end(this.argumentsOf(), this.node, sink);
     reply.ok();
   }
@@ -353,7 +360,7 @@ export class StateMachine {
         : runCommand(spec, this.contexts[database], args, reply);
     this.budget.pause();
     implied.writing = false;
-    this.databases.isScripted = false;
+    this.databases.execution.endScript();
     if (error !== null) sink.failed(spec, error);
   }
 
@@ -361,7 +368,7 @@ export class StateMachine {
     const limits = takeLimits(args);
     this.inner.begin(spec, limits, sink);
     this.databases.scriptCatalog.indexRecords = limits.indexRecords;
-    this.databases.isScripted = true;
+    this.databases.execution.beginScript();
   }
 
   /** The arguments of the current command. */
@@ -387,8 +394,7 @@ export class StateMachine {
     const { reader, databases } = this;
     reader.arguments();
     for (let n = 0, left = removedFieldsMax; n < reader.argc && left > 0; n++) {
-      databases.beginCommand(false);
-      databases.accesses.noting = false;
+      databases.beginCommand(false, false);
       const member = reader.buffer.subarray(reader.starts[n], reader.ends[n]);
       left -= databases.timedHashes.expire(member, left);
     }
@@ -428,7 +434,6 @@ export class StateMachine {
       reader.arguments();
       if (!kept || refusal !== null) continue;
       const reply = sink.replyInTransaction(ordinal, place);
-      this.databases.nowMs = this.timeMs;
       this.runCommand(this.spec, reply, sink, "transaction");
     }
     if (refusal !== null) return;

@@ -19,6 +19,7 @@ const u32 = (n: number): string => n.toString(16).padStart(8, "0");
 test("records: the bytes are as documented", () => {
   const { machine, databases } = new Rig();
   expect([tableKeyspaces, tableTime]).toEqual([0x20, 0x21]);
+  databases.execution.enter("apply", 0);
   databases.flush(2);
   databases.swap(0, 15);
   const ids = [16, 2, 17, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 1];
@@ -55,6 +56,7 @@ test("records: thresholds of version 1 are restored, and later ones keep their d
 test("records: another machine restores them", () => {
   const one = new Rig();
   one.batch({ ms: 2 ** 47 + 3, logical: 0xfffe });
+  one.databases.execution.enter("apply", 0);
   one.databases.swap(1, 3);
   one.databases.flush(3);
   const other = new Rig();

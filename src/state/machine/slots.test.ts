@@ -1,4 +1,5 @@
 // Goal: a step of a slot migration takes effect once and completely, or not at all.
+
 import { expect, test } from "vitest";
 import { formatSlots, parseSlots } from "../../base/slots.ts";
 import { ValueReply } from "../../resp/values.ts";
@@ -14,6 +15,7 @@ import {
 } from "../keyspace/slots/state.ts";
 import * as steps from "../keyspace/slots/steps.ts";
 import type { RowChange } from "../keyspace/stored-rows.ts";
+import { switchMode } from "../keyspace/testing/mode.ts";
 import { command, Rig } from "./testing/rig.ts";
 
 const refused = `-${rowsChanged}`;
@@ -40,7 +42,7 @@ function groupWith(slots: string): Rig {
 
 function payloadOf(rig: Rig, key: string): Buffer {
   const reply = new ValueReply(false);
-  rig.databases.nowMs = 1000;
+  switchMode(rig.databases, "read", 1000);
   const context = { keyspace: rig.databases, db: rig.databases.database(0) };
   dump.run(context, dump.parse(Args.of(key)), reply);
   return Buffer.from(reply.take() as Buffer);

@@ -10,6 +10,7 @@ import { Args } from "../../../src/state/commands/args.ts";
 import { runCommand } from "../../../src/state/commands/dispatch.ts";
 import { commandNamed } from "../../../src/state/commands/table.ts";
 import { ResidentSubject } from "../../../src/state/commands/testing/resident.ts";
+import { switchMode } from "../../../src/state/keyspace/testing/mode.ts";
 import { Choices } from "../random.ts";
 import type { Step, Subject } from "./pair.ts";
 
@@ -40,7 +41,7 @@ export class LocalSubject implements Subject {
     const { keyspace } = this.subject;
     this.subject.nextEntry();
     this.housekeeping();
-    keyspace.nowMs = Date.now();
+    switchMode(keyspace, "apply", Date.now());
     const spec = commandNamed(String(name));
     if (spec === undefined) throw new Error(`no command ${name}`);
     runCommand(spec, { keyspace, db: keyspace.database(0) }, Args.of(...rest), this.writer);

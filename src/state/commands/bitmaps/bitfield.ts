@@ -49,7 +49,7 @@ export const bitfield = defineCommand<Operations>({
   },
   run({ keyspace, db }, { key, list, bytesNeeded, writes }, reply) {
     // GET operations never extend the string.
-    keyspace.counting = bytesNeeded === 0;
+    keyspace.execution.countHits(bytesNeeded === 0);
     const value = db.string(key);
     value.requireWriteBudget(writes, bytesNeeded);
     const grows = bytesNeeded > value.length;

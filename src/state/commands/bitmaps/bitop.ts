@@ -106,7 +106,7 @@ function compute(keyspace: Keyspace, db: Database, call: Parsed): Buffer {
   // Flushing the result needs another copy.
   db.budget.hold((call.operation === "one" ? 3 : 2) * length);
   // These lookups have already counted as accesses.
-  keyspace.accesses.noting = false;
+  keyspace.execution.ignoreAccesses();
   // A dry run ends at `reserve`, and must have read the chunks by then.
   for (const key of long) db.string(key).visit(0, length, () => true);
   db.reserve(target, ValueSize.ofString(length));

@@ -43,7 +43,7 @@ export const mget = defineCommand<Buffer[]>({
     const isDocument: boolean[] = [];
     eachKey(db, keys, (key) => isDocument.push(db.typeOf(key) === "json"));
     // `typeOf` has already counted the lookups.
-    keyspace.counting = keyspace.accesses.noting = false;
+    keyspace.execution.ignoreLookups();
     const results = keys.map((key, n) => (isDocument[n] ? resultOf(db, key, path) : null));
     reply.array(results.length);
     for (const result of results) {

@@ -32,7 +32,7 @@ export const scan = defineCommand<Parsed>({
   run({ db, keyspace }, { cursor, options }, reply) {
     const { count, type } = options;
     const page = keyspace.directory.scan(db.number, cursor, count);
-    keyspace.counting = false;
+    keyspace.execution.countHits(false);
     const hasType = (key: Buffer): boolean => {
       const actual = db.typeOf(key);
       return actual !== null && typeName(actual).toLowerCase() === type;

@@ -139,7 +139,7 @@ function run({ keyspace, db }: CommandContext, { one, other, args }: Parsed, rep
   if (types.some((type) => type !== null && type !== "string"))
     throw new CommandError("ERR The specified keys must contain string values");
   // `typeOf` has already counted both lookups.
-  keyspace.counting = keyspace.accesses.noting = false;
+  keyspace.execution.ignoreLookups();
   const options = optionsOf(args);
   const empty = Buffer.alloc(0);
   payFor(db.budget, Math.max(0, db.stringLength(one)), Math.max(0, db.stringLength(other)));

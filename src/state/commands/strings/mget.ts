@@ -26,7 +26,7 @@ export const mget = defineCommand<Buffer[]>({
     // Read all keys first, because an error cannot be reported once the array has started.
     eachKey(db, keys, (key) => strings.push(db.typeOf(key) === "string"));
     // `typeOf` has already counted the lookups.
-    keyspace.counting = keyspace.accesses.noting = false;
+    keyspace.execution.ignoreLookups();
     reply.array(keys.length);
     for (let n = 0; n < keys.length; n++)
       if (strings[n]) db.replyWithString(reply, keys[n], 0, keys[n].length);

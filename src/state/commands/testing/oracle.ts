@@ -18,6 +18,7 @@ import { Budget } from "../../keyspace/budget.ts";
 import type { EventClass, StringView } from "../../keyspace/collections.ts";
 import { EncodingLimits } from "../../keyspace/encoding-limits.ts";
 import { notADocument, wrongType } from "../../keyspace/errors.ts";
+import { Execution } from "../../keyspace/execution.ts";
 import { hashSecret } from "../../keyspace/pages/hash.ts";
 import { parseInt64 } from "../args.ts";
 import {
@@ -243,7 +244,6 @@ class OracleRows {
 
 export class OracleKeyspace implements Keyspace {
   readonly databaseCount = 16;
-  counting = false;
   readonly limits = new EncodingLimits();
   readonly users = new OracleRows();
   readonly slots = new OracleRows();
@@ -251,7 +251,7 @@ export class OracleKeyspace implements Keyspace {
   readonly indexes = new OracleRows();
   readonly numberOf = (keyspaceId: number): number => keyspaceId - 1;
   readonly backup = new OracleRows();
-  readonly accesses = { noting: true };
+  readonly execution = new Execution();
   nowMs = 1_700_000_000_000;
   index = 0;
   /** Keyspace events: class, database, event and key, separated by spaces. */
@@ -280,9 +280,7 @@ export class OracleKeyspace implements Keyspace {
     random: (database) => this.live(database)[0] ?? null,
   };
 
-  beginCommand(isRead: boolean): void {
-    this.counting = isRead;
-  }
+  beginCommand(): void {}
   random(bound: number): number {
     this.drawn = (Math.imul(this.drawn, 1_664_525) + 1_013_904_223) >>> 0;
     return Math.floor((this.drawn / 2 ** 32) * bound);

@@ -2,8 +2,10 @@
  * For tests of commands: the real keyspace over an in-memory store.
  * @module
  */
+
 import { Databases } from "../../keyspace/databases.ts";
 import { ResidentSet } from "../../keyspace/resident/resident.ts";
+import { switchMode } from "../../keyspace/testing/mode.ts";
 import { Shelf } from "../../keyspace/testing/shelf.ts";
 
 const hashSeed = 7;
@@ -15,7 +17,7 @@ export class ResidentSubject {
 
   constructor(nowMs = 1_700_000_000_000) {
     this.shelf.attach(this.keyspace);
-    this.keyspace.nowMs = nowMs;
+    switchMode(this.keyspace, "apply", nowMs);
     this.nextEntry();
   }
 

@@ -24,8 +24,6 @@ export class DryRunChanges {
    * counted.
    */
   replaces = false;
-  /** True during a script's dry run. */
-  isScripted = false;
   /** The largest of the carried values that the command has looked up. */
   read: ValueSize | null = null;
   /** The lengths with which strings and roots were counted in this request, by name. */

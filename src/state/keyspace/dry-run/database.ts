@@ -82,6 +82,7 @@ class DryRunDatabase implements Database {
   readonly number: number;
   private readonly real: RealDatabase;
   private readonly internal: Database;
+  private readonly execution: Keyspace["execution"];
   private readonly pending: Pending;
   private readonly renamed: RenamedKeys;
   private readonly changes: DryRunChanges;
@@ -92,6 +93,7 @@ class DryRunDatabase implements Database {
     { renamed, changes, real: all }: DryRunKeyspace,
   ) {
     this.internal = all.internal;
+    this.execution = all.execution;
     this.changes = changes;
     this.real = real;
     this.pending = pending;
@@ -226,7 +228,7 @@ class DryRunDatabase implements Database {
     this.store(key, read !== null && read.bytes > size.bytes ? read : size);
     this.changes.replaces = true;
     // The rest of the command needs no records, and its reply is needed only by a script.
-    if (!this.changes.isScripted) throw dryRunEnded;
+    if (!this.execution.isScripted) throw dryRunEnded;
   }
 
   /** Needs only the records that the key's preload has already loaded. */
@@ -308,8 +310,7 @@ class DryRunDatabase implements Database {
 }
 
 export class DryRunKeyspace implements Keyspace {
-  counting = false;
-  readonly accesses = { noting: false };
+  readonly execution: Keyspace["execution"];
   readonly real: Keyspace;
   private readonly databases: readonly Database[];
   readonly internal: Database;
@@ -318,6 +319,7 @@ export class DryRunKeyspace implements Keyspace {
 
   constructor(real: RealKeyspace, pending: Pending) {
     this.real = real;
+    this.execution = real.execution;
     this.renamed = new RenamedKeys(pending);
     this.changes = new DryRunChanges(pending);
     this.internal = new DryRunDatabase(real.internal, pending, this);

@@ -15,7 +15,7 @@ function recorder(policy: Partial<AccessRecorder["policy"]>) {
   /** Each access belongs to another command. */
   const use = (times: number, nowMs = startMs): void => {
     for (let n = 0; n < times; n++) {
-      accesses.noting = true;
+      accesses.beginCommand();
       accesses.note(id, nowMs);
     }
   };

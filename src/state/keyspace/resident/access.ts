@@ -5,7 +5,7 @@
  * of the replicated state, so its random numbers may differ between replicas.
  * @module
  */
-import type { Accesses, AccessNotes } from "../api.ts";
+import type { Accesses } from "../api.ts";
 import type { EntryTable } from "./entries.ts";
 
 /** Marks a field that holds a counter. Layout: marker 8 bits | minutes 16 bits | counter 8 bits. */
@@ -43,10 +43,9 @@ export const defaultPolicy: AccessPolicy = {
   samples: 5,
 };
 
-export class AccessRecorder implements AccessNotes {
+export class AccessRecorder {
   policy: AccessPolicy = defaultPolicy;
   private readonly entries: EntryTable;
-  private on = true;
   /** The entry whose access was recorded last. A command may look up a key several times. */
   private last = 0;
   private random = 0x2545_f491;
@@ -55,11 +54,7 @@ export class AccessRecorder implements AccessNotes {
     this.entries = entries;
   }
 
-  get noting(): boolean {
-    return this.on;
-  }
-  set noting(on: boolean) {
-    this.on = on;
+  beginCommand(): void {
     this.last = 0;
   }
 

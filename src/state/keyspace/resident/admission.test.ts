@@ -40,7 +40,7 @@ test("admission: a key becomes resident at its second miss, not at its first", (
   shelf.begin();
   shelf.land();
   resident.evictAll();
-  databases.counting = true;
+  databases.beginCommand(true);
   const replies: string[] = [];
   const reply = {
     nil: () => replies.push("nil"),

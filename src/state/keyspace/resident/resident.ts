@@ -8,8 +8,9 @@
 
 import { assert } from "../../../base/assert.ts";
 import { indexedRecordBytes } from "../../../formats/codec/record.ts";
-import { Budget } from "../budget.ts";
+import type { Budget } from "../budget.ts";
 import { DeletionFilter } from "../deletions.ts";
+import { Execution } from "../execution.ts";
 import { treesForm } from "../pages/page/layout.ts";
 import { RecentMisses } from "./admission.ts";
 import { BulkEntries, recordOverheadBytes } from "./bulk-entries.ts";
@@ -46,11 +47,7 @@ export class ResidentSet {
   /** Log position of the current entry. Stamped on every key that the entry changes. */
   index = 0;
   ordinal = 0;
-  /**
-   * The budget to which the current command is charged. The code that runs a request sets it for
-   * the duration of the request.
-   */
-  budget = new Budget();
+  readonly execution = new Execution();
   /**
    * Whether `all` of the store's records are in memory or are being loaded. An eviction resets
    * either state.
@@ -103,6 +100,11 @@ export class ResidentSet {
   /** Sets the observer that encodes frozen entries before they change. */
   watchFreeze(watcher: FrozenEntryObserver): void {
     this.watcher = watcher;
+  }
+
+  /** The budget to which the current command is charged. */
+  get budget(): Budget {
+    return this.execution.budget;
   }
 
   get bytes(): number {
@@ -252,6 +254,7 @@ export class ResidentSet {
     type: number,
     length: number,
   ): number {
+    this.assertMayChange(keyspace);
     const entries = this.entries;
     const hash = entries.hashOf(keyspace, buffer, start, end);
     let id = entries.find(hash, keyspace, buffer, start, end);
@@ -332,6 +335,7 @@ export class ResidentSet {
    */
   markChanged(id: number): void {
     const entries = this.entries;
+    this.assertMayChange(entries.keyspace(id));
     const flags = entries.flags(id);
     if ((flags & flag.frozen) !== 0) {
       assert(this.watcher !== null);
@@ -349,6 +353,12 @@ export class ResidentSet {
     if ((flags & (flag.frozen | flag.flushing)) !== 0) this.sharedBytes += bytes;
   }
 
+  /** No command can reach the pages of a dropped collection, so each node deletes them itself. */
+  private assertMayChange(keyspace: number): void {
+    const { execution } = this;
+    if (execution.kind !== "reclaim" || keyspace < pageBit) execution.assertApplying();
+  }
+
   private recordBytes(id: number): number {
     const { entries } = this;
     return recordOverheadBytes + entries.keyLength(id) + entries.valueLength(id);
@@ -356,6 +366,7 @@ export class ResidentSet {
 
   /** Marks an existing entry as deleted. The pages of a collection are deleted later. */
   markDeleted(id: number): void {
+    this.assertMayChange(this.entries.keyspace(id));
     this.dropPages(id);
     this.markMoved(id);
   }

@@ -3,10 +3,12 @@
  * every change to both and compares the results immediately.
  * @module
  */
+
 import { expect } from "vitest";
 import { Databases } from "../databases.ts";
 import { flag } from "../resident/entries.ts";
 import { ResidentSet } from "../resident/resident.ts";
+import { switchMode } from "./mode.ts";
 import { Shelf } from "./shelf.ts";
 
 interface Row {
@@ -42,7 +44,7 @@ export class Model {
 
   constructor() {
     this.shelf.attach(this.databases);
-    this.databases.nowMs = 1000;
+    switchMode(this.databases, "apply", 1000);
   }
 
   get now(): number {

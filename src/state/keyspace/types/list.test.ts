@@ -13,6 +13,7 @@ const elementBytesMax = 60;
 test("list: random changes at the ends find every change between them", () => {
   const shelf = new Shelf();
   const resident = new ResidentSet(shelf, 7);
+  resident.execution.enter("apply", 0);
   const keyspace = new Databases(resident, shelf);
   shelf.attach(keyspace);
   const db = keyspace.database(0);

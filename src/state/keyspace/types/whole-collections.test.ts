@@ -42,6 +42,7 @@ function read(keyspace: Databases, key: Buffer, from: number, count: number): vo
 test.each(keys)("whole: reading a whole %s loads nothing", (key) => {
   const shelf = new Shelf();
   const resident = new ResidentSet(shelf, 7);
+  resident.execution.enter("apply", 0);
   const keyspace = new Databases(resident, shelf);
   shelf.attach(keyspace);
   resident.index = 1;

@@ -105,6 +105,7 @@ describe("fast path", { tags: "addon" }, () => {
         }
         for (let n = 0, count = path.scan(input, 0, input.length, true); n < count; n++)
           path.read(0, n, n + 1, false, false);
+        rig.databases.execution.enter("apply", 10_000);
         for (const { code, args } of [...writes.slice(-4), command(0, "rpop", "list")]) {
           const parts = args.flatMap((arg) => [Buffer.of(0, 0, 0, arg.length), arg]);
           const batch = Buffer.concat([

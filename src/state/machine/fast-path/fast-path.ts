@@ -208,6 +208,7 @@ export class FastPath implements BulkReplies, AwaitedCounter {
   apply(batch: Buffer, at: number, end: number, count: number): number {
     const { databases, request, memory } = this;
     const { resident } = databases;
+    databases.execution.assertApplying();
     const isWatched = resident.changeObservers.watchesElements;
     this.begin(at, end, count, isWatched ? option.elementsWatched : 0);
     request[field.indexHigh] = resident.index / wordSpan;

@@ -70,9 +70,10 @@ export class Restless {
   /** Reads like a client of this node alone, with a clock that is ahead. */
   private read(): void {
     const { databases } = this.rig;
-    databases.nowMs += 700;
+    const outer = databases.execution.enter("read", databases.nowMs + 700);
     for (const name of ["a", "b"]) elementsOf(databases.database(0), Buffer.from(name));
     databases.directory.count(1);
+    databases.execution.leave(outer);
   }
 
   /** A machine that restarts from the last finished flush. */

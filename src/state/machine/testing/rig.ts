@@ -189,7 +189,7 @@ export class Rig {
 
   /** Digest of all user-visible data at the machine's time. */
   hash(): string {
-    this.databases.nowMs = this.machine.timeMs;
-    return stateHash(this.databases, (data) => nodePrimitives.sha256(data)).toString("hex");
+    const hash = () => stateHash(this.databases, (data) => nodePrimitives.sha256(data));
+    return this.databases.execution.inspect(this.machine.timeMs, hash).toString("hex");
   }
 }

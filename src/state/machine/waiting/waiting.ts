@@ -108,20 +108,18 @@ export class Waiting {
   }
 
   /** Serves the clients whose keys have changed since the last call. */
-  serve(nowMs: number, sink: BatchSink): void {
+  serve(sink: BatchSink): void {
     const { queue } = this;
     for (let place = queue.nextReady(); place !== null; place = queue.nextReady())
-      this.serveAt(place, nowMs, sink);
+      this.serveAt(place, sink);
     this.budget.pause();
   }
 
   /** Checks only the first client in each line, and the next one if the first was served. */
-  private serveAt(place: Place, nowMs: number, sink: BatchSink): void {
+  private serveAt(place: Place, sink: BatchSink): void {
     const { databases, queue } = this;
     const context = this.contexts[place.database];
     const begin = (): void => {
-      // A client that was answered may have run reads, which change the time.
-      databases.nowMs = nowMs;
       databases.beginCommand(false);
       this.budget.resume();
     };

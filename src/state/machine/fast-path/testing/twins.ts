@@ -3,6 +3,7 @@
  * same commands. They must agree on replies, events, charges, and every byte of every entry.
  * @module
  */
+
 import { deepStrictEqual, ok } from "node:assert";
 import { writeBatch } from "../../../../formats/codec/testing/batches.ts";
 import { chooser } from "../../../../platform/testing/chooser.ts";
@@ -15,6 +16,7 @@ import { commandNamed } from "../../../commands/table.ts";
 import { defaultPolicy } from "../../../keyspace/resident/access.ts";
 import { type EntryTable, flag, pageBit } from "../../../keyspace/resident/entries.ts";
 import type { EntriesNative } from "../../../keyspace/resident/ports.ts";
+import { switchMode } from "../../../keyspace/testing/mode.ts";
 import { command, Rig } from "../../testing/rig.ts";
 import { fastCommands } from "../commands.ts";
 import type { FastPath } from "../fast-path.ts";
@@ -200,8 +202,8 @@ export class Twins {
     const input = bytesOf(respOf([words[0].toUpperCase(), ...words.slice(1)]));
     const writer = new RespWriter();
     writer.resp3 = random.once(2);
-    fast.databases.nowMs = this.nowMs;
-    plain.databases.nowMs = this.nowMs;
+    switchMode(fast.databases, "read", this.nowMs);
+    switchMode(plain.databases, "read", this.nowMs);
     if (path.scan(input, 0, input.length, true) === 0) return;
     if (path.read(0, 0, 1, writer.resp3, false) === 0) return;
     this.count(words[0]);

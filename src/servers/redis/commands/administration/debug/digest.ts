@@ -22,7 +22,6 @@ function digestOfDatabase({ server, reply }: Call, number: number, whole: Digest
   let cursor = 0n;
   let any = false;
   const page = look(({ keyspace, db }) => {
-    keyspace.counting = false;
     const found = keyspace.directory.scan(number, cursor, pageKeys);
     cursor = found.cursor;
     for (const key of found.keys) {
@@ -63,10 +62,7 @@ export const digestValue: DebugSubcommand = {
     for (let i = 0; i < args.count; i++) {
       const key = args.bytes(i);
       const one = new Digest((data) => server.host.sha1(data));
-      const read = look(({ keyspace, db }) => {
-        keyspace.counting = false;
-        one.mixValue(db, key);
-      });
+      const read = look(({ db }) => one.mixValue(db, key));
       server.engine.read(read, client.session.db, args, reply);
       digests.push(one.bytes.toString("hex"));
     }

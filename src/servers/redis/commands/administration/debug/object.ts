@@ -27,7 +27,7 @@ const about: CommandSpec = defineCommand<Buffer>({
   touches: false,
   parse: (args) => args.bytes(0),
   run: ({ keyspace, db }, key, reply) => {
-    keyspace.counting = false;
+    keyspace.execution.countHits(false);
     const accesses = db.accesses(key);
     if (accesses === null) throw new CommandError("ERR no such key");
     const idle = accesses.idleSeconds ?? 0;

@@ -26,7 +26,6 @@ function keysIn({ server, client, reply }: Call, slot: number, countMax: number)
   const found: Buffer[] = [];
   let cursor = 0n;
   const page = look(({ keyspace, db }) => {
-    keyspace.counting = false;
     const { keys, cursor: next } = keyspace.directory.scan(db.number, cursor, pageKeys);
     for (const key of keys)
       if (slotOf(key) === slot && user.allowsName(key)) found.push(Buffer.from(key));
