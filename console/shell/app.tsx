@@ -7,10 +7,10 @@ import { useEffect, useState } from "preact/hooks";
 import { usePoll } from "../api/poll.ts";
 import { type Problem, problemOf, sessionEvents } from "../api/problem.ts";
 import { logIn, SessionContext, sessions } from "../api/session.ts";
+import { LoginPage } from "../ui/login.tsx";
 import { Loaded, Loading } from "../ui/states.tsx";
 import { Toasts } from "../ui/toast.tsx";
 import { applyTheme, Frame } from "./frame.tsx";
-import { LoginPage } from "./login.tsx";
 
 const sessionEveryMs = 10_000;
 

@@ -11,7 +11,7 @@ import { Button } from "../ui/controls.tsx";
 import { attempt } from "../ui/dialog.tsx";
 import { Icon } from "../ui/icon.tsx";
 import { Banner, Page } from "../ui/layout.tsx";
-import { UserLogin } from "./login.tsx";
+import { UserLogin } from "../ui/login.tsx";
 
 export function applyTheme(): void {
   const theme = new URLSearchParams(location.search).get("theme");

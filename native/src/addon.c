@@ -1,14 +1,10 @@
 /*
- * The addon's entry point and the argument validation. It is loaded once per environment. Keys
- * belong to the environment's own table. They are zeroed when JavaScript disposes or collects them,
- * or when the thread ends.
+ * Argument validation and the table of keys. Keys belong to the environment's own table. They are
+ * zeroed when JavaScript disposes or collects them, or when the thread ends.
  */
 #include "addon.h"
 
 #include <stdlib.h>
-
-/* Must match src/platform/native/native.ts, which refuses an addon of another version. */
-#define ADDON_VERSION 21
 
 napi_value int_value(napi_env env, int64_t value) {
   napi_value result = NULL;
@@ -144,9 +140,7 @@ struct key *call_key(struct call *call, size_t index, enum key_kind kind) {
 }
 
 void key_free(struct key *key) {
-  if (key == NULL) return;
-  if (key->kind == KEY_AEAD) aead_free(key);
-  else mac_free(key);
+  if (key != NULL) key->destroy(key);
 }
 
 /* Finds the first free slot or grows the table. Keys are few and rarely created. */
@@ -179,7 +173,7 @@ napi_value key_add(napi_env env, struct state *state, struct key *key) {
 }
 
 /* dispose(key): zeroes and frees a key. Does nothing if it was disposed before. */
-static napi_value key_dispose(napi_env env, napi_callback_info info) {
+napi_value key_dispose(napi_env env, napi_callback_info info) {
   struct call call;
   uint32_t place;
   if (!call_begin(&call, env, info, 1) || !call_u32(&call, 0, &place)) return NULL;
@@ -187,72 +181,4 @@ static napi_value key_dispose(napi_env env, napi_callback_info info) {
   key_free(call.state->keys[place]);
   call.state->keys[place] = NULL;
   return NULL;
-}
-
-static void state_free(napi_env env, void *data, void *hint) {
-  (void)env;
-  (void)hint;
-  struct state *state = data;
-  for (size_t at = 0; at < state->key_count; at++) key_free(state->keys[at]);
-  free(state->keys);
-  free(state->shards);
-  entry_cache_free(state->entries);
-  free(state);
-}
-
-static bool export_function(napi_env env, napi_value exports, struct state *state,
-                            const char *name, napi_callback callback) {
-  napi_value function;
-  return napi_create_function(env, name, NAPI_AUTO_LENGTH, callback, state, &function) == napi_ok &&
-         napi_set_named_property(env, exports, name, function) == napi_ok;
-}
-
-NAPI_MODULE_INIT() {
-  static const struct {
-    const char *name;
-    napi_callback callback;
-  } functions[] = {
-      {"aead", aead_new},         {"seal", aead_seal},        {"sealMany", aead_seal_many},
-      {"sealFrom", aead_seal_from},
-      {"open", aead_open},         {"openMany", aead_open_many},
-      {"mac", mac_new},            {"sign", mac_sign},        {"signMany", mac_sign_many},
-      {"dispose", key_dispose},    {"pread", io_pread},       {"preadMany", io_pread_many},
-      {"preadCached", io_pread_cached}, {"fetch", io_fetch},
-      {"crc32", crc32_of},         {"send", io_send},         {"flock", io_flock},
-      {"warm", io_warm},           {"indexRecords", slots_place_many},
-      {"cachePrefetchSlots", slots_touch_many},   {"classifyRecords", slots_judge_many},
-      {"relocateRecords", slots_follow_many}, {"encodeRecords", records_encode_many},
-      {"cachePrefetchKeys", entries_touch_keys},
-      {"evictMany", entries_evict_many}, {"dotProducts", vectors_dot_products},
-      {"screenRows", vectors_screen_rows},
-      {"fastScan", fast_scan},     {"fastRead", fast_read},
-      {"fastEncode", fast_encode}, {"fastApply", fast_apply},
-      {"pageOffset", io_page_offset}, {"pkcs11", pkcs11_call},
-      {"setSlice", schedule_slice},
-      {"forbidCoreDumps", forbid_core_dumps},
-      {"mapFile", map_file},               {"exitProcess", exit_process},
-      {"receivedAgoMs", sockets_received_ago},
-      {"socketsOpen", sockets_open},
-      {"socketsWatch", sockets_watch},     {"socketsClose", sockets_close},
-      {"socketsReceive", sockets_receive}, {"socketsSendMany", sockets_send_many},
-      {"socketsSend", sockets_send},       {"socketsDescriptor", sockets_descriptor},
-      {"socketsListen", sockets_listen},   {"socketsAccept", sockets_accept},
-      {"socketsNames", sockets_names},     {"heapFree", heap_free},
-      {"heapTrim", heap_trim},             {"pagesGiveBack", pages_give_back},
-  };
-  crc32_prepare();
-  struct state *state = calloc(1, sizeof *state);
-  if (state == NULL) return NULL;
-  if (napi_set_instance_data(env, state, state_free, NULL) != napi_ok) {
-    free(state);
-    return NULL;
-  }
-  for (size_t at = 0; at < sizeof functions / sizeof functions[0]; at++)
-    if (!export_function(env, exports, state, functions[at].name, functions[at].callback))
-      return NULL;
-  napi_value version;
-  if (napi_create_uint32(env, ADDON_VERSION, &version) != napi_ok ||
-      napi_set_named_property(env, exports, "version", version) != napi_ok)
-    return NULL;
-  return exports;
 }

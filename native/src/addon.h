@@ -35,6 +35,7 @@ enum key_kind { KEY_AEAD = 1, KEY_MAC = 2 };
 /* A key of any kind. JavaScript refers to it by its index in `keys`, never by its address. */
 struct key {
   enum key_kind kind;
+  void (*destroy)(struct key *key); /* zeroes and frees it */
 };
 
 struct sockets;
@@ -98,9 +99,8 @@ bool throw_plain(napi_env env, const char *text);
  * key and returns NULL. */
 napi_value key_add(napi_env env, struct state *state, struct key *key);
 void key_free(struct key *key);
-void aead_free(struct key *key);
-void mac_free(struct key *key);
 
+napi_value key_dispose(napi_env env, napi_callback_info info);
 napi_value aead_new(napi_env env, napi_callback_info info);
 napi_value aead_seal(napi_env env, napi_callback_info info);
 napi_value aead_seal_from(napi_env env, napi_callback_info info);

@@ -8,11 +8,11 @@ import type { UserInfo } from "../../../src/proto/strongroom/admin/v1/data_pb.ts
 import { usePoll } from "../../api/poll.ts";
 import { problemOf } from "../../api/problem.ts";
 import { useSession } from "../../api/session.ts";
-import { UserLogin } from "../../shell/login.tsx";
 import { Button, Field, Select } from "../../ui/controls.tsx";
 import { ChangeDialog, Opener } from "../../ui/dialog.tsx";
 import { count, plural } from "../../ui/format.ts";
 import { Badge, Card } from "../../ui/layout.tsx";
+import { UserLogin } from "../../ui/login.tsx";
 import { Loaded } from "../../ui/states.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
 import { escaped, fromArray, shortened, unescaped, utf8 } from "../data/bytes.ts";

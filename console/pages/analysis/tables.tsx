@@ -9,8 +9,8 @@ import { bytes, count, duration } from "../../ui/format.ts";
 import { Card } from "../../ui/layout.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
 import { type Bytes, shortened } from "../data/bytes.ts";
-import { TypeBadge } from "../data/key.tsx";
 import { KeyLink } from "../data/key-link.tsx";
+import { TypeBadge } from "../data/type-badge.tsx";
 import { type Folder, type KeyFacts, Sum, type Tally, ttlRanges } from "./tally.ts";
 
 const foldersShownMax = 25;

@@ -26,6 +26,7 @@ import { useReload } from "./parts.tsx";
 import { Past } from "./past.tsx";
 import { type Change, checked, isCut, type Redis } from "./redis.ts";
 import { StringValue } from "./string.tsx";
+import { TypeBadge } from "./type-badge.tsx";
 import { keyTypes } from "./types.ts";
 
 const nameInput: Input = { label: "Name", kind: "line", hint: "Enter any byte as \\xff." };
@@ -34,10 +35,6 @@ const taken = "A key with this name already exists";
 export const typeOptions = Object.entries(keyTypes).map(
   ([name, type]) => [name, (type as KeyType).title] as const,
 );
-
-export function TypeBadge({ type }: { type: string }) {
-  return <span class={`badge type ${type}`}>{keyTypes[type]?.title ?? type}</span>;
-}
 
 async function describe(redis: Redis, name: Bytes) {
   const reads = [["TYPE"], ["PTTL"], ["MEMORY", "USAGE"]].map((words) => [...words, name]);

@@ -10,11 +10,12 @@ import { Icon } from "../../ui/icon.tsx";
 import { Empty, Loaded } from "../../ui/states.tsx";
 import { type Bytes, escaped, shortened } from "./bytes.ts";
 import { DeleteMatches } from "./delete-matches.tsx";
-import { TypeBadge, typeOptions } from "./key.tsx";
+import { typeOptions } from "./key.tsx";
 import { SearchField } from "./parts.tsx";
 import type { Redis } from "./redis.ts";
 import { firstScan, type Scan, type Search, scanOn } from "./scan.ts";
 import { literally, rowsPerStep, sortedNames, type TreeRow, treeRows } from "./tree.ts";
+import { TypeBadge } from "./type-badge.tsx";
 
 /** Maximum number of names that the page keeps. */
 const namesMax = 100_000;

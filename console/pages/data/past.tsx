@@ -15,8 +15,8 @@ import { ProblemBanner } from "../../ui/states.tsx";
 import { Table } from "../../ui/table.tsx";
 import { type Bytes, escaped, fromArray, shortened, toArray, unescaped } from "./bytes.ts";
 import { typedFor } from "./forms.tsx";
-import { TypeBadge } from "./key.tsx";
 import type { Redis } from "./redis.ts";
+import { TypeBadge } from "./type-badge.tsx";
 import { ValueField } from "./value.tsx";
 
 const pastService = clientOf(proto.PastService);

@@ -11,11 +11,11 @@ import type {
 import { admin } from "../../api/client.ts";
 import { usePoll } from "../../api/poll.ts";
 import { useSession } from "../../api/session.ts";
-import { UserLogin } from "../../shell/login.tsx";
 import { Button } from "../../ui/controls.tsx";
 import { attempt, Dialog, Opener } from "../../ui/dialog.tsx";
 import { ago, bytes, count, duration, plural, time } from "../../ui/format.ts";
 import { Badge, Card, Facts, Progress, type Tone } from "../../ui/layout.tsx";
+import { UserLogin } from "../../ui/login.tsx";
 import { Loaded } from "../../ui/states.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
 import { shortened, utf8 } from "../data/bytes.ts";

@@ -34,7 +34,7 @@ struct aead_key {
   uint8_t aad[PREFIX_BYTES_MAX + JOINED_BYTES_MAX];
 };
 
-void aead_free(struct key *base) {
+static void aead_free(struct key *base) {
   struct aead_key *key = (struct aead_key *)base;
   /* The contexts hold the key schedule. Freeing them zeroes it. */
   EVP_CIPHER_CTX_free(key->sealer);
@@ -64,6 +64,7 @@ napi_value aead_new(napi_env env, napi_callback_info info) {
     return NULL;
   }
   key->base.kind = KEY_AEAD;
+  key->base.destroy = aead_free;
   key->prefix_length = prefix.length;
   if (prefix.length > 0) memcpy(key->aad, prefix.data, prefix.length);
   key->sealer = EVP_CIPHER_CTX_new();

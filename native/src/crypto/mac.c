@@ -18,7 +18,7 @@ struct mac_key {
 };
 
 /* OpenSSL zeroes the key and the hash states. */
-void mac_free(struct key *base) {
+static void mac_free(struct key *base) {
   EVP_MAC_CTX_free(((struct mac_key *)base)->context);
   free(base);
 }
@@ -44,6 +44,7 @@ napi_value mac_new(napi_env env, napi_callback_info info) {
     return NULL;
   }
   key->base.kind = KEY_MAC;
+  key->base.destroy = mac_free;
   return key_add(env, call.state, &key->base);
 }
 

@@ -178,7 +178,7 @@ int32_t *key_find(struct run *run, uint32_t type) {
     return run->line;
   }
   if (run->line == NULL) require(has_option(run, OPTION_COMPLETE));
-  if (definition_of(run->command)->route == ROUTE_READ) {
+  if (is_read(run->command)) {
     require(!has_option(run, OPTION_MISS_EVENTS));
   } else if (has_option(run, OPTION_EVENTS)) {
     /* A write that finds an expired key causes an event. */

@@ -6,7 +6,7 @@
 #ifndef STRONGROOM_HANDLERS_H
 #define STRONGROOM_HANDLERS_H
 
-#include "fastpath/command.h"
+#include "fastpath/run.h"
 
 /* keys.c */
 void exists(struct run *run);

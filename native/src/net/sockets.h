@@ -1,5 +1,5 @@
 /*
- * The set of sockets of one environment: sockets.c manages it, sockets_io.c moves bytes,
+ * The set of sockets of one environment: sockets_set.c manages it, sockets_io.c moves bytes,
  * sockets_listen.c accepts connections, sockets_poll.c polls them in the event loop.
  */
 #ifndef STRONGROOM_SOCKETS_H

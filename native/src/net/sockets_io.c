@@ -61,13 +61,6 @@ static void take(const struct sockets *sockets, struct received *into, uint32_t 
   else if (writable) received_row(into, place, true, -EAGAIN);
 }
 
-uint32_t sockets_ask(struct sockets *sockets) {
-  int found;
-  do found = epoll_wait(sockets->epoll, sockets->events, EVENTS_MAX, 0);
-  while (found < 0 && errno == EINTR);
-  return found < 0 ? 0 : (uint32_t)found;
-}
-
 static void take_all(struct sockets *sockets, uint32_t found, struct received *into) {
   for (uint32_t n = 0; n < found && received_room(into) > 0; n++) {
     uint64_t whose = sockets->events[n].data.u64;

@@ -11,10 +11,19 @@
  */
 #include "net/sockets.h"
 
+#include <errno.h>
+
 #define BUSY_AFTER_MIN 1u
 #define BUSY_AFTER_MAX 1024u
 /* A busy period of fewer ticks was not worth the switch. */
 #define BUSY_TURNS_MIN 3u
+
+uint32_t sockets_ask(struct sockets *sockets) {
+  int found;
+  do found = epoll_wait(sockets->epoll, sockets->events, EVENTS_MAX, 0);
+  while (found < 0 && errno == EINTR);
+  return found < 0 ? 0 : (uint32_t)found;
+}
 
 static void call_back(struct sockets *sockets) {
   napi_env env = sockets->env;

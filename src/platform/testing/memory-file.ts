@@ -6,25 +6,41 @@
 import { assert } from "../../base/assert.ts";
 import type { DiskFile, OpenOptions } from "../../base/ports.ts";
 import { directAlignment } from "../disk/aligned.ts";
-import type { MemoryDisk } from "./memory-disk.ts";
 import { type MemoryInode, sectorBytes } from "./memory-inode.ts";
+import type { MemoryPageCache } from "./memory-page-cache.ts";
 
 /** An error like Node's own. */
 export function diskError(code: string, path: string): NodeJS.ErrnoException {
   return Object.assign(new Error(`${code}: ${path}`), { code, path });
 }
 
+/** What a file needs from its MemoryDisk. */
+interface Device {
+  readonly incarnation: number;
+  readonly room: number;
+  readonly pageCache: MemoryPageCache | null;
+  checkAlive(): void;
+  access(kind: "read", path: string, position: number): void;
+  step(
+    operation: "write" | "sync" | "truncate",
+    path: string,
+    happen: () => void,
+    lasting: () => void,
+    failing?: () => void,
+  ): void;
+}
+
 export class MemoryFile implements DiskFile {
   readonly path: string;
   readonly direct: boolean;
   readonly fd = -1;
-  readonly #disk: MemoryDisk;
+  readonly #disk: Device;
   readonly #inode: MemoryInode;
   readonly #options: OpenOptions;
   readonly #incarnation: number;
   #open = true;
 
-  constructor(disk: MemoryDisk, path: string, inode: MemoryInode, options: OpenOptions) {
+  constructor(disk: Device, path: string, inode: MemoryInode, options: OpenOptions) {
     this.path = path;
     this.direct = options.direct === true;
     this.#disk = disk;

@@ -1,5 +1,5 @@
 /**
- * The closed list of commands that the addon can run. native/src/fastpath/command.c has the same
+ * The closed list of commands that the addon can run. native/src/fastpath/table.c has the same
  * list in the same order, and defines which forms of each command it takes. The list is part of the
  * meaning of a log entry, because its writes have a free allowance (`shortWrite`).
  * @module

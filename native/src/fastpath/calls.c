@@ -3,6 +3,7 @@
  * first one that it leaves to TypeScript, and returns the number of completed commands.
  */
 #include "fastpath/entry.h"
+#include "fastpath/table.h"
 #include "fastpath/tree.h"
 
 /* The memory of this many keys is prefetched together. */

@@ -3,7 +3,7 @@
  * comes from the network, so only its canonical form is accepted: an array of bulk strings whose
  * lengths have no sign and no leading zeros.
  */
-#include "fastpath/command.h"
+#include "fastpath/table.h"
 
 #include "fastpath/handlers.h"
 
@@ -46,14 +46,6 @@ const struct definition definitions[KINDS] = {
 #define LINE_END_BYTES 2
 #define LINE_END 0x0d0a
 #define LENGTH_DIGITS_MAX 5
-#define LOWER_CASE_BIT 0x20
-
-bool is_word(struct bytes text, const char *word) {
-  size_t at = 0;
-  for (; word[at] != '\0'; at++)
-    if (at == text.length || (u8_at(text, at) | LOWER_CASE_BIT) != (uint8_t)word[at]) return false;
-  return at == text.length;
-}
 
 /* The node proposes these commands without a dry run, so their arguments must bound their work. */
 static bool is_short(const struct command *command) {

@@ -6,9 +6,9 @@ import { useState } from "preact/hooks";
 import { type Problem, problemOf } from "../api/problem.ts";
 import { rootPath } from "../api/root.ts";
 import { logIn, useSession } from "../api/session.ts";
-import { Button, Copyable, Field } from "../ui/controls.tsx";
-import { Banner, Card } from "../ui/layout.tsx";
-import { ProblemBanner } from "../ui/states.tsx";
+import { Button, Copyable, Field } from "./controls.tsx";
+import { Banner, Card } from "./layout.tsx";
+import { ProblemBanner } from "./states.tsx";
 
 function LoginForm() {
   const { defaultIsOpen } = useSession();
