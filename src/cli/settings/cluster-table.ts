@@ -83,6 +83,7 @@ export const clusterSettings = {
     max: 0xffff_ffff,
     default: 0,
     help: "refuse to run with a peer key below this id; a join token sets it",
+    hidden: true,
   },
   "keep-leader": {
     kind: "switch",

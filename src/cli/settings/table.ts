@@ -122,6 +122,7 @@ export const settingTable = {
     choices: ["on", "off"],
     default: "on",
     help: "after a start, load all data into the cache in the background, if it fits",
+    hidden: true,
   },
   compress: {
     kind: "switch",
@@ -420,6 +421,7 @@ export const settingTable = {
     max: 4 * gibibyte,
     default: 16 * mebibyte,
     help: "flush to the store after this many changed bytes",
+    hidden: true,
   },
   "flush-interval-ms": {
     kind: "count",
@@ -427,6 +429,7 @@ export const settingTable = {
     max: 3_600_000,
     default: 2000,
     help: "maximum time between a change and its flush to the store",
+    hidden: true,
   },
   "segment-bytes": {
     kind: "size",
@@ -434,6 +437,7 @@ export const settingTable = {
     max: 2 * gibibyte,
     default: undefined,
     help: "maximum size of a store segment",
+    hidden: true,
   },
   "log-file-bytes": {
     kind: "size",
@@ -441,6 +445,7 @@ export const settingTable = {
     max: 2 * gibibyte,
     default: undefined,
     help: "maximum size of a log file",
+    hidden: true,
   },
   "admin-port": {
     kind: "count",
