@@ -4,8 +4,10 @@
 import { posix } from "node:path";
 import { expect, test } from "vitest";
 import {
+  featureHooks,
   forbiddenNames,
   hasLayer,
+  importsFeature,
   mayImport,
   mayImportBuiltin,
   mayImportPackage,
@@ -14,6 +16,8 @@ import { importsOf, isTestFile, type SourceFile, sourceFiles, withoutText } from
 
 const modules = sourceFiles("src", [".ts"]).filter((file) => !isTestFile(file.path));
 
+const consoleModules = sourceFiles("console", [".ts", ".tsx"]);
+
 /** Imports of files in the repository, as paths from its root. */
 function internalImports(file: SourceFile): string[] {
   return importsOf(file.text)
@@ -21,8 +25,8 @@ function internalImports(file: SourceFile): string[] {
     .map((name) => posix.normalize(posix.join(posix.dirname(file.path), name)));
 }
 
-function eachModule(complaint: (file: SourceFile) => string[]): string[] {
-  return modules.flatMap((file) => complaint(file).map((text) => `${file.path}: ${text}`));
+function eachModule(complaint: (file: SourceFile) => string[], files = modules): string[] {
+  return files.flatMap((file) => complaint(file).map((text) => `${file.path}: ${text}`));
 }
 
 test("layers: every module of src belongs to a layer", () => {
@@ -30,8 +34,9 @@ test("layers: every module of src belongs to a layer", () => {
 });
 
 test("layers: imports only go down", () => {
-  const upward = eachModule((file) =>
-    internalImports(file).filter((path) => !mayImport(file.path, path)),
+  const upward = eachModule(
+    (file) => internalImports(file).filter((path) => !mayImport(file.path, path)),
+    [...modules, ...consoleModules],
   );
   expect(upward).toEqual([]);
 });
@@ -42,7 +47,16 @@ test("layers: an import that goes up or sideways is refused, at every depth", ()
   expect(mayImport("src/state/machine/machine.ts", "src/storage/log/log.ts")).toBe(false);
   expect(mayImport("src/replica/propose/proposer.ts", "src/replica/replica.ts")).toBe(false);
   expect(mayImport("src/state/keyspace/pages/root.ts", "src/state/keyspace/api.ts")).toBe(false);
+  expect(mayImport("src/storage/log/log.ts", "src/resp/writer.ts")).toBe(false);
+  expect(mayImport("console/pages/index.ts", "console/shell/app.tsx")).toBe(false);
   expect(mayImportBuiltin("src/servers/redis/host.ts", "node:net")).toBe(false);
+});
+
+test("layers: exactly the listed modules of the engine import search or queues", () => {
+  const importers = modules
+    .filter((file) => internalImports(file).some((path) => importsFeature(file.path, path)))
+    .map(({ path }) => posix.relative("src", path));
+  expect(importers).toEqual(featureHooks);
 });
 
 test("layers: src imports no tests and no files outside src", () => {
@@ -82,8 +96,7 @@ test("layers: clocks, randomness and the process are only used where they are al
   expect(refused).toEqual([]);
 });
 
-test("layers: there are no import cycles", () => {
-  const graph = new Map(modules.map((file) => [file.path, internalImports(file)]));
+function cyclesIn(graph: ReadonlyMap<string, readonly string[]>): string[] {
   const done = new Set<string>();
   const trail: string[] = [];
   const cycles: string[] = [];
@@ -97,7 +110,28 @@ test("layers: there are no import cycles", () => {
     done.add(path);
   };
   for (const path of graph.keys()) visit(path);
-  expect(cycles).toEqual([]);
+  return cycles;
+}
+
+test("layers: there are no import cycles", () => {
+  const files = [...modules, ...consoleModules];
+  expect(cyclesIn(new Map(files.map((file) => [file.path, internalImports(file)])))).toEqual([]);
+});
+
+test("layers: no C files of the addon use each other's functions in a cycle", () => {
+  const files = sourceFiles("native/src", [".c"]);
+  const definition = /^(?!static)\w[\w *]*?(\w+)\([^;{]*\{/gm;
+  const homes = new Map<string, string>();
+  for (const { path, text } of files)
+    for (const [, name] of text.matchAll(definition)) homes.set(name, path);
+  expect(homes.get("call_begin")).toBe("native/src/addon.c");
+  // A call, or a pointer at the end of a table's row.
+  const use = /(?<![\w.>])\w+(?=[(}])/g;
+  const usedBy = ({ path, text }: SourceFile): string[] =>
+    (withoutText(text).match(use) ?? [])
+      .flatMap((name) => homes.get(name) ?? [])
+      .filter((home) => home !== path);
+  expect(cyclesIn(new Map(files.map((file) => [file.path, usedBy(file)])))).toEqual([]);
 });
 
 test("layers: all forms of imports are recognized", () => {

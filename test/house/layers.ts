@@ -25,6 +25,7 @@ const orders: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["cli", "library"],
     ["bin", "index.ts"],
   ],
+  console: [["api"], ["ui"], ["pages"], ["shell"], [""]],
   "src/platform": [["native"], ["crypto", "process"], ["net", "disk"], ["objects"]],
   "src/crypto": [[""], ["kek"]],
   "src/formats": [
@@ -101,8 +102,42 @@ export function hasLayer(path: string): boolean {
   return orderedFoldersOf(path).every((folder) => placeIn(folder, path).layer >= 0);
 }
 
+/** The folders that encrypt and store data. They can be audited without any knowledge of Redis. */
+const core = ["crypto", "formats", "control", "storage"];
+
+/** Search and queues are built on the engine, which knows them only at `featureHooks`. */
+const features = [
+  ...["state/search", "state/commands/search", "replica/search"],
+  ...["state/commands/queues", "replica/queue-maintenance.ts"],
+];
+
+/** The only modules of the engine, up to `node`, that may import `features`. */
+export const featureHooks = [
+  "backup/read/find.ts",
+  "cluster/doctor/running-digest.ts",
+  "key-management/erasure/search.ts",
+  "key-management/erasure/writes.ts",
+  "node/peer-calls.ts",
+  "node/restore/export.ts",
+  "node/restore/index-commands.ts",
+  "replica/api/queue-api.ts",
+  "replica/engine.ts",
+  "replica/maintenance.ts",
+  "replica/replica.ts",
+  "state/commands/command.ts",
+  "state/commands/scripting/limits.ts",
+  "state/commands/table.ts",
+  "state/machine/machine.ts",
+];
+
+/** True if this is an import of search or queues by the rest of the engine. */
+export function importsFeature(from: string, to: string): boolean {
+  return isIn(from, ["state", ...nodeFolders]) && !isIn(from, features) && isIn(to, features);
+}
+
 /** True if one module may import another one. Both paths start at the repository's root. */
 export function mayImport(from: string, to: string): boolean {
+  if (isIn(from, core) && isIn(to, ["resp"])) return false;
   return orderedFoldersOf(from)
     .filter((folder) => to.startsWith(`${folder}/`))
     .every((folder) => {
