@@ -1,18 +1,19 @@
 /**
- * Three kinds of tests. `house`: the rules of the repository. `unit`: beside the code, quick, in
- * workers that keep their modules from file to file. `process`: the rest of test/, whole nodes on
- * real files.
+ * Four kinds of tests. `house`: the rules of the repository. `unit`: beside the code, in workers
+ * that keep their modules from file to file. `process`: the rest of test/, whole nodes on real
+ * files. `smoke`: the few process tests that `npm test` runs. The mode is the tier of the run
+ * (docs/development/testing.md).
  * @module
  */
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 import { sized } from "./src/platform/testing/sized.ts";
-import { tags } from "./test/support/needs.ts";
+import { tagsFor } from "./test/support/needs.ts";
 
 /** Starts the longest files first, so that none of them runs alone at the end. */
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const long = /\/test\/(faults|cluster|keys|etcd|install)\//;
+    const long = /\/test\/(faults|cluster|keys|etcd|install|smoke|simulation)\//;
     const rank = ({ moduleId }: TestSpecification): number => (long.test(moduleId) ? 0 : 1);
     return (await super.sort(files)).sort((a, b) => rank(a) - rank(b));
   }
@@ -29,7 +30,6 @@ const fewerCollections = [
 
 const timeoutMs = sized(300_000, 3_600_000);
 const shared = {
-  tags: [...tags, { name: "slow" }],
   pool: "forks",
   // More workers than two cores, because many tests wait for timers or for other processes.
   maxWorkers: 4,
@@ -43,18 +43,28 @@ const shared = {
   experimental: { viteModuleRunner: false, nodeLoader: false },
 };
 
-export default defineConfig({
-  test: {
-    sequence: { sequencer: LongestFirst },
-    projects: [
-      { name: "house", include: ["test/house/**/*.test.ts"] },
-      { name: "unit", include: ["{src,native,bench}/**/*.test.ts"], isolate: false },
-      {
-        name: "process",
-        include: ["test/**/*.test.ts"],
-        exclude: ["test/house/**"],
-      },
-    ].map((project) => ({ test: { ...shared, ...project } })),
-    coverage: { provider: "v8", include: ["src/**/*.ts"], exclude: ["src/**/*.test.ts"] },
-  },
+const house = ["test/house/**/*.test.ts"];
+const smoke = [
+  "test/smoke/**/*.test.ts",
+  "test/simulation/simulation.test.ts",
+  "test/upgrade/*.test.ts",
+];
+const projects = [
+  { name: "house", include: house },
+  { name: "unit", include: ["{src,native,bench}/**/*.test.ts"], isolate: false },
+  { name: "smoke", include: smoke },
+  { name: "process", include: ["test/**/*.test.ts"], exclude: [...house, ...smoke] },
+];
+
+export default defineConfig(({ mode }) => {
+  const tags = tagsFor(mode);
+  return {
+    test: {
+      sequence: { sequencer: LongestFirst },
+      projects: projects
+        .filter(({ name }) => mode !== "quick" || name !== "process")
+        .map((project) => ({ test: { ...shared, tags, ...project } })),
+      coverage: { provider: "v8", include: ["src/**/*.ts"], exclude: ["src/**/*.test.ts"] },
+    },
+  };
 });

@@ -6,7 +6,7 @@
 import { Redis } from "ioredis";
 import { makeServers } from "./servers.ts";
 
-/** `npm test` installs it. */
+/** `npm run test:setup` installs it. */
 const redis8 = new URL("../.conda/redis-server/bin/redis-server", import.meta.url).pathname;
 const names = 200_000;
 const requests = 600_000;

@@ -20,7 +20,8 @@ if ! command -v apt-get >/dev/null 2>&1; then
 fi
 as_root=
 if [ "$(id -u)" != 0 ]; then
-  if ! sudo -n true 2>/dev/null; then
+  # In a terminal, sudo may ask for a password.
+  if ! { sudo -n true || { [ -t 0 ] && sudo -v; }; } 2>/dev/null; then
     echo "strongroom: run 'sudo apt-get install$missing' first" >&2
     exit 1
   fi

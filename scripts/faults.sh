@@ -7,7 +7,7 @@ set -eu
 here=$(dirname -- "$0")
 
 PATH=$PATH:/usr/local/go/bin
-command -v go >/dev/null 2>&1 || {
+go env GOVERSION 2>/dev/null | grep -qE '^go1\.(2[1-9]|[3-9][0-9])' || {
   echo "strongroom: the test of faults needs Go 1.21 or later" >&2
   exit 3
 }

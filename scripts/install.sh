@@ -1,7 +1,6 @@
 #!/bin/sh
 # Installs the locked dependencies if node_modules does not hold them. Otherwise it is quick and
-# silent. Without --tools, it installs only what a node needs. Only `npm start`, `test`, `check`,
-# `bench` and `example` call this script.
+# silent. Without --tools, it installs only what a node needs. `npm run strongroom` never calls it.
 #
 # A node may be running from node_modules, and the network may be down. So npm installs into another
 # folder, which takes the place of node_modules only when it is complete.
@@ -40,6 +39,8 @@ install() {
   cp package.json package-lock.json .npmrc "$staging"
   packages=--omit=dev
   [ -z "$tools" ] || packages=--include=dev
+  # `npm pack --dry-run` passes its option on through the environment.
+  unset npm_config_dry_run
   if ! (cd "$staging" && npm ci "$packages" --loglevel=error --no-audit --no-fund >&2); then
     rm -rf "$staging"
     echo "strongroom: the dependencies could not be installed; node_modules was not changed." \

@@ -5,5 +5,5 @@ set -eu
 here=$(dirname -- "$0")
 . "$here/node.sh"
 cd "$root"
-sh scripts/run.sh --tool buf lint proto
+sh scripts/dev.sh --tool buf lint proto
 exec sh scripts/run.sh --tool buf generate proto --template proto/buf.gen.yaml --output "${1:-.}"

@@ -5,10 +5,13 @@
  * status of each step, `<step>.log` with its output and, for test steps, `<step>.json` with the
  * report of vitest. A step that failed without a failed test counts as one failure, so that no
  * error is missed. Its cause is an error outside of the tests, which only the output shows.
+ *
+ * Usage: tally.ts DIRECTORY quick|all|part. With `all`, a test file that did not run is a failure.
  * @module
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join, relative } from "node:path";
+import { sourceFiles } from "../test/house/sources.ts";
 
 interface Report {
   readonly numPassedTests: number;
@@ -19,7 +22,7 @@ interface Report {
     readonly assertionResults: readonly {
       readonly status: string;
       readonly fullName: string;
-      readonly meta: { readonly needs?: string };
+      readonly meta: { readonly needs?: string; readonly omitted?: boolean };
       readonly failureMessages: readonly string[];
     }[];
   }[];
@@ -27,7 +30,7 @@ interface Report {
 
 const messageLines = 6;
 const outputLines = 40;
-const folder = process.argv[2] ?? ".";
+const [folder = ".", scope] = process.argv.slice(2);
 let passed = 0;
 let failed = 0;
 let skipped = 0;
@@ -41,7 +44,7 @@ for (const file of readdirSync(folder)
   const failures = report?.numFailedTests ?? (succeeded ? 0 : 1);
   passed += report?.numPassedTests ?? (succeeded ? 1 : 0);
   failed += succeeded ? failures : Math.max(failures, 1);
-  if (report !== undefined) skipped += listSkipped(report);
+  if (report !== undefined) countNotRun(report);
   if (succeeded) continue;
   console.log(`failed: ${step}`);
   if (report !== undefined) explain(report);
@@ -50,18 +53,36 @@ for (const file of readdirSync(folder)
 console.log(`${passed} passed, ${failed} failed, ${skipped} skipped`);
 process.exitCode = failed === 0 && passed > 0 ? 0 : 1;
 
-/** Prints the tests that did not run. @returns their number. */
-function listSkipped(report: Report): number {
-  const lines = report.testResults.flatMap(({ name, assertionResults }) =>
-    assertionResults
-      .filter(({ status }) => status !== "passed" && status !== "failed")
-      .map(({ fullName, meta }) => {
-        const reason = meta.needs === undefined ? "its setup failed" : `needs ${meta.needs}`;
-        return `skipped: ${relative(process.cwd(), name)} > ${fullName}: ${reason}`;
-      }),
-  );
-  for (const line of lines) console.log(line);
-  return lines.length;
+/** Prints and counts what did not run. Only the tier or a missing need excuses that. */
+function countNotRun({ testResults }: Report): void {
+  const files = new Set(sourceFiles("", [".test.ts", ".test.tsx"]).map(({ path }) => path));
+  let omitted = 0;
+  for (const { name, assertionResults } of testResults) {
+    const file = relative(process.cwd(), name);
+    files.delete(file);
+    for (const { status, fullName, meta } of assertionResults) {
+      if (status === "passed" || status === "failed") continue;
+      if (meta.omitted === true) {
+        omitted++;
+      } else if (meta.needs === undefined) {
+        failAsNotRun(`${file} > ${fullName}`);
+      } else {
+        console.log(`skipped: ${file} > ${fullName}: needs ${meta.needs}`);
+        skipped++;
+      }
+    }
+  }
+  if (scope === "all") for (const file of files) failAsNotRun(file);
+  if (scope === "quick")
+    console.log(
+      `omitted: ${omitted} tests and ${files.size} further test files, which are slow or need ` +
+        "other programs. 'npm run test:all' runs them",
+    );
+}
+
+function failAsNotRun(what: string): void {
+  console.log(`failed: ${what} did not run`);
+  failed++;
 }
 
 function explain(report: Report): void {

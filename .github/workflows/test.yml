@@ -4,17 +4,39 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 2 * * *"
   workflow_call:
 
 permissions:
   contents: read
 
 jobs:
-  linux:
+  quick:
     runs-on: ubuntu-24.04
-    # The tests install Debian packages, and some need root.
-    container: node:20-bookworm
-    timeout-minutes: 45
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 20
+      - run: npm test
+
+  all:
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1, 2, 3, 4]
+    env:
+      TIER: ${{ (github.event_name == 'schedule' || github.ref_type == 'tag') && 'long' || 'all' }}
+    runs-on: ubuntu-24.04
+    container:
+      image: node:20-bookworm
+      # Some tests create namespaces and mount file systems.
+      options: --privileged --init
+    timeout-minutes: 360
     steps:
       - uses: actions/checkout@v5
         with:
@@ -29,7 +51,8 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: .ci/run
+      - run: npm run test:setup
+      - run: npm run "test:$TIER" -- --shard=${{ matrix.shard }}/${{ strategy.job-total }}
 
   macos:
     runs-on: macos-15

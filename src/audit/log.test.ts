@@ -80,7 +80,9 @@ test("audit log: counted events are written after their minute", async () => {
   expect(world.delays).toEqual([]);
 });
 
-test("audit log: files are rotated by size, and a bounded number is kept", async () => {
+test("audit log: files are rotated by size, and a bounded number is kept", {
+  tags: "slow",
+}, async () => {
   const world = new World();
   const file = new AuditFile(world.options);
   const line = JSON.stringify({ what: "x".repeat(900_000) });

@@ -24,7 +24,7 @@ test("queue: behaves like an array", () => {
   );
 });
 
-test("queue: removed elements can be garbage-collected", () => {
+test("queue: removed elements can be garbage-collected", { tags: "slow" }, () => {
   const queue = new Queue<number>();
   for (let n = 0; n < 100_000; n++) queue.push(n);
   for (let n = 0; n < 100_000; n++) expect(queue.shift()).toBe(n);

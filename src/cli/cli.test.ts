@@ -115,7 +115,9 @@ async function whileServing(work: () => Promise<void>, ...more: string[]): Promi
   return ended;
 }
 
-test("serve: opens node, then sockets; closes sockets, then node; exit status 0", async () => {
+test("serve: opens node, then sockets; closes sockets, then node; exit status 0", {
+  tags: "slow",
+}, async () => {
   const ended = await whileServing(
     async () => {
       expect(readRunFile(context.disk, stateFolder())?.url).toMatch(/^http:/);

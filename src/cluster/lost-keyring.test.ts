@@ -30,17 +30,21 @@ const histories: Record<string, (cluster: TestCluster, leader: TestNode) => Prom
   },
 };
 
-test.for(Object.entries(histories))("lost keyring: the node returns if %s", async ([, history]) => {
-  const cluster = new TestCluster();
-  const leader = await cluster.open("a");
-  await leader.run("set", "k", "1");
-  await (await cluster.open("b")).node.close();
-  await history(cluster, leader);
-  cluster.disks.get("b")?.unlink(path);
-  const back = await cluster.open("b");
-  await inStep([leader, back]);
-  expect(hashOf(back)).toBe(hashOf(leader));
-  expect(back.alarms.join()).toContain("sidecar-rebuilt");
-  expect(cluster.disks.get("b")?.status(path)).not.toBe(null);
-  await closeAll([leader, back]);
-});
+test.for(Object.entries(histories))(
+  "lost keyring: the node returns if %s",
+  { tags: "slow" },
+  async ([, history]) => {
+    const cluster = new TestCluster();
+    const leader = await cluster.open("a");
+    await leader.run("set", "k", "1");
+    await (await cluster.open("b")).node.close();
+    await history(cluster, leader);
+    cluster.disks.get("b")?.unlink(path);
+    const back = await cluster.open("b");
+    await inStep([leader, back]);
+    expect(hashOf(back)).toBe(hashOf(leader));
+    expect(back.alarms.join()).toContain("sidecar-rebuilt");
+    expect(cluster.disks.get("b")?.status(path)).not.toBe(null);
+    await closeAll([leader, back]);
+  },
+);

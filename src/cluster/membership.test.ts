@@ -32,7 +32,9 @@ async function requireUnharmed(nodes: readonly TestNode[]): Promise<void> {
   for (const { node } of nodes) expect(node.status().state).toBe("serving");
 }
 
-test("membership: an old copy of a disk is refused, and halts nobody", async () => {
+test("membership: an old copy of a disk is refused, and halts nobody", {
+  tags: "slow",
+}, async () => {
   const cluster = new TestCluster();
   const nodes = await started(cluster, "a", "b", "c");
   await nodes[2]?.node.checkpoint();
@@ -308,7 +310,9 @@ test("membership: every node accepts key operations, and the leader runs them on
   await closeAll(nodes);
 });
 
-test("membership: a key is retired only when no node has data under it", async () => {
+test("membership: a key is retired only when no node has data under it", {
+  tags: "slow",
+}, async () => {
   const cluster = new TestCluster();
   const nodes = await started(cluster, "a", "b");
   const leader = await leaderOf(nodes);
@@ -394,7 +398,9 @@ test("membership: clients do not wait for a log that does not answer", async () 
   await node.node.close();
 });
 
-test("membership: a node that was off while its key was retired gets a new store", async () => {
+test("membership: a node that was off while its key was retired gets a new store", {
+  tags: "slow",
+}, async () => {
   const cluster = new TestCluster();
   const nodes = await started(cluster, "a", "b", "c");
   cluster.group.mayLead = (id) => id !== "c";

@@ -13,7 +13,9 @@ import { set } from "../state/commands/strings/set.ts";
 import type { SharedLog } from "../storage/log/testing/shared-log.ts";
 import { leaderOf, TestCluster } from "./testing/nodes.ts";
 
-test("unreachable: a write without an outcome ends its client; the node can stop", async () => {
+test("unreachable: a write without an outcome ends its client; the node can stop", {
+  tags: "slow",
+}, async () => {
   const cluster = new TestCluster();
   let aheadMs = 0;
   const clock = {

@@ -4,7 +4,7 @@
 // The test then restarts the node, compares the data and retries the request.
 
 import { expect, test, vi } from "vitest";
-import { fresh, openTestNode, type TestNode } from "../node/testing/harness.ts";
+import { fresh, openTestNode, type TestNode, timedFlushes } from "../node/testing/harness.ts";
 import { chooser } from "../platform/testing/chooser.ts";
 import { type CrashVariant, MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { pause, until } from "../platform/testing/wait.ts";
@@ -75,7 +75,7 @@ async function incarnations(seed: number, mutation: Mutation, rounds: number): P
   for (let round = 0; round < rounds; round++) {
     if (request === "") request = `${seed.toString(16)}${round}`.padStart(31, "a").concat("1");
     let node: TestNode | null = null;
-    const open = () => openTestNode(disk, { keks: names }, { openKek: keks.open });
+    const open = () => openTestNode(disk, { ...timedFlushes, keks: names }, { openKek: keks.open });
     try {
       node = await open();
       await check(node, written);
@@ -100,13 +100,14 @@ async function incarnations(seed: number, mutation: Mutation, rounds: number): P
     void node?.node.close().catch(() => {});
     disk = after;
   }
-  const node = await openTestNode(disk, { keks: names }, { openKek: keks.open });
+  const node = await openTestNode(disk, { ...timedFlushes, keks: names }, { openKek: keks.open });
   await check(node, written);
   await node.node.close();
 }
 
 test.each(mutations.map((mutation, nth) => [nth, mutation] as const))(
   "keys: a key operation survives a crash at any disk operation and is done once (%i)",
+  { tags: "slow" },
   async (nth, mutation) => {
     await incarnations(100 + nth, mutation, 8);
   },

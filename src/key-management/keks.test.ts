@@ -38,7 +38,7 @@ interface Setup extends NodeDeps {
 async function start(disk: MemoryDisk, keks: Missing, names: string[], setup: Setup = {}) {
   const { options, ...deps } = setup;
   const openKek = async (spec: string) => keks.find(spec);
-  return openTestNode(disk, { keks: names, ...options }, { openKek, ...deps });
+  return openTestNode(disk, { keks: names, ...options }, { openKek, checksKeks: true, ...deps });
 }
 
 function shiftedClock() {
@@ -167,7 +167,7 @@ test("key file: the node notices its loss, and the data is saved before a restar
   ] as const)
     writeFileSync(name, Buffer.alloc(32, byte), { mode: 0o600 });
   const { shift, clock } = shiftedClock();
-  const node = await openTestNode(disk, { keks: [`file:${path}`] }, { clock });
+  const node = await openTestNode(disk, { keks: [`file:${path}`] }, { clock, checksKeks: true });
   const { keys } = node.node;
   const health = () => keys.keyring().keks.map(({ healthy, reason }) => [healthy, reason]);
   const warnings = async () => (await healthPages(node.node, () => true)["/readyz"]?.())?.text;

@@ -20,7 +20,7 @@ export function startKeyMaintenance(replica: Replica): void {
   const policy = parsePolicy(options.rotateAfter ?? []);
   reportMismatch(control.keys.values(), kekSet.keks, alarm);
   addRotationJobs(replica, policy);
-  addKekCheckJob(replica);
+  if (replica.node.checksKeks) addKekCheckJob(replica);
   addKekRenewalJob(replica);
   if (state.haltedBy === null) replica.rewrites.resume();
   addPurgeJob(replica);

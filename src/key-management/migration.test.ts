@@ -5,12 +5,12 @@
 // repeat them with a crash at each disk operation, a restart, and the remaining steps.
 
 import { expect, test } from "vitest";
-import { fresh, openTestNode, type TestNode } from "../node/testing/harness.ts";
+import { fresh, openTestNode, type TestNode, timedFlushes } from "../node/testing/harness.ts";
 import { type CrashVariant, MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { sized } from "../platform/testing/sized.ts";
 
-const off = { encryption: "off" } as const;
-const migrating = { encryption: "migrate" } as const;
+const off = { ...timedFlushes, encryption: "off" } as const;
+const migrating = { ...timedFlushes, encryption: "migrate" } as const;
 const canary = "CANARY";
 const request = (n: number): string => n.toString(16).padStart(32, "0");
 const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 2));
@@ -230,7 +230,7 @@ async function stopAt(at: number): Promise<boolean> {
 
 const stride = sized(11, 1);
 
-test("migration: continues after a crash at any operation", async () => {
+test("migration: continues after a crash at any operation", { tags: "slow" }, async () => {
   let stops = 0;
   for (let at = 1; !(await stopAt(at)); at += stride) stops++;
   expect(stops).toBeGreaterThan(100 / stride);

@@ -133,6 +133,7 @@ async function judge(
 
 test.each(Object.entries(changes))(
   "keys: %s survives a crash at every disk operation and is done once",
+  { tags: "slow" },
   async (_name, change) => {
     const disk = await change.prepare();
     const whole = disk.fork({ kind: "kept" });

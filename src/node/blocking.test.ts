@@ -46,7 +46,9 @@ test("blocking: clients stay blocked when the log key changes", async () => {
   await node.node.close();
 });
 
-test("blocking: 10,000 clients wait without log entries, and are served in order", async () => {
+test("blocking: 10,000 clients wait without log entries, and are served in order", {
+  tags: "slow",
+}, async () => {
   const count = 10_000;
   const node = await openTestNode(new MemoryDisk());
   const served: number[] = [];

@@ -39,14 +39,18 @@ test.each([
     "copies of a result",
     [["zrangestore", "to", "sorted", "0", "499"], ...repeated(9, "zunionstore k0 1 to")],
   ],
-])("budget: a transaction with too much work is refused whole: %s", async (_name, commands) => {
-  await open(2_000_000);
-  const reply = await node.exec(["set", "first", "1"], ...commands);
-  expect(reply).toMatch(/^-EXECABORT .*\[REQUEST_TOO_LONG\]/);
-  expect(await node.run("exists", "first", "n", "k0")).toBe(":0\r\n");
-  expect(await node.run("zcard", "sorted")).toBe(":5000\r\n");
-  expect(await node.exec(...commands.slice(0, 2))).not.toContain("-");
-});
+])(
+  "budget: a transaction with too much work is refused whole: %s",
+  { tags: "slow" },
+  async (_name, commands) => {
+    await open(2_000_000);
+    const reply = await node.exec(["set", "first", "1"], ...commands);
+    expect(reply).toMatch(/^-EXECABORT .*\[REQUEST_TOO_LONG\]/);
+    expect(await node.run("exists", "first", "n", "k0")).toBe(":0\r\n");
+    expect(await node.run("zcard", "sorted")).toBe(":5000\r\n");
+    expect(await node.exec(...commands.slice(0, 2))).not.toContain("-");
+  },
+);
 
 test.each([
   ["far bits", numbers(5).map((n) => farBits(`k${n}`))],
@@ -64,7 +68,9 @@ test.each([
   expect(await node.run("exists", "k0")).toBe(":0\r\n");
 });
 
-test("budget: many small commands in a transaction work, also on one long string", async () => {
+test("budget: many small commands in a transaction work, also on one long string", {
+  tags: "slow",
+}, async () => {
   const count = sized(2000, 25_000);
   // The same share of the budget as 100,000 commands have of the default.
   await open(Math.floor((2 ** 31 - 1) * (count / 25_000)));
@@ -160,6 +166,7 @@ test.each([
   ["negative indexes", [], repeated(30, `json.arrappend deep $${"[-1]".repeat(99)} 1`)],
 ])(
   "budget: a transaction with too many JSON edits is refused whole: %s",
+  { tags: "slow" },
   async (_, first, edits) => {
     await open(60_000_000);
     await node.run(...document("stored", `{"a":${longArray}}`));

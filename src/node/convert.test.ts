@@ -65,34 +65,40 @@ async function requireCountAlone(disk: MemoryDisk, value: number, options = {}):
   expect(await corruptionOf(disk)).toEqual([]);
 }
 
-test.for(["on", "off"] as const)("attach, then detach: with encryption %s", async (encryption) => {
-  const cluster = new TestCluster();
-  const options = { encryption };
-  const disk = await killedSingle(options);
-  cluster.disks.set("a", disk);
-  await expect(cluster.start("a", options)).rejects.toMatchObject({
-    code: "DATA_DIR_OF_SINGLE_NODE",
-  });
-  await expect(convert("detach", disk, options)).rejects.toMatchObject({
-    code: "DETACH_NOT_MEMBER",
-  });
-  const position = await convert("attach", disk, options);
-  expect(await convert("attach", disk, options)).toEqual(position);
-  expect(disk.list("/data")).not.toContain("log");
-  await expect(openTestNode(disk, options)).rejects.toMatchObject({ code: "DATA_DIR_OF_MEMBER" });
-  const a = await cluster.start("a", options);
-  await expect(convert("detach", disk, options)).rejects.toMatchObject({ code: "DATA_DIR_IN_USE" });
-  expect(await recover(a, { nodes: 1 })).toMatchObject({ phase: "done", nodes: [position] });
-  const b = await cluster.open("b", options);
-  expect(await a.run("incr", "n")).toBe(":121\r\n");
-  await inStep([a, b]);
-  const { appliedIndex } = b.node.status();
-  await closeAll([b, a]);
-  const member = cluster.disks.get("b") as MemoryDisk;
-  expect(await corruptionOf(member)).toEqual([]);
-  expect(await convert("detach", member, options)).toMatchObject({ index: appliedIndex });
-  await requireCountAlone(member, 121, options);
-});
+test.for(["on", "off"] as const)(
+  "attach, then detach: with encryption %s",
+  { tags: "slow" },
+  async (encryption) => {
+    const cluster = new TestCluster();
+    const options = { encryption };
+    const disk = await killedSingle(options);
+    cluster.disks.set("a", disk);
+    await expect(cluster.start("a", options)).rejects.toMatchObject({
+      code: "DATA_DIR_OF_SINGLE_NODE",
+    });
+    await expect(convert("detach", disk, options)).rejects.toMatchObject({
+      code: "DETACH_NOT_MEMBER",
+    });
+    const position = await convert("attach", disk, options);
+    expect(await convert("attach", disk, options)).toEqual(position);
+    expect(disk.list("/data")).not.toContain("log");
+    await expect(openTestNode(disk, options)).rejects.toMatchObject({ code: "DATA_DIR_OF_MEMBER" });
+    const a = await cluster.start("a", options);
+    await expect(convert("detach", disk, options)).rejects.toMatchObject({
+      code: "DATA_DIR_IN_USE",
+    });
+    expect(await recover(a, { nodes: 1 })).toMatchObject({ phase: "done", nodes: [position] });
+    const b = await cluster.open("b", options);
+    expect(await a.run("incr", "n")).toBe(":121\r\n");
+    await inStep([a, b]);
+    const { appliedIndex } = b.node.status();
+    await closeAll([b, a]);
+    const member = cluster.disks.get("b") as MemoryDisk;
+    expect(await corruptionOf(member)).toEqual([]);
+    expect(await convert("detach", member, options)).toMatchObject({ index: appliedIndex });
+    await requireCountAlone(member, 121, options);
+  },
+);
 
 test("detach: a killed member has the data of its store, and verify accepts its copy", async () => {
   const { disk, index } = await killedMember();
@@ -127,15 +133,19 @@ test("detach: a member of one of several groups is refused", async () => {
   await (await cluster.open("a")).node.close();
 });
 
-test.for(["attach", "detach"] as const)("%s: a crash at any step loses nothing", async (how) => {
-  const before = how === "attach" ? await killedSingle() : (await killedMember()).disk;
-  for (let steps = 0, isDone = false; !isDone; steps += sized(5, 1)) {
-    const disk = before.fork({ kind: "kept" });
-    disk.stopAfter(steps);
-    isDone = await convert(how, disk).then(Boolean, () => false);
-    disk.crash({ kind: steps % 2 === 0 ? "dropped" : "kept" });
-    await convert(how, disk).catch((error) => expect(error.code).toBe("DETACH_NOT_MEMBER"));
-    if (how === "attach") await convert("detach", disk);
-    await requireCountAlone(disk, how === "attach" ? 120 : 7);
-  }
-});
+test.for(["attach", "detach"] as const)(
+  "%s: a crash at any step loses nothing",
+  { tags: "slow" },
+  async (how) => {
+    const before = how === "attach" ? await killedSingle() : (await killedMember()).disk;
+    for (let steps = 0, isDone = false; !isDone; steps += sized(5, 1)) {
+      const disk = before.fork({ kind: "kept" });
+      disk.stopAfter(steps);
+      isDone = await convert(how, disk).then(Boolean, () => false);
+      disk.crash({ kind: steps % 2 === 0 ? "dropped" : "kept" });
+      await convert(how, disk).catch((error) => expect(error.code).toBe("DETACH_NOT_MEMBER"));
+      if (how === "attach") await convert("detach", disk);
+      await requireCountAlone(disk, how === "attach" ? 120 : 7);
+    }
+  },
+);

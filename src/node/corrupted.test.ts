@@ -72,7 +72,9 @@ test("corrupted: only writes that need the record are refused", async () => {
   await again.node.close();
 });
 
-test("corrupted: a command that discards the value succeeds, also after a restart", async () => {
+test("corrupted: a command that discards the value succeeds, also after a restart", {
+  tags: "slow",
+}, async () => {
   const whole = await corruptedDisk({}, withGood);
   for (const [[name, ...args], reply] of givingUp) {
     const disk = whole.fork({ kind: "kept" });
@@ -196,7 +198,9 @@ const pagedWrites: readonly ((n: number) => [string, ...string[]])[] = [
   () => ["rpoplpush", "l", "l"],
 ];
 
-test("corrupted: a page of a collection refuses only the writes that need it", async () => {
+test("corrupted: a page of a collection refuses only the writes that need it", {
+  tags: "slow",
+}, async () => {
   const disk = new MemoryDisk();
   const numbers = Array.from({ length: 3000 }, (_, n) => `${n}`);
   const first = await openTestNode(disk);

@@ -9,7 +9,7 @@ import { expect, test } from "vitest";
 import { chooser } from "../platform/testing/chooser.ts";
 import { type CrashVariant, MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { sized } from "../platform/testing/sized.ts";
-import { openTestNode, type TestNode } from "./testing/harness.ts";
+import { openTestNode, type TestNode, timedFlushes } from "./testing/harness.ts";
 
 class Oracle {
   settled = new Map<string, string>();
@@ -101,7 +101,7 @@ async function incarnations(seed: number, rounds: number): Promise<void> {
     if (!graceful) disk.stopAfter(1 + Math.floor(random() ** 2 * 260));
     let node: TestNode | null = null;
     try {
-      node = await openTestNode(disk);
+      node = await openTestNode(disk, timedFlushes);
       await compare(node, oracle);
       const steps = 20 + Math.floor(random() * 150);
       for (let n = 0; n < steps; n++) {
@@ -122,13 +122,14 @@ async function incarnations(seed: number, rounds: number): Promise<void> {
       disk = after;
     }
   }
-  const node = await openTestNode(disk);
+  const node = await openTestNode(disk, timedFlushes);
   await compare(node, oracle);
   await node.node.close();
 }
 
 test.each(sized([1, 2], [1, 2, 3, 4, 5, 6, 7, 8]))(
   "crash: acknowledged writes are neither lost nor applied twice (seed %i)",
+  { tags: "slow" },
   async (seed) => {
     await incarnations(seed, 25);
   },
@@ -139,7 +140,7 @@ async function amidRotation(): Promise<MemoryDisk[]> {
   const found: MemoryDisk[] = [];
   for (let stop = 1; ; stop++) {
     const disk = new MemoryDisk();
-    const node = await openTestNode(disk);
+    const node = await openTestNode(disk, timedFlushes);
     await node.run("set", "k", "v");
     disk.stopAfter(stop);
     await node.node.rotate("storage").catch(() => {});
@@ -153,14 +154,16 @@ async function amidRotation(): Promise<MemoryDisk[]> {
   }
 }
 
-test("crash: a start after an interrupted rotation survives another crash", async () => {
+test("crash: a start after an interrupted rotation survives another crash", {
+  tags: "slow",
+}, async () => {
   const disks = await amidRotation();
   expect(disks.length).toBeGreaterThan(10);
   for (const [at, amid] of disks.entries())
     for (let stop = 1 + (at % 3); ; stop += sized(13, 1)) {
       const disk = amid.fork({ kind: "kept" });
       disk.stopAfter(stop);
-      const starting = openTestNode(disk).catch(() => null);
+      const starting = openTestNode(disk, timedFlushes).catch(() => null);
       const late = sleep(60_000, "late", { ref: false });
       const node = await Promise.race([starting, late]);
       expect(node, `stop ${stop} of a start after stop ${at + 1}`).not.toBe("late");

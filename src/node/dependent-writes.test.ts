@@ -91,15 +91,19 @@ async function withEachPage(
   }
 }
 
-test.each(scenarios)("corruption: no page halts the node through %s", (_name, filledBy, scenario) =>
-  withEachPage(filledBy, async (node, corrupt) => {
-    await corrupt();
-    await scenario(node);
-  }),
+test.each(scenarios)(
+  "corruption: no page halts the node through %s",
+  { tags: "slow" },
+  (_name, filledBy, scenario) =>
+    withEachPage(filledBy, async (node, corrupt) => {
+      await corrupt();
+      await scenario(node);
+    }),
 );
 
 test.each(["rpush from a b", "copy new from", "rename new from", "sort new alpha store from"])(
   "corruption: no page halts the node through the destination of a waiting BLMOVE: %s",
+  { tags: "slow" },
   (line) =>
     withEachPage("rpush", async (node, corrupt) => {
       await wait(node, "rpush new a b", "blmove from k left right 0", "blmove from k left left 0");

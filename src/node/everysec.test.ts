@@ -8,7 +8,7 @@ import { MemoryObjects } from "../platform/testing/memory-objects.ts";
 import { sized } from "../platform/testing/sized.ts";
 import { pause, until } from "../platform/testing/wait.ts";
 import { ageMsMax, unwrittenBytesMax } from "../storage/log/write-behind.ts";
-import { openTestNode } from "./testing/harness.ts";
+import { openTestNode, timedFlushes } from "./testing/harness.ts";
 
 const everysec = { appendfsync: "everysec" } as const;
 const isLog = (path: string): boolean => /\/log\/(?!manifest)/.test(path);
@@ -33,7 +33,7 @@ function holdLog(): () => void {
 /** A node whose monotonic clock stands still, so that only the test makes entries old. */
 async function opened(disk: MemoryDisk, options = {}) {
   const { clock, pass } = movableClock(0);
-  const started = await openTestNode(disk, { ...everysec, ...options }, clock);
+  const started = await openTestNode(disk, { ...timedFlushes, ...everysec, ...options }, clock);
   onTestFinished(() => started.node.close().catch(() => {}));
   return { ...started, pass };
 }

@@ -82,7 +82,9 @@ test("eviction: noeviction refuses what may add data, until something is deleted
   await until(async () => (await run("set", "more", "1")) === "+OK\r\n");
 });
 
-test("size: with many unflushed keys, a sample of them gives a close estimate", async () => {
+test("size: with many unflushed keys, a sample of them gives a close estimate", {
+  tags: "slow",
+}, async () => {
   const { run, each, engine, limitTo } = await start("noeviction", new MemoryDisk(), {
     cacheBytes: 64 << 20,
     flushIntervalMs: 3_600_000,
@@ -106,22 +108,26 @@ test("size: with many unflushed keys, a sample of them gives a close estimate", 
   expect(bytes / engine.dataSize().bytes).toBeCloseTo(1, 1);
 });
 
-test.for(["allkeys-lru", "allkeys-lfu"])("eviction: %s keeps the keys in use", async (name) => {
-  const { run, fill, each, left, settled, later, engine } = await start(name);
-  await fill("hot", 20);
-  for (let round = 0; round < 12; round++) {
-    later(2000);
-    await fill(`cold${round}:`, 50);
-    // Half of the rounds read from disk.
-    if (round % 2 === 0) await engine.evictAll();
-    later(2000);
-    await each(20, (n) => run("get", `hot${n}`));
-    await settled();
-  }
-  expect(await left("hot", 20)).toBe(20);
-  expect(engine.dataSize().bytes).toBeGreaterThan(limit * 0.9);
-  expect(`:${620 - engine.counters().evictedKeys}\r\n`).toBe(await run("dbsize"));
-});
+test.for(["allkeys-lru", "allkeys-lfu"])(
+  "eviction: %s keeps the keys in use",
+  { tags: "slow" },
+  async (name) => {
+    const { run, fill, each, left, settled, later, engine } = await start(name);
+    await fill("hot", 20);
+    for (let round = 0; round < 12; round++) {
+      later(2000);
+      await fill(`cold${round}:`, 50);
+      // Half of the rounds read from disk.
+      if (round % 2 === 0) await engine.evictAll();
+      later(2000);
+      await each(20, (n) => run("get", `hot${n}`));
+      await settled();
+    }
+    expect(await left("hot", 20)).toBe(20);
+    expect(engine.dataSize().bytes).toBeGreaterThan(limit * 0.9);
+    expect(`:${620 - engine.counters().evictedKeys}\r\n`).toBe(await run("dbsize"));
+  },
+);
 
 test("eviction: a slow flush does not cost the keys in use", async () => {
   const { run, fill, each, left, settled, engine } = await start("allkeys-lfu");
@@ -182,7 +188,9 @@ test("eviction: writers do not wait until a much lower limit is reached", async 
   await settled();
 });
 
-test("eviction: a full disk gets room, also if a segment exceeds the free space", async () => {
+test("eviction: a full disk gets room, also if a segment exceeds the free space", {
+  tags: "slow",
+}, async () => {
   const disk = new MemoryDisk();
   const files = { segmentBytes: 1 << 20, logFileBytes: 1 << 20 };
   const sizes = { ...files, cacheBytes: 256 << 20, flushBytes: 32 << 20, flushIntervalMs: 60_000 };
@@ -215,7 +223,9 @@ test("eviction: a lower limit is reached without writes, also with compressed va
   expect(Number((await run("dbsize")).slice(1))).toBeGreaterThan(count / 8);
 });
 
-test("eviction: collections with pages count, and are evicted whole with an event", async () => {
+test("eviction: collections with pages count, and are evicted whole with an event", {
+  tags: "slow",
+}, async () => {
   const { run, each, settled, engine, alarms } = await start("allkeys-random");
   const evicted: string[] = [];
   engine.attach({ keyEventClasses: "e", keyEvent: (_, event) => void evicted.push(event) });

@@ -14,7 +14,7 @@ import type { CommandSpec } from "../state/commands/command.ts";
 import { commandNamed } from "../state/commands/table.ts";
 import { rewriteFile } from "../storage/store/testing/faults.ts";
 import { corruptedDisk } from "./testing/corruption.ts";
-import { openTestNode, type TestNode, testClient } from "./testing/harness.ts";
+import { openTestNode, type TestNode, testClient, timedFlushes } from "./testing/harness.ts";
 
 /** An opcode that no version knows. Its entry halts the node. */
 const unknown = { ...commandNamed("append"), code: 0x7fff } as CommandSpec;
@@ -112,7 +112,9 @@ test("faults: a sector that the compactor cannot read is reported, without a hal
   await node.node.close();
 });
 
-test("faults: large values wait for each other instead of being refused", async () => {
+test("faults: large values wait for each other instead of being refused", {
+  tags: "slow",
+}, async () => {
   const node = await openTestNode(new MemoryDisk(), { cacheBytes: 256 << 20 });
   const value = "v".repeat(40 << 20);
   const names = ["a", "b", "c"];
@@ -162,7 +164,7 @@ test("faults: INFO counts every key with an expiry, resident or not, flushed or 
 
 test("faults: writes that change nothing do not grow the log without bound", async () => {
   const disk = new MemoryDisk();
-  const node = await openTestNode(disk);
+  const node = await openTestNode(disk, timedFlushes);
   await node.run("set", "a", "1");
   await node.node.checkpoint();
   for (let n = 0; n < 50; n++) await node.run("setnx", "a", "v".repeat(20_000));
@@ -173,7 +175,9 @@ test("faults: writes that change nothing do not grow the log without bound", asy
   await node.node.close();
 });
 
-test("faults: a flush that finishes after a halt appends nothing to the log", async () => {
+test("faults: a flush that finishes after a halt appends nothing to the log", {
+  tags: "slow",
+}, async () => {
   const limits = { flushBytes: 16 << 20, flushIntervalMs: 100_000, cacheBytes: 256 << 20 };
   const test = await openTestNode(new MemoryDisk(), limits);
   const { node } = test;
@@ -195,7 +199,9 @@ test("faults: a flush that finishes after a halt appends nothing to the log", as
   await node.close();
 });
 
-test("faults: SCAN finds every key while a flush finishes and entries are reused", async () => {
+test("faults: SCAN finds every key while a flush finishes and entries are reused", {
+  tags: "slow",
+}, async () => {
   const limits = { flushBytes: 16 << 20, flushIntervalMs: 100_000, cacheBytes: 4 << 20 };
   const node = await openTestNode(new MemoryDisk(), limits);
   const named = (letter: string, count: number): string[] =>

@@ -36,7 +36,7 @@ test("flushing: starts at its limit when every change is to another key", async 
   await node.node.close();
 });
 
-test("flushing: starts earlier once the cache is made smaller", async () => {
+test("flushing: starts earlier once the cache is made smaller", { tags: "slow" }, async () => {
   const limits = { flushBytes: 4 << 20, flushIntervalMs: 100_000, cacheBytes: 64 << 20 };
   const node = await openTestNode(new MemoryDisk(), limits);
   await node.node.checkpoint();
@@ -66,7 +66,9 @@ test("flushing: waits while keys are overwritten, up to a limit of the log", asy
   await node.node.close();
 });
 
-test("flushing: in a full cache it waits only while the cache has room for its run", async () => {
+test("flushing: in a full cache it waits only while the cache has room for its run", {
+  tags: "slow",
+}, async () => {
   const { node } = await open(4 * flushBytes);
   for (let n = 0; n < 4000; n++) await node.run("set", `k${n}`, value);
   await node.node.checkpoint();
@@ -86,7 +88,9 @@ test("flushing: in a full cache it waits only while the cache has room for its r
   await node.node.close();
 });
 
-test("flushing: a large delayed run does not block writers while it is written", async () => {
+test("flushing: a large delayed run does not block writers while it is written", {
+  tags: "slow",
+}, async () => {
   const { node, flushed } = await open(8 * flushBytes);
   const { engine } = node.node;
   // The changes fill between a quarter and five eighths of the cache. Every eighth one overwrites a

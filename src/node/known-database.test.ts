@@ -153,7 +153,9 @@ test("known: a disk without room for the text in the lock file still serves", as
   expect(disk.status("/data/lock")?.bytes).toBeGreaterThan(0);
 });
 
-test("known: after a crash at any operation of a first start, the next one serves", async () => {
+test("known: after a crash at any operation of a first start, the next one serves", {
+  tags: "slow",
+}, async () => {
   for (let stop = 1; ; stop++) {
     const disk = new MemoryDisk();
     disk.stopAfter(stop);

@@ -56,7 +56,7 @@ test("tracking: the change of a key with a long name counts as a change of all k
   await node.close();
 });
 
-test("names: one that does not fit into a text is unknown like any other", () => {
+test("names: one that does not fit into a text is unknown like any other", { tags: "slow" }, () => {
   // The pages of this buffer are never touched.
   const huge = Buffer.alloc(2 ** 29);
   const args = Args.of("", "0");

@@ -164,7 +164,9 @@ test("pages: compaction keeps an expired collection until its pages are deleted"
   await node.node.close();
 });
 
-test("pages: a collection larger than memory stays within the limit of the cache", async () => {
+test("pages: a collection larger than memory stays within the limit of the cache", {
+  tags: "slow",
+}, async () => {
   const cacheBytes = 4 << 20;
   const node = await openTestNode(new MemoryDisk(), { cacheBytes, flushBytes: 256 << 10 });
   const { resident } = databasesOf(node.node);

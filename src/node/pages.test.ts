@@ -14,7 +14,7 @@ import type { NodeOptions } from "../replica/api/api.ts";
 
 import { SegmentStore } from "../storage/store/segments/store.ts";
 import type { SegmentRun } from "../storage/store/segments/worker/run.ts";
-import { openTestNode, type TestNode } from "./testing/harness.ts";
+import { openTestNode, type TestNode, timedFlushes } from "./testing/harness.ts";
 import { contents, hset, rpush, sadd, texts, zadd } from "./testing/large-collections.ts";
 import { countPages, databasesOf, reclaimAll } from "./testing/page-audit.ts";
 
@@ -25,7 +25,7 @@ const clock = { nowMs: () => nowMs, monotonicMs: () => nowMs, sinceBootMs: () =>
 const stepMs = 10;
 
 const open = (disk: MemoryDisk, options: Partial<NodeOptions> = {}): Promise<TestNode> =>
-  openTestNode(disk, options, clock);
+  openTestNode(disk, { ...timedFlushes, ...options }, clock);
 const contentsOf = (node: TestNode): string => contents(node, nowMs);
 
 async function payloadOf(...command: string[]): Promise<Buffer> {
@@ -117,7 +117,9 @@ async function judge(node: TestNode, allowed: readonly string[]): Promise<string
 const stride = sized(7, 1);
 const calm = { flushIntervalMs: 3_600_000, flushBytes: 1 << 20 };
 
-test("pages: none leaks and none is lost, whatever replaces a collection", async () => {
+test("pages: none leaks and none is lost, whatever replaces a collection", {
+  tags: "slow",
+}, async () => {
   const steps = scenario(await payloadOf(...zadd("z")));
   const node = await open(new MemoryDisk(), calm);
   let most = 0;
@@ -195,7 +197,9 @@ async function runUntilCrash(disk: MemoryDisk, steps: readonly Step[]): Promise<
   return done;
 }
 
-test("pages: none leaks and none is lost after a crash at any moment", async () => {
+test("pages: none leaks and none is lost after a crash at any moment", {
+  tags: "slow",
+}, async () => {
   const steps = scenario(await payloadOf(...zadd("z")));
   // The order of elements depends on a secret of the database.
   const fresh = new MemoryDisk();
@@ -261,6 +265,7 @@ function randomStep(random: () => number, payload: Buffer): Step {
 
 test.each(sized([1], [1, 2, 3, 4]))(
   "pages: none leaks and none is lost despite full disks and crashes (seed %i)",
+  { tags: "slow" },
   async (seed) => {
     const random = chooser(seed);
     const payload = await payloadOf(...zadd("z"));

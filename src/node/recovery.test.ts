@@ -348,7 +348,9 @@ function controlFrames(data: Buffer): { frame: number; length: number }[] {
   return found;
 }
 
-test("control records: any manual edit is refused, also without a keyring file", async () => {
+test("control records: any manual edit is refused, also without a keyring file", {
+  tags: "slow",
+}, async () => {
   const disk = await filled({ nodeId: "alpha" });
   const path = "/data/store/0000000001.segment";
   const data = disk.readFile(path);
@@ -377,7 +379,9 @@ test("control records: any manual edit is refused, also without a keyring file",
   expect(codes).toContain("KEY_WRAP_DAMAGED");
 });
 
-test("manifest: a manual edit of any byte is refused, also without a keyring file", async () => {
+test("manifest: a manual edit of any byte is refused, also without a keyring file", {
+  tags: "slow",
+}, async () => {
   const disk = await filled({ nodeId: "alpha" });
   const data = disk.readFile(manifest);
   const wrong: string[] = [];

@@ -16,7 +16,9 @@ afterEach(() => node.node.close());
 
 const script = (source: string): Promise<string> => node.run("eval", source, "0");
 
-test("memory: the limits of a script are those of the node that has logged it", async () => {
+test("memory: the limits of a script are those of the node that has logged it", {
+  tags: "slow",
+}, async () => {
   const disk = new MemoryDisk();
   node = await openTestNode(disk, roomy);
   expect(await script("redis.call('setrange', 'k', 2^29 - 2, 'x')")).toContain("STRING_TOO_LONG");
@@ -30,7 +32,9 @@ test("memory: the limits of a script are those of the node that has logged it", 
   expect(await node.run("get", "n")).toBe(count);
 });
 
-test("memory: copies and replies that are too large end with an error", async () => {
+test("memory: copies and replies that are too large end with an error", {
+  tags: "slow",
+}, async () => {
   node = await openTestNode(new MemoryDisk(), roomy);
   await node.run("setrange", "k", "40000000", "x");
   await node.run("setrange", "short", "5000", "x");

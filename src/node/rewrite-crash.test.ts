@@ -79,7 +79,9 @@ async function judge(disk: MemoryDisk, answered: boolean, where: string): Promis
   return problems;
 }
 
-test("rewrite: resumes after a crash at any operation, and loses nothing", async () => {
+test("rewrite: resumes after a crash at any operation, and loses nothing", {
+  tags: "slow",
+}, async () => {
   const disk = await prepared();
   expect(under(disk)).toBeGreaterThan(count * 1800);
   const whole = disk.fork({ kind: "kept" });

@@ -57,6 +57,8 @@ export interface NodeDeps {
   readonly shutdown?: () => Promise<void>;
   /** Called when `lockWithoutKekMs` has passed without a KEK. It must close the node. */
   readonly revoked?: (error: StrongroomError) => void;
+  /** If false, the node does not check its KEKs periodically. Only tests turn this off. */
+  readonly checksKeks?: boolean;
   /** Opens the KEK that a spec describes. */
   readonly openKek?: OpenKek;
   /** True once the node has been asked to stop, which cancels a startup that is waiting. */
@@ -104,6 +106,7 @@ export function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
     cluster: deps.cluster ?? null,
     peers: deps.cluster?.peers ?? new Peers({ clock, scheduler }, null),
     stopping: deps.stopping ?? (() => false),
+    checksKeks: deps.checksKeks ?? true,
     skipping,
     progress: new ProgressFile(),
     watchdog: deps.watchdog ?? null,

@@ -13,7 +13,9 @@ const value = "v".repeat(1000);
 const small = "s".repeat(200);
 const large = "w".repeat(60_000);
 
-test("waiting: writers wait for room, and resume as soon as a flush finishes", async () => {
+test("waiting: writers wait for room, and resume as soon as a flush finishes", {
+  tags: "slow",
+}, async () => {
   let held: (() => void)[] | null = null;
   const scheduler = {
     yieldNow: () => new Promise<void>((go) => (held === null ? setImmediate(go) : held.push(go))),

@@ -204,7 +204,9 @@ test("service: the snapshot has the lowest version, in the dialect of the replic
   await expect(headerFor(8)).rejects.toThrow("REDIS_REPLICA_UNSUPPORTED");
 });
 
-test("service: an erasure aborts the snapshots of all nodes, and lists the replicas", async () => {
+test("service: an erasure aborts the snapshots of all nodes, and lists the replicas", {
+  tags: "slow",
+}, async () => {
   const cluster = new TestCluster();
   const nodes = [await cluster.open("a", serving), await cluster.open("b", serving)];
   onTestFinished(() => closeAll(nodes));

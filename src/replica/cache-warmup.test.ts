@@ -94,7 +94,9 @@ test("warm-up: an unreadable record is not taken as absent; the others are loade
   await node.node.close();
 });
 
-test("warm-up: compressed values cannot make the cache exceed its limit", async () => {
+test("warm-up: compressed values cannot make the cache exceed its limit", {
+  tags: "slow",
+}, async () => {
   const disk = new MemoryDisk();
   const first = await openTestNode(disk, { compress: true, flushBytes: 1 << 20 });
   // Unlike a long string, a long element is a single record.
@@ -117,7 +119,9 @@ test("warm-up: compressed values cannot make the cache exceed its limit", async 
   await node.close();
 });
 
-test("warm-up: long values are loaded in several steps, and none is left out", async () => {
+test("warm-up: long values are loaded in several steps, and none is left out", {
+  tags: "slow",
+}, async () => {
   const { disk, node, resident } = await restarted(16 << 10, { cacheBytes: 128 << 20 });
   const pageCache = new MemoryPageCache();
   disk.pageCache = pageCache;

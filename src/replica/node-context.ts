@@ -65,6 +65,8 @@ export interface NodeSystem {
   readonly destination: ObjectStore | null;
   /** True once the node has been asked to stop, even during startup. */
   readonly stopping: () => boolean;
+  /** True if the node checks its KEKs periodically. */
+  readonly checksKeks: boolean;
   /** The index given by `--skip-entry`, until that entry has been skipped. Otherwise it is 0. */
   readonly skipping: { readonly index: number; clear(): void };
   /** Records the node's position in the log for the next start. */

@@ -6,7 +6,9 @@ import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { pause, until } from "../platform/testing/wait.ts";
 import { ScriptRuntime } from "../state/lua/runtime.ts";
 
-test("scripts: a node that has some creates the interpreter after its start", async () => {
+test("scripts: a node that has some creates the interpreter after its start", {
+  tags: "slow",
+}, async () => {
   const disk = new MemoryDisk();
   const first = await openTestNode(disk);
   await first.run("script", "load", "return 1");

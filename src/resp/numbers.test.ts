@@ -32,7 +32,7 @@ test("numbers: halfway between two numbers of 17 digits, the even one is printed
   expect(formatLongDigits(2 ** -25)).toBe("2.9802322387695312e-08");
 });
 
-test("numbers: the text is read back as the same number", () => {
+test("numbers: the text is read back as the same number", { tags: "slow" }, () => {
   const random = chooser(4);
   const view = new DataView(new ArrayBuffer(8));
   for (let n = 0; n < 20_000; n++) {

@@ -4,7 +4,6 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { restoreSuite } from "../../src/node/restore/suite.ts";
 import { openObjectStore } from "../../src/platform/objects/open.ts";
 import { objectStoreSuite } from "../../src/platform/objects/suite.ts";
-import { sized } from "../../src/platform/testing/sized.ts";
 import { type Minio, startMinio } from "../support/minio.ts";
 
 let minio: Minio;
@@ -18,7 +17,7 @@ beforeAll(async () => {
 afterAll(() => minio.close());
 
 objectStoreSuite("S3", () => minio.open(`${bucket}/path/${paths++}`));
-restoreSuite("S3", () => minio.open(`${bucket}/path/${paths++}`), sized(false, true));
+restoreSuite("S3", () => minio.open(`${bucket}/path/${paths++}`));
 
 test("S3: a bucket with versions reports what it keeps of deleted objects", async () => {
   const store = minio.open(await minio.bucket({ versions: true }));

@@ -110,7 +110,7 @@ test("activity: an operator alone sees no data, and can end a client", async () 
     await visitor.press(view);
     await visitor.sees(text);
     expect(await page.content()).not.toMatch(/order:|user:7|gold/);
-    if (view === "Clients" || sized(false, true)) await visitor.inspect(`activity-${view}`);
+    await visitor.inspect(`activity-${view}`);
   }
   await visitor.press("Log in to edit");
   await visitor.logIn("root", "root-password");
@@ -181,7 +181,7 @@ test("data: the elements of each type can be changed", async () => {
   await visitor.press("Add entry");
   await root.submit({ "Fields and values": 'note "two words"' }, "Add");
   await visitor.sees("note: two words");
-  if (sized(false, true)) await visitor.inspect("data-stream");
+  await visitor.inspect("data-stream");
   for (const name of ["Groups", "Open billing", "Pending entries", "Acknowledge 1790000000001-0"])
     await visitor.press(name);
   await root.submit({}, "Acknowledge");
@@ -295,7 +295,7 @@ test("data: the command line gives hints, and asks before it deletes", async () 
   expect(await root.run("dbsize")).toBe("(integer) 0");
   await page.keyboard.press("ArrowUp");
   expect(await root.command.inputValue()).toBe("dbsize");
-  if (sized(false, true)) await visitor.inspect("data-commands");
+  await visitor.inspect("data-commands");
   const audit = () => readFileSync(join(stateDir, "audit.jsonl"), "utf8");
   await expect.poll(audit).toMatch(/"RunCommands".*"user":"root".*"command":"flushdb"/);
   expect(audit()).not.toMatch(/secret name|order:|user:7/);
@@ -309,7 +309,7 @@ test("activity: a user with the permission creates, edits and deletes users", as
   for (const name of ["Users", "New user"]) await visitor.press(name);
   await root.submit({ Name: "bot", "New password": "pw", Rules: "~a:* +get (~b +set)" }, "Save");
   await visitor.press("Edit bot");
-  if (sized(false, true)) await visitor.inspect("activity-user");
+  await visitor.inspect("activity-user");
   await root.submit({ Rules: "~c:* +ttl +del" }, "Save");
   await visitor.sees("+del");
   await visitor.press("Edit bot");
@@ -333,7 +333,7 @@ test("queues: a user looks at dead letters, redrives them, sends and purges", as
   await visitor.inspect("queues");
   await page.getByRole("row", { name: "paid" }).getByRole("button").click();
   await visitor.sees("Came from", visitor.dialog);
-  if (sized(false, true)) await visitor.inspect("queues-message");
+  await visitor.inspect("queues-message");
   await page.keyboard.press("Escape");
   await visitor.press("Redrive");
   await root.submit({}, "Redrive");

@@ -26,11 +26,10 @@ test.each(seeds)("fuzz: seed %i finds nothing", (seed) =>
   expectNothing(runner, seed, sized(100, 400)),
 );
 
-// Only the long run builds the second addon.
-test.each(sized([], [6, 7]))("fuzz: seed %i with sanitizers", { tags: "sanitizers" }, (seed) => {
+test.each(sized([6], [6, 7]))("fuzz: seed %i with sanitizers", { tags: "sanitizers" }, (seed) => {
   const sanitized = new Runner(true);
   onTestFinished(() => sanitized.close());
-  return expectNothing(sanitized, seed, 1000);
+  return expectNothing(sanitized, seed, sized(100, 1000));
 });
 
 test("fuzz: a seed always gives the same steps", () => {

@@ -11,7 +11,11 @@ const skipped = { status: "skipped", fullName: "b", meta: { needs: "etcd" } };
 const failed = { status: "failed", fullName: "c", meta: {}, failureMessages: ["wrong"] };
 
 /** Summarizes one step with this exit status and these tests. */
-function tally(exit: number, ...assertionResults: { status: string }[]): [number | null, string] {
+function tally(
+  scope: string,
+  exit: number,
+  ...assertionResults: { status: string }[]
+): [number | null, string] {
   const count = (wanted: string) =>
     assertionResults.filter(({ status }) => status === wanted).length;
   const testResults = [{ name: join(root, "x.test.ts"), message: "", assertionResults }];
@@ -20,19 +24,36 @@ function tally(exit: number, ...assertionResults: { status: string }[]): [number
   writeFileSync(join(folder, "unit.json"), JSON.stringify(report));
   writeFileSync(join(folder, "unit.status"), `${exit}\n`);
   writeFileSync(join(folder, "unit.log"), "Unhandled error");
-  const ended = spawnSync(process.execPath, ["scripts/tally.ts", folder], { cwd: root });
+  const ended = spawnSync(process.execPath, ["scripts/tally.ts", folder, scope], { cwd: root });
   rmSync(folder, { recursive: true });
   return [ended.status, String(ended.stdout)];
 }
 
 test("tally: a skipped test is listed with its reason, and is no failure", () => {
   const text = "skipped: x.test.ts > b: needs etcd\n1 passed, 0 failed, 1 skipped\n";
-  expect(tally(0, passed, skipped)).toEqual([0, text]);
+  expect(tally("part", 0, passed, skipped)).toEqual([0, text]);
 });
 
 test("tally: a failed test, an error outside of the tests, and a run without tests fail", () => {
   const end = "1 passed, 1 failed, 0 skipped\n";
-  expect(tally(1, passed, failed)).toEqual([1, `failed: unit\n  x.test.ts > c\n    wrong\n${end}`]);
-  expect(tally(1, passed)).toEqual([1, `failed: unit\n  Unhandled error\n${end}`]);
-  expect(tally(0, skipped)[0]).toBe(1);
+  expect(tally("part", 1, passed, failed)).toEqual([
+    1,
+    `failed: unit\n  x.test.ts > c\n    wrong\n${end}`,
+  ]);
+  expect(tally("part", 1, passed)).toEqual([1, `failed: unit\n  Unhandled error\n${end}`]);
+  expect(tally("part", 0, skipped)[0]).toBe(1);
+});
+
+test("tally: a test that is skipped without a missing need fails the run", () => {
+  const unexplained = { ...skipped, meta: {} };
+  const text = "failed: x.test.ts > b did not run\n1 passed, 1 failed, 0 skipped\n";
+  expect(tally("part", 0, passed, unexplained)).toEqual([1, text]);
+});
+
+test("tally: the quick tier counts what it omits, and the full tier may omit no file", () => {
+  const omitted = { ...skipped, meta: { omitted: true } };
+  const counted = /^omitted: 1 tests and \d{3,} further test files.*\n1 passed, 0 failed, 0 skip/;
+  expect(tally("quick", 0, passed, omitted)).toEqual([0, expect.stringMatching(counted)]);
+  const named = "failed: test/keys/migration.test.ts did not run";
+  expect(tally("all", 0, passed)).toEqual([1, expect.stringContaining(named)]);
 });

@@ -86,7 +86,7 @@ test("package: contains only product files, and leaves the clone unchanged", () 
     /^package\/native\/(build\.mjs|src\/[\w/]+\.[ch])$/,
   ];
   expect(list.filter((name) => !product.some((kind) => kind.test(name)))).toEqual([]);
-  expect(list.filter((name) => /(?<!self)test|suite|vectors/.test(name))).toEqual([]);
+  expect(list.filter((name) => /(?<!self)test|suite|crypto\/vectors/.test(name))).toEqual([]);
   expect(list).toContain("package/dist/replica/flush/store-worker.js");
   expect(existsSync(join(tree, "dist"))).toBe(false);
   expect(existsSync(join(tree, "package.source.json"))).toBe(false);

@@ -17,7 +17,7 @@ import {
   eraseNow,
   untilState,
 } from "../../src/key-management/testing/erasing.ts";
-import { openTestNode, type TestNode } from "../../src/node/testing/harness.ts";
+import { openTestNode, type TestNode, timedFlushes } from "../../src/node/testing/harness.ts";
 import { chooser } from "../../src/platform/testing/chooser.ts";
 import { MemoryDisk } from "../../src/platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../src/platform/testing/memory-objects.ts";
@@ -55,7 +55,7 @@ const stepCount = 11;
 test("erasure: one node, killed at every step, keeps exactly the live markers", async () => {
   const markers = new Markers(chooser(1));
   let disk = new MemoryDisk();
-  let node = await openTestNode(disk);
+  let node = await openTestNode(disk, timedFlushes);
   await markers.write(node.run, sized(3000, 30_000));
   await pause(5);
   const before = await markers.kept(node.run);
@@ -65,7 +65,7 @@ test("erasure: one node, killed at every step, keeps exactly the live markers", 
     const killed = node;
     disk = disk.fork({ kind: "kept" });
     await killed.node.close();
-    node = await openTestNode(disk);
+    node = await openTestNode(disk, timedFlushes);
     if (steps.size === stepCount) done.resolve();
   });
   const id = await erase(node, "tenant:");

@@ -27,8 +27,12 @@ test("simulation: fixed seeds find nothing, and a seed alone repeats its run exa
 
 const removed = sized(["alarm-member"], Object.keys(safeguards));
 
-test.each(removed)("simulation: it finds a fault without the safeguard %s", async (name) => {
-  const scene = name in sceneSafeguards ? ["--scene", sceneSafeguards[name].scene] : [];
-  const output = await simulate("--seed", 1, "--count", 2000, "--without", name, ...scene);
-  expect(output).toMatch(/^FINDING in seed/m);
-});
+test.each(removed)(
+  "simulation: it finds a fault without the safeguard %s",
+  { tags: "slow" },
+  async (name) => {
+    const scene = name in sceneSafeguards ? ["--scene", sceneSafeguards[name].scene] : [];
+    const output = await simulate("--seed", 1, "--count", 2000, "--without", name, ...scene);
+    expect(output).toMatch(/^FINDING in seed/m);
+  },
+);

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { openTestNode, type TestNode } from "../../src/node/testing/harness.ts";
+import { openTestNode, type TestNode, timedFlushes } from "../../src/node/testing/harness.ts";
 import { systemRandom as random } from "../../src/platform/crypto/random.ts";
 import { GrpcConnection } from "../../src/platform/net/grpc.ts";
 import { systemClock as clock } from "../../src/platform/process/clock.ts";
@@ -61,7 +61,7 @@ export class AttackedCluster {
     cluster.root.keyring = async () => (reads++ < documentReads ? keyring() : null);
     const node = await openTestNode(
       disk,
-      { nodeId: name, founders: 1, recoveryWaitMs: 0, ...options },
+      { ...timedFlushes, nodeId: name, founders: 1, recoveryWaitMs: 0, ...options },
       { cluster },
     );
     this.opened.push(node);

@@ -1,9 +1,9 @@
 /**
- * Programs and permissions that tests need, as tags of vitest. If one is missing, vitest skips the
- * tests with its tag, and scripts/tally.ts prints the reason.
+ * The tags that decide whether a test runs: `slow`, and one for each program or permission
+ * that a test can need. scripts/tally.ts reports the tests that did not run.
  * @module
  */
-import { execSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { python } from "./python.ts";
 
@@ -11,17 +11,30 @@ declare module "vitest" {
   interface TaskMeta {
     /** The reason why a test is skipped. */
     needs?: string;
+    /** True if the test does not belong to the quick tier. */
+    omitted?: boolean;
   }
 }
 
 const root = join(import.meta.dirname, "../..");
 const unshare = process.getuid?.() === 0 ? "unshare" : "unshare --map-root-user";
 
-/** By tag: the need in words, and a shell command that succeeds if it is met. */
-const needs: Readonly<Record<string, readonly [text: string, check: string]>> = {
+const hasConda = "command -v micromamba";
+const hasGo = "PATH=$PATH:/usr/local/go/bin go env GOVERSION | grep -E '^go1.(2[1-9]|[3-9][0-9])'";
+const usesAddon = 'test "$STRONGROOM_NATIVE" != off';
+const never = "false";
+
+/**
+ * The need in words, a shell command that succeeds if it is met, and one that succeeds if
+ * `npm run test:setup` can meet it on this machine. By default, it always can.
+ */
+type Need = readonly [text: string, isMet: string, isInstallable?: string];
+
+const needs: Readonly<Record<string, Need>> = {
   addon: [
     "the native addon (a C compiler)",
-    'test -f native/build/strongroom.node -a "$STRONGROOM_NATIVE" != off',
+    `${usesAddon} -a -f native/build/strongroom.node`,
+    usesAddon,
   ],
   chromium: ["Chromium", "command -v chromium"],
   curl: ["curl", "command -v curl"],
@@ -30,21 +43,38 @@ const needs: Readonly<Record<string, readonly [text: string, check: string]>> = 
     "test -f examples/node_modules/.installed",
   ],
   etcd: ["etcd (scripts/etcd.sh)", "test -x .etcd/etcd"],
-  glibc: ["the allocator of glibc", "getconf GNU_LIBC_VERSION"],
-  go: ["Go 1.21 or later (scripts/faults.sh --build)", "test -x .faults/faults"],
-  helm: ["Helm (micromamba, scripts/conda.sh)", "test -f .conda/kubernetes-helm/installed"],
-  minio: ["MinIO (micromamba, scripts/conda.sh)", "test -f .conda/minio-server/installed"],
+  glibc: ["the allocator of glibc", "getconf GNU_LIBC_VERSION", never],
+  go: ["Go 1.21 or later (scripts/faults.sh --build)", "test -x .faults/faults", hasGo],
+  helm: [
+    "Helm (micromamba, scripts/conda.sh)",
+    "test -f .conda/kubernetes-helm/installed",
+    hasConda,
+  ],
+  minio: [
+    "MinIO (micromamba, scripts/conda.sh)",
+    "test -f .conda/minio-server/installed",
+    hasConda,
+  ],
   moto: [
     "moto, the AWS CLI and Celery (scripts/moto.sh)",
     "cmp test/support/moto.txt .moto/installed",
   ],
-  mounts: ["permission to mount in a namespace", `${unshare} --mount mount -t tmpfs tmpfs test`],
+  mounts: [
+    "permission to mount in a namespace",
+    `${unshare} --mount mount -t tmpfs tmpfs test`,
+    never,
+  ],
   networks: [
     "iproute2, /dev/net/tun and permission to create namespaces",
     `${unshare} --mount --net --pid --fork --mount-proc ip link && test -w /dev/net/tun`,
+    "! command -v ip",
   ],
   nginx: ["nginx (the Debian package nginx-light)", "test -x /usr/sbin/nginx"],
-  oldNode: ["a Node.js before 24 in /usr/bin", "/usr/bin/node -v | grep -E '^v(1[89]|2[0-3])'"],
+  oldNode: [
+    "a Node.js before 24 in /usr/bin",
+    "/usr/bin/node -v | grep -E '^v(1[89]|2[0-3])'",
+    never,
+  ],
   openssl: ["openssl", "command -v openssl"],
   promtool: ["promtool (scripts/promtool.sh)", "test -x .promtool/promtool || command -v promtool"],
   python: [
@@ -52,12 +82,17 @@ const needs: Readonly<Record<string, readonly [text: string, check: string]>> = 
     `${python} -c 'import cryptography, zstandard'`,
   ],
   redis: ["redis-server and redis-cli", "command -v redis-server && command -v redis-cli"],
-  redis8: ["Redis 8.8 (micromamba, scripts/conda.sh)", "test -f .conda/redis-server/installed"],
-  root: ["the user root", 'test "$(id -u)" = 0'],
+  redis8: [
+    "Redis 8.8 (micromamba, scripts/conda.sh)",
+    "test -f .conda/redis-server/installed",
+    hasConda,
+  ],
+  root: ["the user root", 'test "$(id -u)" = 0', never],
   sanitizers: [
     "a C compiler with AddressSanitizer and UBSan",
-    'test "$STRONGROOM_NATIVE" != off && for name in asan ubsan; do ' +
+    `${usesAddon} && for name in asan ubsan; do ` +
       'test -f "$(cc -print-file-name=lib$name.so)" || exit 1; done',
+    usesAddon,
   ],
   searchClients: [
     "LangGraph, LangChain, RedisVL and Redis OM (scripts/search-clients.sh)",
@@ -69,15 +104,39 @@ const needs: Readonly<Record<string, readonly [text: string, check: string]>> = 
   ],
   softhsm: ["softhsm2 and opensc", "command -v softhsm2-util && command -v pkcs11-tool"],
   tinyproxy: ["tinyproxy (the Debian package tinyproxy-bin)", "command -v tinyproxy"],
-  valkey: ["Valkey 9.1 (micromamba, scripts/conda.sh)", "test -f .conda/valkey-server/installed"],
-  vault: ["Vault (micromamba, scripts/conda.sh)", "test -f .conda/vault/installed"],
+  valkey: [
+    "Valkey 9.1 (micromamba, scripts/conda.sh)",
+    "test -f .conda/valkey-server/installed",
+    hasConda,
+  ],
+  vault: ["Vault (micromamba, scripts/conda.sh)", "test -f .conda/vault/installed", hasConda],
 };
 
-export const tags = Object.entries(needs).map(([name, [text, check]]) => {
-  try {
-    execSync(check, { cwd: root, stdio: "ignore" });
-    return { name };
-  } catch {
+/** The needs that `npm start` has as well. The quick tier omits the tests with any other tag. */
+const quickNeeds = ["addon", "glibc"];
+
+function succeeds(command: string): boolean {
+  return spawnSync(command, { shell: true, cwd: root, stdio: "ignore" }).status === 0;
+}
+
+/**
+ * Defines the tags for a run.
+ * @param tier - `quick`, `all`, or anything else to run whatever this machine can.
+ * @throws if the tier is `all` and something is missing that the setup can install, because a
+ *   failed download must not make a run pass with fewer tests.
+ */
+export function tagsFor(tier: string, check = succeeds) {
+  const omitted = (name: string) => ({ name, skip: true, meta: { omitted: true } });
+  const missing: string[] = [];
+  const tags = Object.entries(needs).map(([name, [text, isMet, isInstallable]]) => {
+    if (tier === "quick" && !quickNeeds.includes(name)) return omitted(name);
+    if (check(isMet)) return { name };
+    if (isInstallable === undefined || check(isInstallable)) missing.push(text);
     return { name, skip: true, meta: { needs: text } };
-  }
-});
+  });
+  if (tier === "all" && missing.length > 0)
+    throw new Error(
+      `No test has run. Run 'npm run test:setup' to install:\n- ${missing.join("\n- ")}`,
+    );
+  return [...tags, tier === "quick" ? omitted("slow") : { name: "slow" }];
+}

@@ -1,6 +1,6 @@
 /**
  * Starts the servers that tests compare with or import from, on a free port and without files.
- * `npm test` installs them.
+ * `npm run test:setup` installs them.
  * @module
  */
 import { once } from "node:events";

@@ -16,7 +16,6 @@ import { atTime, BackupRig, shipped } from "../../src/node/restore/testing/rig.t
 import { openTestNode, smallOptions, type TestNode } from "../../src/node/testing/harness.ts";
 import { MemoryDisk } from "../../src/platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../src/platform/testing/memory-objects.ts";
-import { sized } from "../../src/platform/testing/sized.ts";
 import { TestQueues } from "../../src/servers/sqs/testing/harness.ts";
 import { EtcdCluster } from "../support/etcd.ts";
 import { Server, writeKek } from "../support/server.ts";
@@ -119,7 +118,7 @@ describe.each(versions)("fixtures of %s", (version) => {
       mkdirSync(dirname(target), { recursive: true, mode: 0o700 });
       writeFileSync(target, bytes, { mode: 0o600 });
     }
-    if (sized(false, true)) expect(await server.run("verify")).toMatchObject({ status: 0 });
+    expect(await server.run("verify")).toMatchObject({ status: 0 });
     const client = await (await server.start()).client();
     const { answers } = single.contents;
     await expect.poll(() => answersTo(client, answers)).toEqual(answers);

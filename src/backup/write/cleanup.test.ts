@@ -31,27 +31,31 @@ async function begin(backupAppendOnly: boolean) {
   return { rig, node, shift, denied, cleanUp };
 }
 
-test.each([true, false])("cleanup: a certificate waits for it (append-only: %s)", async (isSet) => {
-  const { rig, node, shift, denied, cleanUp } = await begin(isSet);
-  expect(await cleanUp()).toBe(0);
-  const id = await eraseNow(node, "gone:");
-  await untilState(node, id, "expiring");
-  expect(await untilBlocked(node, id, shift)).toMatch(/backup cleanup|old keys/);
-  if (isSet) expect([denied, statusOf(node).problem]).toEqual([[], ""]);
-  else {
-    shift.ms += 2000;
-    await until(() => eventsOf(node).includes("backup-failed"));
-    expect(statusOf(node).problem).toMatch(/DELETE_DENIED.*--backup-append-only/);
-    // The failed pruning does not hold up the next erasure.
-    await untilState(node, await eraseNow(node, "other:"), "expiring");
-  }
-  await node.run("set", "later", "v");
-  await shipped(node);
-  await untilState(node, id, "expiring");
+test.each([true, false])(
+  "cleanup: a certificate waits for it (append-only: %s)",
+  { tags: "slow" },
+  async (isSet) => {
+    const { rig, node, shift, denied, cleanUp } = await begin(isSet);
+    expect(await cleanUp()).toBe(0);
+    const id = await eraseNow(node, "gone:");
+    await untilState(node, id, "expiring");
+    expect(await untilBlocked(node, id, shift)).toMatch(/backup cleanup|old keys/);
+    if (isSet) expect([denied, statusOf(node).problem]).toEqual([[], ""]);
+    else {
+      shift.ms += 2000;
+      await until(() => eventsOf(node).includes("backup-failed"));
+      expect(statusOf(node).problem).toMatch(/DELETE_DENIED.*--backup-append-only/);
+      // The failed pruning does not hold up the next erasure.
+      await untilState(node, await eraseNow(node, "other:"), "expiring");
+    }
+    await node.run("set", "later", "v");
+    await shipped(node);
+    await untilState(node, id, "expiring");
 
-  expect(await cleanUp()).toBeGreaterThan(0);
-  shift.ms += 60_000;
-  await certified(node, id);
-  const restored = await rig.restored({}, ({ run }) => run("exists", "gone:1", "kept", "later"));
-  expect(restored).toBe(":2\r\n");
-});
+    expect(await cleanUp()).toBeGreaterThan(0);
+    shift.ms += 60_000;
+    await certified(node, id);
+    const restored = await rig.restored({}, ({ run }) => run("exists", "gone:1", "kept", "later"));
+    expect(restored).toBe(":2\r\n");
+  },
+);

@@ -42,20 +42,24 @@ async function runAlone(disk: MemoryDisk, writes: number): Promise<void> {
   await node.close();
 }
 
-test.each([0, 60])("backup: an old copy with %i own writes is refused", async (writes) => {
-  const { destination, disk, copy } = await stopped();
-  const { node, run } = await openWithBackup(disk, destination);
-  await run("SET", "newer", "1");
-  await node.close();
-  if (writes > 0) await runAlone(copy, writes);
-  const before = new Map(destination.objects);
-  await expect(openWithBackup(copy, destination)).rejects.toMatchObject(ahead);
-  expect(destination.objects).toEqual(before);
-  const forced = await openWithBackup(copy, destination, { backupNewTimeline: true });
-  await caughtUp(forced);
-  expect([timelinesIn(destination.objects).length, forced.alarms]).toEqual([2, []]);
-  for (const [name, bytes] of before) expect(destination.objects.get(name)).toEqual(bytes);
-});
+test.each([0, 60])(
+  "backup: an old copy with %i own writes is refused",
+  { tags: "slow" },
+  async (writes) => {
+    const { destination, disk, copy } = await stopped();
+    const { node, run } = await openWithBackup(disk, destination);
+    await run("SET", "newer", "1");
+    await node.close();
+    if (writes > 0) await runAlone(copy, writes);
+    const before = new Map(destination.objects);
+    await expect(openWithBackup(copy, destination)).rejects.toMatchObject(ahead);
+    expect(destination.objects).toEqual(before);
+    const forced = await openWithBackup(copy, destination, { backupNewTimeline: true });
+    await caughtUp(forced);
+    expect([timelinesIn(destination.objects).length, forced.alarms]).toEqual([2, []]);
+    for (const [name, bytes] of before) expect(destination.objects.get(name)).toEqual(bytes);
+  },
+);
 
 test("backup: a head record that does not match the node's history is not continued", async () => {
   const { destination, disk } = await stopped();
@@ -94,7 +98,9 @@ test("backup: a timeline whose newest records were deleted is not continued", as
   expect(eventsOf(node)).toEqual(["backup-new-timeline"]);
 });
 
-test("backup: the newest copy continues with a gap after a time without backup", async () => {
+test("backup: the newest copy continues with a gap after a time without backup", {
+  tags: "slow",
+}, async () => {
   const { destination, disk } = await stopped();
   await runAlone(disk, 60);
   const node = await openWithBackup(disk, destination);
@@ -168,7 +174,9 @@ async function openMembers(cluster: TestCluster, destination: MemoryObjects, nam
   return nodes;
 }
 
-test("backup: each new leader continues the timeline, also behind a late record", async () => {
+test("backup: each new leader continues the timeline, also behind a late record", {
+  tags: "slow",
+}, async () => {
   const destination = new MemoryObjects();
   const cluster = new TestCluster();
   const nodes = await openMembers(cluster, destination, ["a", "b", "c"]);
@@ -218,6 +226,7 @@ const forgeries: Record<string, (entries: Buffer[]) => void> = {
 
 test.for(Object.keys(forgeries))(
   "backup: an entry that etcd has %s is not uploaded",
+  { tags: "slow" },
   async (how) => {
     const destination = new MemoryObjects();
     const cluster = new TestCluster();

@@ -34,7 +34,7 @@ const missingIn = (text: string, keys: string[]) => keys.filter((key) => !text.i
 const namesOf = ({ objects }: MemoryObjects, kind: string): string[] =>
   [...objects.keys()].filter((name) => parseObjectName(name)?.kind === kind);
 
-test("backup: has every entry across rotations, and no plaintext", async () => {
+test("backup: has every entry across rotations, and no plaintext", { tags: "slow" }, async () => {
   const destination = new MemoryObjects();
   const node = await openWithBackup(new MemoryDisk(), destination);
   const keys = await write(node, "first");
@@ -50,7 +50,9 @@ test("backup: has every entry across rotations, and no plaintext", async () => {
   expect(node.alarms).toEqual([]);
 });
 
-test("backup: catches up from the log after crashes with a dead destination", async () => {
+test("backup: catches up from the log after crashes with a dead destination", {
+  tags: "slow",
+}, async () => {
   const destination = new MemoryObjects();
   let disk = new MemoryDisk();
   const keys: string[] = [];
@@ -92,6 +94,7 @@ test("backup: lost answers and failures only delay it", async () => {
 
 test.each(["dead", "hanging"])(
   "backup: a %s destination costs a gap, not the disk",
+  { tags: "slow" },
   async (how) => {
     const destination = new MemoryObjects();
     const { clock, pass } = movableClock();
@@ -145,7 +148,9 @@ test("backup: a base uploads only new segments, and those that have disappeared"
   expect(eventsOf(node)).toEqual(["backup-damaged"]);
 });
 
-test("backup: continues after a kill at any step of uploading and pruning", async () => {
+test("backup: continues after a kill at any step of uploading and pruning", {
+  tags: "slow",
+}, async () => {
   const destination = new MemoryObjects();
   const disk = new MemoryDisk();
   const steps: { objects: Map<string, Buffer>; disk: MemoryDisk | null }[] = [];
@@ -311,7 +316,7 @@ test("backup: a node that refuses writes starts no writer epoch, and resumes lat
   await caughtUp(node);
 });
 
-test("backup: a dead destination does not fill a small disk", async () => {
+test("backup: a dead destination does not fill a small disk", { tags: "slow" }, async () => {
   const destination = new MemoryObjects();
   const disk = new MemoryDisk();
   disk.capacityBytes = 8 << 20;

@@ -9,7 +9,7 @@ export const toolErrors = {
     retryable: false,
     what: "a setting is not valid",
     kept: "nothing was opened or written",
-    todo: "correct the setting; `strongroom serve --help` lists all settings",
+    todo: "correct the setting; see `strongroom serve --help` and docs/operations/configuration.md",
   },
   CONFIG_UNWRITABLE: {
     retryable: false,

@@ -84,7 +84,9 @@ afterEach(async () => {
   rmSync(home, { recursive: true, force: true });
 });
 
-test("status: JSON has the active keys, and all keys with state, bytes and records", async () => {
+test("status: JSON has the active keys, and all keys with state, bytes and records", {
+  tags: "slow",
+}, async () => {
   const status = await json("keys", "status");
   expect(status.active).toEqual({ storage: 1, log: 2, index: 3, peer: 5001 });
   expect(status.keys).toContainEqual(
@@ -170,7 +172,9 @@ test("status: lists a KEK that wraps keys but is not configured", async () => {
   expect(text).toMatch(/^B {2}gone:kek +- +wraps keys, but is not configured/m);
 });
 
-test("rewrap: add, remove, replace; no wrapped key is destroyed without --yes", async () => {
+test("rewrap: add, remove, replace; no wrapped key is destroyed without --yes", {
+  tags: "slow",
+}, async () => {
   expect(await json("keys", "rewrap", "--add", "file:/b")).toHaveProperty("kekId");
   expect(await here("keys", "rewrap", "--remove", "file:a")).toBe(1);
   expect(err.join()).toMatch(/CONFIRMATION_MISSING/);
@@ -183,7 +187,7 @@ test("rewrap: add, remove, replace; no wrapped key is destroyed without --yes", 
   expect(await here("keys", "rewrap", "--add", "file:/b", "--remove", "file:a")).toBe(1);
 });
 
-test("fence, retire, skip: only with --yes", async () => {
+test("fence, retire, skip: only with --yes", { tags: "slow" }, async () => {
   for (const words of [
     ["fence", "1"],
     ["retire", "1"],
@@ -214,7 +218,9 @@ test("proof: status 0 if clean, else 3; can be saved to a new file", async () =>
   expect(out.join("\n")).toMatch(/NOT CLEAN/);
 });
 
-test("rewrite: start, change of speed while it runs, pause, resume, cancel", async () => {
+test("rewrite: start, change of speed while it runs, pause, resume, cancel", {
+  tags: "slow",
+}, async () => {
   await json("keys", "rewrite", "1");
   expect(asked("startRewrite")).toHaveLength(1);
   await json("keys", "rewrite", "1", "--throttle", "20mb");

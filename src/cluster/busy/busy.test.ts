@@ -17,7 +17,9 @@ test("busy: only a blocked thread that uses the CPU counts, and only for a minut
   expect(watch.isBusy({ turn: 1, nowMs: 61_000, cpuMs: 4000 })).toBe(false);
 });
 
-test("busy: the worker contacts etcd while the main thread is computing", async () => {
+test("busy: the worker contacts etcd while the main thread is computing", {
+  tags: "slow",
+}, async () => {
   let isContacted = false;
   const etcd = createServer((socket) => {
     isContacted = true;

@@ -35,7 +35,9 @@ async function filled(): Promise<{ nodes: TestNode[]; leader: TestNode }> {
   return { nodes, leader };
 }
 
-test("comparison: replicas are equal while keys change, appear and expire", async () => {
+test("comparison: replicas are equal while keys change, appear and expire", {
+  tags: "slow",
+}, async () => {
   const { nodes, leader } = await filled();
   let writes = true;
   const writing = (async () => {

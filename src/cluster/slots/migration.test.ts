@@ -110,7 +110,7 @@ async function carryOut(leader: Member | undefined, to: number, slots: SlotTable
 }
 
 for (const seed of sized([1], [1, 2]))
-  test(`slots: migrations lose and double no write, seed ${seed}`, async () => {
+  test(`slots: migrations lose and double no write, seed ${seed}`, { tags: "slow" }, async () => {
     const random = chooser(seed);
     const call: GroupCalls["call"] = async (number, { run }, request) => {
       const { leader } = groups[number];

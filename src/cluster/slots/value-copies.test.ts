@@ -98,6 +98,7 @@ const keyChanges = [
 for (const [type, { fill, read, changes }] of Object.entries(kinds))
   test.for(sized([1], [1, 2]))(
     `large values: a changing ${type} arrives unchanged, seed %i`,
+    { tags: "slow" },
     async (seed) => {
       const random = chooser(seed);
       const below = (bound: number): number => Math.floor(random() * bound);
@@ -139,7 +140,9 @@ for (const [type, { fill, read, changes }] of Object.entries(kinds))
     },
   );
 
-test("large values: a changing string arrives in pieces, with its expiry", async () => {
+test("large values: a changing string arrives in pieces, with its expiry", {
+  tags: "slow",
+}, async () => {
   const source = await openNode();
   const target = await openNode();
   await run(source, `setrange k 300000 ${"x".repeat(2 << 20)}`);

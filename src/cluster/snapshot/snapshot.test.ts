@@ -38,7 +38,9 @@ async function truncate(nodes: readonly TestNode[], cluster: TestCluster): Promi
   while (cluster.group.first === 1) for (const { node } of nodes) await node.checkpoint();
 }
 
-test("snapshot: a new and a wiped node get all data while the others serve", async () => {
+test("snapshot: a new and a wiped node get all data while the others serve", {
+  tags: "slow",
+}, async () => {
   const cluster = new TestCluster();
   const nodes = [await cluster.open("a"), await cluster.open("b")];
   const leader = await leaderOf(nodes);
@@ -104,7 +106,9 @@ test("snapshot: a transfer continues after lost connections while the sender wri
   await closeAll(nodes);
 });
 
-test("snapshot: the log keeps the next entries while the node opens its new store", async () => {
+test("snapshot: the log keeps the next entries while the node opens its new store", {
+  tags: "slow",
+}, async () => {
   const cluster = new TestCluster();
   const nodes = [await cluster.open("a"), await cluster.open("b")];
   const leader = await leaderOf(nodes);
@@ -141,7 +145,9 @@ test("snapshot: the log keeps the next entries while the node opens its new stor
   await closeAll(nodes);
 });
 
-test("snapshot: a running node that was left behind takes one without a restart", async () => {
+test("snapshot: a running node that was left behind takes one without a restart", {
+  tags: "slow",
+}, async () => {
   const cluster = new TestCluster();
   const nodes = [await cluster.open("a"), await cluster.open("b"), await cluster.open("c")];
   cluster.group.mayLead = (id) => id !== "c";

@@ -4,7 +4,7 @@
  */
 
 import type { NodeDeps } from "../../node/open.ts";
-import { fresh, openTestNode, type TestNode } from "../../node/testing/harness.ts";
+import { fresh, openTestNode, type TestNode, timedFlushes } from "../../node/testing/harness.ts";
 import { LocalPeers } from "../../node/testing/local-peers.ts";
 import { nodePrimitives } from "../../platform/crypto/node.ts";
 import { systemScheduler } from "../../platform/process/scheduler.ts";
@@ -58,7 +58,7 @@ export class TestCluster {
     };
     return openTestNode(
       disk,
-      { nodeId: name, founders: 1, recoveryWaitMs: 0, ...options },
+      { ...timedFlushes, nodeId: name, founders: 1, recoveryWaitMs: 0, ...options },
       { cluster, ...deps },
     );
   }

@@ -103,6 +103,7 @@ test("backup format: records, parts and keys never drift", () => {
 
 test.each(contents)(
   "backup format: a $kind record opens only whole and at its place",
+  { tags: "slow" },
   (content) => {
     const record = sealed(content);
     expect(opened(record)).toEqual(content);

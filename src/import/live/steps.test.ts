@@ -53,7 +53,7 @@ test.each([
   ],
   ...["zadd z gt ch 1 a 2 b 3 c 99 m10 5 e", "zrem z m10 m11 no m13 m14", "lpush l a b c d e"],
   ...["hset h a 1 b 2 c 3 d 4 a 5", "xdel x 10-1 11-1 20-1 21-1 39-1"],
-])("steps: %s", async (line) => {
+])("steps: %s", { tags: "slow" }, async (line) => {
   const words = line.split(" ");
   const whole = new Filled();
   whole.run(words);

@@ -76,7 +76,7 @@ function compare(found: Database): void {
   expect(found.call("DUMP", "list")).toEqual(source.call("DUMP", "list"));
 }
 
-test("rdb: keys of every type arrive, in parts of any size", async () => {
+test("rdb: keys of every type arrive, in parts of any size", { tags: "slow" }, async () => {
   for (const partBytes of [1, 7, 4096, file.length])
     compare(await new Database().load(file, partBytes));
 });

@@ -149,7 +149,9 @@ test("certificate: a rotation of the peer key replaces the signing key", async (
   );
 });
 
-test("certificate: it verifies after three more cycles, and no changed one does", async () => {
+test("certificate: it verifies after three more cycles, and no changed one does", {
+  tags: "slow",
+}, async () => {
   const node = await openTestNode(new MemoryDisk());
   const id = await erase(node, "a");
   const texts = [await certified(node, id)];

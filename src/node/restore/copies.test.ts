@@ -35,7 +35,9 @@ async function originalAndCopy() {
   return { objects, rig, original, copy, shift };
 }
 
-test("copies: the operator decides about an erasure of another timeline", async () => {
+test("copies: the operator decides about an erasure of another timeline", {
+  tags: "slow",
+}, async () => {
   const { rig, original, copy, shift } = await originalAndCopy();
   const own = timelineOf(original);
   const other = timelineOf(copy);
@@ -56,7 +58,7 @@ test("copies: the operator decides about an erasure of another timeline", async 
   await expect(keys([], [own, other])).rejects.toThrow("CONFIG_INVALID");
 });
 
-test("copies: a timeline that cannot be read may have erasures", async () => {
+test("copies: a timeline that cannot be read may have erasures", { tags: "slow" }, async () => {
   const { objects, rig, original, copy } = await originalAndCopy();
   const other = timelineOf(copy);
   await copy.node.close();
@@ -133,15 +135,19 @@ const copies: Record<string, (live: Live) => Promise<MemoryDisk>> = {
   },
 };
 
-test.for(Object.keys(copies))("copies: a member that was %s cannot stop its group", async (how) => {
-  const { rig, cluster, live } = await liveCluster();
-  cluster.disks.set("copy", await copies[how]({ rig, cluster, live }));
-  const options = { ...rig.options, nodeId: undefined as never };
-  const starting = cluster.start("copy", options, rig.deps).then(closing);
-  await expect(starting).rejects.toThrow("RECOVERY_OTHER_COPY");
-  expect(await live.run("set", "k", "2")).toBe("+OK\r\n");
-  expect([[...cluster.storage.nodes.keys()], live.alarms]).toEqual([["live"], []]);
-});
+test.for(Object.keys(copies))(
+  "copies: a member that was %s cannot stop its group",
+  { tags: "slow" },
+  async (how) => {
+    const { rig, cluster, live } = await liveCluster();
+    cluster.disks.set("copy", await copies[how]({ rig, cluster, live }));
+    const options = { ...rig.options, nodeId: undefined as never };
+    const starting = cluster.start("copy", options, rig.deps).then(closing);
+    await expect(starting).rejects.toThrow("RECOVERY_OTHER_COPY");
+    expect(await live.run("set", "k", "2")).toBe("+OK\r\n");
+    expect([[...cluster.storage.nodes.keys()], live.alarms]).toEqual([["live"], []]);
+  },
+);
 
 test("copies: a restored member replaces a closed group, but only on request", async () => {
   const { rig, cluster, live } = await liveCluster();

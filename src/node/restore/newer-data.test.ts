@@ -36,22 +36,28 @@ async function twoDisks(isEarly = false) {
   return { objects, rig, withoutBackup, diskOf };
 }
 
-test.for([false, true])("recovery: it refuses data older than the backup (%s)", async (isEarly) => {
-  const { rig, diskOf } = await twoDisks(isEarly);
-  const old = await survivor(rig, "old", diskOf("old"));
-  await expect(recover(old, {})).rejects.toThrow("RECOVERY_BACKUP_AHEAD");
-  await expect(recover(old, { from: "old" })).rejects.toThrow("RECOVERY_BACKUP_AHEAD");
-  expect((await recover(old, { ignoresBackup: true })).phase).toBe("done");
-  await old.node.joined;
-  expect(await old.run("get", "k")).toBe("$1\r\n1\r\n");
-  await shipped(old);
-  await old.node.close();
-  // The timeline that was given up stays, and does not stop the next recovery.
-  expect(await rig.objects.folders("0/")).toHaveLength(2);
-  expect((await recover(await survivor(rig, "old", diskOf("old")), {})).phase).toBe("done");
-});
+test.for([false, true])(
+  "recovery: it refuses data older than the backup (%s)",
+  { tags: "slow" },
+  async (isEarly) => {
+    const { rig, diskOf } = await twoDisks(isEarly);
+    const old = await survivor(rig, "old", diskOf("old"));
+    await expect(recover(old, {})).rejects.toThrow("RECOVERY_BACKUP_AHEAD");
+    await expect(recover(old, { from: "old" })).rejects.toThrow("RECOVERY_BACKUP_AHEAD");
+    expect((await recover(old, { ignoresBackup: true })).phase).toBe("done");
+    await old.node.joined;
+    expect(await old.run("get", "k")).toBe("$1\r\n1\r\n");
+    await shipped(old);
+    await old.node.close();
+    // The timeline that was given up stays, and does not stop the next recovery.
+    expect(await rig.objects.folders("0/")).toHaveLength(2);
+    expect((await recover(await survivor(rig, "old", diskOf("old")), {})).phase).toBe("done");
+  },
+);
 
-test("recovery: it needs to read the backup, and ignores the timelines of copies", async () => {
+test("recovery: it needs to read the backup, and ignores the timelines of copies", {
+  tags: "slow",
+}, async () => {
   const { objects, rig, withoutBackup, diskOf } = await twoDisks();
   const copy = await rig.open(await rig.restore());
   await copy.node.close();

@@ -28,7 +28,7 @@ function unreliable(isDown: () => boolean): OpenKek {
   };
 }
 
-test("a restore repeats each call of a KEK that does not answer", async () => {
+test("a restore repeats each call of a KEK that does not answer", { tags: "slow" }, async () => {
   let calls = 0;
   let failing = 0;
   const rig = new BackupRig(

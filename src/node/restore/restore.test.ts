@@ -4,7 +4,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, describe, expect, test } from "vitest";
 import { parseExpectedHead } from "../../backup/read/expected-head.ts";
 import { type Finding, findCommands, loggedCommands } from "../../backup/read/find.ts";
 import { recover, TestCluster } from "../../cluster/testing/nodes.ts";
@@ -26,7 +26,9 @@ import { atIndex, atTime, BackupRig, replicaOf, shipped } from "./testing/rig.ts
 const root = mkdtempSync(join(tmpdir(), "strongroom-"));
 afterAll(() => rmSync(root, { recursive: true }));
 let made = 0;
-restoreSuite("directory", () => openObjectStore(join(root, `${made++}`)));
+describe("restores", { tags: "slow" }, () => {
+  restoreSuite("directory", () => openObjectStore(join(root, `${made++}`)));
+});
 
 const counter = (node: TestNode): Promise<string> => node.run("incrby", "n", "0");
 
@@ -61,7 +63,9 @@ test("a restore to a time has the writes up to it, and accepts writes a month la
     await expect(rig.restore({ target })).rejects.toThrow("BACKUP_TIME_UNAVAILABLE");
 });
 
-test("a client that was blocked at the time of the backup takes no element", async () => {
+test("a client that was blocked at the time of the backup takes no element", {
+  tags: "slow",
+}, async () => {
   const { rig, node, later } = await started();
   void node.run("blpop", "queue", "0");
   const { index } = await later("incr", "n");
@@ -72,7 +76,9 @@ test("a client that was blocked at the time of the backup takes no element", asy
   });
 });
 
-test("a time in a gap is refused, and the times around it are restored", async () => {
+test("a time in a gap is refused, and the times around it are restored", {
+  tags: "slow",
+}, async () => {
   const { objects, rig, node, later } = await started();
   const before = await later("incr", "n");
   await shipped(node);
@@ -201,7 +207,9 @@ test("a restore that fails or is stopped removes its directory", async () => {
   expect(disk.status("/data")).toBeNull();
 });
 
-test("a restore repeats a later erasure, and destroys the keys of the erased data", async () => {
+test("a restore repeats a later erasure, and destroys the keys of the erased data", {
+  tags: "slow",
+}, async () => {
   const { rig, node, later } = await started();
   const { index } = await later("set", "t:1", "secret");
   const { storage, log } = node.node.status().active;
@@ -233,7 +241,7 @@ test("a restored database has new keys, and a drill leaves no trace", async () =
   expect(objects.objects).toEqual(stored);
 });
 
-test("a restore does not undo an erasure whose base is missing", async () => {
+test("a restore does not undo an erasure whose base is missing", { tags: "slow" }, async () => {
   const { objects, rig, node, later } = await started();
   const { index } = await later("set", "t:1", "secret");
   await untilState(node, await erase(node, "t:"), "expiring");
@@ -296,7 +304,9 @@ test("after a longer outage, a repeated restore does not download its segments a
   await node.node.close();
 });
 
-test("a directory for a cluster continues with a recovery, and empty nodes join", async () => {
+test("a directory for a cluster continues with a recovery, and empty nodes join", {
+  tags: "slow",
+}, async () => {
   const { rig, node, later } = await started();
   await later("incr", "n");
   await node.node.close();

@@ -69,9 +69,8 @@ async function problemsOf(rig: BackupRig, isFull: boolean): Promise<string> {
 
 /**
  * @param open - Returns an empty destination.
- * @param withClusters - False leaves out the slower tests, of clusters.
  */
-export function restoreSuite(kind: string, open: () => ObjectStore, withClusters = true): void {
+export function restoreSuite(kind: string, open: () => ObjectStore): void {
   test(`${kind}: restores equal the live data, across changes of keys and compaction`, async () => {
     const rig = new BackupRig(open());
     const work = new Workload(1);
@@ -157,7 +156,7 @@ export function restoreSuite(kind: string, open: () => ObjectStore, withClusters
   test(`${kind}: after a kill at any step of uploading or pruning, all listed times restore`, () =>
     killedWriterTest(open()));
 
-  if (withClusters) clusterSuite(kind, open);
+  clusterSuite(kind, open);
 }
 
 function clusterSuite(kind: string, open: () => ObjectStore): void {

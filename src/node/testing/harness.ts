@@ -16,6 +16,9 @@ import { type NodeDeps, openNode, type StrongroomNode } from "../open.ts";
 
 const kek = "07".repeat(32);
 
+/** For tests in which flushes should race with the other work, such as random crash tests. */
+export const timedFlushes = { flushIntervalMs: 5 } as const;
+
 /** Small files and frequent flushes, so that a few hundred commands exercise every mechanism. */
 export const smallOptions: NodeOptions = {
   dataDir: "/data",
@@ -28,7 +31,7 @@ export const smallOptions: NodeOptions = {
   compress: false,
   valueBytesMax: 1 << 20,
   flushBytes: 8 << 10,
-  flushIntervalMs: 5,
+  ...timedFlushes,
   segmentBytes: 64 << 10,
   logFileBytes: 64 << 10,
   worker: false,
@@ -53,6 +56,11 @@ export interface TestNode {
   exec(...commands: string[][]): Promise<string>;
 }
 
+/**
+ * Opens a node that does nothing merely because time passes, so that the speed of the machine does
+ * not decide a test. Pass `timedFlushes` or `checksKeks` to turn that work on. The other jobs act
+ * only if the test gives them a reason to.
+ */
 export async function openTestNode(
   disk: MemoryDisk,
   options: Partial<NodeOptions> = {},
@@ -62,8 +70,8 @@ export async function openTestNode(
   const alarms: string[] = [];
   const alarm = (event: string, detail: string): void => void alarms.push(`${event}: ${detail}`);
   const more = given !== undefined && "nowMs" in given ? { clock: given } : given;
-  const deps = { disk, alarm, ...more };
-  const node = await openNode({ ...smallOptions, ...options }, deps);
+  const deps = { disk, alarm, checksKeks: false, ...more };
+  const node = await openNode({ ...smallOptions, flushIntervalMs: Infinity, ...options }, deps);
   return {
     node,
     alarms,

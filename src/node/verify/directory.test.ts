@@ -78,7 +78,9 @@ async function codes(disk: MemoryDisk, keks = [kek]): Promise<string> {
   return verified(disk, keks).then(all, (error: { code?: string }) => String(error.code));
 }
 
-test("verify: a missing or old folder is reported with the error code of a start", async () => {
+test("verify: a missing or old folder is reported with the error code of a start", {
+  tags: "slow",
+}, async () => {
   const disk = await filled();
   const older = copyOf(disk);
   await use(disk, (node) => fill(node, 300));
@@ -139,7 +141,9 @@ test("verify: a directory without data is refused, and nothing is created", asyn
 
 const rebuiltByStart = "keyring file missing, a start rebuilds it (no corruption)";
 
-test("verify: a keyring file that a start rebuilds from the store is not corruption", async () => {
+test("verify: a keyring file that a start rebuilds from the store is not corruption", {
+  tags: "slow",
+}, async () => {
   const whole = await filled();
   const { counts } = await verified(whole);
   const disk = remove(copyOf(whole), "encryption");
@@ -169,7 +173,9 @@ test("verify: a keyring file that a start rebuilds from the log is not corruptio
   }
 });
 
-test("verify: keys missing from an old keyring file come from the store and the log", async () => {
+test("verify: keys missing from an old keyring file come from the store and the log", {
+  tags: "slow",
+}, async () => {
   const disk = await filled();
   const copies = [disk.readFile(keyringFile)];
   for (let turn = 0; turn < 2; turn++)

@@ -66,7 +66,9 @@ describe("with the addon", { tags: "addon" }, () => {
     for (const mac of macs) mac.dispose();
   });
 
-  test("native: a garbage-collected key is zeroed and freed without dispose", async () => {
+  test("native: a garbage-collected key is zeroed and freed without dispose", {
+    tags: "slow",
+  }, async () => {
     const freed: number[] = [];
     const dispose = (key: number) => {
       freed.push(key);
@@ -87,7 +89,7 @@ describe("with the addon", { tags: "addon" }, () => {
     expect(new Set(freed).size).toBe(freed.length);
   });
 
-  test("native: a worker thread has its own keys", async () => {
+  test("native: a worker thread has its own keys", { tags: "slow" }, async () => {
     const url = JSON.stringify(new URL("./primitives.ts", import.meta.url).href);
     const source = `
       const { parentPort } = require("node:worker_threads");

@@ -131,7 +131,9 @@ test("directory: one that is replaced by a link is not used", async () => {
   expect(left()).toEqual(["b", "b/c", "c"]);
 });
 
-test("directory: a link that appears at any moment of a call is not followed", async () => {
+test("directory: a link that appears at any moment of a call is not followed", {
+  tags: "slow",
+}, async () => {
   for (let turns = 0; turns < 60; turns++) {
     const { store, victim, left } = await attacked();
     const call = turns % 2 === 0 ? store.delete("a/b/c") : store.create("a/b/d", Buffer.of(1));

@@ -1,5 +1,5 @@
 /**
- * Sizes of tests. `npm test` and `npm run test:long` run the same tests with different sizes.
+ * Sizes of tests. `npm run test:long` runs the same tests as `test:all`, but with larger sizes.
  * @module
  */
 
@@ -9,7 +9,7 @@ export function sized<T>(short: T, long: T): T {
 }
 
 /**
- * The seed of a random test: STRONGROOM_SEED if it is set. Otherwise `npm test` always has the same
+ * The seed of a random test: STRONGROOM_SEED if it is set. Otherwise short runs all have the same
  * one, so that its result depends only on the commit, and each long run has a new one.
  */
 export function runSeed(): number {

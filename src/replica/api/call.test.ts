@@ -20,7 +20,9 @@ async function started() {
   return { disk, node, run, replica: replicaOf(opened) };
 }
 
-test("call: writes wait while the engine is busy, and keep their order", async () => {
+test("call: writes wait while the engine is busy, and keep their order", {
+  tags: "slow",
+}, async () => {
   const { node, run, replica } = await started();
   const value = "v".repeat(1 << 20);
   const large = Array.from({ length: 40 }, () => run(["set", "large", value]));

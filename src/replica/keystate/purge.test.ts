@@ -127,7 +127,7 @@ test("rewrap: no file holds a wrapped key that was removed, replaced or renewed"
   await served(await openTestNode(disk, {}, deps));
 });
 
-test("rewrap: the same request completes an interrupted purge", async () => {
+test("rewrap: the same request completes an interrupted purge", { tags: "slow" }, async () => {
   const { disk, node } = await twoKeks();
   const first = firstId(node);
   await node.node.close();

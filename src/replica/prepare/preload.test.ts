@@ -163,7 +163,9 @@ test("preload: a write to a long string needs only the chunks that it uses", () 
   expect(replicas.refused).toBeGreaterThan(20);
 });
 
-test("preload: with all records in memory, the sizes of large keys replace the dry run", () => {
+test("preload: with all records in memory, the sizes of large keys replace the dry run", {
+  tags: "slow",
+}, () => {
   const subject = new ResidentSubject();
   const { keyspace, resident } = subject;
   const set = keyspace.database(0).set(Buffer.from("set"));
@@ -312,6 +314,7 @@ test("preload: an expired key is deleted without its record, except for one seco
 
 test.each(sized([1], [1, 2, 3]))(
   "preload: replicas agree whichever records are corrupted, seed %i",
+  { tags: "slow" },
   (seed) => {
     const replicas = new Replicas(seed);
     for (let n = 0; n < writeCount; n++) {

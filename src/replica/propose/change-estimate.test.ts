@@ -65,7 +65,9 @@ test("estimate: copies count each time, changes of one large value only once", (
   }
 });
 
-test("estimate: three hundred concurrent copies of a large value all succeed", async () => {
+test("estimate: three hundred concurrent copies of a large value all succeed", {
+  tags: "slow",
+}, async () => {
   const node = await openTestNode(new MemoryDisk(), { cacheBytes: 1 << 30 });
   await node.run("set", "k", "v".repeat(1 << 20));
   const copies = Array.from({ length: 300 }, (_, n) =>
@@ -204,7 +206,9 @@ test("estimate: expired keys are proposed once, even if that waits long", async 
   await node.node.close();
 });
 
-test("estimate: writers wait while the store is slow, and are answered afterwards", async () => {
+test("estimate: writers wait while the store is slow, and are answered afterwards", {
+  tags: "slow",
+}, async () => {
   let slow = false;
   const scheduler = {
     yieldNow: async () => {

@@ -173,7 +173,9 @@ test("clock: the node serves only reads until CONFIG SET trusts the clock", asyn
   await third.node.close();
 });
 
-test("clock: an idle node commits regularly, for the check of its next start", async () => {
+test("clock: an idle node commits regularly, for the check of its next start", {
+  tags: "slow",
+}, async () => {
   const disk = new MemoryDisk();
   const clock = new HandClock();
   const first = await openTestNode(disk, {}, clock);

@@ -116,7 +116,9 @@ test("large: a copy has the elements of its source, and pages of its own", () =>
   expect(full.run("zscore twin member-number-77")).toBe("$2\r\n77\r\n");
 });
 
-test("large: a write that changes too many pages is refused before it is proposed", () => {
+test("large: a write that changes too many pages is refused before it is proposed", {
+  tags: "slow",
+}, () => {
   const subject = new Large();
   const bytesMax = 200_000;
   const refused = ["copy hash twin", "zremrangebyrank sorted 0 999", "sunionstore all set other"];
@@ -135,7 +137,9 @@ test("large: a write that changes too many pages is refused before it is propose
   expect(subject.prepare(3 * bytesMax, "rpush list", members)).toBeGreaterThan(0);
 });
 
-test("large: a range of a sorted set counts the pages of one tree, and all of it nothing", () => {
+test("large: a range of a sorted set counts the pages of one tree, and all of it nothing", {
+  tags: "slow",
+}, () => {
   const subject = new Large();
   const all = subject.prepare(1 << 30, "copy sorted twin");
   const most = subject.prepare(1 << 30, "zremrangebyrank sorted 0 14999");
@@ -150,7 +154,9 @@ test("large: a range of a sorted set counts the pages of one tree, and all of it
   expect(subject.run("exists sorted")).toBe(":0\r\n");
 });
 
-test("large: the changes of one entry count at most the size of their collection", () => {
+test("large: the changes of one entry count at most the size of their collection", {
+  tags: "slow",
+}, () => {
   const subject = new Large();
   for (const line of ["rpush list new", "hset hash KEY new", "zadd sorted 0 KEY"]) {
     subject.run("exists list");

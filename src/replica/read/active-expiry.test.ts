@@ -21,7 +21,9 @@ const usual = {
   logFileBytes: 64 << 20,
 };
 
-test("expiry: 100,000 keys that expire at once are deleted without waiting for ticks", async () => {
+test("expiry: 100,000 keys that expire at once are deleted without waiting for ticks", {
+  tags: "slow",
+}, async () => {
   let aheadMs = 0;
   const clock = { ...systemClock, nowMs: () => Date.now() + aheadMs };
   const { node } = await openTestNode(new MemoryDisk(), usual, clock);

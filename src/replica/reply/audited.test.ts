@@ -3,7 +3,12 @@
 
 import { expect, test } from "vitest";
 import type { AuditEvent } from "../../audit/event.ts";
-import { openTestNode, type TestNode, testClient } from "../../node/testing/harness.ts";
+import {
+  openTestNode,
+  type TestNode,
+  testClient,
+  timedFlushes,
+} from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { until } from "../../platform/testing/wait.ts";
 import { RespWriter } from "../../resp/writer.ts";
@@ -93,7 +98,11 @@ test("audited: a halt, and rotations that the node starts by itself", async () =
   const events: AuditEvent[] = [];
   const audit = { note: (event: AuditEvent) => void events.push(event) };
   const disk = new MemoryDisk();
-  const node = await openTestNode(disk, { rotateAfter: ["storage:1writes"] }, { disk, audit });
+  const node = await openTestNode(
+    disk,
+    { ...timedFlushes, rotateAfter: ["storage:1writes"] },
+    { disk, audit },
+  );
   await write(node, ["set", "k", "v"]);
   await until(() => events.length > 0);
   const detail = { keyId: expect.any(Number), purpose: "storage", reason: "writes" };

@@ -63,7 +63,9 @@ async function expectPlainResults(client: SearchClient, data: RandomData): Promi
   return matches;
 }
 
-test("search: results equal a plain evaluation after every kind of change", async () => {
+test("search: results equal a plain evaluation after every kind of change", {
+  tags: "slow",
+}, async () => {
   const { client, pass, restart, replica } = await openSearchNode();
   const data = new RandomData(runSeed());
   await changeRandomly(client, data, 60);
@@ -97,7 +99,9 @@ test("search: results equal a plain evaluation after every kind of change", asyn
   expect(client.node.alarms).toEqual([]);
 });
 
-test("search: nodes with different histories give identical replies", async () => {
+test("search: nodes with different histories give identical replies", {
+  tags: "slow",
+}, async () => {
   const cluster = new TestCluster();
   const nodes = [await cluster.open("a"), await cluster.open("b")];
   onTestFinished(() => closeAll(nodes));

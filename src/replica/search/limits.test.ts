@@ -26,7 +26,9 @@ function stallIndexing(): () => void {
   return () => spy.mockRestore();
 }
 
-test("limits: a query waits for a long build, while other commands run", async () => {
+test("limits: a query waits for a long build, while other commands run", {
+  tags: "slow",
+}, async () => {
   const { client, restart } = await openSearchNode();
   await client.setUp(...times(3000, (n) => ["HSET", `k:${n}`, "g", n % 3]));
   await client.send("FT.CREATE i PREFIX 1 k: SCHEMA g TAG");

@@ -55,59 +55,72 @@ function resultsOf(reply: Plain): [key: string, distance: number][] {
 const isClose = (one: number, other: number): boolean =>
   Math.abs(one - other) <= 1e-6 * (1 + Math.abs(other));
 
-test.each(["HASH", "JSON"])("vectors: searches on %s equal brute force", async (keyType) => {
-  const { client } = await openSearchNode();
-  const isJson = keyType === "JSON";
-  for (const [type, metric] of vectorTypes.flatMap((t) => distanceMetrics.map((m) => [t, m]))) {
-    const fields = isJson ? "$.t AS t TAG $.v[*] AS v" : "t TAG v";
-    const options = `TYPE ${type} DIM ${dimensions} DISTANCE_METRIC ${metric}`;
-    await client.setUp(
-      "FLUSHALL",
-      `FT.CREATE i ON ${keyType} SCHEMA ${fields} VECTOR FLAT 6 ${options}`,
-    );
-    const stored = new Map<string, { t: string; v: number[][] }>();
-    const write = (): Word[] => {
-      const key = `k${below(sized(80, 2000))}`;
-      const v = Array.from({ length: isJson ? 1 + below(3) : 1 }, () => randomVector(type));
-      const t = below(3) === 0 ? "a" : "b";
-      stored.set(key, { t, v });
-      if (isJson) return ["JSON.SET", key, "$", JSON.stringify({ t, v })];
-      return ["HSET", key, "t", t, "v", encoders[type](v[0])];
-    };
-    for (let round = 0; round < sized(2, 30); round++) {
-      await client.setUp(...Array.from({ length: sized(40, 300) }, write));
-      const query = randomVector(type);
-      const filter = round % 2 === 0 ? "*" : "@t:{a}";
-      const passing = [...stored].filter(([, { t }]) => filter === "*" || t === "a");
-      const distanceOf = (v: number[][]) =>
-        Math.min(...v.map((each) => bruteForce(metric, query, each)));
-      const distances = new Map(passing.map(([key, { v }]) => [key, distanceOf(v)]));
-      const sorted = [...distances.values()].sort((one, other) => one - other);
-      const k = 1 + below(12);
-      const radius = Math.max(0, sorted[sorted.length >> 1]) * 1.0001 + 1e-5;
-      const searches: [string, number][] = [
-        [`${filter}=>[KNN ${k} @v $q AS d]`, Math.min(k, sorted.length)],
-        [
-          `${filter} @v:[VECTOR_RANGE ${radius} $q]=>{$yield_distance_as: d}`,
-          sorted.filter((distance) => distance <= radius).length,
-        ],
-      ];
-      for (const [text, count] of searches) {
-        const more = ["PARAMS", 2, "q", encoders[type](query), "RETURN", 1, "d", "SORTBY", "d"];
-        const reply = await client.send("FT.SEARCH i", text, ...more, "LIMIT", 0, 20, "DIALECT", 2);
-        const label = `seed ${runSeed()}, ${type} ${metric} ${text}`;
-        expect((reply as Plain[])[0], label).toBe(count);
-        const results = resultsOf(reply);
-        expect(results, label).toHaveLength(Math.min(count, 20));
-        for (const [n, [key, distance]] of results.entries())
-          expect(
-            isClose(distance, sorted[n]) && isClose(distance, distances.get(key) ?? NaN),
-            label,
-          ).toBe(true);
+test.each(["HASH", "JSON"])(
+  "vectors: searches on %s equal brute force",
+  { tags: "slow" },
+  async (keyType) => {
+    const { client } = await openSearchNode();
+    const isJson = keyType === "JSON";
+    for (const [type, metric] of vectorTypes.flatMap((t) => distanceMetrics.map((m) => [t, m]))) {
+      const fields = isJson ? "$.t AS t TAG $.v[*] AS v" : "t TAG v";
+      const options = `TYPE ${type} DIM ${dimensions} DISTANCE_METRIC ${metric}`;
+      await client.setUp(
+        "FLUSHALL",
+        `FT.CREATE i ON ${keyType} SCHEMA ${fields} VECTOR FLAT 6 ${options}`,
+      );
+      const stored = new Map<string, { t: string; v: number[][] }>();
+      const write = (): Word[] => {
+        const key = `k${below(sized(80, 2000))}`;
+        const v = Array.from({ length: isJson ? 1 + below(3) : 1 }, () => randomVector(type));
+        const t = below(3) === 0 ? "a" : "b";
+        stored.set(key, { t, v });
+        if (isJson) return ["JSON.SET", key, "$", JSON.stringify({ t, v })];
+        return ["HSET", key, "t", t, "v", encoders[type](v[0])];
+      };
+      for (let round = 0; round < sized(2, 30); round++) {
+        await client.setUp(...Array.from({ length: sized(40, 300) }, write));
+        const query = randomVector(type);
+        const filter = round % 2 === 0 ? "*" : "@t:{a}";
+        const passing = [...stored].filter(([, { t }]) => filter === "*" || t === "a");
+        const distanceOf = (v: number[][]) =>
+          Math.min(...v.map((each) => bruteForce(metric, query, each)));
+        const distances = new Map(passing.map(([key, { v }]) => [key, distanceOf(v)]));
+        const sorted = [...distances.values()].sort((one, other) => one - other);
+        const k = 1 + below(12);
+        const radius = Math.max(0, sorted[sorted.length >> 1]) * 1.0001 + 1e-5;
+        const searches: [string, number][] = [
+          [`${filter}=>[KNN ${k} @v $q AS d]`, Math.min(k, sorted.length)],
+          [
+            `${filter} @v:[VECTOR_RANGE ${radius} $q]=>{$yield_distance_as: d}`,
+            sorted.filter((distance) => distance <= radius).length,
+          ],
+        ];
+        for (const [text, count] of searches) {
+          const more = ["PARAMS", 2, "q", encoders[type](query), "RETURN", 1, "d", "SORTBY", "d"];
+          const reply = await client.send(
+            "FT.SEARCH i",
+            text,
+            ...more,
+            "LIMIT",
+            0,
+            20,
+            "DIALECT",
+            2,
+          );
+          const label = `seed ${runSeed()}, ${type} ${metric} ${text}`;
+          expect((reply as Plain[])[0], label).toBe(count);
+          const results = resultsOf(reply);
+          expect(results, label).toHaveLength(Math.min(count, 20));
+          for (const [n, [key, distance]] of results.entries())
+            expect(
+              isClose(distance, sorted[n]) && isClose(distance, distances.get(key) ?? NaN),
+              label,
+            ).toBe(true);
+        }
       }
     }
-  }
-});
+  },
+);
 
 test("vectors: a search reads few documents, despite a large common offset", async () => {
   const { client, replica } = await openSearchNode();
@@ -182,7 +195,9 @@ function holdScans(): () => void {
   };
 }
 
-test("vectors: a long scan lets other clients run, and its query sees their writes", async () => {
+test("vectors: a long scan lets other clients run, and its query sees their writes", {
+  tags: "slow",
+}, async () => {
   const { client, write, search } = await openLargeIndex();
   const exact = "*=>[KNN 2 @v $q HYBRID_POLICY ADHOC_BF]";
   const range = "@v:[VECTOR_RANGE 150 $q]";
@@ -204,7 +219,9 @@ test("vectors: a long scan lets other clients run, and its query sees their writ
   expect(await during("FT.DROPINDEX i")).toEqual(Array(2).fill("-i: no such index"));
 });
 
-test("vectors: an overloaded node refuses queries, and a stopping one answers all", async () => {
+test("vectors: an overloaded node refuses queries, and a stopping one answers all", {
+  tags: "slow",
+}, async () => {
   const { client, search } = await openLargeIndex();
   const replies = Array.from({ length: 1500 }, () => search("@v:[VECTOR_RANGE 1 $q]"));
   expect(await replies.at(-1)).toMatch(/SEARCH_OVERLOADED/);

@@ -32,7 +32,9 @@ test("shared settings: a change is applied, and survives a crash and a restart",
   }
 });
 
-test("shared settings: values beyond a page's capacity convert large collections", async () => {
+test("shared settings: values beyond a page's capacity convert large collections", {
+  tags: "slow",
+}, async () => {
   const node = await openTestNode(new MemoryDisk());
   const most = String(2n ** 63n - 1n);
   const { sharedSettings } = node.node.engine;

@@ -82,7 +82,9 @@ describe.each(Object.entries(transports))("protocols: %s", (_name, transport) =>
     expect(refusal?.requestId).toMatch(/^[0-9a-f]{32}$/);
   });
 
-  test("requests without the token are refused and do not reach the node", async () => {
+  test("requests without the token are refused and do not reach the node", {
+    tags: "slow",
+  }, async () => {
     for (const token of ["", "f".repeat(64), port.token.slice(1), `${port.token}0`]) {
       const error = await refused(client(token).rotateKey({ purpose: "log" }));
       expect(error.code).toBe(Code.Unauthenticated);

@@ -113,7 +113,9 @@ const cases: [string, number][] = [
   ["client reply skip;get k12;get k13", 1],
 ];
 
-test("cold reads: commands give the same replies and counts, without a blocking read", async () => {
+test("cold reads: commands give the same replies and counts, without a blocking read", {
+  tags: "slow",
+}, async () => {
   const cold = await started();
   const warm = await started();
   const counts = async ({ call }: typeof cold) =>

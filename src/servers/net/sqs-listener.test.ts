@@ -159,7 +159,9 @@ test("TLS policy: X-Forwarded-Proto counts only if the queue URLs use https", as
   expect([await statusAt(proxied, "http"), await statusAt(proxied, "https")]).toEqual([403, 200]);
 });
 
-test("limits: 1 MiB passes; a longer request and pipelining are refused", async () => {
+test("limits: 1 MiB passes; a longer request and pipelining are refused", {
+  tags: "slow",
+}, async () => {
   const client = clientOf("any", "thing");
   const { QueueUrl } = await client.createQueue({ QueueName: "large" });
   const MessageBody = '"'.repeat(1 << 20);

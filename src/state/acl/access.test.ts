@@ -93,7 +93,7 @@ const searching = ["keys", "scan", "randomkey", "flushall", "flushdb", "swapdb",
 /** Change groups of a stream or an encoding, which Redis counts as reading. */
 const readsByName = ["xreadgroup", "pfcount", "pfdebug"];
 
-test("access: every key that a command touches is checked", () => {
+test("access: every key that a command touches is checked", { tags: "slow" }, () => {
   const choices = new Choices(11);
   const recorder = new Recorder();
   const context = { keyspace: recorder.all, db: recorder.all.database(0) };

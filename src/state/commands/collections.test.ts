@@ -82,34 +82,38 @@ function pagesOf(subject: ResidentSubject): number {
     .length;
 }
 
-test.each(["hash", "set", "list", "zset"])("collections: a %s equals its model", (type) => {
-  for (let seed = 1; seed <= sized(1, 3); seed++) {
-    const choices = new Choices(seed);
-    const oracle = new OracleKeyspace();
-    const subjects = [new ResidentSubject(), new ResidentSubject()];
-    const databases = subjects.map(({ keyspace }) => keyspace.database(0));
-    const model = oracle.database(0);
-    for (let n = 0; n < sized(4001, 8000); n++) {
-      const step = stepOf(type, choices, n % 4000 < 2500);
-      const expected = step(model);
-      for (const [which, subject] of subjects.entries()) {
-        subject.nextEntry();
-        if (which === 1 && choices.once(200)) subject.unload();
-        subject.keyspace.beginCommand(false);
-        expect(step(databases[which]!), `step ${n}`).toEqual(expected);
+test.each(["hash", "set", "list", "zset"])(
+  "collections: a %s equals its model",
+  { tags: "slow" },
+  (type) => {
+    for (let seed = 1; seed <= sized(1, 3); seed++) {
+      const choices = new Choices(seed);
+      const oracle = new OracleKeyspace();
+      const subjects = [new ResidentSubject(), new ResidentSubject()];
+      const databases = subjects.map(({ keyspace }) => keyspace.database(0));
+      const model = oracle.database(0);
+      for (let n = 0; n < sized(4001, 8000); n++) {
+        const step = stepOf(type, choices, n % 4000 < 2500);
+        const expected = step(model);
+        for (const [which, subject] of subjects.entries()) {
+          subject.nextEntry();
+          if (which === 1 && choices.once(200)) subject.unload();
+          subject.keyspace.beginCommand(false);
+          expect(step(databases[which]!), `step ${n}`).toEqual(expected);
+        }
+        if (n % 500 !== 0) continue;
+        const elements = elementsOf(model, type);
+        for (const db of databases) {
+          expect(elementsOf(db, type)).toEqual(elements);
+          expect(db.encoding(key)).toBe(model.encoding(key));
+        }
+        expect(databases[0]!.modified(key)).toEqual(databases[1]!.modified(key));
       }
-      if (n % 500 !== 0) continue;
-      const elements = elementsOf(model, type);
-      for (const db of databases) {
-        expect(elementsOf(db, type)).toEqual(elements);
-        expect(db.encoding(key)).toBe(model.encoding(key));
-      }
-      expect(databases[0]!.modified(key)).toEqual(databases[1]!.modified(key));
+      for (const db of databases) db.delete(key);
+      for (const { resident } of subjects) expect(resident.dropped.waiting).toBeLessThan(2);
     }
-    for (const db of databases) db.delete(key);
-    for (const { resident } of subjects) expect(resident.dropped.waiting).toBeLessThan(2);
-  }
-});
+  },
+);
 
 test("collections: the key disappears with its last element, and leaves no page", () => {
   const subject = new ResidentSubject();

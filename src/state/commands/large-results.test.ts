@@ -42,7 +42,9 @@ function filled() {
   return { subject, run };
 }
 
-test("large results: a stored set equals one that was filled member by member", () => {
+test("large results: a stored set equals one that was filled member by member", {
+  tags: "slow",
+}, () => {
   const { subject, run } = filled();
   run("sadd", "one", ...names.slice(0, 2000));
   run("sadd", "other", ...names.slice(1000));
@@ -52,7 +54,9 @@ test("large results: a stored set equals one that was filled member by member", 
   expect(run("srem", "one", ...names)).toEqual([`:${names.length}`]);
 });
 
-test("large results: a stored sorted set has both orders, and loses whole ranges", () => {
+test("large results: a stored sorted set has both orders, and loses whole ranges", {
+  tags: "slow",
+}, () => {
   const { subject, run } = filled();
   run("zunionstore", "new", "3", "zset", "set", "zset", "weights", "2", "0", "-1");
   let left = ranked;

@@ -77,20 +77,24 @@ const usual = { first: ["k"], repeated: ["k", "1"] };
 const specs = commands.flatMap((spec) => [spec, ...(spec.subcommands ?? [])]);
 const open = specs.filter(({ arity, subcommands }) => arity < 0 && subcommands === undefined);
 
-test.each(open.map((spec) => [spec.name, spec] as const))("many arguments: %s", (name, spec) => {
-  const { first, repeated } = beginnings[name] ?? usual;
-  const words = first.map((word) => Buffer.from(word));
-  const parts = repeated.map((word) => Buffer.from(word));
-  while (words.length + parts.length < most) for (const part of parts) words.push(part);
-  const { keyspace } = new ResidentSubject();
-  keyspace.database(0).setString(Buffer.from("k"), Buffer.from("12"));
-  const reply = new RespWriter();
-  const context = { keyspace, db: keyspace.database(0) };
-  withLessStack(() => runCommand(spec as CommandSpec, context, Args.from(words), reply));
-  expect(reply.take().length).toBeGreaterThan(0);
-});
+test.each(open.map((spec) => [spec.name, spec] as const))(
+  "many arguments: %s",
+  { tags: "slow" },
+  (name, spec) => {
+    const { first, repeated } = beginnings[name] ?? usual;
+    const words = first.map((word) => Buffer.from(word));
+    const parts = repeated.map((word) => Buffer.from(word));
+    while (words.length + parts.length < most) for (const part of parts) words.push(part);
+    const { keyspace } = new ResidentSubject();
+    keyspace.database(0).setString(Buffer.from("k"), Buffer.from("12"));
+    const reply = new RespWriter();
+    const context = { keyspace, db: keyspace.database(0) };
+    withLessStack(() => runCommand(spec as CommandSpec, context, Args.from(words), reply));
+    expect(reply.take().length).toBeGreaterThan(0);
+  },
+);
 
-test("many arguments: BITOP holds only one source at a time", () => {
+test("many arguments: BITOP holds only one source at a time", { tags: "slow" }, () => {
   const { keyspace } = new ResidentSubject();
   const long = 1 << 20;
   keyspace.database(0).setString(Buffer.from("k"), Buffer.alloc(long, 1));

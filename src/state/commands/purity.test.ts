@@ -44,7 +44,9 @@ function stateOf(keyspace: OracleKeyspace): string {
   return rows.sort().join("\n");
 }
 
-test("commands: errors and reads change nothing, and each command replies once", () => {
+test("commands: errors and reads change nothing, and each command replies once", {
+  tags: "slow",
+}, () => {
   const keyspace = new OracleKeyspace();
   const context = { keyspace, db: keyspace.database(0) };
   let state = stateOf(keyspace);
@@ -74,7 +76,7 @@ test("commands: writes do not use the directory, and parsing changes nothing", (
   expect(stateOf(keyspace)).not.toBe("");
 });
 
-test("commands: parsing a command twice gives the same result", () => {
+test("commands: parsing a command twice gives the same result", { tags: "slow" }, () => {
   const one = new OracleKeyspace();
   const other = new OracleKeyspace();
   for (const { spec, args, line } of steps(7, 3000)) {

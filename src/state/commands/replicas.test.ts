@@ -56,6 +56,7 @@ function stamps(keyspace: Keyspace): string[] {
 
 test.each(sized([1], [1, 2, 3]))(
   "commands: replicas agree whatever is resident, seed %i",
+  { tags: "slow" },
   (seed) => {
     const choices = new Choices(seed);
     const oracle = new OracleKeyspace();

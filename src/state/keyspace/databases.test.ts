@@ -217,7 +217,9 @@ test("databases: a second freeze during a flush is refused", () => {
   expect(() => resident.freeze()).toThrow("in progress");
 });
 
-test("databases: a corrupted record can be deleted, except just before its expiry", () => {
+test("databases: a corrupted record can be deleted, except just before its expiry", {
+  tags: "slow",
+}, () => {
   const expiries = [0, 999, 1000, 4000, 5001, 6000, 7000];
   for (const expireAt of expiries)
     for (const nowMs of [998, 1000, 3999, 4000, 5000, 5500, 6500]) {

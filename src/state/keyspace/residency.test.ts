@@ -100,7 +100,7 @@ const storage: fc.Arbitrary<Step> = fc.constantFrom<Step[]>(
   (m) => m.resident.entries.compact(),
 );
 
-test("databases: random changes with random residency equal plain Maps", () => {
+test("databases: random changes with random residency equal plain Maps", { tags: "slow" }, () => {
   let early = 0;
   let loads = 0;
   const step = fc.oneof(
@@ -154,7 +154,7 @@ test("residency: eviction stops early while every entry is pinned", () => {
   expect(entries.count).toBe(2000);
 });
 
-test("residency: a continuous write load stays within the memory limit", () => {
+test("residency: a continuous write load stays within the memory limit", { tags: "slow" }, () => {
   const { databases, resident, shelf } = new Model();
   const one = databases.database(0);
   const limit = 12 << 20;

@@ -49,7 +49,7 @@ test.each([
   "local t = {} for n = 1, 200 do t[n] = string.rep('x', 1e6) .. n end",
   "local s = string.rep('x', 1e6) local t = {} for n = 1, 200 do t[n] = s end return t",
   "local e = {err = string.rep('x', 1e6)} local t = {} for n = 1, 200 do t[n] = e end return t",
-])("attack: memory is limited: %s", (source) =>
+])("attack: memory is limited: %s", { tags: "slow" }, (source) =>
   expect(runner.run(source)).toMatch(/not enough memory|SCRIPT_TOO_/),
 );
 

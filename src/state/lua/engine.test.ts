@@ -10,7 +10,7 @@ const recorded: readonly (readonly [script: string, reply: string])[] = JSON.par
   readFileSync(new URL("testdata/replies.json", import.meta.url), "utf8"),
 );
 
-test("lua: every recorded script has the reply of redis-server", () => {
+test("lua: every recorded script has the reply of redis-server", { tags: "slow" }, () => {
   const runner = new Runner();
   const differing = recorded
     .map(([script, reply]) => ({ script, reply, found: runner.run(script, ["k", "a"], 1) }))

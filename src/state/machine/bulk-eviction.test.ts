@@ -97,7 +97,7 @@ function expectSame(one: Rig, other: Rig): void {
 }
 
 test("bulk: evictions in bulk leave the same tables as single ones", {
-  tags: "addon",
+  tags: ["addon", "slow"],
 }, () => {
   fc.assert(
     fc.property(fc.array(entry, { minLength: 1, maxLength: 12, size: "max" }), (entries) => {

@@ -193,7 +193,9 @@ function watchesOf(rig: Rig, { watched, list }: Plan): Transaction {
 
 const isPlan = (one: Item): one is Plan => "watched" in one;
 
-test("determinism: eviction, reload, flush, reads and replay do not change the state", () => {
+test("determinism: eviction, reload, flush, reads and replay do not change the state", {
+  tags: "slow",
+}, () => {
   let loads = 0;
   let replayed = 0;
   let violated = 0;

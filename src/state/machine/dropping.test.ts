@@ -34,7 +34,7 @@ function workOf(fill: (rig: Rig, key: string) => void): number[][] {
   });
 }
 
-test("deletion: a large collection is as much work as a string", () => {
+test("deletion: a large collection is as much work as a string", { tags: "slow" }, () => {
   const ofStrings = workOf((rig, key) => void rig.replies(1, command(0, "set", key, "v")));
   const ofLists = workOf((rig, key) => {
     for (let count = 0; count < elements; count += perCommand)

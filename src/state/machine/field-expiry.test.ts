@@ -92,7 +92,9 @@ function play(model: Map<string, Fields>, drawn: Step, rig: Rig, nowMs: number):
   return command(0, kind, other, "0", payload, "REPLACE");
 }
 
-test("field expiry: replicas and a model agree, and the active expiry leaves nothing due", () => {
+test("field expiry: replicas and a model agree, and the active expiry leaves nothing due", {
+  tags: "slow",
+}, () => {
   const agree = (steps: Step[]): void => {
     const plain = new Rig();
     const restless = new Restless();

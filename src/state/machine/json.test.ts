@@ -21,7 +21,9 @@ function line(text: string) {
 const longString = `"${"x".repeat(shortStringBytesMax)}"`;
 const nested = (levels: number): string => "[".repeat(levels) + "]".repeat(levels);
 
-test("json: replies, costs and data do not depend on evictions and flushes", () => {
+test("json: replies, costs and data do not depend on evictions and flushes", {
+  tags: "slow",
+}, () => {
   const random = new RandomJson(chooser(1));
   const key = (): string => random.of(["a", "b", "c"]);
   const others = (): string[][] => [

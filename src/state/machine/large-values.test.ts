@@ -83,14 +83,18 @@ test.each([
     numbers.flatMap((n) => [`${(n % 700) - 350.5}`, element(n)]),
     "zrange $ 0 -1 withscores",
   ],
-])("RESTORE: a large value made by %s equals its original", (name, words, read) => {
-  const node = new Node();
-  node.write(`${name} old`, ...words);
-  node.write("rpush new", ...members);
-  expect(node.write("restore new 0", node.dump("old"), "replace")).toBe("OK");
-  for (const line of [read, "object encoding $", "dump $"])
-    expect(node.text(line.replace("$", "new"))).toBe(node.text(line.replace("$", "old")));
-});
+])(
+  "RESTORE: a large value made by %s equals its original",
+  { tags: "slow" },
+  (name, words, read) => {
+    const node = new Node();
+    node.write(`${name} old`, ...words);
+    node.write("rpush new", ...members);
+    expect(node.write("restore new 0", node.dump("old"), "replace")).toBe("OK");
+    for (const line of [read, "object encoding $", "dump $"])
+      expect(node.text(line.replace("$", "new"))).toBe(node.text(line.replace("$", "old")));
+  },
+);
 
 test("RESTORE: the fields of a large hash keep their expiries, and expire", () => {
   const node = new Node();
@@ -107,7 +111,7 @@ test("RESTORE: the fields of a large hash keep their expiries, and expire", () =
   expect(node.text("hlen new")).toBe(":1510\r\n");
 });
 
-test("RESTORE: a large stream keeps its entries, groups and owners", () => {
+test("RESTORE: a large stream keeps its entries, groups and owners", { tags: "slow" }, () => {
   const node = new Node();
   node.addBacklog();
   node.write("xadd s 18446744073709551615-7 other names");

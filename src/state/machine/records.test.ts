@@ -77,7 +77,9 @@ test("records: another machine restores them", () => {
   expect(restoreRecord(other.machine, 0x25, Buffer.alloc(0))).toBe(false);
 });
 
-test("records: truncated and longer records are refused and change nothing", () => {
+test("records: truncated and longer records are refused and change nothing", {
+  tags: "slow",
+}, () => {
   const { machine, databases } = new Rig();
   for (const [table, whole] of [
     [tableKeyspaces, keyspacesRecord(machine)],

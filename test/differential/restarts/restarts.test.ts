@@ -3,7 +3,7 @@
 // Method: send random batches of commands and transactions to both and compare all replies. If one
 // differs, print the shortest script that shows it, for src/state/commands/testdata, or for
 // `scripts.txt` here if it needs a restart, an eviction or a transaction. STRONGROOM_TEST_MINUTES
-// sets the time, or STRONGROOM_TEST_STEPS the number of commands. `npm test` runs a fixed number of
+// sets the time, or STRONGROOM_TEST_STEPS the number of commands. The default is a fixed number of
 // rounds.
 // @module-tag redis8
 

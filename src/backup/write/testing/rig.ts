@@ -5,7 +5,7 @@
 import { expect, onTestFinished } from "vitest";
 import { LocalKek } from "../../../crypto/kek/local.ts";
 import type { NodeDeps } from "../../../node/open.ts";
-import { openTestNode, type TestNode } from "../../../node/testing/harness.ts";
+import { openTestNode, type TestNode, timedFlushes } from "../../../node/testing/harness.ts";
 import { loadPrimitives } from "../../../platform/crypto/primitives.ts";
 import { systemRandom } from "../../../platform/crypto/random.ts";
 import { systemClock } from "../../../platform/process/clock.ts";
@@ -36,7 +36,7 @@ export async function openWithBackup(
   deps: NodeDeps = {},
 ): Promise<TestNode> {
   const all = { ...backupDeps(destination), ...deps };
-  const opened = await openTestNode(disk, { ...backupOptions, ...options }, all);
+  const opened = await openTestNode(disk, { ...timedFlushes, ...backupOptions, ...options }, all);
   onTestFinished(() => opened.node.close());
   return opened;
 }

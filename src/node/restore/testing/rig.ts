@@ -22,7 +22,7 @@ import { until } from "../../../platform/testing/wait.ts";
 import type { NodeOptions } from "../../../replica/api/api.ts";
 import type { Replica } from "../../../replica/replica.ts";
 import type { NodeDeps } from "../../open.ts";
-import { openTestNode, smallOptions, type TestNode } from "../../testing/harness.ts";
+import { openTestNode, smallOptions, type TestNode, timedFlushes } from "../../testing/harness.ts";
 import { type RestoreRequest, restore } from "../restore.ts";
 import type { RestoreDeps } from "../system.ts";
 
@@ -67,7 +67,11 @@ export class BackupRig {
 
   /** Opens a node that writes the backup. */
   open(disk: MemoryDisk, options: Partial<NodeOptions> = {}, deps: NodeDeps = {}) {
-    return openTestNode(disk, { ...this.options, ...options }, { ...this.deps, ...deps });
+    return openTestNode(
+      disk,
+      { ...timedFlushes, ...this.options, ...options },
+      { ...this.deps, ...deps },
+    );
   }
 
   /** Opens a node without a backup. */

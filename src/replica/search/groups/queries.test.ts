@@ -44,7 +44,7 @@ async function drain(clients: SearchClient[], first: Plain, between = async () =
   }
 }
 
-test("groups: matches equal a plain evaluation, from every node", async () => {
+test("groups: matches equal a plain evaluation, from every node", { tags: "slow" }, async () => {
   const cluster = await SearchCluster.open();
   const data = new RandomData(runSeed());
   await cluster.at(0).setUp(...schemas);
@@ -97,7 +97,7 @@ const queries = [
   "EXPLAIN i 'word1 | @n:[1 2]'",
 ];
 
-test("groups: replies equal those of a single node", async () => {
+test("groups: replies equal those of a single node", { tags: "slow" }, async () => {
   const { cluster, writes } = await openWithDocuments(1200);
   const { client: single } = await openSearchNode();
   await single.setUp(oneLine(schema), ...writes);
@@ -140,7 +140,9 @@ test("groups: a cursor survives a slot migration, and skips deleted documents", 
   expect(await clients[1].send("FT.CURSOR READ i", id)).toMatch(/^-Cursor not found/);
 });
 
-test("groups: each document counts once while slots migrate and leaders change", async () => {
+test("groups: each document counts once while slots migrate and leaders change", {
+  tags: "slow",
+}, async () => {
   const { cluster } = await openWithDocuments(300);
   cluster.followers.push(await cluster.clusters[1].open("follower"), cluster.nodes[1]);
   const sum = "FT.AGGREGATE i * GROUPBY 0 REDUCE SUM 1 @n AS sum";

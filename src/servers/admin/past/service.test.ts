@@ -74,7 +74,9 @@ async function open(...lines: string[]) {
   return { rig, objects, audited, run, setUser, get, restore, erase, leftovers };
 }
 
-test("past: keys come back with their TTLs, and existing ones only on request", async () => {
+test("past: keys come back with their TTLs, and existing ones only on request", {
+  tags: "slow",
+}, async () => {
   const later = Date.now() + 3_600_000;
   const { run, get, restore, audited, leftovers } = await open(
     `set a:string old pxat ${later}`,
@@ -109,7 +111,9 @@ test("past: today's rules apply, although the backup's user could read everythin
   expect([await run("exists own:1"), await run("dbsize")]).toEqual([":1\r\n", ":1\r\n"]);
 });
 
-test("past: a user who can use no earlier value cannot start a replay", async () => {
+test("past: a user who can use no earlier value cannot start a replay", {
+  tags: "slow",
+}, async () => {
   const { setUser, restore } = await open("set a 1");
   const everything = { prefixes: bytes("none:") };
   for (const [rules, more] of [
@@ -145,7 +149,9 @@ test("past: one replay runs at a time, and it ends when its user is disabled", a
   expect(await restore("root", asked)).toMatchObject({ restored: 1n, missing: 1n });
 });
 
-test("past: an erasure hides its keys, whether the backup lists it yet or not", async () => {
+test("past: an erasure hides its keys, whether the backup lists it yet or not", {
+  tags: "slow",
+}, async () => {
   const { rig, objects, get, restore, erase, leftovers } = await open("mset gone:1 a kept:1 b");
   const stateOf = async () => (await rig.node.erasure.status("")).erasures[0].state;
   const running = restore("root", { prefixes: bytes("gone:") });

@@ -33,7 +33,7 @@ const step = fc.constantFrom(
   "get b",
 );
 
-test("relay: a pipeline gets the same replies as at the leader", async () => {
+test("relay: a pipeline gets the same replies as at the leader", { tags: "slow" }, async () => {
   const counts = fc.array(fc.integer({ min: 0, max: 5 }), { maxLength: 20 });
   await fc.assert(
     fc.asyncProperty(

@@ -43,7 +43,7 @@ const step = fc.constantFrom(
   "time 1",
 );
 
-test("connection: a pipeline gets the same replies as single commands", () => {
+test("connection: a pipeline gets the same replies as single commands", { tags: "slow" }, () => {
   const applied = fc.array(fc.integer({ min: 0, max: 4 }), { maxLength: 30 });
   fc.assert(
     fc.property(fc.array(step, { minLength: 1, maxLength: 40 }), applied, (lines, counts) => {
@@ -132,7 +132,9 @@ test("connection: a client that does not read is not served until it reads", () 
   expect(client.transport.sent().length).toBeGreaterThan(700 * 60_000);
 });
 
-test("connection: a subscriber or monitor that never reads is closed at the hard limit", () => {
+test("connection: a subscriber or monitor that never reads is closed at the hard limit", {
+  tags: "slow",
+}, () => {
   for (const [listen, least] of [
     ["subscribe news", 32 << 20],
     ["monitor", 32 << 20],

@@ -17,7 +17,7 @@ test("connection: a client that sends too much without reading is closed, with a
   expect(server.host.reasons).toEqual([expect.stringContaining("without reading")]);
 });
 
-test("connection: writes run although the client reads no replies", () => {
+test("connection: writes run although the client reads no replies", { tags: "slow" }, () => {
   const client = new FakeServer().connect();
   client.transport.stuck = true;
   const line = `set k ${"x".repeat(100)}`;

@@ -102,7 +102,7 @@ const recorded: [lines: string[], reply: string][] = [
   ],
 ];
 
-test("commands: replies are those of Redis", () => {
+test("commands: replies are those of Redis", { tags: "slow" }, () => {
   for (const [lines, reply] of recorded)
     expect(new FakeServer().connect().call(...lines), lines.join("; ")).toBe(reply);
 });

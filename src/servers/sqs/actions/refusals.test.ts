@@ -274,7 +274,9 @@ test("settings: changes at the same time all take effect, and survive a purge", 
   expect(await sqs.attributes("busy")).not.toHaveProperty("Policy");
 });
 
-test("lists: pages cover all queues once, and only MaxResults brings a token", async () => {
+test("lists: pages cover all queues once, and only MaxResults brings a token", {
+  tags: "slow",
+}, async () => {
   const names = Array.from({ length: 1003 }, (_, n) => `page-${n}`).sort();
   await Promise.all(names.map((name) => sqs.create(name)));
   const whole = await sqs.ask("ListQueues", { QueueNamePrefix: "page-" });

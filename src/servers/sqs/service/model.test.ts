@@ -145,27 +145,31 @@ class Model {
   }
 }
 
-test.each(["plain", "ordered.fifo"])("model: the queue %s agrees with it", async (name) => {
-  const random = chooser(runSeed());
-  const pick = (count: number): number => Math.floor(random() * count);
-  await using sqs = await new TestQueues().open(options);
-  const kept = { MessageRetentionPeriod: "1209600" };
-  await sqs.create(`dead-${name}`, kept);
-  await sqs.create(name, { ...kept, ...redrive(`dead-${name}`, receivesMax) });
-  const model = new Model(sqs, name, pick);
-  for (let step = 1; step <= sized(600, 5000); step++) {
-    const kind = pick(20);
-    if (kind < 4) await model.send();
-    else if (kind < 12) await model.receive();
-    else if (kind < 17) await model.settle(kind < 15);
-    else if (kind < 19) await sqs.pass(stepSeconds).then(() => model.now++);
-    else await sqs.test.node.engine.evictAll();
-    if (step % 250 === 0) {
-      const crashed = sqs.disk.fork({ kind: "dropped" });
-      await sqs.close();
-      sqs.disk = crashed;
-      await sqs.open(options);
+test.each(["plain", "ordered.fifo"])(
+  "model: the queue %s agrees with it",
+  { tags: "slow" },
+  async (name) => {
+    const random = chooser(runSeed());
+    const pick = (count: number): number => Math.floor(random() * count);
+    await using sqs = await new TestQueues().open(options);
+    const kept = { MessageRetentionPeriod: "1209600" };
+    await sqs.create(`dead-${name}`, kept);
+    await sqs.create(name, { ...kept, ...redrive(`dead-${name}`, receivesMax) });
+    const model = new Model(sqs, name, pick);
+    for (let step = 1; step <= sized(600, 5000); step++) {
+      const kind = pick(20);
+      if (kind < 4) await model.send();
+      else if (kind < 12) await model.receive();
+      else if (kind < 17) await model.settle(kind < 15);
+      else if (kind < 19) await sqs.pass(stepSeconds).then(() => model.now++);
+      else await sqs.test.node.engine.evictAll();
+      if (step % 250 === 0) {
+        const crashed = sqs.disk.fork({ kind: "dropped" });
+        await sqs.close();
+        sqs.disk = crashed;
+        await sqs.open(options);
+      }
+      await model.check();
     }
-    await model.check();
-  }
-});
+  },
+);

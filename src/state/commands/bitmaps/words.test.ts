@@ -10,7 +10,7 @@ const ops: Record<Merge, (a: number, b: number) => number> = {
   xor: (a, b) => a ^ b,
 };
 
-test("words: long and short strings are merged and inverted correctly", () => {
+test("words: long and short strings are merged and inverted correctly", { tags: "slow" }, () => {
   const lengths = fc.oneof(fc.nat(300), fc.integer({ min: 16_000, max: 40_000 }));
   fc.assert(
     fc.property(lengths, fc.nat(7), fc.nat(200), fc.nat(), (length, from, more, seed) => {

@@ -10,7 +10,7 @@ function near(one: number, other: number): boolean {
   return Math.abs(one - other) <= Math.max(Math.abs(one) * 2 ** -52, 5e-324);
 }
 
-test("trigonometry: results are next to those of JavaScript", () => {
+test("trigonometry: results are next to those of JavaScript", { tags: "slow" }, () => {
   const random = chooser(9);
   for (let n = 0; n < 50_000; n++) {
     const angle = (random() * 2 - 1) * (n % 2 === 0 ? Math.PI : 0.001);

@@ -79,26 +79,30 @@ function changed(place: Place, matches: readonly Place[], change: Change): Json 
   return isMatch ? change(copy) : copy;
 }
 
-test.each(seeds(1, 2, 3))("json: commands agree with a plain evaluation (seed %i)", (seed) => {
-  const random = new RandomJson(chooser(seed));
-  let edited = 0;
-  for (let n = 0; n < sized(3000, 50_000); n++) {
-    const root = { parent: [random.value(4)], key: 0 };
-    const path = random.path();
-    const matches = path.find(root, root);
-    const text = JSON.stringify(valueAt(root));
-    const [[name, ...words], change] = random.of(edits(random.value(2)));
-    const line = `${name} $${path.text} ${words} on ${text}`;
-    call("set", "$", text);
-    expect(call("get", `$${path.text}`), line).toBe(JSON.stringify(matches.map(valueAt)));
-    if (matches.length === 0) continue;
-    const layout = ["indent", " ", "newline", "\n", "space", " "];
-    expect(call("get", ...layout), line).toBe(JSON.stringify(valueAt(root), null, 1));
-    call(name, `$${path.text}`, ...words);
-    const expected = JSON.stringify(changed(root, matches, change));
-    const isGone = name === "del" && [`"${deleted}"`, "[]", "{}"].includes(expected);
-    expect(call("get"), line).toBe(isGone ? "null" : expected);
-    edited++;
-  }
-  expect(edited).toBeGreaterThan(1000);
-});
+test.each(seeds(1, 2, 3))(
+  "json: commands agree with a plain evaluation (seed %i)",
+  { tags: "slow" },
+  (seed) => {
+    const random = new RandomJson(chooser(seed));
+    let edited = 0;
+    for (let n = 0; n < sized(3000, 50_000); n++) {
+      const root = { parent: [random.value(4)], key: 0 };
+      const path = random.path();
+      const matches = path.find(root, root);
+      const text = JSON.stringify(valueAt(root));
+      const [[name, ...words], change] = random.of(edits(random.value(2)));
+      const line = `${name} $${path.text} ${words} on ${text}`;
+      call("set", "$", text);
+      expect(call("get", `$${path.text}`), line).toBe(JSON.stringify(matches.map(valueAt)));
+      if (matches.length === 0) continue;
+      const layout = ["indent", " ", "newline", "\n", "space", " "];
+      expect(call("get", ...layout), line).toBe(JSON.stringify(valueAt(root), null, 1));
+      call(name, `$${path.text}`, ...words);
+      const expected = JSON.stringify(changed(root, matches, change));
+      const isGone = name === "del" && [`"${deleted}"`, "[]", "{}"].includes(expected);
+      expect(call("get"), line).toBe(isGone ? "null" : expected);
+      edited++;
+    }
+    expect(edited).toBeGreaterThan(1000);
+  },
+);

@@ -38,7 +38,7 @@ test("streams: every truncation of a payload is refused", () => {
   expect(restore(body)).toBe("+OK\r\n");
 });
 
-test("streams: a payload with a changed bit is refused or restored", () => {
+test("streams: a payload with a changed bit is refused or restored", { tags: "slow" }, () => {
   for (let bit = 0; bit < body.length * 8; bit++) {
     const changed = Buffer.from(body);
     changed[bit >> 3] = changed[bit >> 3] ^ (1 << (bit & 7));

@@ -9,7 +9,9 @@ import { DroppedPages } from "./reclaim.ts";
 import { limitsOf, randomNumbers, StoredCollection } from "./testing/fixture.ts";
 import { ShelfPages } from "./testing/shelf.ts";
 
-test("reclaim: all pages of a dropped collection are deleted, in spite of interruptions", () => {
+test("reclaim: all pages of a dropped collection are deleted, in spite of interruptions", {
+  tags: "slow",
+}, () => {
   fc.assert(
     fc.property(fc.noShrink(fc.nat()), fc.boolean(), (seed, hasLong) => {
       const random = randomNumbers(seed);

@@ -10,7 +10,9 @@ import { limitsOf, randomNumbers, StoredCollection } from "./testing/fixture.ts"
 
 const extremes = [-0x8000_0000, 0x7fff_ffff, -1, 0];
 
-test("scan: elements that stay are returned while others are added and removed", () => {
+test("scan: elements that stay are returned while others are added and removed", {
+  tags: "slow",
+}, () => {
   fc.assert(
     fc.property(fc.noShrink(fc.nat()), fc.integer({ min: 1, max: 50 }), (seed, count) => {
       const random = randomNumbers(seed);

@@ -89,7 +89,7 @@ test.each<[string, HashOf]>([
   ["all equal", () => -1],
   ["equal and at the end of the shard", lastSlot],
   ["in a few neighbouring groups", grouped],
-])("entries: the table equals a Map while hashes are %s", (_name, hashOf) => {
+])("entries: the table equals a Map while hashes are %s", { tags: "slow" }, (_name, hashOf) => {
   const keys = Array.from({ length: 24 }, (_, n) => "abcdefgh".repeat(n * n).slice(0, n * 4) + n);
   const step = fc.record({
     key: fc.constantFrom(...keys),

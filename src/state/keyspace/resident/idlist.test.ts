@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { IdList } from "./idlist.ts";
 
-test("id list: it equals an array after single and bulk additions", () => {
+test("id list: it equals an array after single and bulk additions", { tags: "slow" }, () => {
   const step = fc.oneof(
     fc.nat().map((id) => [id]),
     fc.array(fc.nat(), { maxLength: 3000, size: "max" }),

@@ -39,7 +39,7 @@ function read(keyspace: Databases, key: Buffer, from: number, count: number): vo
   }
 }
 
-test.each(keys)("whole: reading a whole %s loads nothing", (key) => {
+test.each(keys)("whole: reading a whole %s loads nothing", { tags: "slow" }, (key) => {
   const shelf = new Shelf();
   const resident = new ResidentSet(shelf, 7);
   resident.execution.enter("apply", 0);

@@ -16,7 +16,7 @@ import { respOf, Twins } from "./testing/twins.ts";
 describe("fast path", { tags: "addon" }, () => {
   const native = nativeEntries!;
 
-  test("every command gives the same results as its definition", () => {
+  test("every command gives the same results as its definition", { tags: "slow" }, () => {
     const completed = new Map<string, number>();
     for (let seed = 1; seed <= sized(14, 600); seed++) {
       const twins = new Twins(seed, native);
@@ -74,7 +74,9 @@ describe("fast path", { tags: "addon" }, () => {
     expect(() => native.fastScan(input, bytes.subarray(8))).toThrow(RangeError);
   });
 
-  test("corrupted pages and tables end in a refusal or an exception, never a crash", () => {
+  test("corrupted pages and tables end in a refusal or an exception, never a crash", {
+    tags: "slow",
+  }, () => {
     const members = Array.from({ length: 400 }, (_, n) => `member ${n}`);
     const writes = members.flatMap((member, n) => [
       command(0, "hset", n < 20 ? "small" : "hash", member, "v".repeat(70 * (n % 2))),

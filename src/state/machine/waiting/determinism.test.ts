@@ -73,7 +73,9 @@ const steps: fc.Arbitrary<Step> = fc.oneof(
 const storage = fc.array(fc.constantFrom(...storageSteps), { maxLength: 3 });
 const entry = fc.record({ steps: fc.array(steps, { maxLength: 5 }), before: storage });
 
-test("waiting: eviction, flushes and restarts do not change who is served", () => {
+test("waiting: eviction, flushes and restarts do not change who is served", {
+  tags: "slow",
+}, () => {
   let served = 0;
   let left = 0;
   fc.assert(

@@ -97,6 +97,7 @@ const shapes: [string, VectorOptions["metric"], () => Float64Array][] = [
 
 test.each(shapes.slice(0, sized(1, shapes.length)))(
   "vector scan: approximate search finds the neighbours among %s",
+  { tags: "slow" },
   (shape, metric, make) => {
     const model = new Model(make().length, metric);
     const { column } = model;

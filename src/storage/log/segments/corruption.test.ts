@@ -176,7 +176,7 @@ const faults: Record<string, Fault> = {
   },
 };
 
-test("random corruption of any file: refused, or all entries are found", () => {
+test("random corruption of any file: refused, or all entries are found", { tags: "slow" }, () => {
   const place = fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true });
   const property = fc.property(
     fc.constantFrom(...Object.keys(faults)),

@@ -115,7 +115,7 @@ for (const [first, direct, loop] of [
   [4, false, true],
 ] as const) {
   const how = `${direct ? "direct" : "buffered"}, ${loop ? "on the event loop" : "on a thread"}`;
-  test(`a crash after a disk operation, ${how}`, async () => {
+  test(`a crash after a disk operation, ${how}`, { tags: "slow" }, async () => {
     const whole = makeDisk(direct, loop);
     await incarnation(whole, newOracle());
     expect(whole.operations).toBeGreaterThan(100);
@@ -134,7 +134,7 @@ for (const [first, direct, loop] of [
   });
 }
 
-test("any failed sync, then a restart, then a power failure", async () => {
+test("any failed sync, then a restart, then a power failure", { tags: "slow" }, async () => {
   for (let nth = 1, met = true; met; nth++) {
     const disk = makeDisk(false, false);
     const oracle = newOracle();

@@ -72,7 +72,9 @@ async function judge(disk: MemoryDisk, keys: TestKeys, oracle: Oracle, acknowled
   return problems;
 }
 
-test("store: after a crash at any disk operation recovery equals the oracle", async () => {
+test("store: after a crash at any disk operation recovery equals the oracle", {
+  tags: "slow",
+}, async () => {
   const operations = await operationsOf();
   expect(operations).toBeGreaterThan(100);
   const problems: string[] = [];
@@ -81,7 +83,9 @@ test("store: after a crash at any disk operation recovery equals the oracle", as
   expect(problems.slice(0, 10)).toEqual([]);
 });
 
-test("store: after any failed sync the next process loses no acknowledged commit", async () => {
+test("store: after any failed sync the next process loses no acknowledged commit", {
+  tags: "slow",
+}, async () => {
   const problems: string[] = [];
   let nth = 1;
   let met = true;

@@ -83,7 +83,7 @@ test("tree: appending and removing a leaf at a time give the same elements", () 
   });
 });
 
-test("tree: a hash equals a Map, in the order of the members' hashes", () => {
+test("tree: a hash equals a Map, in the order of the members' hashes", { tags: "slow" }, () => {
   withSeeds((random, limits) => {
     const stored = new StoredCollection(limits, treeKind.hash);
     const model = new Map<string, string>();
@@ -152,7 +152,7 @@ test("tree: page numbers may exceed 32 bits, as those of a busy queue do", () =>
   expect(found).toEqual(texts.toReversed());
 });
 
-test("tree: a list equals an array", () => {
+test("tree: a list equals an array", { tags: "slow" }, () => {
   withSeeds((random, limits) => {
     const stored = new StoredCollection(limits, treeKind.list);
     const model: string[] = [];

@@ -108,7 +108,9 @@ const native: Ways = { judge: nativeClassifyRecords, follow: nativeRelocateRecor
 const single: Ways = { judge: null, follow: null };
 
 describe("with the addon", { tags: "addon" }, () => {
-  test("live records: the addon classifies and relocates like the JavaScript code", async () => {
+  test("live records: the addon classifies and relocates like the JavaScript code", {
+    tags: "slow",
+  }, async () => {
     const steps = fc.array(stepOf(20), { minLength: 3, maxLength: 6 });
     const now = fc.constantFrom(0, 1, 1500, 2 ** 50);
     await fc.assert(

@@ -44,7 +44,9 @@ async function play(steps: readonly Step[], native: typeof nativeIndexRecords) {
 }
 
 describe("with the addon", { tags: "addon" }, () => {
-  test("index run: a native batch gives the same index as single records", async () => {
+  test("index run: a native batch gives the same index as single records", {
+    tags: "slow",
+  }, async () => {
     const steps = fc.array(stepOf(keys.length), { minLength: 1, maxLength: 6 });
     await fc.assert(
       fc.asyncProperty(steps, async (drawn) => {

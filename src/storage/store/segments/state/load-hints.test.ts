@@ -90,7 +90,9 @@ const seen = (index: RecordIndex) => ({
   counts: [7, 8].map((keyspace) => ({ ...index.keyspaceCounts.of(keyspace) })),
 });
 
-test("loading: a batch gives the same index as single records in any order", () => {
+test("loading: a batch gives the same index as single records in any order", {
+  tags: "slow",
+}, () => {
   const shape = fc.array(fc.array(record, { maxLength: 40 }), { minLength: 1, maxLength: 6 });
   fc.assert(
     fc.property(shape, fc.boolean(), fc.nat(), (drawn, sorted, seed) => {

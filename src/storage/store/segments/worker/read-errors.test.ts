@@ -75,23 +75,27 @@ async function start(disk: MemoryDisk, oracle: Oracle): Promise<[string, string[
   return [errors > 0 ? "errors" : "all right", problems];
 }
 
-test.each(faultKinds)("store: %s is refused or reported, never accepted", async (kind) => {
-  const { older, disk, oracle } = await stopped();
-  expect(await start(disk.fork({ kind: "kept" }), oracle)).toEqual(["all right", []]);
-  const outcomes = new Map<string, number>();
-  const problems: string[] = [];
-  const dice = new Oracle();
-  for (let trial = 0; trial < (outcomes.size === 0 ? 500 : sized(30, 90)); trial++) {
-    const copy = disk.fork({ kind: "kept" });
-    const done = corrupt(copy, kind, older, (bound) => dice.draw(bound));
-    if (done === null) continue;
-    const [outcome, wrong] = await start(copy, oracle);
-    outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1);
-    problems.push(...wrong.map((problem) => `${done}: ${problem}`));
-  }
-  expect(problems.slice(0, 5)).toEqual([]);
-  expect(outcomes.size).toBeGreaterThan(0);
-});
+test.each(faultKinds)(
+  "store: %s is refused or reported, never accepted",
+  { tags: "slow" },
+  async (kind) => {
+    const { older, disk, oracle } = await stopped();
+    expect(await start(disk.fork({ kind: "kept" }), oracle)).toEqual(["all right", []]);
+    const outcomes = new Map<string, number>();
+    const problems: string[] = [];
+    const dice = new Oracle();
+    for (let trial = 0; trial < (outcomes.size === 0 ? 500 : sized(30, 90)); trial++) {
+      const copy = disk.fork({ kind: "kept" });
+      const done = corrupt(copy, kind, older, (bound) => dice.draw(bound));
+      if (done === null) continue;
+      const [outcome, wrong] = await start(copy, oracle);
+      outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1);
+      problems.push(...wrong.map((problem) => `${done}: ${problem}`));
+    }
+    expect(problems.slice(0, 5)).toEqual([]);
+    expect(outcomes.size).toBeGreaterThan(0);
+  },
+);
 
 test("store: a corrupted record in a prefetch does not affect the others", async () => {
   const disk = new MemoryDisk();

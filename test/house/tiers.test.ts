@@ -1,0 +1,27 @@
+// Goal: the quick tier needs no other program, and the full tier skips only what the machine
+// cannot provide.
+import { expect, test } from "vitest";
+import { tagsFor } from "../support/needs.ts";
+
+/** The tags whose tests run, on a machine where the checks that match `lacking` fail. */
+function running(tier: string, lacking: RegExp): string[] {
+  const tags = tagsFor(tier, (command) => !lacking.test(command));
+  return tags.filter((tag) => !("skip" in tag)).map(({ name }) => name);
+}
+
+test("tiers: the quick tier uses no other program, even if it is installed", () => {
+  expect(running("quick", /^$/)).toEqual(["addon", "glibc"]);
+});
+
+test("tiers: a failed installation fails the full tier", () => {
+  expect(() => running("all", /conda.redis-server/)).toThrow(/test:setup.*\n- Redis 8.8/);
+  expect(() => running("all", /strongroom.node/)).toThrow("the native addon");
+  expect(() => running("all", /chromium/)).toThrow("Chromium");
+});
+
+test("tiers: without micromamba, the full tier skips only the tests of its packages", () => {
+  const left = running("all", /conda|micromamba/);
+  const skipped = running("all", /^$/).filter((name) => !left.includes(name));
+  expect(skipped).toEqual(["helm", "minio", "redis8", "valkey", "vault"]);
+  expect(left).toContain("slow");
+});
