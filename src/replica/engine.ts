@@ -1,33 +1,22 @@
 /**
  * Runs the commands from connections and from the library on one group. Writes go to the proposer,
- * and reads run immediately on the resident set. Memory is limited here, before commands are
- * accepted, because an entry that is already in the log must be applied.
+ * and reads to `read/read-runner.ts`. Memory is limited here, before commands are accepted, because
+ * an entry that is already in the log must be applied. The engine knows no command by name: what
+ * distinguishes one is declared in its `CommandSpec`.
  * @module
  */
 
-import type { Clock, Watchdog } from "../base/ports.ts";
-import { absentOrdinal, transactionCode, type Watch } from "../formats/codec/batch.ts";
+import { transactionCode } from "../formats/codec/batch.ts";
 import type { Reply } from "../resp/reply.ts";
 import { type Hasher, UserDirectory } from "../state/acl/directory.ts";
 import type { Args } from "../state/commands/args.ts";
-import { type CommandContext, type CommandSpec, isWrite } from "../state/commands/command.ts";
-import { changesNothing, payForArguments } from "../state/commands/dispatch.ts";
+import { type CommandSpec, isWrite } from "../state/commands/command.ts";
 import { transactionRefused } from "../state/commands/errors.ts";
 import { loggedArgs } from "../state/commands/scripting/limits.ts";
 import { countScripts } from "../state/commands/scripting/stored-scripts.ts";
-import {
-  noSubscribers,
-  type SubscribersByChannel,
-} from "../state/commands/scripting/subscribers.ts";
-import { get } from "../state/commands/strings/get.ts";
-import type { Budget } from "../state/keyspace/budget.ts";
-import { databasesMax } from "../state/keyspace/encoding-limits.ts";
 import type { RequestLimits } from "../state/keyspace/memory-limits.ts";
 import type { AccessPolicy } from "../state/keyspace/resident/access.ts";
-import type { ScriptRuntime } from "../state/lua/runtime.ts";
-import { discardReply } from "../state/machine/discard.ts";
 import type { StateMachine } from "../state/machine/machine.ts";
-import { ScriptPermissions } from "../state/machine/script-permissions.ts";
 import type { ReplicatedLog } from "../storage/log/log.ts";
 import type { Store } from "../storage/store/store.ts";
 import type { NodeStatus } from "./api/api.ts";
@@ -55,8 +44,6 @@ import {
   type AdmissionDeps,
   admitTransaction,
   admitWrite,
-  halted,
-  readError,
   refuseBlocked,
 } from "./prepare/admission.ts";
 import { ColdReads } from "./prepare/cold-reads.ts";
@@ -64,14 +51,10 @@ import { WritePreloader } from "./prepare/preload.ts";
 import type { Proposer } from "./propose/proposer.ts";
 import type { ExpiryCycle } from "./read/active-expiry.ts";
 import type { NodeKeyCatalog } from "./read/key-catalog.ts";
-import { ReadBudget } from "./read/read-budget.ts";
-import { ReadCommands } from "./read/read-commands.ts";
+import { ReadRunner, type ReadRunnerDeps, type Token } from "./read/read-runner.ts";
 import type { RecordLoader } from "./read/record-loader.ts";
-import { runUnreplicated } from "./reply/batch-replies.ts";
 import { BlockedClients } from "./reply/blocked-clients.ts";
-import { CommandTimer } from "./reply/command-timer.ts";
 import { KeyEventQueue } from "./reply/key-events.ts";
-import type { SearchService } from "./search/search-service.ts";
 import type { CommandBlocks } from "./shared/command-blocks.ts";
 import { GroupSlots } from "./shared/group-slots.ts";
 import { ReplicatedUsers } from "./shared/replicated-users.ts";
@@ -90,10 +73,7 @@ const turnUnitsMax = 20_000_000;
  */
 const keptShare = 5 / 4;
 
-/** Fraction of the time limit allowed for a run that only determines which records a read needs. */
-const lookShare = 1 / 16;
-
-interface EngineDeps extends AdmissionDeps {
+interface EngineDeps extends AdmissionDeps, ReadRunnerDeps {
   readonly machine: StateMachine;
   readonly proposer: Proposer;
   readonly flusher: Flusher;
@@ -104,26 +84,14 @@ interface EngineDeps extends AdmissionDeps {
   readonly catalog: Pick<NodeKeyCatalog, "indexRecords" | "totals">;
   readonly expiry: ExpiryCycle;
   readonly memory: MemoryLimit;
-  readonly search: SearchService;
-  readonly clock: Clock;
-  readonly watchdog: Watchdog | null;
-  /** Runs a function at the end of the current event loop tick. */
-  readonly defer: (run: () => void) => void;
   readonly settings: EngineSettings & RequestLimits & { readonly readMsMax: number };
   /** See `ClusterGroups.firstSlots`. */
   readonly firstSlots: string | null;
-  readonly scripts: ScriptRuntime;
-  readonly probe: CommandProbe;
-  readonly observers: Observers;
   readonly primitives: Hasher;
   readonly status: () => NodeStatus;
   readonly redisReplicas: () => RedisReplicas | null;
   readonly shutdown: () => Promise<void>;
 }
-
-interface Token extends WatchToken, Watch {}
-
-type Look = Omit<QueuedCommand, "local">;
 
 export class GroupEngine implements Engine {
   checkpointing = false;
@@ -136,29 +104,14 @@ export class GroupEngine implements Engine {
   readonly probe: CommandProbe;
   readonly observers: Observers;
   readonly keyEvents: KeyEventQueue;
-  /** Used for read-only transactions. */
-  private readonly stopwatch: CommandTimer;
   readonly blocked: BlockedClients;
   private readonly deps: EngineDeps;
-  private readonly contexts: CommandContext[] = [];
-  /** Used for read-only scripts. */
-  private readonly permissions: ScriptPermissions;
-  private readonly readCommands: ReadCommands;
+  readonly reads: ReadRunner;
   private readonly loader: WritePreloader;
   readonly cold: ColdReads;
   readonly fastPath: FastRequests | null;
   /** The portion of `--cache-bytes` that is assigned to the resident set. */
   private residentMax = 0;
-  private clockMs = 0;
-  private readonly turnOver = (): void => {
-    this.clockMs = this.turnUnits = this.loader.turnUnits = 0;
-  };
-  /** Work done by reads in the current event loop tick. */
-  turnUnits = 0;
-  private readonly readBudget: ReadBudget;
-  /** The negative id of the transaction whose reads are running, or 0 if there is none. */
-  private transaction = 0;
-  private transactions = 0;
   /** True if a connection is waiting for `ready`. */
   private awaited = false;
   /** Counter values at the last CONFIG RESETSTAT. */
@@ -169,7 +122,6 @@ export class GroupEngine implements Engine {
     this.updateLimit();
     this.settings = deps.settings;
     this.memoryLimits = deps.settings.memory;
-    this.readBudget = new ReadBudget(deps.settings, deps.clock);
     this.sharedSettings = new ReplicatedSettings(deps.machine.databases, deps.proposer);
     this.slots = new GroupSlots(
       deps.machine.databases.slots,
@@ -184,18 +136,18 @@ export class GroupEngine implements Engine {
     this.blocked = new BlockedClients(deps.proposer);
     this.keyEvents = new KeyEventQueue(deps.machine.databases, deps.observers);
     this.keyEvents.bytesMax = this.memoryLimits.temporaryMax;
-    this.stopwatch = new CommandTimer(deps);
     const { databases, waiting } = deps.machine;
     this.cold = new ColdReads(databases, deps.store, deps.source, this.keyEvents);
-    this.permissions = new ScriptPermissions(databases);
-    const { scripts, proposer, search } = deps;
-    const inner = new ReadCommands(scripts, this.permissions, this.contexts);
-    this.readCommands = inner;
-    for (let n = 0; n < databasesMax; n++)
-      this.contexts.push({ keyspace: databases, db: databases.database(n), inner, search });
+    const { scripts, proposer } = deps;
+    this.reads = new ReadRunner(deps, this.cold, this.keyEvents, {
+      trim: () => this.trim(),
+      turnEnded: () => {
+        this.loader.turnUnits = 0;
+      },
+    });
     this.loader = new WritePreloader(
       databases,
-      this.contexts,
+      this.reads.contexts,
       proposer,
       waiting.queue,
       scripts,
@@ -203,7 +155,7 @@ export class GroupEngine implements Engine {
     );
     this.loader.limits = deps.settings;
     const { fastPath } = deps.machine;
-    this.fastPath = fastPath && new FastRequests(fastPath, deps, this.loader, this);
+    this.fastPath = fastPath && new FastRequests(fastPath, deps, this.loader, this.reads);
   }
 
   /**
@@ -219,7 +171,7 @@ export class GroupEngine implements Engine {
     };
     observers.onChange = () => {
       this.keyEvents.select();
-      this.loader.renames = this.readCommands.renames = observers.renames;
+      this.loader.renames = this.reads.inner.renames = observers.renames;
     };
     observers.onChange();
     if (former === undefined) return;
@@ -264,7 +216,9 @@ export class GroupEngine implements Engine {
     admitWrite(this.deps, spec, args);
     if (this.deps.blocks.mayBlock) refuseBlocked(this.deps.blocks, spec.code, client, "ERR ");
     const parsed = spec.parse(args);
-    if (!this.deps.search.admitsWrite(client, spec, db, args, user, wait)) return;
+    const { search } = this.deps;
+    if (spec.changesIndexes && search.takesChange(client, spec, db, args, user, wait)) return;
+    if (!search.admitsWrite(spec, db, args, wait)) return;
     if (spec.runsScripts) this.beginScripts(user);
     const isReading =
       spec.preload.readsNothing?.(parsed) !== true &&
@@ -285,7 +239,7 @@ export class GroupEngine implements Engine {
     let hasLoaded = false;
     if (wait !== undefined) cold.begin(wait);
     try {
-      hasLoaded = loader.load(spec, parsed, db, args, this.readTime);
+      hasLoaded = loader.load(spec, parsed, db, args, this.reads.readTime);
     } catch (error) {
       if (wait === undefined || !cold.hasMissed) throw this.ended(wait, error);
       return this.park(wait, loader.turnUnits - turnUnits, [{ spec, db, args }]);
@@ -325,16 +279,10 @@ export class GroupEngine implements Engine {
     if (!spec.runsScripts && !spec.logsUser) return args;
     const { indexRecords } = this.deps.catalog;
     const { isOutOfMemory } = this;
-    const subscribers = this.subscribersFor(args);
+    const subscribers = this.reads.subscribersFor(args);
     const { renames } = this.observers;
     const limits = { indexRecords, user, lacksReplicas, isOutOfMemory, subscribers, renames };
     return loggedArgs(spec, args, limits);
-  }
-
-  private subscribersFor(args: Args): SubscribersByChannel {
-    for (const observer of this.deps.observers.all)
-      if (observer.subscribersFor !== undefined) return observer.subscribersFor(args);
-    return noSubscribers;
   }
 
   get isOutOfMemory(): boolean {
@@ -352,7 +300,7 @@ export class GroupEngine implements Engine {
   }
 
   get isTurnLong(): boolean {
-    return this.turnUnits + this.loader.turnUnits > turnUnitsMax;
+    return this.reads.turnUnits + this.loader.turnUnits > turnUnitsMax;
   }
 
   nextTurn(): Promise<void> {
@@ -360,7 +308,7 @@ export class GroupEngine implements Engine {
   }
 
   noteProgress(): void {
-    this.deps.watchdog?.noteProgress?.();
+    this.reads.noteProgress();
   }
 
   /**
@@ -372,18 +320,7 @@ export class GroupEngine implements Engine {
   }
 
   changesNothing(spec: CommandSpec, db: number, args: Args, wait?: DiskWait): boolean {
-    if (spec.changesNothing === undefined) return false;
-    const { execution } = this.deps.machine.databases;
-    if (wait !== undefined) this.cold.begin(wait);
-    const outer = execution.enter("dry-run", this.readTime);
-    try {
-      if (!changesNothing(spec, this.contexts[db], args)) return false;
-      // After a cache miss, the write is submitted and waits at that stage.
-      return wait === undefined || !this.cold.hasMissed;
-    } finally {
-      execution.leave(outer);
-      if (wait !== undefined) this.cold.endLook(wait);
-    }
+    return spec.changesNothing !== undefined && this.reads.changesNothing(spec, db, args, wait);
   }
 
   read(
@@ -395,42 +332,7 @@ export class GroupEngine implements Engine {
     user: string | null = null,
     wait?: DiskWait,
   ): void {
-    const { state, machine, search } = this.deps;
-    if (state.haltedBy !== null) throw halted(state.haltedBy);
-    const isScript = spec.group === "scripting";
-    // Observers see the commands of a script immediately, so it must not run twice.
-    if (isScript && wait !== undefined) this.prepareRead(spec, db, args, user, wait);
-    if (wait?.isWaiting) return;
-    const attempt = isScript ? undefined : wait;
-    this.permissions.begin(user, client);
-    if (isScript) this.beginReadScript(spec, args, client);
-    else if (spec.group === "search") search.beginRead(client, wait);
-    const isQuiet = client?.session?.noTouch === true && spec.name !== "touch";
-    const mark = reply.mark ?? 0;
-    const group = machine.midEntry ? machine.appliedIndex + 1 : this.transaction;
-    const { cold, turnUnits } = this;
-    let failure: unknown = null;
-    if (attempt !== undefined) cold.begin(attempt);
-    if (spec.isOwn !== true) reply.refuseAbove?.(this.memoryLimits.temporaryMax);
-    try {
-      const budget = this.budgetFor(spec, group, 1);
-      this.run(spec.isOwn ? "inspect" : "read", budget, spec, db, args, reply, isQuiet);
-    } catch (error) {
-      failure = error;
-    }
-    reply.refuseAbove?.(null);
-    const hasMissed = attempt !== undefined && cold.hasMissed;
-    // Otherwise the client would mistake the next reply for an element of the incomplete one.
-    if (hasMissed || failure !== null) reply.retract?.(mark);
-    if (hasMissed) {
-      this.park(attempt, this.turnUnits - turnUnits, [{ spec, db, args }]);
-      return;
-    }
-    if (attempt !== undefined) cold.end(attempt);
-    this.keyEvents.deliver(null);
-    const isPostponed = spec.group === "search" && search.postpones(failure, wait);
-    if (failure !== null && !isPostponed) throw readError(failure);
-    this.trim();
+    this.reads.read(spec, db, args, reply, client, user, wait);
   }
 
   prepareRead(
@@ -440,70 +342,7 @@ export class GroupEngine implements Engine {
     user: string | null,
     wait: DiskWait,
   ): void {
-    if (!this.cold.mayMiss(spec, db, args) || this.looks([{ spec, db, args, user }], [], wait))
-      wait.rounds = wait.units = 0;
-  }
-
-  /**
-   * Runs the read commands without side effects, and looks up the watched keys.
-   * @returns false if the client must wait for the disk.
-   */
-  private looks(commands: readonly Look[], watches: readonly WatchToken[], wait: DiskWait) {
-    const { cold, readCommands, turnUnits } = this;
-    if (!this.proposes) return true;
-    readCommands.failed = readCommands.called = () => {};
-    const group = -++this.transactions;
-    cold.begin(wait);
-    for (const { spec, db, args, user = null } of commands) {
-      try {
-        // A search command may move a cursor, so it must not run twice.
-        if (spec === null || isWrite(spec) || spec.group === "search") continue;
-        if (!cold.mayMiss(spec, db, args)) continue;
-        this.permissions.begin(user, null);
-        this.run("inspect", this.budgetFor(spec, group, lookShare), spec, db, args, discardReply);
-      } catch {
-        // The command itself will report the error.
-      }
-    }
-    for (const { db, key } of watches) cold.named.ofKey(db, key);
-    if (cold.hasMissed) return this.park(wait, this.turnUnits - turnUnits, commands, watches);
-    cold.endLook(wait);
-    return true;
-  }
-
-  private beginReadScript(spec: CommandSpec, args: Args, client: Client | null): void {
-    this.readCommands.subscribers = this.subscribersFor(args);
-    this.readCommands.failed = (error) => client?.failed?.(spec, error);
-    this.readCommands.called = (...call) => this.keyEvents.scriptCalled(...call, client);
-  }
-
-  /** @param timeShare - The fraction of the time limit that the read may use. */
-  private budgetFor(spec: CommandSpec, group: number, timeShare: number): Budget | null {
-    if (group === 0 && spec === get) return null;
-    if (spec.isOwn) return this.readBudget.beginOwn(group);
-    return this.readBudget.begin(group, this.deps.settings.readMsMax * timeShare);
-  }
-
-  private run(
-    kind: "read" | "inspect",
-    budget: Budget | null,
-    spec: CommandSpec,
-    db: number,
-    args: Args,
-    reply: Reply,
-    isQuiet = false,
-  ): void {
-    const { databases } = this.deps.machine;
-    const used = budget === null ? 0 : budget.used;
-    const outer = databases.execution.enter(kind, this.readTime, budget ?? databases.budget);
-    try {
-      databases.beginCommand(true, spec.touches !== false && !isQuiet);
-      if (budget !== null) payForArguments(budget, spec, args);
-      spec.run(this.contexts[db], spec.parse(args), reply);
-    } finally {
-      databases.execution.leave(outer);
-      if (budget !== null) this.turnUnits += budget.used - used;
-    }
+    this.reads.prepare(spec, db, args, user, wait);
   }
 
   prefetch(
@@ -516,19 +355,6 @@ export class GroupEngine implements Engine {
     const { state, machine } = this.deps;
     if (state.haltedBy !== null) return;
     machine.databases.prefetch.prefetch(buffer, starts, ends, databases, count);
-  }
-
-  /** Reads use the time of the newest entry or of the clock, whichever is later. */
-  get readTime(): number {
-    return Math.max(this.deps.machine.timeMs, this.nowMs());
-  }
-
-  /** The current time, read once per event loop tick and shared by all clients' commands. */
-  private nowMs(): number {
-    if (this.clockMs !== 0) return this.clockMs;
-    this.clockMs = this.deps.clock.nowMs();
-    this.deps.defer(this.turnOver);
-    return this.clockMs;
   }
 
   /** Evicts clean entries that were not used recently until the resident set is below its limit. */
@@ -609,43 +435,35 @@ export class GroupEngine implements Engine {
     watches: readonly WatchToken[],
     wait?: DiskWait,
   ): void {
-    const writes = commands.some(({ spec }) => isWrite(spec));
-    if (writes) admitTransaction(this.deps, commands);
-    if (writes && !this.deps.search.admitsTransaction(commands, wait)) return;
-    if (writes && this.deps.blocks.mayBlock)
+    const tokens = watches as readonly Token[];
+    if (commands.some(({ spec }) => isWrite(spec))) this.writeMany(client, commands, tokens, wait);
+    else this.reads.exec(client, commands, tokens, wait);
+  }
+
+  /** The equivalent of `write` for a transaction. */
+  private writeMany(
+    client: Client,
+    commands: readonly QueuedCommand[],
+    watches: readonly Token[],
+    wait?: DiskWait,
+  ): void {
+    admitTransaction(this.deps, commands);
+    if (!this.deps.search.admitsTransaction(commands, wait)) return;
+    if (this.deps.blocks.mayBlock)
       for (const code of [transactionCode, ...commands.map(({ spec }) => spec?.code ?? 0)])
         refuseBlocked(this.deps.blocks, code, client, transactionRefused);
-    if (wait !== undefined && !this.looks(commands, writes ? [] : watches, wait)) return;
-    if (writes) {
-      if (this.proposes) {
-        if (commands.some(({ spec }) => spec?.runsScripts))
-          this.beginScripts(commands[0]?.user ?? null);
-        if (!this.loadMany(commands, watches as readonly Token[], wait)) return;
-      }
-      const logged = commands.map((command) => {
-        const { spec, args, user = null } = command;
-        const logged = spec === null ? args : this.loggedArgs(client, spec, args, user);
-        return logged === args ? command : { ...command, logged };
-      });
-      this.deps.proposer.transaction(client, logged, watches as readonly Token[]);
-      return;
+    if (wait !== undefined && !this.reads.hasRecords(commands, [], wait)) return;
+    if (this.proposes) {
+      if (commands.some(({ spec }) => spec?.runsScripts))
+        this.beginScripts(commands[0]?.user ?? null);
+      if (!this.loadMany(commands, watches, wait)) return;
     }
-    if (wait !== undefined) wait.rounds = wait.units = 0;
-    if ((watches as readonly Token[]).every((watch) => this.holds(watch))) {
-      client.reply.array(commands.length);
-      this.keyEvents.held = true;
-      this.transaction = -++this.transactions;
-      for (const command of commands) {
-        this.stopwatch.startInner(client, command.spec, command.args);
-        runUnreplicated(command, client.reply, this, client);
-        this.stopwatch.stop();
-      }
-      this.transaction = 0;
-      this.keyEvents.held = false;
-      this.keyEvents.deliver(null);
-    } else client.reply.nilArray();
-    client.endsTransaction?.();
-    client.completed(1);
+    const logged = commands.map((command) => {
+      const { spec, args, user = null } = command;
+      const logged = spec === null ? args : this.loggedArgs(client, spec, args, user);
+      return logged === args ? command : { ...command, logged };
+    });
+    this.deps.proposer.transaction(client, logged, watches);
   }
 
   /** The equivalent of `load` for a transaction. */
@@ -654,7 +472,7 @@ export class GroupEngine implements Engine {
     const { turnUnits } = loader;
     if (wait !== undefined) cold.begin(wait);
     try {
-      loader.loadMany(commands, watches, this.readTime);
+      loader.loadMany(commands, watches, this.reads.readTime);
     } catch (error) {
       if (wait === undefined || !cold.hasMissed) throw this.ended(wait, error);
       return this.park(wait, loader.turnUnits - turnUnits, commands, watches);
@@ -664,29 +482,8 @@ export class GroupEngine implements Engine {
     return true;
   }
 
-  private holds({ db, key, index, ordinal }: Token): boolean {
-    return this.inspect(() => this.deps.machine.watchHolds(db, key, index, ordinal));
-  }
-
   watch(db: number, key: Uint8Array): WatchToken {
-    const { machine } = this.deps;
-    const modified = this.inspect(() => machine.databases.database(db).modified(key));
-    const token: Token = {
-      db,
-      database: db,
-      key: Buffer.from(key),
-      index: modified?.index ?? machine.appliedIndex,
-      ordinal: modified?.ordinal ?? absentOrdinal,
-    };
-    return token;
-  }
-
-  private inspect<Result>(read: () => Result): Result {
-    try {
-      return this.deps.machine.databases.execution.inspect(this.readTime, read);
-    } catch (error) {
-      throw readError(error);
-    }
+    return this.reads.watch(db, key);
   }
 
   status(): NodeStatus {

@@ -38,7 +38,7 @@ export class FastRequests implements FastPathApi, EncodedWrites {
   private readonly path: FastPath;
   private readonly deps: FastRequestsDeps;
   private readonly loader: Pick<WritePreloader, "residency">;
-  private readonly engine: Reads;
+  private readonly reads: Reads;
   /** The scanned command with which the current `write` begins. */
   private firstWrite = 0;
 
@@ -46,13 +46,13 @@ export class FastRequests implements FastPathApi, EncodedWrites {
     path: FastPath,
     deps: FastRequestsDeps,
     loader: Pick<WritePreloader, "residency">,
-    engine: Reads,
+    reads: Reads,
   ) {
     this.path = path;
     this.scanned = path.scanned;
     this.deps = deps;
     this.loader = loader;
-    this.engine = engine;
+    this.reads = reads;
   }
 
   scan(input: Buffer, at: number, end: number, isIdle: boolean): number {
@@ -63,14 +63,14 @@ export class FastRequests implements FastPathApi, EncodedWrites {
   }
 
   read(client: Client, db: number, from: number, to: number, output: FastOutput): number {
-    const { path, scanned, engine } = this;
+    const { path, scanned, reads } = this;
     const { log } = this.deps;
     if (!log.mayRead) return 0;
     let end = to;
     // A write that changes nothing must still be refused where any other write would be.
     if (!this.acceptsWrites) for (end = from; end < to && scanned.isRead(end); ) end++;
     const { execution } = this.deps.machine.databases;
-    const outer = execution.enter("read", engine.readTime);
+    const outer = execution.enter("read", reads.readTime);
     let done: number;
     try {
       done = path.read(db, from, end, output.resp3, client.session?.noTouch === true);
@@ -78,7 +78,7 @@ export class FastRequests implements FastPathApi, EncodedWrites {
       execution.leave(outer);
     }
     if (done === 0) return 0;
-    engine.turnUnits += done * price.command + path.outputEnd * price.examinedByte;
+    reads.turnUnits += done * price.command + path.outputEnd * price.examinedByte;
     output.rawFrom(path.output, 0, path.outputEnd);
     return done;
   }

@@ -20,6 +20,8 @@ import type { Client, CommandEngine, QueuedCommand, WatchToken } from "./engine-
 export interface CallOptions {
   /** See `Client.userName`. */
   readonly userName?: string | undefined;
+  /** See `Client.isCoordinated`. */
+  readonly isCoordinated?: boolean;
   /** See `user` in `Engine.write`. */
   readonly user?: string | null;
   /**
@@ -178,7 +180,7 @@ export function submit(reply: Reply, send: (client: Client) => void): Promise<vo
 function sendOne(
   reply: Reply,
   send: (client: Client) => void,
-  { userName, late }: CallOptions,
+  { userName, isCoordinated = false, late }: CallOptions,
   done: () => void,
   fail: (error: unknown) => void,
 ): void {
@@ -186,6 +188,7 @@ function sendOne(
   const client = {
     reply,
     userName,
+    isCoordinated,
     closed: false,
     hasDeferredReads: true,
     completed,

@@ -56,6 +56,11 @@ export interface Client {
    */
   readonly lacksReplicas?: boolean;
   /**
+   * True if the client submits this group's part of a change that a node coordinates among all
+   * groups. The engine only logs such a write, and does not pass it on again.
+   */
+  readonly isCoordinated?: boolean;
+  /**
    * Reports that the oldest `count` pending writes have been answered (one at a time with
    * `hasDeferredReads`). The client may run reads and submit writes inside this call. A read sees
    * the state immediately after that write.

@@ -51,7 +51,7 @@ export class CommandProbe implements LatencyProbe {
 
   /** Returns the number of calls that this write's duration represents, or 0 if it is not timed. */
   times(code: number, bytes: number): number {
-    if (bytes >= largeBytes || (code !== set.code && slowCodes.has(code))) return 1;
+    if (bytes >= largeBytes || slowCodes.has(code)) return 1;
     return this.timesShort(code);
   }
 

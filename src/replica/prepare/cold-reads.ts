@@ -8,7 +8,6 @@
  */
 import type { Args } from "../../state/commands/args.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
-import { get } from "../../state/commands/strings/get.ts";
 import { price } from "../../state/keyspace/budget.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
 import type { Fetcher, Store } from "../../storage/store/store.ts";
@@ -155,7 +154,7 @@ export class ColdReads {
   mayMiss(spec: CommandSpec, db: number, args: Args): boolean {
     const { resident, ids } = this.databases;
     const { isCold } = this.store;
-    if (!isCold && (resident.holds === "all" || spec === (get as CommandSpec))) return false;
+    if (!isCold && (resident.holds === "all" || spec.readKind === "one-value")) return false;
     return (
       isCold || keysOf(spec, args).some((key) => !resident.peek(ids[db], key, 0, key.length, 0))
     );

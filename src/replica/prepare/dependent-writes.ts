@@ -14,11 +14,6 @@ import type { PageCheck } from "./page-check.ts";
  * none.
  */
 const independentGroups = new Set(["generic", "string", "bitmap", "hyperloglog", "hash"]);
-const independentNames = new Set(["sadd", "srem", "smove", "queuepurge", "queuedrop"]);
-/**
- * These commands can deliver a whole collection to waiting clients, whose commands have no dry run.
- */
-const movingNames = new Set(["rename", "renamenx", "swapdb"]);
 const collectionsMax = 100_000;
 
 /** The sequence numbers of the last writes to a collection, or -1 if there were none. */
@@ -83,14 +78,15 @@ export class DependentWrites {
     if (spec.waits !== undefined)
       this.noteWait(spec.waits.keys(parsed), spec.waits.target?.(parsed));
     if (this.roots.length === 0) return;
-    const servesWaiters = movingNames.has(spec.name) && (isAwaited || this.pendingWaits.length > 0);
-    const isIndependent =
-      independentGroups.has(spec.group ?? "") || independentNames.has(spec.name);
+    const { moves, pages } = spec.preload;
+    // These deliver a collection to waiting clients without reading it, and those have no dry run.
+    const isMoving = moves === "new-name" || moves === "databases";
+    const servesWaiters = isMoving && (isAwaited || this.pendingWaits.length > 0);
+    const isIndependent = independentGroups.has(spec.group ?? "") || pages === "named";
     const isAppending = spec.preload.appends?.(parsed) === true;
     // A change to one key can determine what a command does with the others.
     const followsOtherKeys = this.keys > 1 && (this.commands > 1 || this.pending.writes > 0);
-    const isUnforeseen =
-      spec.runsScripts || spec.waits?.target !== undefined || spec.name === "spop";
+    const isUnforeseen = spec.runsScripts || spec.waits?.target !== undefined || pages === "random";
     for (const root of this.roots) {
       const id = this.pages.idOf(root);
       const isDependent = isUnforeseen || followsOtherKeys || this.follows(id, isAppending);

@@ -4,7 +4,6 @@
  * @module
  */
 import type { CommandSpec } from "../../state/commands/command.ts";
-import { swapdb } from "../../state/commands/server/swapdb.ts";
 
 /** A write to a larger collection always gets a dry run, because it may change too much. */
 const directBytesMax = 64 << 20;
@@ -118,7 +117,7 @@ export function collectionBytesMax(isWideWrite: boolean): number {
 
 /** False for a command whose transaction always needs a dry run. */
 export function mayBeLight(spec: CommandSpec): boolean {
-  return spec.cost.changes !== "copies" && !spec.runsScripts && spec !== (swapdb as CommandSpec);
+  return spec.cost.changes !== "copies" && !spec.runsScripts && spec.preload.moves !== "databases";
 }
 
 /**

@@ -45,7 +45,6 @@ import { payForArguments } from "../../state/commands/dispatch.ts";
 import { transactionRefused } from "../../state/commands/errors.ts";
 import { stringBytesMax } from "../../state/commands/limits.ts";
 import type { CommandRenames } from "../../state/commands/renames.ts";
-import { swapdb } from "../../state/commands/server/swapdb.ts";
 import type { Database } from "../../state/keyspace/api.ts";
 import { Budget, budgetMax, OverBudget, price } from "../../state/keyspace/budget.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
@@ -376,7 +375,8 @@ export class WritePreloader implements KeyPreload {
     if (spec.preload.readsNothing?.(parsed) === true) return;
     this.dependent.beginCommand();
     this.isWide = isWide(spec);
-    this.addedMax = spec.cost.changes === "copies" || spec === swapdb ? Infinity : args.count;
+    const addsValues = spec.cost.changes === "copies" || spec.preload.moves === "databases";
+    this.addedMax = addsValues ? Infinity : args.count;
     if (this.awaited.length > 0) this.awaited.length = 0;
     const { namedBytes } = this.sizes;
     if (spec.preload.keys !== undefined) spec.preload.keys(this.contexts[db], parsed, this);
@@ -403,7 +403,7 @@ export class WritePreloader implements KeyPreload {
       if (wakes && this.awaited.length > 0) this.loadForWaiting();
       if (!this.holdsAll) this.whole.inspect(this.sizes.pagedEntry);
     }
-    if (spec !== (swapdb as CommandSpec)) return;
+    if (spec.preload.moves !== "databases") return;
     this.pending.swaps();
     this.memory.maySwap = true;
     // Any key on which a client is waiting may exist in the other database.
@@ -561,9 +561,9 @@ export class WritePreloader implements KeyPreload {
    * A write need not read the key that it replaces, but clients may wait for it. Any argument may
    * be that key, and COPY and MOVE can put it into another database.
    */
-  private askDestinations({ name }: CommandSpec, db: number, args: Args): void {
+  private askDestinations({ preload }: CommandSpec, db: number, args: Args): void {
     for (let number = 0; number < this.databases.databaseCount; number++)
-      if (number === db || name === "copy" || name === "move")
+      if (number === db || preload.moves === "other-database")
         for (let n = 0; n < args.count; n++)
           this.askWaiting(number, args.buffer, args.start(n), args.end(n));
   }

@@ -62,7 +62,7 @@ export function estimateChange(
   const { entries } = databases.resident;
   const { buffer, count } = args;
   // Arguments are numbered from 0, excluding the command and subcommand names.
-  const names = spec.name.includes("|") ? 2 : 1;
+  const names = spec.isSubcommand ? 2 : 1;
   const end = last < 0 ? count + last : Math.min(last - names, count - 1);
   for (let n = first - names; n <= end; n += step)
     bytes += database.residentLength(buffer, args.start(n), args.end(n));

@@ -13,18 +13,6 @@ import { hasPages } from "../../state/keyspace/resident/resident.ts";
 import type { Fetcher } from "../../storage/store/store.ts";
 import type { RecordLoader } from "./record-loader.ts";
 
-/**
- * For commands whose remaining arguments are members, the position of the first member and the
- * step.
- */
-const memberPlaces = new Map<string, readonly [first: number, step: number]>([
-  ...["hget", "hmget", "hdel", "hexists", "hstrlen", "sadd", "srem", "sismember", "smismember"]
-    .concat("zrem", "zscore", "zmscore", "geopos", "geohash")
-    .map((name) => [name, [1, 1]] as const),
-  ...["hset", "hmset", "hsetnx", "hincrby", "hincrbyfloat"].map((name) => [name, [1, 2]] as const),
-  ["zincrby", [2, 2]],
-]);
-
 /** Returns a command's keys, or none if its arguments are invalid. */
 export function keysOf(spec: CommandSpec, args: Args): Buffer[] {
   const found = accessOf(spec).findKeys(args);
@@ -67,8 +55,9 @@ export class NamedRecords {
     const type = db.typeOf(key);
     if (type === "list") {
       const list = db.list(key);
-      const isLeft = /^b?l/.test(spec.name);
-      if (/push|pop/.test(spec.name)) list.get(isLeft ? 0 : list.length - 1);
+      const { elements } = spec.preload;
+      if (elements === "head") list.get(0);
+      else if (elements === "tail") list.get(list.length - 1);
       return;
     }
     let find: (member: Buffer) => unknown;
@@ -96,13 +85,14 @@ export class NamedRecords {
 }
 
 /** Positions of the arguments that name members of the command's first key. */
-function* membersOf({ name, group }: CommandSpec, args: Args): Generator<number> {
-  const [first, step] = memberPlaces.get(name) ?? [args.count, 1];
-  for (let at = first; at < args.count; at += step) yield at;
-  // Options come first in these commands.
-  if (name === "zadd") for (let at = args.count - 1; at >= 2; at -= 2) yield at;
-  if (name === "geoadd") for (let at = args.count - 1; at >= 3; at -= 3) yield at;
-  if (group !== "hash" || first < args.count) return;
+function* membersOf({ preload, group }: CommandSpec, args: Args): Generator<number> {
+  if (typeof preload.elements === "object") {
+    const { first, step, isFromEnd } = preload.elements;
+    if (isFromEnd) for (let at = args.count - 1; at >= first; at -= step) yield at;
+    else for (let at = first; at < args.count; at += step) yield at;
+    return;
+  }
+  if (group !== "hash") return;
   let isField = false;
   for (let at = 1; at < args.count; at++)
     if (isField) yield at;

@@ -26,7 +26,7 @@ import type { CommandTimer } from "./command-timer.ts";
 import type { KeyEventQueue } from "./key-events.ts";
 
 /** Runs the reads of a transaction in order with its writes. */
-interface Reader extends Pick<Engine, "read" | "noteProgress"> {
+export interface Reader extends Pick<Engine, "read" | "noteProgress"> {
   readonly observers: Pick<Observers, "failed">;
 }
 

@@ -230,11 +230,12 @@ export class SearchService implements SearchContext {
   }
 
   /**
-   * Decides whether a write may be proposed now. The arguments are those of `Engine.write`.
-   * @returns false if the client must wait, and then repeat its command.
-   * @throws CommandError if the write is refused.
+   * Starts the work that a change of the definitions needs outside this group's log: asking the
+   * other groups, or deleting documents. The arguments are those of `Engine.write`.
+   * @returns true if the client has got its reply, or must wait and then repeat its command.
+   * @throws CommandError if that work has failed.
    */
-  admitsWrite(
+  takesChange(
     client: Client,
     spec: CommandSpec,
     db: number,
@@ -242,8 +243,17 @@ export class SearchService implements SearchContext {
     user: string | null,
     wait?: DiskWait,
   ): boolean {
-    if (this.groups.takesChange(client, spec, db, args, wait)) return false;
-    if (deletesDocuments(spec, args)) return this.hasDeleted(client, args, user, wait);
+    if (client.isCoordinated === true) return false;
+    if (this.groups.takesChange(client, spec, db, args, wait)) return true;
+    return deletesDocuments(spec, args) && !this.hasDeleted(client, args, user, wait);
+  }
+
+  /**
+   * Decides whether the indexes can absorb a write now.
+   * @returns false if the client must wait, and then repeat its command.
+   * @throws CommandError if the write is refused.
+   */
+  admitsWrite(spec: CommandSpec, db: number, args: Args, wait?: DiskWait): boolean {
     return !this.restrictsWrites || this.admitsKeys([{ spec, db, args }], wait, "");
   }
 

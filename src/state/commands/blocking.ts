@@ -47,6 +47,7 @@ export function serveFirst<Parsed>(
 }
 
 type Parts<Parsed> = Omit<CommandDefinition<Parsed>, "run" | "preload"> & {
+  readonly preload?: Pick<CommandSpec["preload"], "elements">;
   readonly waits: Waits<Parsed>;
 };
 
@@ -57,6 +58,7 @@ export function defineBlocking<Parsed>(parts: Parts<Parsed>): CommandSpec<Parsed
     ...parts,
     cost: { argumentUnits: 400, ...parts.cost },
     preload: {
+      ...parts.preload,
       keys({ db }, parsed, needs) {
         for (const key of waits.keys(parsed)) needs.read(db, key);
         if (waits.target !== undefined) needs.read(db, waits.target(parsed));

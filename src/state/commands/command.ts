@@ -299,6 +299,29 @@ interface PreloadHints<Parsed> {
   appends?(parsed: Parsed): boolean;
   /** Marks a stream command that may serve blocked clients. */
   readonly wakes?: true;
+  /**
+   * The elements of its first key that the command will probably need, so that their pages can be
+   * fetched from the disk together: one end of a list, or members. Reads declare this too.
+   */
+  readonly elements?: "head" | "tail" | MemberPlaces;
+  /**
+   * What determines the pages that the write reaches. `named`: only its arguments. `random`: numbers
+   * that its dry run does not know. By default, they may depend on the writes before it.
+   */
+  readonly pages?: "named" | "random";
+  /**
+   * The write makes whole values appear elsewhere, where clients may be waiting for them: under a
+   * `new-name`, in an `other-database`, or by exchanging two `databases`.
+   */
+  readonly moves?: "new-name" | "other-database" | "databases";
+}
+
+/** The arguments that name members or fields. The key is argument 0. */
+interface MemberPlaces {
+  readonly first: number;
+  readonly step: number;
+  /** Options may precede the members, so the steps are counted back from the last argument. */
+  readonly isFromEnd?: true;
 }
 
 export interface CommandDefinition<Parsed = unknown> extends CommandDocs {
@@ -341,8 +364,23 @@ export interface CommandDefinition<Parsed = unknown> extends CommandDocs {
   readonly logsUser?: true;
   /** The result depends on this node, so scripts cannot call the command. */
   readonly isLocal?: true;
-  /** If false, reading a key with this command does not count as an access (OBJECT IDLETIME). */
-  readonly touches?: false;
+  /**
+   * If false, reading a key with this command does not count as an access (OBJECT IDLETIME). With
+   * `always`, it counts even after CLIENT NO-TOUCH.
+   */
+  readonly touches?: false | "always";
+  /**
+   * How the command runs as a read. By default, it has a budget, and starts again if it needs a
+   * record from the disk.
+   * - `one-value`: it only copies one string, whose size bounds its work, so it needs no budget.
+   * - `script`: observers see the commands that it calls immediately, so it must not start again.
+   *   Its records are fetched by a trial run.
+   * - `search`: it may wait for an index or for other groups. It may also move a cursor, so it must
+   *   not have a trial run.
+   */
+  readonly readKind?: "one-value" | "script" | "search";
+  /** The write changes the definitions of search indexes, which all groups of a cluster share. */
+  readonly changesIndexes?: true;
   /**
    * ACL categories that replace the one implied by `group`. Those implied by `flags` are still
    * added.
@@ -437,6 +475,8 @@ const absentFields: Record<keyof CommandDefinition, undefined> = {
   logsUser: undefined,
   isLocal: undefined,
   touches: undefined,
+  readKind: undefined,
+  changesIndexes: undefined,
   categories: undefined,
   parse: undefined,
   changesNothing: undefined,
@@ -465,9 +505,10 @@ export function defineCommand<Parsed>(definition: CommandDefinition<Parsed>): Co
   // Every write reads these hints. V8 reads them fastest if all commands have the same shape.
   const { changes, ranges, argumentUnits, unitsMax, resultBytesMin, stringEnd } =
     definition.cost ?? {};
-  const { keys, readsNothing, isShort, appends, wakes } = definition.preload ?? {};
+  const { keys, readsNothing, isShort, appends, wakes, elements, pages, moves } =
+    definition.preload ?? {};
   const cost = { changes, ranges, argumentUnits, unitsMax, resultBytesMin, stringEnd };
-  const preload = { keys, readsNothing, isShort, appends, wakes };
+  const preload = { keys, readsNothing, isShort, appends, wakes, elements, pages, moves };
   const isSubcommand = definition.name.includes("|");
   return { ...absentFields, ...definition, cost, preload, isSubcommand } as CommandSpec<Parsed>;
 }

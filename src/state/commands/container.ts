@@ -47,7 +47,7 @@ export function writeHelp(reply: Reply, container: string, rows: readonly HelpRo
   }
 }
 
-interface Container extends Pick<CommandSpec, "name" | "group" | "summary"> {
+interface Container extends Pick<CommandSpec, "name" | "group" | "summary" | "readKind"> {
   readonly since?: string;
   /** The first Redis version with HELP, if it was added later than the container. */
   readonly helpSince?: string;

@@ -70,7 +70,7 @@ function read(node: TestNode, [name, ...words]: Line): Cost {
   const { engine } = replicaOf(node);
   const spec = commandNamed(String(name)) as CommandSpec;
   const args = Args.from(words.map((word) => Buffer.from(word as string)));
-  const before = engine.turnUnits;
+  const before = engine.reads.turnUnits;
   let error = "";
   const measured = measure(() => {
     try {
@@ -80,7 +80,7 @@ function read(node: TestNode, [name, ...words]: Line): Cost {
       error = thrown.message;
     }
   });
-  return { ...measured, units: engine.turnUnits - before, error };
+  return { ...measured, units: engine.reads.turnUnits - before, error };
 }
 
 /** A trial is valid only until the next one is requested. */

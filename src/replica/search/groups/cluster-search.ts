@@ -9,7 +9,6 @@ import { isStrongroomError, StrongroomError } from "../../../base/errors.ts";
 import type { Args } from "../../../state/commands/args.ts";
 import type { CommandSpec } from "../../../state/commands/command.ts";
 import { transactionRefused } from "../../../state/commands/errors.ts";
-import { changesDefinitions } from "../../../state/commands/search/define.ts";
 import { deletesDocuments } from "../../../state/commands/search/dropindex.ts";
 import { CommandError } from "../../../state/keyspace/errors.ts";
 import type { HashSecret } from "../../../state/keyspace/pages/hash.ts";
@@ -149,14 +148,14 @@ export class ClusterSearch implements SearchGroups {
   }
 
   /**
-   * Takes over a write if it changes definitions that several groups share. The arguments are those
+   * Takes over a change of the definitions if several groups share them. The arguments are those
    * of `Engine.write`.
    * @returns true if the client must wait, or has got its reply.
    * @throws CommandError if the change has failed.
    */
   takesChange(client: Client, spec: CommandSpec, db: number, args: Args, wait?: DiskWait): boolean {
     const { coordinator } = this;
-    if (coordinator === null || !changesDefinitions(spec)) return false;
+    if (coordinator === null) return false;
     const outcome = this.take(wait);
     if (outcome !== null) {
       if (outcome.error !== null) throw outcome.error;
@@ -181,7 +180,7 @@ export class ClusterSearch implements SearchGroups {
 
   /** @throws CommandError if the transaction would change the definitions in this group alone. */
   admitTransaction(commands: readonly Pick<QueuedCommand, "spec">[]): void {
-    if (commands.some(({ spec }) => changesDefinitions(spec)) && this.areSeveral)
+    if (commands.some(({ spec }) => spec?.changesIndexes) && this.areSeveral)
       throw new CommandError(transactionRefused + notInTransaction);
   }
 }

@@ -109,9 +109,8 @@ export class LocalGroup {
     const args = Args.from(command.args);
     const late = (): Error => new StrongroomError("PEER_UNREACHABLE", "the log does not respond");
     try {
-      const options = { ...this.userOf(command, spec, args), late };
-      // The spec is copied because the engine would pass the original on to all groups again.
-      return errorIn(await call(this.engine(), { ...spec }, command.db, args, options));
+      const options = { ...this.userOf(command, spec, args), late, isCoordinated: true };
+      return errorIn(await call(this.engine(), spec, command.db, args, options));
     } catch (error) {
       return replyOf(error);
     }

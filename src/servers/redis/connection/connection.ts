@@ -641,7 +641,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
 
   private performData(entry: TableEntry, args: Args, db: number): void {
     // CLIENT CACHING must still be valid when the command runs, and a query must be able to wait.
-    if (!this.idle && ((this.tracked && this.guarded) || entry.spec!.group === "search")) {
+    if (!this.idle && ((this.tracked && this.guarded) || entry.spec!.readKind === "search")) {
       this.waitWith(order, entry, args);
       return;
     }

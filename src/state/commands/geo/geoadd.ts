@@ -40,6 +40,7 @@ export const geoadd = defineCommand<Addition>({
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW update" }],
   cost: { argumentUnits: 40 },
+  preload: { elements: { first: 3, step: 3, isFromEnd: true } },
   group: "geo",
   since: "3.2.0",
   summary: "Adds locations to a sorted set, with their coordinates as scores",

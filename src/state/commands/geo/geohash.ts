@@ -33,6 +33,7 @@ export const geohash = defineCommand<KeyAndMembers>({
   flags: ["readonly"],
   keys: { first: 1, last: 1, step: 1 },
   cost: { argumentUnits: 200 },
+  preload: { elements: { first: 1, step: 1 } },
   group: "geo",
   since: "3.2.0",
   summary: "Encodes the coordinates of locations as geohashes",

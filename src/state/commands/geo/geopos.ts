@@ -18,6 +18,7 @@ export const geopos = defineCommand<KeyAndMembers>({
   flags: ["readonly"],
   keys: { first: 1, last: 1, step: 1 },
   cost: { argumentUnits: 800 },
+  preload: { elements: { first: 1, step: 1 } },
   group: "geo",
   since: "3.2.0",
   summary: "Reads the coordinates of locations",

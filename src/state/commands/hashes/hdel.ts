@@ -16,7 +16,7 @@ export const hdel = defineCommand<Fields>({
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW delete" }],
   frees: true,
-  preload: { isShort: always },
+  preload: { elements: { first: 1, step: 1 }, isShort: always },
   group: "hash",
   since: "2.0.0",
   summary: "Deletes fields from a hash",

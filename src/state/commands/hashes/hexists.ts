@@ -15,6 +15,7 @@ export const hexists = defineCommand<Field>({
   flags: ["readonly", "fast"],
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RO" }],
+  preload: { elements: { first: 1, step: 1 } },
   group: "hash",
   since: "2.0.0",
   summary: "Checks whether a hash has a field",

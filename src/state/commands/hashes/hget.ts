@@ -14,6 +14,7 @@ export const hget = defineCommand<Field>({
   arity: 3,
   flags: ["readonly", "fast"],
   keys: { first: 1, last: 1, step: 1 },
+  preload: { elements: { first: 1, step: 1 } },
   group: "hash",
   since: "2.0.0",
   summary: "Reads one field of a hash",

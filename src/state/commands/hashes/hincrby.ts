@@ -21,7 +21,7 @@ export const hincrby = defineCommand<Parsed>({
   arity: 4,
   flags: ["write", "denyoom", "fast"],
   keys: { first: 1, last: 1, step: 1 },
-  preload: { isShort: always },
+  preload: { elements: { first: 1, step: 2 }, isShort: always },
   group: "hash",
   since: "2.0.0",
   summary: "Adds an amount to the integer in a field",

@@ -30,6 +30,7 @@ export const hincrbyfloat = defineCommand<Parsed>({
   arity: 4,
   flags: ["write", "denyoom", "fast"],
   keys: { first: 1, last: 1, step: 1 },
+  preload: { elements: { first: 1, step: 2 } },
   group: "hash",
   since: "2.6.0",
   summary: "Adds a decimal amount to the number in a field",

@@ -14,6 +14,7 @@ export const hmget = defineCommand<Fields>({
   arity: -3,
   flags: ["readonly", "fast"],
   keys: { first: 1, last: 1, step: 1 },
+  preload: { elements: { first: 1, step: 1 } },
   group: "hash",
   since: "2.0.0",
   summary: "Reads several fields of a hash",

@@ -15,7 +15,7 @@ export const hmset = defineCommand<Fields>({
   flags: ["write", "denyoom", "fast"],
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW update" }],
-  preload: { isShort: always },
+  preload: { elements: { first: 1, step: 2 }, isShort: always },
   group: "hash",
   since: "2.0.0",
   summary: "Works like HSET, but replies with OK",

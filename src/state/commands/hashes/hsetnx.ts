@@ -20,7 +20,7 @@ export const hsetnx = defineCommand<Parsed>({
   flags: ["write", "denyoom", "fast"],
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW insert" }],
-  preload: { isShort: always },
+  preload: { elements: { first: 1, step: 2 }, isShort: always },
   group: "hash",
   since: "2.0.0",
   summary: "Writes a field of a hash unless the field exists",

@@ -15,6 +15,7 @@ export const hstrlen = defineCommand<Field>({
   flags: ["readonly", "fast"],
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RO" }],
+  preload: { elements: { first: 1, step: 1 } },
   group: "hash",
   since: "3.2.0",
   summary: "Counts the bytes in the value of a field",

@@ -53,6 +53,7 @@ export const copy = defineCommand<Parsed>({
     return { from, to, target, replace };
   },
   preload: {
+    moves: "other-database",
     keys({ db, keyspace }, { from, to, target, replace }, needs) {
       needs.read(db, from);
       if (!replace && target < keyspace.databaseCount)

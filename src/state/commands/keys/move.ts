@@ -28,6 +28,7 @@ export const move = defineCommand<Parsed>({
   arguments: "key@0 db:integer",
   parse: (args) => ({ key: args.bytes(0), target: databaseAt(args, 1) }),
   preload: {
+    moves: "other-database",
     keys({ db, keyspace }, { key, target }, needs) {
       needs.read(db, key);
       if (target < keyspace.databaseCount) needs.read(keyspace.database(target), key);

@@ -32,6 +32,7 @@ export const rename = defineCommand<Parsed>({
   arguments: "key@0 newkey@1",
   parse: (args) => ({ from: args.bytes(0), to: args.bytes(1) }),
   preload: {
+    moves: "new-name",
     keys({ db }, { from }, needs) {
       needs.read(db, from);
     },

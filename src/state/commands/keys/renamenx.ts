@@ -24,6 +24,7 @@ export const renamenx = defineCommand<Parsed>({
     { flags: "RW access delete", keys: { first: 1, last: 1, step: 1 } },
     { flags: "OW insert", keys: { first: 2, last: 2, step: 1 } },
   ],
+  preload: { moves: "new-name" },
   group: "generic",
   since: "1.0.0",
   summary: "Renames a key unless the new name is taken",

@@ -16,6 +16,7 @@ export const touch = defineCommand<Buffer[]>({
   keys: { first: 1, last: -1, step: 1 },
   keySpecs: [{ flags: "RO" }],
   tips: ["request_policy:multi_shard", "response_policy:agg_sum"],
+  touches: "always",
   group: "generic",
   since: "3.2.1",
   summary: "Marks keys as just used on this node",

@@ -17,6 +17,7 @@ export const blpop = defineBlocking<BlockingPop>({
   keys: { first: 1, last: -2, step: 1 },
   keySpecs: [{ flags: "RW access delete" }],
   frees: true,
+  preload: { elements: "head" },
   group: "list",
   since: "2.0.0",
   summary: "Pops the head of one of several lists, or waits for one",

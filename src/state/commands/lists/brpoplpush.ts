@@ -18,6 +18,7 @@ export const brpoplpush = defineBlocking<BlockingMove>({
     { flags: "RW access delete", keys: { first: 1, last: 1, step: 1 } },
     { flags: "RW insert", keys: { first: 2, last: 2, step: 1 } },
   ],
+  preload: { elements: "tail" },
   group: "list",
   since: "2.2.0",
   summary: "Works like BLMOVE with RIGHT LEFT",

@@ -24,6 +24,7 @@ export const lmpop = defineCommand<MultiPop>({
   arguments: "numkeys:integer key@0* where{left=|right=} count:integer=?",
   parse: (args) => parseMultiPop(args, 0),
   preload: {
+    elements: "head",
     keys({ db }, { keys }, needs) {
       for (const key of keys) needs.read(db, key);
     },

@@ -17,7 +17,7 @@ export const lpop = defineCommand<Pop>({
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW access delete" }],
   frees: true,
-  preload: { isShort: ({ count }) => count < 0 },
+  preload: { elements: "head", isShort: ({ count }) => count < 0 },
   group: "list",
   since: "1.0.0",
   summary: "Pops elements from the head of a list",

@@ -15,7 +15,7 @@ export const lpushx = defineCommand<Elements>({
   flags: ["write", "denyoom", "fast"],
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW insert" }],
-  preload: { isShort: always, appends: always },
+  preload: { elements: "head", isShort: always, appends: always },
   group: "list",
   since: "2.2.0",
   summary: "Works like LPUSH, but never creates the list",

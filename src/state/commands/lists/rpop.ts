@@ -17,7 +17,7 @@ export const rpop = defineCommand<Pop>({
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW access delete" }],
   frees: true,
-  preload: { isShort: ({ count }) => count < 0 },
+  preload: { elements: "tail", isShort: ({ count }) => count < 0 },
   group: "list",
   since: "1.0.0",
   summary: "Pops elements from the tail of a list",

@@ -18,6 +18,7 @@ export const rpoplpush = defineCommand<Move>({
     { flags: "RW access delete", keys: { first: 1, last: 1, step: 1 } },
     { flags: "RW insert", keys: { first: 2, last: 2, step: 1 } },
   ],
+  preload: { elements: "tail" },
   group: "list",
   since: "1.2.0",
   summary: "Works like LMOVE with RIGHT LEFT",

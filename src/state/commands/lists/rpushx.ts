@@ -15,7 +15,7 @@ export const rpushx = defineCommand<Elements>({
   flags: ["write", "denyoom", "fast"],
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW insert" }],
-  preload: { isShort: always, appends: always },
+  preload: { elements: "tail", isShort: always, appends: always },
   group: "list",
   since: "2.2.0",
   summary: "Works like RPUSH, but never creates the list",

@@ -48,6 +48,8 @@ interface Definition<Head extends Layout, Each extends Layout>
   readonly each?: Each;
   /** See `PreloadHints.appends`. */
   readonly appends?: true;
+  /** See `PreloadHints.pages`. */
+  readonly pages?: "named";
   /** "only": the write does not read its queue, whose record may be corrupted. */
   readonly usesCatalog?: true | "only";
   /** For a write that may move messages: the target queue, or null if it depends on the message. */
@@ -109,7 +111,7 @@ export function queueCommand<
   const Each extends Layout = Record<never, never>,
 >(definition: Definition<Head, Each>): QueueCommand<Head, Each> {
   type Write = QueueWrite<Head, Each>;
-  const { name, code, summary, frees, target = () => "" } = definition;
+  const { name, code, summary, frees, pages, target = () => "" } = definition;
   const head: Pairs = Object.entries(definition.fields ?? {});
   const each: Pairs = Object.entries(definition.each ?? {});
   const spec = defineCommand<Write>({
@@ -135,6 +137,7 @@ export function queueCommand<
     },
     cost: { resultBytesMin: ({ fields }) => (target(fields) === "" ? 0 : movedBytesMax) },
     preload: {
+      ...(pages ? { pages } : {}),
       appends: () => definition.appends === true,
       keys({ keyspace: { internal } }, write: Write, needs: KeyPreload) {
         if (definition.usesCatalog !== "only") needs.read(internal, treeKey(write.name));

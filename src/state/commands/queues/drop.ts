@@ -13,6 +13,7 @@ export const dropQueue = queueCommand({
   code: 0x0d03,
   summary: "Delete a queue",
   frees: true,
+  pages: "named",
   usesCatalog: "only",
   run({ internal, slots }, { name }, reply) {
     const catalog = new Catalog(internal);

@@ -12,6 +12,7 @@ export const purgeQueue = queueCommand({
   code: 0x0d02,
   summary: "Delete all messages of a queue",
   frees: true,
+  pages: "named",
   run({ internal }, { name }, reply) {
     const old = Queue.open(internal, name);
     const { sequence } = old;

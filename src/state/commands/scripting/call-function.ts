@@ -39,6 +39,7 @@ function openFunction(context: CommandContext, library: string, name: string) {
 export const functionParts = {
   arity: -3,
   keys: { first: 0, last: 0, step: 0 },
+  readKind: "script",
   group: "scripting",
   since: "7.0.0",
   complexity: "That of the function",

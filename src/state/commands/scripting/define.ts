@@ -14,6 +14,7 @@ export const scriptFlags: readonly CommandFlag[] = [
 export const scriptParts = {
   arity: -3,
   keys: { first: 0, last: 0, step: 0 },
+  readKind: "script",
   group: "scripting",
   complexity: "That of the script",
   parse: (args: Args): ScriptCommand => {

@@ -249,6 +249,11 @@ const del = defineSearchCommand({
 });
 
 export const ftCursor = defineContainer(
-  { name: "ft.cursor", group: "search", summary: "Reads and closes the cursors of FT.AGGREGATE" },
+  {
+    name: "ft.cursor",
+    group: "search",
+    readKind: "search",
+    summary: "Reads and closes the cursors of FT.AGGREGATE",
+  },
   [read, del],
 );

@@ -227,11 +227,6 @@ export function searchCommandNamed(name: string): CommandSpec | undefined {
   return partRunners.keys().find((spec) => spec.name === name);
 }
 
-/** True for FT.CREATE and the other commands that change definitions. */
-export function changesDefinitions(spec: CommandSpec | null): boolean {
-  return spec?.group === "search" && spec.code !== 0 && partRunners.has(spec);
-}
-
 /** The result of a search command's `parse`. */
 export interface SearchRequest<Parsed> {
   readonly args: Args;
@@ -253,8 +248,9 @@ export function defineSearchCommand<Parsed>({
     flags: isWrite ? ["write", "noscript"] : ["readonly"],
     keys: { first: 0, last: 0, step: 0 },
     group: "search",
+    readKind: "search",
     cost: { argumentUnits: 200 },
-    ...(isWrite ? { logsUser: true } : { isLocal: true, touches: false }),
+    ...(isWrite ? { logsUser: true, changesIndexes: true } : { isLocal: true, touches: false }),
     parse: (args) => ({ args, parsed: parse(new ArgumentReader(args)) }),
     run(context, { args, parsed }, reply) {
       const call = begin(context, args, null);

@@ -22,6 +22,7 @@ export const swapdb = defineCommand<Parsed>({
   flags: ["write", "fast"],
   audited: "server",
   keys: { first: 0, last: 0, step: 0 },
+  preload: { moves: "databases" },
   group: "server",
   since: "4.0.0",
   categories: ["keyspace", "dangerous"],

@@ -17,7 +17,7 @@ export const sadd = defineCommand<Args>({
   flags: ["write", "denyoom", "fast"],
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW insert" }],
-  preload: { isShort: always },
+  preload: { pages: "named", elements: { first: 1, step: 1 }, isShort: always },
   group: "set",
   since: "1.0.0",
   summary: "Adds members to a set and counts the new ones",

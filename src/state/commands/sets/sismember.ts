@@ -15,6 +15,7 @@ export const sismember = defineCommand<Args>({
   flags: ["readonly", "fast"],
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RO" }],
+  preload: { elements: { first: 1, step: 1 } },
   group: "set",
   since: "1.0.0",
   summary: "Checks whether a set has a member",

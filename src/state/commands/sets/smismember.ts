@@ -14,6 +14,7 @@ export const smismember = defineCommand<Args>({
   arity: -3,
   flags: ["readonly", "fast"],
   keys: { first: 1, last: 1, step: 1 },
+  preload: { elements: { first: 1, step: 1 } },
   group: "set",
   since: "6.2.0",
   summary: "Checks for each of several members whether a set has it",

@@ -26,6 +26,7 @@ export const smove = defineCommand<Parsed>({
     { flags: "RW access delete", keys: { first: 1, last: 1, step: 1 } },
     { flags: "RW insert", keys: { first: 2, last: 2, step: 1 } },
   ],
+  preload: { pages: "named" },
   group: "set",
   since: "1.0.0",
   summary: "Transfers a member between two sets",

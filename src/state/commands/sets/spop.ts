@@ -60,7 +60,7 @@ export const spop = defineCommand<Parsed>({
   keySpecs: [{ flags: "RW access delete" }],
   tips: ["nondeterministic_output"],
   frees: true,
-  preload: { isShort: ({ count }) => count < 0 },
+  preload: { pages: "random", isShort: ({ count }) => count < 0 },
   group: "set",
   since: "1.0.0",
   summary: "Pops random members from a set",

@@ -16,7 +16,7 @@ export const srem = defineCommand<Args>({
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW delete" }],
   frees: true,
-  preload: { isShort: always },
+  preload: { pages: "named", elements: { first: 1, step: 1 }, isShort: always },
   group: "set",
   since: "1.0.0",
   summary: "Deletes members from a set",

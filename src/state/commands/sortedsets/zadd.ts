@@ -19,7 +19,7 @@ export const zadd = defineCommand<Addition>({
   keySpecs: [{ flags: "RW update" }],
   // With INCR the reply is the score. Redis requires only write permission.
   keyFlags: (args) => (increments(args) ? "RW access update" : "RW update"),
-  preload: { isShort: always },
+  preload: { elements: { first: 2, step: 2, isFromEnd: true }, isShort: always },
   group: "sorted-set",
   since: "1.2.0",
   summary: "Writes members with their scores to a sorted set",

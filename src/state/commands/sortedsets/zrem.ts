@@ -16,7 +16,7 @@ export const zrem = defineCommand<KeyAndMembers>({
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW delete" }],
   frees: true,
-  preload: { isShort: always },
+  preload: { elements: { first: 1, step: 1 }, isShort: always },
   group: "sorted-set",
   since: "1.2.0",
   summary: "Deletes members from a sorted set",

@@ -14,6 +14,7 @@ export const zscore = defineCommand<KeyAndMember>({
   arity: 3,
   flags: ["readonly", "fast"],
   keys: { first: 1, last: 1, step: 1 },
+  preload: { elements: { first: 1, step: 1 } },
   group: "sorted-set",
   since: "1.2.0",
   summary: "Reads the score of one member",

@@ -14,6 +14,7 @@ export const get = defineCommand<Args>({
   arity: 2,
   flags: ["readonly", "fast"],
   keys: { first: 1, last: 1, step: 1 },
+  readKind: "one-value",
   group: "string",
   since: "1.0.0",
   summary: "Reads a string",

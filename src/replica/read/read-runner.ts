@@ -1,0 +1,320 @@
+/**
+ * Runs the reads of one group: single commands, read-only scripts and transactions, and WATCH. They
+ * need no log entry, and run immediately on the resident set, even between two commands of an
+ * entry. Hazard: a read that fails or has to wait must leave neither a partial reply nor a trace in
+ * that entry.
+ * @module
+ */
+
+import type { Clock, Watchdog } from "../../base/ports.ts";
+import { absentOrdinal, type Watch } from "../../formats/codec/batch.ts";
+import type { Reply } from "../../resp/reply.ts";
+import type { Args } from "../../state/commands/args.ts";
+import { type CommandContext, type CommandSpec, isWrite } from "../../state/commands/command.ts";
+import { changesNothing, payForArguments } from "../../state/commands/dispatch.ts";
+import {
+  noSubscribers,
+  type SubscribersByChannel,
+} from "../../state/commands/scripting/subscribers.ts";
+import type { Budget } from "../../state/keyspace/budget.ts";
+import { databasesMax } from "../../state/keyspace/encoding-limits.ts";
+import type { RequestLimits } from "../../state/keyspace/memory-limits.ts";
+import type { ScriptRuntime } from "../../state/lua/runtime.ts";
+import { discardReply } from "../../state/machine/discard.ts";
+import type { StateMachine } from "../../state/machine/machine.ts";
+import { ScriptPermissions } from "../../state/machine/script-permissions.ts";
+import type { DiskWait } from "../api/disk-wait.ts";
+import type { Client, QueuedCommand, WatchToken } from "../api/engine-api.ts";
+import type { Observers } from "../api/observers.ts";
+import type { CommandProbe } from "../counters/latency-probe.ts";
+import { type AdmissionDeps, halted, readError } from "../prepare/admission.ts";
+import type { ColdReads } from "../prepare/cold-reads.ts";
+import { type Reader, runUnreplicated } from "../reply/batch-replies.ts";
+import { CommandTimer } from "../reply/command-timer.ts";
+import type { KeyEventQueue } from "../reply/key-events.ts";
+import type { SearchService } from "../search/search-service.ts";
+import { ReadBudget } from "./read-budget.ts";
+import { ReadCommands } from "./read-commands.ts";
+
+/** Fraction of the time limit allowed for a run that only determines which records a read needs. */
+const lookShare = 1 / 16;
+
+export interface ReadRunnerDeps extends Pick<AdmissionDeps, "state"> {
+  readonly machine: StateMachine;
+  readonly search: SearchService;
+  readonly clock: Clock;
+  readonly watchdog: Watchdog | null;
+  /** Runs a function at the end of the current event loop tick. */
+  readonly defer: (run: () => void) => void;
+  readonly settings: RequestLimits & { readonly readMsMax: number };
+  readonly scripts: ScriptRuntime;
+  readonly probe: CommandProbe;
+  readonly observers: Observers;
+}
+
+interface EngineHooks {
+  /** Called after a read, which may have loaded more records than fit into the cache. */
+  trim(): void;
+  /** Called at the end of each event loop tick in which `readTime` was used. */
+  turnEnded(): void;
+}
+
+export interface Token extends WatchToken, Watch {}
+
+type Look = Omit<QueuedCommand, "local">;
+
+export class ReadRunner implements Reader {
+  /** By the number of the database. */
+  readonly contexts: CommandContext[] = [];
+  /** Runs the commands of read-only scripts. */
+  readonly inner: ReadCommands;
+  /** Work done by reads in the current event loop tick. */
+  turnUnits = 0;
+  private readonly deps: ReadRunnerDeps;
+  private readonly cold: ColdReads;
+  private readonly keyEvents: KeyEventQueue;
+  private readonly hooks: EngineHooks;
+  /** Times the commands of transactions. */
+  private readonly stopwatch: CommandTimer;
+  private readonly readBudget: ReadBudget;
+  /** The negative id of the transaction whose reads are running, or 0 if there is none. */
+  private transaction = 0;
+  private transactions = 0;
+  private clockMs = 0;
+  private readonly turnOver = (): void => {
+    this.clockMs = this.turnUnits = 0;
+    this.hooks.turnEnded();
+  };
+
+  constructor(deps: ReadRunnerDeps, cold: ColdReads, keyEvents: KeyEventQueue, hooks: EngineHooks) {
+    this.deps = deps;
+    this.cold = cold;
+    this.keyEvents = keyEvents;
+    this.hooks = hooks;
+    this.stopwatch = new CommandTimer(deps);
+    this.readBudget = new ReadBudget(deps.settings, deps.clock);
+    const { scripts, search } = deps;
+    const { databases } = deps.machine;
+    const inner = new ReadCommands(scripts, new ScriptPermissions(databases), this.contexts);
+    this.inner = inner;
+    for (let n = 0; n < databasesMax; n++)
+      this.contexts.push({ keyspace: databases, db: databases.database(n), inner, search });
+  }
+
+  get observers(): Observers {
+    return this.deps.observers;
+  }
+
+  noteProgress(): void {
+    this.deps.watchdog?.noteProgress?.();
+  }
+
+  /** Reads use the time of the newest entry or of the clock, whichever is later. */
+  get readTime(): number {
+    return Math.max(this.deps.machine.timeMs, this.nowMs());
+  }
+
+  /** The current time, read once per event loop tick and shared by all clients' commands. */
+  private nowMs(): number {
+    if (this.clockMs !== 0) return this.clockMs;
+    this.clockMs = this.deps.clock.nowMs();
+    this.deps.defer(this.turnOver);
+    return this.clockMs;
+  }
+
+  /** See `Engine.changesNothing`. */
+  changesNothing(spec: CommandSpec, db: number, args: Args, wait?: DiskWait): boolean {
+    const { execution } = this.deps.machine.databases;
+    if (wait !== undefined) this.cold.begin(wait);
+    const outer = execution.enter("dry-run", this.readTime);
+    try {
+      if (!changesNothing(spec, this.contexts[db], args)) return false;
+      // After a cache miss, the write is submitted and waits at that stage.
+      return wait === undefined || !this.cold.hasMissed;
+    } finally {
+      execution.leave(outer);
+      if (wait !== undefined) this.cold.endLook(wait);
+    }
+  }
+
+  /** See `Engine.read`. */
+  read(
+    spec: CommandSpec,
+    db: number,
+    args: Args,
+    reply: Reply,
+    client: Client | null = null,
+    user: string | null = null,
+    wait?: DiskWait,
+  ): void {
+    const { state, machine, search } = this.deps;
+    if (state.haltedBy !== null) throw halted(state.haltedBy);
+    const isScript = spec.readKind === "script";
+    // Observers see the commands of a script immediately, so it must not run twice.
+    if (isScript && wait !== undefined) this.prepare(spec, db, args, user, wait);
+    if (wait?.isWaiting) return;
+    const attempt = isScript ? undefined : wait;
+    this.inner.permissions.begin(user, client);
+    if (isScript) this.beginReadScript(spec, args, client);
+    else if (spec.readKind === "search") search.beginRead(client, wait);
+    const isQuiet = client?.session?.noTouch === true && spec.touches !== "always";
+    const mark = reply.mark ?? 0;
+    const group = machine.midEntry ? machine.appliedIndex + 1 : this.transaction;
+    const { cold, turnUnits } = this;
+    let failure: unknown = null;
+    if (attempt !== undefined) cold.begin(attempt);
+    if (spec.isOwn !== true) reply.refuseAbove?.(this.deps.settings.memory.temporaryMax);
+    try {
+      const budget = this.budgetFor(spec, group, 1);
+      this.run(spec.isOwn ? "inspect" : "read", budget, spec, db, args, reply, isQuiet);
+    } catch (error) {
+      failure = error;
+    }
+    reply.refuseAbove?.(null);
+    const hasMissed = attempt !== undefined && cold.hasMissed;
+    // Otherwise the client would mistake the next reply for an element of the incomplete one.
+    if (hasMissed || failure !== null) reply.retract?.(mark);
+    if (hasMissed) {
+      this.park(attempt, this.turnUnits - turnUnits, [{ spec, db, args }]);
+      return;
+    }
+    if (attempt !== undefined) cold.end(attempt);
+    this.keyEvents.deliver(null);
+    const isPostponed = spec.readKind === "search" && search.postpones(failure, wait);
+    if (failure !== null && !isPostponed) throw readError(failure);
+    this.hooks.trim();
+  }
+
+  /** See `Engine.prepareRead`. */
+  prepare(spec: CommandSpec, db: number, args: Args, user: string | null, wait: DiskWait): void {
+    if (!this.cold.mayMiss(spec, db, args) || this.hasRecords([{ spec, db, args, user }], [], wait))
+      wait.rounds = wait.units = 0;
+  }
+
+  /**
+   * Runs the read commands without side effects, and looks up the watched keys.
+   * @returns false if the client must wait for the disk.
+   */
+  hasRecords(commands: readonly Look[], watches: readonly WatchToken[], wait: DiskWait) {
+    const { cold, inner, turnUnits } = this;
+    if (this.deps.state.haltedBy !== null) return true;
+    inner.failed = inner.called = () => {};
+    const group = -++this.transactions;
+    cold.begin(wait);
+    for (const { spec, db, args, user = null } of commands) {
+      try {
+        // A search command may move a cursor, so it must not run twice.
+        if (spec === null || isWrite(spec) || spec.readKind === "search") continue;
+        if (!cold.mayMiss(spec, db, args)) continue;
+        this.inner.permissions.begin(user, null);
+        this.run("inspect", this.budgetFor(spec, group, lookShare), spec, db, args, discardReply);
+      } catch {
+        // The command itself will report the error.
+      }
+    }
+    for (const { db, key } of watches) cold.named.ofKey(db, key);
+    if (cold.hasMissed) return this.park(wait, this.turnUnits - turnUnits, commands, watches);
+    cold.endLook(wait);
+    return true;
+  }
+
+  private beginReadScript(spec: CommandSpec, args: Args, client: Client | null): void {
+    this.inner.subscribers = this.subscribersFor(args);
+    this.inner.failed = (error) => client?.failed?.(spec, error);
+    this.inner.called = (...call) => this.keyEvents.scriptCalled(...call, client);
+  }
+
+  /** @param timeShare - The fraction of the time limit that the read may use. */
+  private budgetFor(spec: CommandSpec, group: number, timeShare: number): Budget | null {
+    if (group === 0 && spec.readKind === "one-value") return null;
+    if (spec.isOwn) return this.readBudget.beginOwn(group);
+    return this.readBudget.begin(group, this.deps.settings.readMsMax * timeShare);
+  }
+
+  /** Every read command starts here. @param isQuiet - True after CLIENT NO-TOUCH. */
+  private run(
+    kind: "read" | "inspect",
+    budget: Budget | null,
+    spec: CommandSpec,
+    db: number,
+    args: Args,
+    reply: Reply,
+    isQuiet = false,
+  ): void {
+    const { databases } = this.deps.machine;
+    const used = budget === null ? 0 : budget.used;
+    const outer = databases.execution.enter(kind, this.readTime, budget ?? databases.budget);
+    try {
+      databases.beginCommand(true, spec.touches !== false && !isQuiet);
+      if (budget !== null) payForArguments(budget, spec, args);
+      spec.run(this.contexts[db], spec.parse(args), reply);
+    } finally {
+      databases.execution.leave(outer);
+      if (budget !== null) this.turnUnits += budget.used - used;
+    }
+  }
+
+  private park(...attempt: Parameters<ColdReads["park"]>): false {
+    this.cold.park(...attempt);
+    this.hooks.trim();
+    return false;
+  }
+
+  /** The subscribers of the channels that a script with these arguments may ask about. */
+  subscribersFor(args: Args): SubscribersByChannel {
+    for (const observer of this.deps.observers.all)
+      if (observer.subscribersFor !== undefined) return observer.subscribersFor(args);
+    return noSubscribers;
+  }
+
+  /** Runs a transaction without writes. See `Engine.exec`. */
+  exec(
+    client: Client,
+    commands: readonly QueuedCommand[],
+    watches: readonly Token[],
+    wait?: DiskWait,
+  ): void {
+    if (wait !== undefined && !this.hasRecords(commands, watches, wait)) return;
+    if (wait !== undefined) wait.rounds = wait.units = 0;
+    if (watches.every((watch) => this.holds(watch))) {
+      client.reply.array(commands.length);
+      this.keyEvents.held = true;
+      this.transaction = -++this.transactions;
+      for (const command of commands) {
+        this.stopwatch.startInner(client, command.spec, command.args);
+        runUnreplicated(command, client.reply, this, client);
+        this.stopwatch.stop();
+      }
+      this.transaction = 0;
+      this.keyEvents.held = false;
+      this.keyEvents.deliver(null);
+    } else client.reply.nilArray();
+    client.endsTransaction?.();
+    client.completed(1);
+  }
+
+  private holds({ db, key, index, ordinal }: Token): boolean {
+    return this.inspect(() => this.deps.machine.watchHolds(db, key, index, ordinal));
+  }
+
+  watch(db: number, key: Uint8Array): WatchToken {
+    const { machine } = this.deps;
+    const modified = this.inspect(() => machine.databases.database(db).modified(key));
+    const token: Token = {
+      db,
+      database: db,
+      key: Buffer.from(key),
+      index: modified?.index ?? machine.appliedIndex,
+      ordinal: modified?.ordinal ?? absentOrdinal,
+    };
+    return token;
+  }
+
+  private inspect<Result>(read: () => Result): Result {
+    try {
+      return this.deps.machine.databases.execution.inspect(this.readTime, read);
+    } catch (error) {
+      throw readError(error);
+    }
+  }
+}
