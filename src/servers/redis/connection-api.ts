@@ -55,23 +55,31 @@ export interface Transport {
 }
 
 /** Reasons why the parser is paused. */
-export const pauseReasons = {
-  running: 0,
-  order: 1,
-  engineBusy: 2,
-  output: 3,
-  promised: 4,
-  paused: 5,
-  barrier: 6,
-  ended: 7,
-  /** A blocking command is waiting for its reply. */
-  blocked: 8,
+export type PauseReason =
+  /** Earlier commands must be answered first. */
+  | "order"
+  /** The engine accepts no further writes for now. */
+  | "engine-busy"
+  /** The client is not reading its replies. */
+  | "output"
+  /** CLIENT PAUSE applies to the waiting command. */
+  | "client-pause"
   /** The cluster's leader is unknown, or is not accepting more commands. */
-  leader: 9,
-  /** Other threads are reading the waiting command's records. */
-  disk: 10,
-} as const;
-export type PauseReason = (typeof pauseReasons)[keyof typeof pauseReasons];
+  | "leader"
+  /** A command is running asynchronously, or the connection has yielded to others. */
+  | "promise"
+  /** The same for a command like WAIT, which may never complete. */
+  | "unbounded-promise"
+  /** The promise has settled, and the connection resumes at the end of the tick. */
+  | "settled"
+  /** A read waits until this node has confirmed that it is the leader. */
+  | "barrier"
+  /** The node has confirmed it, and the read runs once earlier commands have been answered. */
+  | "confirmed"
+  /** A blocking command is waiting for its reply. */
+  | "blocked"
+  /** The waiting command needs records from the disk, a search index or other groups. */
+  | "disk";
 
 /** A "log entry" changes no data. It stores a script, for example. */
 export type CommandEffect = "read" | "log entry" | "write";
@@ -111,12 +119,12 @@ export interface ConnectionServer extends ServerContext {
   resumeAtTickEnd(connection: ParkedConnection): void;
   /** Calls `connection.flush()` at the end of the tick. */
   flushAtTickEnd(connection: ParkedConnection): void;
-  /** Calls `connection.resume(pauseReasons.engineBusy)` when the engine accepts writes again. */
+  /** Calls `connection.resume("engine-busy")` when the engine accepts writes again. */
   awaitEngine(connection: ParkedConnection): void;
   readonly pause: PauseState & {
     /** True if such a command has to wait. */
     holds(effect: CommandEffect): boolean;
-    /** Calls `connection.resume(pauseReasons.paused)` at the end of the pause. */
+    /** Calls `connection.resume("client-pause")` at the end of the pause. */
     add(connection: ParkedConnection): void;
   };
   forget(connection: ParkedConnection): void;

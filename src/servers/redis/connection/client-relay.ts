@@ -14,7 +14,7 @@ import { RequestWriter } from "../../../resp/requests.ts";
 import type { Args } from "../../../state/commands/args.ts";
 import { CommandError } from "../../../state/keyspace/errors.ts";
 import type { Relay, RelayEvents, RelayedSession } from "../cluster-api.ts";
-import { type ConnectionServer, type PauseReason, pauseReasons } from "../connection-api.ts";
+import type { ConnectionServer, PauseReason } from "../connection-api.ts";
 import type { ClientConnection, TableEntry } from "../context.ts";
 import { showCommand } from "../monitor/monitor.ts";
 import { specFor } from "./command-checks.ts";
@@ -124,7 +124,7 @@ export class ClientRelay implements RelayEvents {
     return refused ? noLeader : null;
   }
 
-  /** Returns false if the command must wait for `resume(pauseReasons.leader)`. */
+  /** Returns false if the command must wait for `resume("leader")`. */
   ready(): boolean {
     if (this.relay === null) this.open();
     return this.isOpen;
@@ -208,7 +208,7 @@ export class ClientRelay implements RelayEvents {
     }
     // As on the leader, the socket keeps reading, so that it notices when the client disconnects.
     const mayWait = entry?.spec != null && specFor(entry, args).waits !== undefined;
-    if (mayWait && !this.transaction) this.client.pause(pauseReasons.blocked);
+    if (mayWait && !this.transaction) this.client.pause("blocked");
     if (requests.length >= collectedBytesMax) this.flush();
   }
 
@@ -239,17 +239,17 @@ export class ClientRelay implements RelayEvents {
     const { relay, requests } = this;
     if (relay === null || requests.length === 0) return;
     relay.send(requests.take());
-    if (relay.congested) this.client.pause(pauseReasons.leader);
+    if (relay.congested) this.client.pause("leader");
   }
 
   opened(): void {
     this.isOpen = true;
-    this.client.resume(pauseReasons.leader);
+    this.client.resume("leader");
     this.wake();
   }
 
   writable(): void {
-    this.client.resume(pauseReasons.leader);
+    this.client.resume("leader");
   }
 
   replies(bytes: Buffer, isWhole: boolean): void {
@@ -290,7 +290,7 @@ export class ClientRelay implements RelayEvents {
     if (error === null || holdsState) this.client.kill();
     else {
       this.refused = isStrongroomError(error, "CLUSTER_NO_LEADER");
-      this.client.resume(pauseReasons.leader);
+      this.client.resume("leader");
     }
     this.wake();
   }

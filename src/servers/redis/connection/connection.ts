@@ -18,12 +18,11 @@ import { Args } from "../../../state/commands/args.ts";
 import type { CommandSpec } from "../../../state/commands/command.ts";
 import { arityFits, arityText } from "../../../state/commands/errors.ts";
 import type { ScriptDenial } from "../../../state/machine/script-permissions.ts";
-import {
-  type ConnectionServer,
-  type ParkedConnection,
-  type PauseReason,
-  pauseReasons,
-  type Transport,
+import type {
+  ConnectionServer,
+  ParkedConnection,
+  PauseReason,
+  Transport,
 } from "../connection-api.ts";
 import type { ClientMemory, Session, TableEntry, Transaction } from "../context.ts";
 import type { Client, DiskWait, QueuedCommand, WaitEnd, WatchToken } from "../engine-api.ts";
@@ -45,13 +44,12 @@ import {
   subcommandOf,
   unknownCommand,
 } from "./command-checks.ts";
-
 import { copyArgs } from "./copy-args.ts";
 import { FastCommands } from "./fast-commands.ts";
 import { LookAhead } from "./look-ahead.ts";
 import { ConnectionMemory } from "./memory.ts";
 import { checkedAgain, noteScriptDenial, recheckWait } from "./permissions.ts";
-import { ReplyQueue, type WaitingCommand, waitingCommand } from "./reply-queue.ts";
+import { ReplyQueue, waitingCommand } from "./reply-queue.ts";
 import { runRead } from "./run-read.ts";
 import {
   dropTransaction,
@@ -62,10 +60,8 @@ import {
   newSession,
 } from "./session.ts";
 import { noteQueued } from "./transactions.ts";
+import { WaitState } from "./wait-state.ts";
 import { blockedBytesMax, WaitingInput } from "./waiting-input.ts";
-
-const { running, order, output, promised, barrier, ended, blocked } = pauseReasons;
-const { engineBusy, paused, leader, disk } = pauseReasons;
 
 export class Connection implements Client, RelayedConnection, ParkedConnection, OutputGuard {
   readonly id: number;
@@ -73,7 +69,6 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   readonly sinceMs: number;
   activeMs: number;
   lastCommand = "NULL";
-  closed = false;
   readonly memory: ConnectionMemory;
   session: Session;
   private readonly server: ConnectionServer;
@@ -81,18 +76,13 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   private readonly order: ReplyQueue;
   /** Commands need further checks. */
   private guarded = false;
-  /** The barrier or the promise that the waiting command needs has completed. */
-  private passed = false;
   /** True if this node has confirmed its leadership since the current commands arrived. */
   private confirmed = false;
-  /** True if the last promise belongs to a command like WAIT, which may never complete. */
-  private mayWaitForever = false;
   /** Reads are recorded for CLIENT TRACKING. */
   private tracked = false;
   /** The user has ACL restrictions. */
   private restricted = false;
-  private pausedBy: PauseReason = running;
-  private waiting: WaitingCommand | null = null;
+  private readonly wait = new WaitState();
   private readonly ahead: LookAhead;
   private readonly fast: FastCommands;
   private readonly diskWait: DiskWait;
@@ -109,7 +99,6 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   /** In the server's list of connections to flush at the end of the tick. */
   private listed = false;
   private readonly unread: UnreadOutput;
-  private broken = false;
   private readonly input = new WaitingInput();
   /** The transport's `sentMark` at the last check, at most a second ago. */
   private sentMark = 0;
@@ -120,7 +109,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     this.writer = new RespWriter(pool, this);
     this.parser = new RespParser(server.limits);
     this.order = new ReplyQueue(server.readLatency.timerFor(transport));
-    this.ahead = new LookAhead(server, this.parser, this, () => this.resume(disk));
+    this.ahead = new LookAhead(server, this.parser, this, () => this.resume("disk"));
     this.memory = new ConnectionMemory(this, this.parser, this.order, this.input, server);
     this.fast = new FastCommands(server, this, this.parser, this.order);
     this.diskWait = this.ahead.diskWait;
@@ -134,6 +123,10 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
 
   abandon(): void {
     this.kill();
+  }
+
+  get closed(): boolean {
+    return this.wait.kind === "closed";
   }
 
   get reply(): Reply {
@@ -194,7 +187,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     return this.transport.address;
   }
   get stats(): ClientMemory {
-    return this.memory.report(this.waiting, !this.readingPaused);
+    return this.memory.report(this.wait.command, !this.readingPaused);
   }
 
   /** See `LookAhead.announced`. */
@@ -203,7 +196,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   }
 
   get readsAtOnce(): boolean {
-    return this.pausedBy === running && this.idle && !this.guarded && !this.server.guardsAll;
+    return this.wait.isRunning && this.idle && !this.guarded && !this.server.guardsAll;
   }
 
   /** Processes bytes from the socket. They are valid during the call. */
@@ -214,7 +207,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     this.totals.inputBytes += end - start;
     this.server.refreshClock();
     this.activeMs = this.server.nowMs;
-    if (this.pausedBy === output || this.input.bytes > 0) {
+    if (this.wait.kind === "output" || this.input.bytes > 0) {
       this.hold(chunk, start, end);
       return;
     }
@@ -223,7 +216,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     this.listed = true;
     this.proceed();
     this.listed = false;
-    if (this.writer.pending > 0 || this.pausedBy === ended) this.flush();
+    if (this.writer.pending > 0 || this.wait.hasEnded) this.flush();
   }
 
   /**
@@ -235,8 +228,8 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     this.input.add(chunk, start, end);
     if (this.input.bytes + this.parser.pendingBytes > Math.min(waitingBytesMax, queryBytesMax))
       this.memory.disconnectForInput();
-    else if (this.transport.unsentBytes <= this.input.bytes) this.resume(output);
-    this.memory.count(this.pausedBy, this.waiting);
+    else if (this.transport.unsentBytes <= this.input.bytes) this.resume("output");
+    this.memory.count(this.wait);
   }
 
   /** Called by the server at the end of a tick. */
@@ -248,7 +241,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
       this.send();
     }
     this.unread.level = this.transport.unsentBytes;
-    if (this.pausedBy === ended && this.idle) this.transport.end();
+    if (this.wait.hasEnded && this.idle) this.transport.end();
   }
 
   /** A command inside a log entry, such as CLIENT UNPAUSE, may let other connections run. */
@@ -262,7 +255,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   drained(): void {
     this.relay?.drained();
     this.session.replica?.drained();
-    this.resume(output);
+    this.resume("output");
   }
 
   changed(keys: readonly string[] | null): void {
@@ -278,14 +271,13 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   /** Called when the socket has closed. */
   gone(): void {
     if (this.closed) return;
-    this.closed = true;
+    const { kind, command } = this.wait;
+    this.wait.close();
     this.relay?.close();
-    if (this.pausedBy === blocked) this.unblock("closed");
-    this.pausedBy = ended;
+    if (kind === "blocked") this.unblock("closed");
     this.writer.close();
     this.order.clear();
-    if (this.waiting !== null) detachBuffer(this.waiting.args.buffer);
-    this.waiting = null;
+    if (command !== null) detachBuffer(command.args.buffer);
     dropTransaction(this.session);
     this.input.clear();
     if (!this.parsing) this.parser.close();
@@ -295,24 +287,24 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
 
   /** Called by the server at the end of a tick. Resumes if the awaited event has occurred. */
   turn(): void {
-    const { pausedBy } = this;
-    if (pausedBy === promised ? this.passed : pausedBy === barrier && this.passed && this.idle)
-      this.resume(pausedBy);
-    else if ((pausedBy === order || pausedBy === blocked) && this.idle) this.resume(pausedBy);
+    const { wait } = this;
+    if (wait.kind === "settled" || (wait.awaitsReplies && this.idle)) this.endWait();
   }
 
   /** Resumes if the parser is paused for this reason. */
   resume(from: PauseReason): void {
-    if (this.closed || this.pausedBy !== from) return;
-    this.pausedBy = running;
-    if (from === promised || from === disk) this.passed = false;
-    const { waiting } = this;
-    this.waiting = null;
-    if (waiting !== null) {
-      this.guard(waiting.entry, waiting.args);
-      // A completed barrier is valid for only one command.
-      this.passed = false;
-    }
+    if (this.wait.kind === from) this.endWait();
+  }
+
+  /** @param refusal - The reply to the waiting command, if it must not run. */
+  private endWait(refusal: string | null = null): void {
+    const isConfirmed = this.wait.kind === "confirmed";
+    const command = this.wait.resume();
+    if (isConfirmed) this.confirmed = true;
+    if (command !== null && refusal !== null) this.refuse(command.entry, refusal);
+    else if (command !== null) this.guard(command.entry, command.args);
+    // A barrier is valid for only one command, because later ones may have arrived after it began.
+    if (isConfirmed) this.confirmed = false;
     this.endSkip();
     this.proceed();
     this.wake();
@@ -338,9 +330,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     if (this.tracked && this.order.isAnswered) this.server.tracking.noteAnswered(this);
     if (this.order.waiting > 0) this.answerDue();
     if (this.closed) return;
-    const { pausedBy } = this;
-    if ((pausedBy === order || pausedBy === barrier || pausedBy === blocked) && this.idle)
-      this.server.resumeAtTickEnd(this);
+    if (this.wait.awaitsReplies && this.idle) this.server.resumeAtTickEnd(this);
     this.wake();
   }
 
@@ -356,7 +346,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     if (this.closed || this.enforceOutputLimit()) return;
     const unread = this.writer.pending + this.transport.unsentBytes;
     this.unread.level = unread;
-    if (this.listed || (unread === 0 && this.pausedBy !== ended)) return;
+    if (this.listed || (unread === 0 && !this.wait.hasEnded)) return;
     this.listed = true;
     this.server.flushAtTickEnd(this);
   }
@@ -377,8 +367,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     if (this.unread.isOver || this.closed) return;
     this.writer.close();
     this.unread.isOver = true;
-    if (this.pausedBy !== blocked) this.pausedBy = ended;
-    this.waiting = null;
+    if (this.wait.kind !== "blocked") this.wait.end();
     this.server.flushAtTickEnd(this);
   }
 
@@ -394,8 +383,8 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
    * `sinceMs`. A client that waits for a reply, or slowly reads a long one, is not idle.
    */
   endIfIdle(sinceMs: number): void {
-    const { pausedBy, transport } = this;
-    const waits = !this.idle || (pausedBy !== running && pausedBy !== output && pausedBy !== ended);
+    const { wait, transport } = this;
+    const waits = !this.idle || !(wait.awaitsClient || wait.hasEnded);
     if (transport.sentMark !== this.sentMark) {
       this.sentMark = transport.sentMark;
       this.activeMs = this.server.nowMs;
@@ -408,14 +397,15 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   }
 
   get ending(): boolean {
-    return this.pausedBy === ended;
+    return this.wait.hasEnded;
   }
 
   closeAfterReplies(): void {
     if (this.ending) return;
-    if (this.pausedBy === blocked && !this.unblock("closed")) this.relay?.abandon();
-    this.pausedBy = ended;
-    this.waiting = null;
+    if (this.wait.kind === "blocked" && !this.unblock("closed")) this.relay?.abandon();
+    // Abandoning the relay may have closed the connection.
+    if (this.closed) return;
+    this.wait.end();
     this.pauseReading();
     this.wake();
   }
@@ -430,7 +420,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     if (this.parsing) return;
     this.parsing = true;
     const { parser, writer, ahead } = this;
-    while (this.pausedBy === running) {
+    while (this.wait.isRunning) {
       if (!this.performFast() && !this.performNext()) {
         const more = parser.error === null ? this.input.take() : null;
         if (more === null) break;
@@ -439,32 +429,31 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
         continue;
       }
       const { engine } = this.server;
-      if (engine.isTurnLong && this.pausedBy === running) this.awaitPromise(engine.nextTurn());
+      if (engine.isTurnLong && this.wait.isRunning) this.awaitPromise(engine.nextTurn());
       if (writer.pending <= outputBytesHigh || this.unread.isOver) continue;
       this.send();
-      if (this.transport.unsentBytes > this.input.bytes) this.pause(output);
+      if (this.transport.unsentBytes > this.input.bytes) this.pause("output");
     }
     this.parsing = this.confirmed = false;
-    this.order.timer.paused(this.pausedBy === blocked || this.pausedBy === output);
+    this.order.timer.paused(this.wait.kind === "blocked" || this.wait.kind === "output");
     this.server.engine.noteProgress();
     this.relay?.flush();
     if (this.closed) {
       parser.close();
       return;
     }
-    if (this.pausedBy !== running) {
+    if (!this.wait.isRunning) {
       parser.detach();
       ahead.announcedTo = 0;
     }
-    const reads = this.pausedBy === running || this.pausedBy === output;
-    const waits = this.pausedBy === blocked || (this.pausedBy === promised && this.mayWaitForever);
-    if (!reads && !(waits && parser.pendingBytes <= blockedBytesMax)) this.pauseReading();
+    const watchesSocket = this.wait.isUnbounded && parser.pendingBytes <= blockedBytesMax;
+    if (!this.wait.awaitsClient && !watchesSocket) this.pauseReading();
     else if (parser.error !== null) this.endBroken(parser.error);
     else if (this.readingPaused) {
       this.readingPaused = false;
       this.transport.resume();
     }
-    this.memory.count(this.pausedBy, this.waiting);
+    this.memory.count(this.wait);
   }
 
   private pauseReading(): void {
@@ -474,8 +463,6 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   }
 
   private endBroken(text: string): void {
-    if (this.broken) return;
-    this.broken = true;
     this.refuse(null, text);
     this.closeAfterReplies();
   }
@@ -483,7 +470,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   /** True if all received commands have been answered and the replies passed to the socket. */
   get quiet(): boolean {
     const { parser, writer } = this;
-    return this.pausedBy === running && this.idle && parser.pendingBytes + writer.pending === 0;
+    return this.wait.isRunning && this.idle && parser.pendingBytes + writer.pending === 0;
   }
 
   submitExec(transaction: Transaction, watches: WatchToken[]): boolean {
@@ -502,13 +489,13 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   }
 
   private pauseIfBusy(): void {
-    if (!this.server.engine.busy || this.pausedBy !== running) return;
-    this.pausedBy = engineBusy;
+    if (!this.server.engine.busy || !this.wait.isRunning) return;
+    this.wait.enter("engine-busy");
     this.server.awaitEngine(this);
   }
 
   private awaitOrder(): void {
-    if (!this.idle) this.pause(order);
+    if (!this.idle) this.pause("order");
   }
 
   parked(): void {
@@ -520,7 +507,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   }
 
   pause(reason: PauseReason): void {
-    if (this.pausedBy === running) this.pausedBy = reason;
+    if (this.wait.isRunning) this.wait.enter(reason);
   }
 
   audited(record: AuditEvent): void {
@@ -528,19 +515,16 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   }
 
   readReady(): void {
-    this.passed = true;
+    this.wait.enter("confirmed");
     this.server.resumeAtTickEnd(this);
   }
 
   readRefused(): void {
-    const { waiting, server } = this;
-    if (this.pausedBy !== barrier || waiting === null) return;
+    const { server } = this;
+    if (this.wait.kind !== "barrier") return;
     // After a leader change, the command runs again and is sent to the new leader.
-    if (!server.relays || server.cluster?.view.isStalled === true) {
-      this.waiting = null;
-      this.refuse(waiting.entry, noLeader);
-    }
-    this.resume(barrier);
+    const isRelayed = server.relays && server.cluster?.view.isStalled !== true;
+    this.endWait(isRelayed ? null : noLeader);
   }
 
   /** Runs the next commands on the fast path. @returns false if it takes none. */
@@ -597,7 +581,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
       return;
     }
     if (isPaused(server, session, found, args)) {
-      this.waitWith(paused, found, args);
+      this.waitWith("client-pause", found, args);
       server.pause.add(this);
       return;
     }
@@ -610,7 +594,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     else if (found.spec !== null) this.performData(found, args, session.db);
     else this.performServer(found, args);
     if (this.skipping) this.endSkip();
-    if (this.tracked && this.waiting === null) endCaching(session, found.name);
+    if (this.tracked && this.wait.command === null) endCaching(session, found.name);
   }
 
   async synchronize(): Promise<void> {
@@ -629,20 +613,19 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     if (text !== null && (entry.name === "multi" || entry.name === "discard"))
       this.performServer(entry, args);
     else if (text !== null) this.refuse(entry, text);
-    else if (!this.idle && !relay.inFlight) this.waitWith(order, entry, args);
-    else if (!relay.ready()) this.waitWith(leader, entry, args);
+    else if (!this.idle && !relay.inFlight) this.waitWith("order", entry, args);
+    else if (!relay.ready()) this.waitWith("leader", entry, args);
     else relay.submit(entry, args);
   }
 
-  private waitWith(pausedBy: PauseReason, entry: TableEntry, args: Args): void {
-    this.waiting = waitingCommand(this.server.table, entry, args);
-    this.pausedBy = pausedBy;
+  private waitWith(reason: PauseReason, entry: TableEntry, args: Args): void {
+    if (!this.ending) this.wait.enter(reason, waitingCommand(this.server.table, entry, args));
   }
 
   private performData(entry: TableEntry, args: Args, db: number): void {
     // CLIENT CACHING must still be valid when the command runs, and a query must be able to wait.
     if (!this.idle && ((this.tracked && this.guarded) || entry.spec!.readKind === "search")) {
-      this.waitWith(order, entry, args);
+      this.waitWith("order", entry, args);
       return;
     }
     entry.stats.calls++;
@@ -654,7 +637,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     if (!isRead) this.submit(entry, args, db, spec);
     else if (!this.mayRead()) {
       entry.stats.calls--;
-      this.waitWith(barrier, entry, args);
+      this.waitWith("barrier", entry, args);
     } else if (this.idle) this.read(entry, args, db, diskWait);
     else {
       engine.prepareRead(spec, db, args, this.scriptUser, diskWait);
@@ -667,18 +650,17 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   /** The command has had no effect. It runs again, with all checks. */
   private awaitDisk(entry: TableEntry, args: Args): void {
     entry.stats.calls--;
-    if (!this.ending) this.waitWith(disk, entry, args);
+    this.waitWith("disk", entry, args);
   }
 
   /** If false, `readReady` is called later. It reads two clocks, so a pipeline checks once. */
   private mayRead(): boolean {
-    if (this.passed || this.confirmed || this.session.localReads) return true;
+    if (this.confirmed || this.session.localReads) return true;
     this.confirmed = this.server.engine.mayRead(this);
     return this.confirmed;
   }
 
   private submit(entry: TableEntry, args: Args, db: number, spec: CommandSpec): void {
-    this.passed = false;
     this.order.submitted++;
     const isNoted = this.tracked && notes(this.session, entry);
     if (isNoted) this.server.tracking.noteLater(this, entry, copyArgs(args));
@@ -694,12 +676,11 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     if (isNoted && this.order.isAnswered) this.server.tracking.noteAnswered(this);
     if (isNoted) this.awaitOrder();
     // Later commands run after the reply, which may take arbitrarily long.
-    if (spec.waits !== undefined && !this.idle) this.pausedBy = blocked;
+    if (spec.waits !== undefined && !this.idle) this.wait.enter("blocked");
     this.pauseIfBusy();
   }
 
   private read(entry: TableEntry, args: Args, db: number, wait?: DiskWait): void {
-    this.passed = false;
     if (this.tracked) this.server.tracking.noteRead(this, entry, args);
     if (runRead(this.server, this, entry, args, db, wait)) this.order.timer.answered++;
   }
@@ -747,14 +728,13 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     const reads = isReadingExec(entry, this.session);
     const waits = reads || this.relay?.inFlight === true;
     if (!this.idle && (waits || runsInOrder(this.server, this.session, entry))) {
-      this.waitWith(order, entry, args);
+      this.waitWith("order", entry, args);
       return;
     }
     if (reads && !this.mayRead()) {
-      this.waitWith(barrier, entry, args);
+      this.waitWith("barrier", entry, args);
       return;
     }
-    if (reads) this.passed = false;
     entry.stats.calls++;
     if (entry.server!.when === "at-once")
       this.answer((reply) => this.server.run(this, entry, args, reply), args.totalBytes);
@@ -766,10 +746,10 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   }
 
   private awaitPromise(pending: Promise<void>, mayWaitForever = false): void {
-    this.mayWaitForever = mayWaitForever;
-    this.pause(promised);
+    this.wait.enter(mayWaitForever ? "unbounded-promise" : "promise");
     const done = () => {
-      this.readReady();
+      this.wait.enter("settled");
+      this.server.resumeAtTickEnd(this);
       this.wake();
     };
     pending.then(done, done);
@@ -778,7 +758,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   /** CLIENT REPLY SKIP: discards this command's reply. Returns false if the command must wait. */
   private beginSkip(entry: TableEntry, args: Args): boolean {
     if (!this.idle) {
-      this.waitWith(order, entry, args);
+      this.waitWith("order", entry, args);
       return false;
     }
     this.session.replies = "on";
@@ -790,7 +770,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   private endSkip(): void {
     if (!this.skipping) return;
     this.awaitOrder();
-    if (this.pausedBy !== running) return;
+    if (!this.wait.isRunning) return;
     this.skipping = false;
     this.mute(this.session.replies !== "on");
     this.refresh();

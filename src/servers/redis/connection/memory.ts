@@ -2,18 +2,15 @@
  * A connection's memory use, for CLIENT LIST, INFO and client eviction. Sizes are in bytes.
  * @module
  */
+
 import { noteGarbage } from "../../../base/garbage.ts";
 import type { RespParser } from "../../../resp/parser.ts";
 import type { Args } from "../../../state/commands/args.ts";
 import { type Evictable, nameOverheadBytes } from "../client-eviction.ts";
-import {
-  type ConnectionServer,
-  type PauseReason,
-  pauseReasons,
-  type Transport,
-} from "../connection-api.ts";
+import type { ConnectionServer, Transport } from "../connection-api.ts";
 import type { ClientMemory, Session } from "../context.ts";
 import type { ReplyQueue, WaitingCommand } from "./reply-queue.ts";
+import type { WaitState } from "./wait-state.ts";
 import type { WaitingInput } from "./waiting-input.ts";
 import { watchedBy } from "./watched.ts";
 
@@ -93,14 +90,14 @@ export class ConnectionMemory implements Evictable {
    * Reports the memory that the connection holds between commands, which may cause it to be closed.
    * @param waiting - The command that cannot run yet.
    */
-  count(pausedBy: PauseReason, waiting: WaitingCommand | null): void {
+  count({ kind, command }: WaitState): void {
     const { owner, parser } = this;
     if (owner.closed) return;
     let bytes = parser.offsetCount * offsetBytes + keptBytesOf(owner.session);
-    if (waiting !== null) bytes += copyBytesOf(waiting.args);
-    if (pausedBy === pauseReasons.blocked) bytes += this.blockingBytes;
+    if (command !== null) bytes += copyBytesOf(command.args);
+    if (kind === "blocked") bytes += this.blockingBytes;
     // A connection that keeps running would not report that its deferred commands have finished.
-    if (pausedBy !== pauseReasons.running) bytes += this.order.bytes;
+    if (kind !== "running") bytes += this.order.bytes;
     this.update(bytes, parser.heldBytes + this.input.bytes);
   }
 

@@ -5,7 +5,7 @@
  * Redis. MIGRATE delays writes in the same way, and a slot migration delays all commands.
  * @module
  */
-import { type CommandEffect, type ParkedConnection, pauseReasons } from "../connection-api.ts";
+import type { CommandEffect, ParkedConnection } from "../connection-api.ts";
 import type { PauseState } from "../context.ts";
 import type { Host } from "../host.ts";
 
@@ -81,7 +81,7 @@ export class ClientPause implements PauseState {
     this.changed();
     const waiting = [...this.waiting];
     this.waiting.clear();
-    for (const client of waiting) client.resume(pauseReasons.paused);
+    for (const client of waiting) client.resume("client-pause");
   }
 
   holds(effect: CommandEffect): boolean {

@@ -32,12 +32,7 @@ import { makeSettings } from "../config/settings.ts";
 import { Connection } from "../connection/connection.ts";
 import { copyArgs } from "../connection/copy-args.ts";
 import { queueCommand } from "../connection/transactions.ts";
-import {
-  type ConnectionServer,
-  type ParkedConnection,
-  pauseReasons,
-  type Transport,
-} from "../connection-api.ts";
+import type { ConnectionServer, ParkedConnection, Transport } from "../connection-api.ts";
 import type {
   ClientConnection,
   CommandTable,
@@ -352,7 +347,7 @@ export class RedisServer implements ConnectionServer {
     this.host.tick(() => {
       const waiting = [...this.busyClients];
       this.busyClients.clear();
-      for (const client of waiting) client.resume(pauseReasons.engineBusy);
+      for (const client of waiting) client.resume("engine-busy");
     });
   }
 
