@@ -27,6 +27,7 @@ const half = 512 << 20;
 /** The estimate for one command, with a value of `stored` bytes under "k". */
 function estimated(stored: number, name: string, ...words: string[]): number {
   const { databases } = new Rig();
+  databases.execution.enter("apply", 0);
   databases.database(0).setString(Buffer.from("k"), Buffer.alloc(stored));
   const spec = commandNamed(name) as CommandSpec;
   const args = Args.of(...words);
@@ -54,6 +55,7 @@ test("estimate: copies count each time, changes of one large value only once", (
     [["expire", "k", "10"], 1 << 16],
   ] as const) {
     const { databases } = new Rig();
+    databases.execution.enter("apply", 0);
     databases.database(0).setString(Buffer.from("k"), Buffer.alloc(1 << 16));
     const [name, ...rest] = words;
     const spec = commandNamed(name) as CommandSpec;
