@@ -5,7 +5,7 @@
  */
 import { readAt } from "../backup/read/rdb.ts";
 import type { StrongroomError } from "../base/errors.ts";
-import { RecordLoader } from "../replica/read/record-loader.ts";
+import { RecordLoader } from "../replica/records/record-loader.ts";
 import type { Replica } from "../replica/replica.ts";
 import { encodeRequest } from "../resp/requests.ts";
 import { Backlog } from "./backlog.ts";

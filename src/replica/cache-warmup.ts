@@ -11,7 +11,7 @@ import { indexedRecordBytes } from "../formats/codec/record.ts";
 import { internalKeyspace } from "../state/keyspace/internal-database.ts";
 import { fullShare } from "./flush/flusher.ts";
 import type { ReplicaParts } from "./parts.ts";
-import type { RecordLoader } from "./read/record-loader.ts";
+import type { RecordLoader } from "./records/record-loader.ts";
 
 /**
  * Number of records loaded before yielding to clients. Loading them takes less than a millisecond.

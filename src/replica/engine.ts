@@ -49,10 +49,10 @@ import {
 import { ColdReads } from "./prepare/cold-reads.ts";
 import { WritePreloader } from "./prepare/preload.ts";
 import type { Proposer } from "./propose/proposer.ts";
-import type { ExpiryCycle } from "./read/active-expiry.ts";
-import type { NodeKeyCatalog } from "./read/key-catalog.ts";
 import { ReadRunner, type ReadRunnerDeps, type Token } from "./read/read-runner.ts";
-import type { RecordLoader } from "./read/record-loader.ts";
+import type { ExpiryCycle } from "./records/active-expiry.ts";
+import type { NodeKeyCatalog } from "./records/key-catalog.ts";
+import type { RecordLoader } from "./records/record-loader.ts";
 import { BlockedClients } from "./reply/blocked-clients.ts";
 import { KeyEventQueue } from "./reply/key-events.ts";
 import type { CommandBlocks } from "./shared/command-blocks.ts";

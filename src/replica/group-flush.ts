@@ -29,7 +29,7 @@ import { fileSizesOf } from "./flush/file-sizes.ts";
 import type { FlusherDeps, FlushLimits } from "./flush/flusher.ts";
 import { nodeRow } from "./keystate/local-records.ts";
 import type { ReplicaParts } from "./parts.ts";
-import type { NodeKeyCatalog } from "./read/key-catalog.ts";
+import type { NodeKeyCatalog } from "./records/key-catalog.ts";
 import { flushLimitsOf } from "./settings.ts";
 
 const empty = Buffer.alloc(0);

@@ -9,8 +9,8 @@ import type { IsReady } from "./flush/page-reclaimer.ts";
 import type { ReplicaParts } from "./parts.ts";
 import type { SharedSpace } from "./prepare/shared-space.ts";
 import { QueueMaintenance } from "./queue-maintenance.ts";
-import type { ExpiryCycle } from "./read/active-expiry.ts";
-import { BackgroundFetch } from "./read/background-fetch.ts";
+import type { ExpiryCycle } from "./records/active-expiry.ts";
+import { BackgroundFetch } from "./records/background-fetch.ts";
 import type { CommandBlocks } from "./shared/command-blocks.ts";
 
 /** Maximum time without a commit. */

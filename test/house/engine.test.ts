@@ -19,11 +19,11 @@ function matches(paths: RegExp, pattern: RegExp, accepts = (_word: string) => tr
 }
 
 const isCommand = (word: string): boolean => commandNamed(word) !== undefined;
-const dataPath = /replica\/(engine\.ts|fast-requests\.ts|(read|prepare|propose|reply)\/)/;
+const dataPath = /replica\/(engine\.ts|fast-requests\.ts|(read|records|prepare|propose|reply)\/)/;
 
 test("engine: the data path neither names nor imports a client's command", () => {
-  // Values of `type` and `readKind` may be spelled like commands.
-  const quoted = /(?<!(?:type|Kind) [!=]== )"([a-z_.]+)(?:\|[a-z-]+)?"/g;
+  // Types, kinds of reads and the residency "keys" are spelled like commands.
+  const quoted = /(?<!(?:type|Kind|typeof \S+) [!=]== )"(?!keys")([a-z_.]+)(?:\|[a-z-]+)?"/g;
   expect(matches(dataPath, quoted, isCommand)).toEqual([]);
   expect(matches(dataPath, /commands\/\w+\/(\w+)\.ts"/g, isCommand)).toEqual([]);
 });
@@ -31,7 +31,7 @@ test("engine: the data path neither names nor imports a client's command", () =>
 test("engine: no part of a replica tests the name or the identity of a spec", () => {
   const byName = /spec[?!]?\.name( [!=]==|\.)|\.(has|test|includes)\(spec[?!]?\.name/g;
   expect(matches(/./, byName)).toEqual([]);
-  expect(matches(/./, /\bspec [!=]== (?!null|undefined).*|\{ \.\.\.spec \}/g)).toEqual([]);
+  expect(matches(/./, /\bspec [!=]== (?!null|undefined|").*|\{ \.\.\.spec \}/g)).toEqual([]);
 });
 
 test("engine: how a command runs does not depend on its group in the documentation", () => {

@@ -8,7 +8,7 @@ import { sealedPutOverhead } from "../../formats/codec/record.ts";
 import { frameHeaderBytes } from "../../formats/files/framing.ts";
 import type { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { PageReclaimer } from "../../replica/flush/page-reclaimer.ts";
-import type { RecordLoader } from "../../replica/read/record-loader.ts";
+import type { RecordLoader } from "../../replica/records/record-loader.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
 import { DroppedPages } from "../../state/keyspace/pages/reclaim.ts";

@@ -9,8 +9,8 @@ import { opcode } from "../../formats/codec/log-entry.ts";
 import { Args } from "../../state/commands/args.ts";
 import { codeToSpec } from "../../state/commands/table.ts";
 import type { Fetcher } from "../../storage/store/store.ts";
-import { BackgroundFetch } from "../read/background-fetch.ts";
-import type { NamedRecords } from "../read/named-records.ts";
+import { BackgroundFetch } from "../records/background-fetch.ts";
+import type { NamedRecords } from "../records/named-records.ts";
 
 /**
  * Resolves once the records that the entry refers to are in the page cache, on a best-effort basis.

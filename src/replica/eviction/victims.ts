@@ -13,8 +13,8 @@ import { pagesBytesIn } from "../../state/keyspace/resident/dropped.ts";
 import { flag } from "../../state/keyspace/resident/entries.ts";
 import { typeString } from "../../state/keyspace/resident/entry-types.ts";
 import type { Store } from "../../storage/store/store.ts";
-import { BackgroundFetch } from "../read/background-fetch.ts";
-import type { LoadedName, RecordLoader } from "../read/record-loader.ts";
+import { BackgroundFetch } from "../records/background-fetch.ts";
+import type { LoadedName, RecordLoader } from "../records/record-loader.ts";
 
 /** Number of victims chosen from one sample. */
 const victimsMax = 32;

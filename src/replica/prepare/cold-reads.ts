@@ -13,8 +13,8 @@ import type { Databases } from "../../state/keyspace/databases.ts";
 import type { Fetcher, Store } from "../../storage/store/store.ts";
 import type { DiskWait } from "../api/disk-wait.ts";
 import type { QueuedCommand, WatchToken } from "../api/engine-api.ts";
-import { keysOf, NamedRecords } from "../read/named-records.ts";
-import type { RecordLoader } from "../read/record-loader.ts";
+import { keysOf, NamedRecords } from "../records/named-records.ts";
+import type { RecordLoader } from "../records/record-loader.ts";
 
 /**
  * Maximum number of attempts, and their maximum total work (about a second), before the command

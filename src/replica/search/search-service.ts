@@ -27,7 +27,7 @@ import { readInternalLocally } from "../api/call.ts";
 import type { DiskWait } from "../api/disk-wait.ts";
 import type { Client, CommandEngine, QueuedCommand } from "../api/engine-api.ts";
 import type { StateView } from "../api/replica-state.ts";
-import { keysOf } from "../read/named-records.ts";
+import { keysOf } from "../records/named-records.ts";
 import { deleteDocuments, listingOf } from "./document-deletion.ts";
 import { ClusterSearch, type ClusterSearchDeps } from "./groups/cluster-search.ts";
 import { Indexer, type IndexerDeps } from "./indexer.ts";

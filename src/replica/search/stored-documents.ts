@@ -17,8 +17,8 @@ import {
 } from "../../state/keyspace/resident/resident.ts";
 import type { DocumentReader, StoredDocument } from "../../state/search/documents/document.ts";
 import type { Store } from "../../storage/store/store.ts";
-import { NamedRecords } from "../read/named-records.ts";
-import type { RecordLoader } from "../read/record-loader.ts";
+import { NamedRecords } from "../records/named-records.ts";
+import type { RecordLoader } from "../records/record-loader.ts";
 
 export interface StoredDocumentsDeps {
   readonly databases: Databases;

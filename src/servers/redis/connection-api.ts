@@ -58,7 +58,7 @@ export interface Transport {
 export type PauseReason =
   /** Earlier commands must be answered first. */
   | "order"
-  /** The engine accepts no further writes for now. */
+  /** The engine applies backpressure. */
   | "engine-busy"
   /** The client is not reading its replies. */
   | "output"

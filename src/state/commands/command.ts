@@ -305,8 +305,8 @@ interface PreloadHints<Parsed> {
    */
   readonly elements?: "head" | "tail" | MemberPlaces;
   /**
-   * What determines the pages that the write reaches. `named`: only its arguments. `random`: numbers
-   * that its dry run does not know. By default, they may depend on the writes before it.
+   * What determines the pages that the write reaches. `named`: only its arguments. `random`:
+   * numbers that its dry run does not know. By default, they may depend on the writes before it.
    */
   readonly pages?: "named" | "random";
   /**

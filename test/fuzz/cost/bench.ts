@@ -117,7 +117,10 @@ class Bench {
   /** Replaces all data, and ends all waits. @throws Error if a command fails. */
   load(data: readonly Line[]): void {
     const { queue } = this.machine.waiting;
+    const { execution } = this.resident;
+    const outer = execution.enter("apply", this.builtMs);
     for (const waiter of queue.all()) queue.remove(waiter);
+    execution.leave(outer);
     this.builtMs += ageMs;
     this.error = "";
     const all = [["flushall"], ...data, ["blpop", "never", "0"]].map((line) => this.command(line));

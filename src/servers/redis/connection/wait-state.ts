@@ -9,7 +9,7 @@ import type { PauseReason } from "../connection-api.ts";
 import type { WaitingCommand } from "./reply-queue.ts";
 
 /** An `ending` connection runs no further commands, and closes once its replies are sent. */
-export type WaitKind = "running" | PauseReason | "ending" | "closed";
+type WaitKind = "running" | PauseReason | "ending" | "closed";
 
 /** For each wait, the states in which it may begin. */
 const predecessors: Record<PauseReason, readonly WaitKind[]> = {
