@@ -1,18 +1,51 @@
 /**
  * The feature level is the version of a database. It determines what a log entry does, and which
  * formats and peer messages the nodes use. A build supports a range of levels, so that nodes of two
- * builds can share a log. Level 1 is frozen; CONTRIBUTING.md says which changes need a new level.
+ * builds can share a log. A released level is frozen. docs/development/recipes.md says which
+ * changes need a new level.
  * @module
  */
+
+/** Each change in the behavior of an existing command, with the level that introduced it. */
+const featureLevels = {
+  /** A JSONPath condition tests all matches of a path, instead of treating several as none. */
+  "json-condition-any-match": 2,
+} as const;
+
+export type Feature = keyof typeof featureLevels;
+
+export interface Features {
+  /** True if the change is in effect. The answer can differ from one log entry to the next. */
+  has(feature: Feature): boolean;
+}
+
+export const hasFeature = (level: number, feature: Feature): boolean =>
+  featureLevels[feature] <= level;
+
+export const featuresAt = (level: number): Features => ({
+  has: (feature) => hasFeature(level, feature),
+});
 
 export interface Build {
   readonly levelMin: number;
   readonly levelMax: number;
+  /** The level at which a new database starts. */
+  readonly initialLevel: number;
   /** The level that introduced each command added after level 1, by command name. */
   readonly commandLevels: ReadonlyMap<string, number>;
 }
 
-export const thisBuild: Build = { levelMin: 1, levelMax: 1, commandLevels: new Map() };
+const levelMax = 2;
+
+export const thisBuild: Build = {
+  levelMin: 1,
+  levelMax,
+  initialLevel: levelMax,
+  commandLevels: new Map(),
+};
+
+/** For code that runs outside of any database. */
+export const allFeatures = featuresAt(levelMax);
 
 /** True if a command exists at a level. */
 export function hasCommand({ commandLevels }: Build, level: number, name: string): boolean {

@@ -8,7 +8,6 @@
 
 import { assert } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
-import { thisBuild } from "../base/feature-level.ts";
 import {
   controlOpcodes,
   cutFromIn,
@@ -22,7 +21,7 @@ import { decodeKeyChange, type KeyChange } from "../formats/codec/key-change.ts"
 import { type EntryHeader, entryHeaderBytes, readEntryHeader } from "../formats/codec/log-entry.ts";
 import { type Registration, sessionIdOf } from "../formats/codec/registration.ts";
 import { isAsked, noStamp, type Stamp } from "../formats/codec/stamp.ts";
-import { applyBootstrap, applyClearIndexKey } from "./bootstrap.ts";
+import { applyBootstrap, applyClearIndexKey, checkLevel } from "./bootstrap.ts";
 import { describeChange, keepEvent } from "./events.ts";
 import type { ControlEvent } from "./history.ts";
 import {
@@ -214,11 +213,8 @@ function applyChange(
 ): Outcome {
   if (change.kind === "clear-index-key") return noop("unauthenticated");
   // Check this change before the session is advanced, because it is the only one that can halt.
-  if (
-    change.kind === "feature-level" &&
-    change.level > (state.deps.featureLevelMax ?? thisBuild.levelMax)
-  )
-    return applyFeatureLevel(state, index, change.level, draft);
+  const unsupported = change.kind === "feature-level" ? checkLevel(state, change.level) : null;
+  if (unsupported !== null) return unsupported;
   const turn = takeTurn(state, header);
   if (turn !== null) return turn;
   const earlier = doneBefore(state, stamp);

@@ -7,7 +7,9 @@
  * DEK itself. See docs/formats/log-entry.md.
  * @module
  */
+
 import type { KeyId, LogIndex } from "../base/brand.ts";
+import { thisBuild } from "../base/feature-level.ts";
 import {
   type Bootstrap,
   decodeBootstrap,
@@ -82,6 +84,13 @@ export function checkRegistrations(
   return null;
 }
 
+/** @returns null if this build supports the feature level; otherwise the outcome. */
+export function checkLevel(state: ControlState, level = 1): Outcome | null {
+  const max = state.deps.featureLevelMax ?? thisBuild.levelMax;
+  if (level <= max) return null;
+  return halt("CONTROL_FEATURE_UNKNOWN", `level ${level}, but this build supports up to ${max}`);
+}
+
 export function applyBootstrap(
   state: ControlState,
   entry: ControlEntry,
@@ -118,7 +127,8 @@ export function applyBootstrap(
   if (!opens || header.seq !== 0) return noop("out-of-session");
   const stamp = stampOf(body);
   const rows = newRows(bootstrap, index, stamp.timeMs);
-  const refusal = checkBootstrap(state, bootstrap, rows, draft);
+  const refusal =
+    checkLevel(state, bootstrap.level) ?? checkBootstrap(state, bootstrap, rows, draft);
   if (refusal !== null) return refusal;
   enterBootstrap(state, bootstrap, rows, index, draft);
   const detail = [...rows.values()].map((row) => `${row.purpose} key ${row.id}`).join(", ");
@@ -168,6 +178,7 @@ function enterBootstrap(
     enterRegistration(state, registration, rows.get(registration.dek)?.purpose ?? null, draft);
   state.bootstrapIndex = index;
   if (bootstrap.sealed) {
+    state.featureLevel = bootstrap.level ?? 1;
     state.storageCutover = state.logCutover = index;
     state.touchedCutovers = true;
   }
@@ -194,6 +205,9 @@ export function applyClearIndexKey(
   const session = sessionIdOf(registration.salt, state.deps.sha256);
   if (registration.dek !== 0 || header.seq !== 0 || header.session !== session)
     return noop("out-of-session");
+  const unsupported = checkLevel(state, change.level);
+  if (unsupported !== null) return unsupported;
+  state.featureLevel = change.level ?? 1;
   state.cluster = Buffer.from(cluster);
   state.clearIndexKeyId = keyId;
   state.clearIndexKey = Buffer.from(raw);

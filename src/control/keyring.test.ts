@@ -1,6 +1,8 @@
 // Goal: one test per property of the keyring: rotation in two steps, rewrap, fence, retire,
 // cutovers, skip, feature levels, and a log that starts unencrypted.
+
 import { beforeEach, describe, expect, test } from "vitest";
+import { thisBuild } from "../base/feature-level.ts";
 import { controlOpcodes } from "../formats/codec/control.ts";
 import { encodeKeyChange, type KeyChange, wrappedKeysDigest } from "../formats/codec/key-change.ts";
 import { systemRandom } from "../platform/crypto/random.ts";
@@ -251,7 +253,9 @@ describe("skip and feature level", () => {
   });
   test("a level this build does not have halts; a lower one is refused", () => {
     const level = (n: number) => outcomeText(world.change({ kind: "feature-level", level: n }));
-    expect(world.unchanged(() => level(2))).toBe("halt CONTROL_FEATURE_UNKNOWN");
+    expect(world.unchanged(() => level(thisBuild.levelMax + 1))).toBe(
+      "halt CONTROL_FEATURE_UNKNOWN",
+    );
     expect(level(1)).toBe("replayed");
     expect(level(0)).toBe("refused CONTROL_FEATURE_BACKWARDS");
   });

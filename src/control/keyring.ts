@@ -5,12 +5,11 @@
  * docs/formats/log-entry.md.
  * @module
  */
-import { thisBuild } from "../base/feature-level.ts";
 import { type KeyChange, wrappedKeysDigest } from "../formats/codec/key-change.ts";
 import type { Stamp } from "../formats/codec/stamp.ts";
 import { sameWrappedKeys } from "../formats/codec/wrapped-keys.ts";
 import { checkRegistrations, newKey } from "./bootstrap.ts";
-import { accepted, type Draft, halt, noop, type Outcome, refused } from "./outcome.ts";
+import { accepted, type Draft, noop, type Outcome, refused } from "./outcome.ts";
 import { checkRegistration, closeSessionsOf, dropSlices, enterRegistration } from "./registry.ts";
 import type { ControlState, KeyRow } from "./state.ts";
 
@@ -214,9 +213,6 @@ export function applyFeatureLevel(
   level: number,
   draft: Draft,
 ): Outcome {
-  const max = state.deps.featureLevelMax ?? thisBuild.levelMax;
-  if (level > max)
-    return halt("CONTROL_FEATURE_UNKNOWN", `level ${level}, but this build supports up to ${max}`);
   if (level === state.featureLevel) return noop("replayed");
   if (level < state.featureLevel)
     return refused("CONTROL_FEATURE_BACKWARDS", `level ${level} after ${state.featureLevel}`);

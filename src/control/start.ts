@@ -79,11 +79,11 @@ export function proposalOf(
 ): Proposal {
   switch (step) {
     case "clear-index-key": {
-      const { clear, cluster } = document;
+      const { clear, cluster, featureLevel: level } = document;
       assert(clear !== null);
       const { keyId, raw } = clear;
       const registration = incarnation.log;
-      const change = { kind: step, cluster, keyId, raw, registration } as const;
+      const change = { kind: step, cluster, keyId, raw, registration, level } as const;
       return proposeChange(change, stamp, true);
     }
     case "bootstrap":
@@ -138,6 +138,7 @@ export function proposeBootstrap(
     index: key("index"),
     peer: key("peer"),
     sealed,
+    level: document.featureLevel,
     registrations: [incarnation.log, incarnation.storage],
   };
   const body = encodeBootstrap(bootstrap, stamp);

@@ -4,9 +4,11 @@
  * keyring file. Each failure has its own error code. `verify` also uses this module.
  * @module
  */
+
 import { dirname, resolve } from "node:path";
 import { assert } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
+import { type Build, thisBuild } from "../base/feature-level.ts";
 import type { Disk, FileLock, Random } from "../base/ports.ts";
 import {
   acceptDocument,
@@ -19,7 +21,7 @@ import {
   withoutEpochs,
 } from "../cluster/document.ts";
 import { foundingEntry } from "../cluster/recovery/first-entries.ts";
-import { awaitDocument } from "../cluster/recovery/founding.ts";
+import { awaitDocument, foundingLevel } from "../cluster/recovery/founding.ts";
 import { type Kek, moveToKeystore, type RawDek, unwrapAll, wrappedDeks } from "../control/deks.ts";
 import {
   activeKey,
@@ -55,6 +57,8 @@ import type { DatabaseIdentity, KnownData } from "./known-database.ts";
 import { rebuildDocument } from "./rebuild-keyring-file.ts";
 
 export interface KeyMaterialDeps {
+  /** Decides the feature level of a new database. Defaults to `thisBuild`. */
+  readonly build?: Build;
   readonly disk: Disk;
   readonly random: Random;
   readonly primitives: Primitives;
@@ -259,7 +263,7 @@ function requireCluster({ clusterId }: NodeOptions, found: KeyringFileDocument |
 
 async function makeKeys(
   options: NodeOptions,
-  { random, keks, waiting, broken = null, mayCreate, root }: KeyMaterialDeps,
+  { random, keks, waiting, broken = null, mayCreate, root, build = thisBuild }: KeyMaterialDeps,
   keystore: Keystore,
 ): Promise<KeyringFileDocument> {
   requireCluster(options, null);
@@ -268,8 +272,9 @@ async function makeKeys(
     if (root === undefined || (await root.keyring()) === null) throw error;
   });
   const nodeId = options.nodeId ?? newNodeId(random);
+  const featureLevel = build.initialLevel;
   if (options.encryption === "off") {
-    const document = planClearStart(random, nodeId);
+    const document = { ...planClearStart(random, nodeId), featureLevel };
     if (document.clear !== null)
       keystore.add(document.clear.keyId, "index", Buffer.from(document.clear.raw));
     return document;
@@ -280,7 +285,7 @@ async function makeKeys(
   const plan = (): Promise<FirstKeys> => planFirstKeys({ random, keks, nodeId });
   const { document, deks } = await waitForKek(plan, waiting);
   moveToKeystore(deks, keystore);
-  return document;
+  return { ...document, featureLevel };
 }
 
 type MemberDeps = KeyMaterialDeps & { readonly root: ClusterRoot };
@@ -341,7 +346,8 @@ async function awaitFounding(options: NodeOptions, deps: KeyMaterialDeps): Promi
     try {
       const keys = await makeKeys(options, deps, keystore);
       const historyId = newHistoryId(deps.random);
-      const made = { ...keys, generation: firstGeneration, historyId, groups: count };
+      const featureLevel = await foundingLevel(joining.cluster, keys.featureLevel, count);
+      const made = { ...keys, featureLevel, generation: firstGeneration, historyId, groups: count };
       const macs = macSource(keystore, primitives);
       const entry = foundingEntry(made, keyringGroup(options.dataDir).group, { ...joining, macs });
       return { document: encodeDocument(made, root.place, { keystore, primitives }), entry };

@@ -155,7 +155,7 @@ class Opening {
     const mayCreate = async (): Promise<void> => {
       this.backupAnswers = await requireNoTimeline(system);
     };
-    return { deps: { ...own, known, mayCreate }, kekSet };
+    return { deps: { ...own, known, mayCreate, build: system.build }, kekSet };
   }
 
   private loadProgress(path: string): void {

@@ -26,6 +26,7 @@ export interface FrozenPlace {
   readonly cluster: Uint8Array;
   readonly group: number;
   readonly indexKeyId: number;
+  readonly featureLevel: number;
   /** The same checks apply as when the node opened its own store. */
   readonly requireSealed: boolean;
   readonly requireCutover: boolean;
@@ -102,6 +103,7 @@ export class FrozenStore {
     this.store = store;
     this.keys = keys;
     this.databases = new Databases(resident, catalog, keys.orderSeed());
+    this.databases.control = place;
     catalog.attach(this.databases, { flushing: new Int32Array(0) });
     const state = { databases: this.databases, timeMs: 0, timeLogical: 0 };
     for (const { table, value } of store.controls()) restoreRecord(state, table, value);

@@ -77,6 +77,7 @@ export class Snapshot {
       directory: this.directory,
       cluster: new Uint8Array(place.cluster),
       group: place.group,
+      featureLevel: document.featureLevel,
       indexKeyId: document.clear?.keyId ?? activeKey(document, "index"),
       requireSealed: bornEncrypted(document),
       requireCutover: document.storageCutover > 0 && !bornEncrypted(document),

@@ -166,7 +166,7 @@ test("encryption: the certificate of an erasure is valid", async () => {
 });
 
 test("cluster: an upgrade needs its name, and the dialog shows a refusal", async () => {
-  // This build has only one level, so every status response is changed to offer a higher one.
+  // The node is at the newest level, so every status response is changed to offer a higher one.
   await operator.page.route("**/GetStatus", async (route) => {
     const status = fromBinary(GetStatusResponseSchema, await (await route.fetch()).body());
     if (status.node) status.node.featureLevelMax = 999;

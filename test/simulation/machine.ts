@@ -32,7 +32,12 @@ const primitives = loadPrimitives();
 const kek = Buffer.alloc(32, 7);
 /** The newer build has a second feature level, to which APPEND belongs. */
 const commandLevels = new Map([["append", 2]]);
-export const builds = (levelMax: number) => ({ levelMin: 1, levelMax, commandLevels });
+export const builds = (levelMax: number) => ({
+  levelMin: 1,
+  levelMax,
+  initialLevel: 1,
+  commandLevels,
+});
 export const kekOf = (world: World) => async () => new LocalKek(kek, primitives, world.random);
 /** A supervisor waits this long for a stop, and before it repeats a refused start. */
 const stopMsMax = 20_000;

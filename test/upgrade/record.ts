@@ -6,7 +6,7 @@
 
 import { deepStrictEqual } from "node:assert";
 import { thisBuild } from "../../src/base/feature-level.ts";
-import { fresh, type TestNode } from "../../src/node/testing/harness.ts";
+import type { TestNode } from "../../src/node/testing/harness.ts";
 import { MemoryDisk } from "../../src/platform/testing/memory-disk.ts";
 import { scriptCommands } from "../differential/generate/scripts.ts";
 import { Words } from "../differential/generate/words.ts";
@@ -59,7 +59,6 @@ async function record(file: string, use: typeof useOrdinaryCases, spanMs: number
   const disk = new MemoryDisk();
   let earlierMs = spanMs;
   const test = await openAtFixedTime(disk, () => earlierMs, options);
-  await test.node.keys.raiseLevel(fresh(), level);
   await use(test, choices, (ms) => {
     earlierMs -= ms;
   });

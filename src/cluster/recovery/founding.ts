@@ -5,11 +5,14 @@
  * prevents it. See docs/decisions/0104-recovery.md.
  * @module
  */
+
 import type { Alarm } from "../../base/alarm.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Clock, Scheduler } from "../../base/ports.ts";
+import type { ClusterParts } from "../../replica/api/peer-api.ts";
 import type { GroupDirectory } from "../../storage/log/cluster-directory.ts";
 import type { LogCondition, LogRecovery } from "../../storage/log/cluster-recovery.ts";
+import { claimedDocument } from "../document.ts";
 import { foundingObstacle } from "./directory-checks.ts";
 
 interface FoundingDeps {
@@ -95,4 +98,29 @@ async function tryToFound(deps: FoundingDeps, offers: Offers): Promise<string | 
   const { document, entry } = await deps.create();
   await recovery.found(document, entry);
   return null;
+}
+
+/**
+ * The feature level of a new group. In an existing cluster it is the level of the earlier groups,
+ * so that all keys behave alike and the operator can still downgrade. The highest one counts,
+ * because a removed group is never upgraded. The documents are not authenticated, since they only
+ * choose among levels that this build supports.
+ * @param initialLevel - The level of a new cluster.
+ * @param count - The number of groups with which the cluster was created.
+ * @throws DIRECTORY_UNREACHABLE, LOG_UNREACHABLE, LOG_ACCESS_DENIED.
+ */
+export async function foundingLevel(
+  { root: { place }, groups }: ClusterParts,
+  initialLevel: number,
+  count = 0,
+): Promise<number> {
+  if (groups === undefined) return initialLevel;
+  let highest = 0;
+  for (let group = 0; group < Math.max(count, groups.own); group++) {
+    const bytes = group === groups.own ? null : await groups.keyring(group);
+    const document = claimedDocument(bytes, { ...place, group });
+    highest = Math.max(highest, document?.featureLevel ?? 0);
+    if (highest >= initialLevel) return initialLevel;
+  }
+  return highest === 0 ? initialLevel : highest;
 }

@@ -112,6 +112,14 @@ describe("golden vectors", () => {
         `000000030102c3a9000101000013890102c3a90001010100000001${registrationHex}`,
     );
   });
+  test("a bootstrap ends with the level of the new database, unless that is 1", () => {
+    const at = (level: number) => encodeBootstrap({ ...bootstrap, level }, stamp);
+    const plain = encodeBootstrap(bootstrap, stamp);
+    expect(at(1)).toEqual(plain);
+    expect(at(2).toString("hex")).toBe(`${plain.toString("hex")}00000002`);
+    expect(decodeBootstrap(at(2)).level).toBe(2);
+    expect(() => decodeBootstrap(Buffer.from([...plain, 0, 0, 0, 1]))).toThrow(/FORMAT_RANGE/);
+  });
   test("keyring changes", () => {
     const head = `01${stampHex}`;
     expect(changes.map((change) => encodeKeyChange(change, stamp).toString("hex"))).toEqual([

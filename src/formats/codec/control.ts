@@ -48,7 +48,25 @@ export interface BootstrapKey {
   readonly wrappedKeys: readonly WrappedKey[];
 }
 
-export interface Bootstrap {
+/** The end of the entry that creates a database. */
+export interface InitialLevel {
+  /** The feature level at which the database starts. Level 1 is not encoded, and is the default. */
+  readonly level?: number;
+}
+
+export function writeInitialLevel(writer: ByteWriter, { level = 1 }: InitialLevel): void {
+  if (level > 1) writer.u32(level);
+}
+
+/** @throws FORMAT_RANGE. */
+export function readInitialLevel(reader: ByteReader): InitialLevel {
+  if (reader.left < 4) return {};
+  const level = reader.u32();
+  if (level < 2) throw new StrongroomError("FORMAT_RANGE", "invalid level of a new database");
+  return { level };
+}
+
+export interface Bootstrap extends InitialLevel {
   readonly cluster: Uint8Array;
   readonly storage: BootstrapKey;
   readonly log: BootstrapKey;
@@ -165,7 +183,7 @@ export function cutFromIn(entry: Buffer, index: number, hasTrailer: boolean): nu
 
 /**
  * Encodes `version | stamp | cluster 16 | storage, log, index, peer: (key_id, wrapped keys) |
- * sealed u8 | count u32 | registrations`.
+ * sealed u8 | count u32 | registrations | [level u32]`.
  */
 export function encodeBootstrap(bootstrap: Bootstrap, stamp: Stamp = noStamp): Buffer {
   assert(bootstrap.cluster.length === clusterBytes);
@@ -179,6 +197,7 @@ export function encodeBootstrap(bootstrap: Bootstrap, stamp: Stamp = noStamp): B
   }
   writer.u8(bootstrap.sealed ? 1 : 0);
   writeRegistrations(writer, bootstrap.registrations);
+  if (bootstrap.sealed) writeInitialLevel(writer, bootstrap);
   return writer.finish();
 }
 
@@ -197,8 +216,9 @@ export function decodeBootstrap(body: Buffer): Bootstrap {
   const sealed = reader.u8();
   if (sealed > 1) throw new StrongroomError("FORMAT_RANGE", "invalid flag in a bootstrap entry");
   const registrations = readRegistrations(reader);
+  const initial = sealed === 1 ? readInitialLevel(reader) : {};
   reader.finish();
-  return { cluster, storage, log, index, peer, sealed: sealed === 1, registrations };
+  return { cluster, storage, log, index, peer, sealed: sealed === 1, registrations, ...initial };
 }
 
 /** Returns the bootstrap in a log entry, without verifying its MAC; null for any other entry. */

@@ -5,11 +5,18 @@
  * docs/formats/log-entry.md.
  * @module
  */
+
 import { assert, assertInteger, unreachable } from "../../base/assert.ts";
 import type { KeyId } from "../../base/brand.ts";
 import { ByteReader, ByteWriter } from "../../base/bytes.ts";
 import { StrongroomError } from "../../base/errors.ts";
-import { clusterBytes, readHead, writeHead } from "./control.ts";
+import {
+  clusterBytes,
+  readHead,
+  readInitialLevel,
+  writeHead,
+  writeInitialLevel,
+} from "./control.ts";
 import {
   type Registration,
   readRegistration,
@@ -84,6 +91,8 @@ export type KeyChange =
       readonly keyId: KeyId;
       readonly raw: Uint8Array;
       readonly registration: Registration;
+      /** See `InitialLevel`. */
+      readonly level?: number;
     };
 
 export type Skip = KeyChange & { readonly kind: "skip" };
@@ -147,6 +156,7 @@ export function encodeKeyChange(change: KeyChange, stamp: Stamp = noStamp): Buff
       assert(change.raw.length === indexKeyBytes && change.cluster.length === clusterBytes);
       writer.bytes(change.cluster).u32(change.keyId).bytes(change.raw);
       writeRegistration(writer, change.registration);
+      writeInitialLevel(writer, change);
       break;
     default:
       unreachable(change);
@@ -204,6 +214,7 @@ function readChange(reader: ByteReader): KeyChange {
         keyId: readKeyId(reader),
         raw: Buffer.from(reader.bytes(indexKeyBytes)),
         registration: readRegistration(reader),
+        ...readInitialLevel(reader),
       };
     default:
       throw new StrongroomError("FORMAT_RANGE", "unknown keyring change");

@@ -4,6 +4,7 @@
  * https://redis.io/docs/latest/commands/ft.info/ and https://valkey.io/commands/ft.info/
  * @module
  */
+import { allFeatures } from "../../base/feature-level.ts";
 import type { Value } from "../../resp/values.ts";
 import { Args } from "../../state/commands/args.ts";
 import { ftCreate } from "../../state/commands/search/create.ts";
@@ -127,6 +128,6 @@ export function commandFromInfo(name: string, info: Value): string[] {
   const [, ...words] = createWords(name, describedBy(propertiesOf(info)));
   const { definition } = ftCreate.parse(Args.from(bytesOf(words))).parsed;
   // Compiling the definition validates its paths and its filter.
-  new Schema(definition, new Budget());
+  new Schema(definition, new Budget(), allFeatures);
   return createWords(name, definition);
 }

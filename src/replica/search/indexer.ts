@@ -5,6 +5,7 @@
  * accepts only the keyspace of database 0. See docs/decisions/0172-search-indexes.md.
  * @module
  */
+import { isDeepStrictEqual } from "node:util";
 import type { Alarm } from "../../base/alarm.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Clock } from "../../base/ports.ts";
@@ -58,7 +59,7 @@ export class Indexer implements ChangeObserver {
   lagging: readonly LocalIndex[] = [];
   private readonly deps: IndexerDeps;
   /** The state that the indexes were last adjusted to. A version of -1 means never. */
-  private readonly seen = { version: -1, erasures: 0, keyspace: 0, bytesMax: 0 };
+  private readonly seen = { version: -1, level: 0, erasures: 0, keyspace: 0, bytesMax: 0 };
   /** All builds share one circular pass over the database. A new one joins it at this position. */
   private cursor = 0;
   private turns = 0;
@@ -110,11 +111,16 @@ export class Indexer implements ChangeObserver {
   /** True if `synchronize` has something to do. It is cheap, and reads no records. */
   get isOutdated(): boolean {
     const { databases, settings } = this.deps;
-    const { version, erasures, keyspace, bytesMax } = this.seen;
-    if (version !== databases.indexes.version) return true;
+    const { erasures, keyspace, bytesMax } = this.seen;
+    if (this.mustReadDefinitions) return true;
     if (this.all.length === 0) return false;
     const isSameData = erasures === databases.erasures.version && keyspace === databases.ids[0];
     return !isSameData || bytesMax !== settings.searchBytesMax;
+  }
+
+  private get mustReadDefinitions(): boolean {
+    const { indexes, control } = this.deps.databases;
+    return this.seen.version !== indexes.version || this.seen.level !== control.featureLevel;
   }
 
   /** True while an index is being built, unless it is a new one that no client relies on yet. */
@@ -136,7 +142,7 @@ export class Indexer implements ChangeObserver {
     const isClockBack = databases.nowMs + clockStepMsMax < documents.expiredThroughMs;
     if (isClockBack) documents.expiredThroughMs = 0;
     const isAllStale = isClockBack || seen.keyspace !== databases.ids[0];
-    const hasDropped = seen.version !== databases.indexes.version && this.readDefinitions();
+    const hasDropped = this.mustReadDefinitions && this.readDefinitions();
     const mayFit = hasDropped || isAllStale || seen.bytesMax !== settings.searchBytesMax;
     for (const local of this.all) {
       if (isAllStale || local.isStale || (mayFit && local.index === null)) this.restart(local);
@@ -152,18 +158,23 @@ export class Indexer implements ChangeObserver {
 
   /** @returns true if an index was dropped or changed. */
   private readDefinitions(): boolean {
-    const { indexes, resident } = this.deps.databases;
+    const { databases } = this.deps;
+    const { indexes, resident, control } = databases;
     const catalog = new IndexCatalog(indexes);
     const former = this.all;
     this.all = catalog.names.map((name) => {
       const text = catalog.textOf(name) as string;
       const known = former.find((local) => local.name === name);
-      if (known?.text === text) return known;
-      const schema = new Schema(catalog.definitionOf(name), this.budget);
+      if (known?.text === text && this.seen.level === control.featureLevel) return known;
+      const schema = new Schema(catalog.definitionOf(name), this.budget, databases);
+      // A new feature level affects only the indexes whose paths it gives another meaning.
+      if (known?.text === text && isDeepStrictEqual(known.schema.locations, schema.locations))
+        return known;
       const isNew = known?.isNew ?? this.seen.version >= 0;
       return this.restart(new LocalIndex(name, text, schema, isNew));
     });
     this.seen.version = indexes.version;
+    this.seen.level = control.featureLevel;
     const dropped = former.filter((local) => !this.all.includes(local));
     if (dropped.length > 0 || this.all.length > former.length) {
       const prefixesOf = ({ schema }: LocalIndex) => schema.definition.prefixes;

@@ -4,7 +4,9 @@
  * begin with `$.` or `$[`. It has the same grammar, but commands reply with a single result.
  * @module
  */
+
 import { isUtf8 } from "node:buffer";
+import type { Features } from "../../base/feature-level.ts";
 import { CommandError } from "../keyspace/errors.ts";
 import { filterDepthMax, pathBytesMax, rootDepthMax } from "./limits.ts";
 import { doubleText, quoted } from "./values.ts";
@@ -18,9 +20,14 @@ export type Step =
   | { readonly kind: "descend" }
   | { readonly kind: "filter"; readonly test: Test };
 
-export type Operand =
-  | { readonly kind: "constant"; readonly text: Buffer }
-  | { readonly kind: "current" | "root"; readonly steps: readonly Step[] };
+export interface PathOperand {
+  readonly kind: "current" | "root";
+  readonly steps: readonly Step[];
+  /** False at feature level 1, where several matches count as none. */
+  readonly allowsSeveral: boolean;
+}
+
+export type Operand = { readonly kind: "constant"; readonly text: Buffer } | PathOperand;
 
 export type Operator = "==" | "!=" | "<" | "<=" | ">" | ">=";
 
@@ -42,8 +49,11 @@ export interface JsonPath {
 const root: JsonPath = { text: "$", isLegacy: false, isSingle: true, steps: [] };
 const legacyRoot: JsonPath = { ...root, isLegacy: true };
 
-/** Takes linear time. @throws CommandError for an invalid path. */
-export function compilePath(bytes: Buffer): JsonPath {
+/**
+ * Takes linear time. A path that is kept must be compiled again when the feature level changes.
+ * @throws CommandError for an invalid path.
+ */
+export function compilePath(bytes: Buffer, features: Features): JsonPath {
   if (bytes.length > pathBytesMax)
     throw new CommandError(`ERR a JSON path can have at most ${pathBytesMax} bytes`);
   const given = bytes.toString("latin1");
@@ -53,7 +63,7 @@ export function compilePath(bytes: Buffer): JsonPath {
   const isLegacy = !given.startsWith("$.") && !given.startsWith("$[");
   const prefix = given.startsWith(".") ? "$" : "$.";
   const text = isLegacy ? prefix + given : given;
-  const steps = new PathParser(text).path();
+  const steps = new PathParser(text, features).path();
   const isSingle = steps.every((step) => step.kind === "pick" && step.picks.length === 1);
   return { text, isLegacy, isSingle, steps };
 }
@@ -75,13 +85,15 @@ const unsupportedMatch =
 
 class PathParser {
   private readonly text: string;
+  private readonly allowsSeveral: boolean;
   private at = 1;
   private depth = 0;
   private rootDepth = 0;
 
   /** @param text - Begins with `$`. */
-  constructor(text: string) {
+  constructor(text: string, features: Features) {
     this.text = text;
+    this.allowsSeveral = features.has("json-condition-any-match");
   }
 
   path(): Step[] {
@@ -198,7 +210,8 @@ class PathParser {
   }
 
   private operand(): Operand {
-    if (this.takes("@")) return { kind: "current", steps: this.steps() };
+    if (this.takes("@"))
+      return { kind: "current", steps: this.steps(), allowsSeveral: this.allowsSeveral };
     if (this.takes("$")) return this.rootOperand();
     const text = this.string() ?? Buffer.from(this.token(tokens.word) ?? this.number());
     return { kind: "constant", text };
@@ -208,7 +221,7 @@ class PathParser {
     if (++this.rootDepth > rootDepthMax) this.fail(`at most ${rootDepthMax} nested '$' operands`);
     const steps = this.steps();
     this.rootDepth--;
-    return { kind: "root", steps };
+    return { kind: "root", steps, allowsSeveral: this.allowsSeveral };
   }
 
   private number(): string {

@@ -8,7 +8,7 @@ import { type Budget, price } from "../keyspace/budget.ts";
 import { compareValues } from "./compare.ts";
 import { limitError, matchesMax } from "./limits.ts";
 import type { Member } from "./members.ts";
-import type { JsonPath, Operand, Operator, Step, Test } from "./path.ts";
+import type { JsonPath, Operand, Operator, PathOperand, Step, Test } from "./path.ts";
 import {
   Children,
   countOf,
@@ -30,6 +30,11 @@ export interface Match extends Member {
 const heldMatches = 1024;
 const matchBytes = 128;
 
+/** @throws OverBudget */
+function keep<Found>(matches: Found[], match: Found, budget: Budget): void {
+  if (matches.push(match) % heldMatches === 0) budget.hold(heldMatches * matchBytes);
+}
+
 /**
  * Returns the matches in Redis's order, in which `..` visits a value before its children. They may
  * overlap and repeat. The price of a match includes a short reply for it.
@@ -45,8 +50,7 @@ export function select(
   search.walk(steps, 0, { from: 0, start: 0 }, 0, ({ from, start }, depth) => {
     if (matches.length === matchesMax) throw limitError("JSON_TOO_MANY_MATCHES");
     budget.pay(price.kept);
-    const count = matches.push({ from, start, end: search.endOf(start), depth });
-    if (count % heldMatches === 0) budget.hold(heldMatches * matchBytes);
+    keep(matches, { from, start, end: search.endOf(start), depth }, budget);
   });
   return matches;
 }
@@ -56,9 +60,8 @@ type Position = Pick<Member, "from" | "start">;
 type Visitor = (position: Position, depth: number) => void;
 type Slice = Extract<Step, { kind: "slice" }>;
 
-const holds: Readonly<Record<Operator, (order: number) => boolean>> = {
+const holds: Readonly<Record<Exclude<Operator, "!=">, (order: number) => boolean>> = {
   "==": (order) => order === 0,
-  "!=": (order) => order !== 0,
   "<": (order) => order < 0,
   "<=": (order) => order <= 0,
   ">": (order) => order > 0,
@@ -69,7 +72,7 @@ class Search {
   private readonly text: Buffer;
   private readonly budget: Budget;
   /** The values of operands that begin with `$`, which are the same for every tested child. */
-  private fromRoot: Map<Operand, Range | null> | null = null;
+  private fromRoot: Map<Operand, readonly Range[]> | null = null;
 
   constructor(text: Buffer, budget: Budget) {
     this.text = text;
@@ -139,36 +142,76 @@ class Search {
       const passes = (part: Test): boolean => this.passes(part, current);
       return test.kind === "and" ? test.tests.every(passes) : test.tests.some(passes);
     }
-    if (test.kind === "exists") return this.evaluate(test.operand, current) !== null;
-    const left = this.evaluate(test.left, current);
-    const right = this.evaluate(test.right, current);
-    if (left === null || right === null) return test.kind === "!=";
-    const leftText = this.textOf(test.left);
-    const rightText = this.textOf(test.right);
-    return holds[test.kind](compareValues(leftText, left, rightText, right, this.budget));
+    if (test.kind === "exists") {
+      const values = this.evaluate(test.operand, current);
+      this.release(test.operand, values);
+      return values.length > 0;
+    }
+    if (test.kind === "!=") return !this.anyPair(test.left, test.right, current, holds["=="]);
+    return this.anyPair(test.left, test.right, current, holds[test.kind]);
+  }
+
+  /** As in Redis, a comparison holds if it holds for any value on the left and any on the right. */
+  private anyPair(
+    left: Operand,
+    right: Operand,
+    current: Position,
+    accepts: (order: number) => boolean,
+  ): boolean {
+    const { budget } = this;
+    const ones = this.evaluate(left, current);
+    const others = this.evaluate(right, current);
+    this.release(left, ones);
+    this.release(right, others);
+    const pairs = ones.length * others.length;
+    if (pairs === 0) return false;
+    for (const one of ones) {
+      for (const other of others) {
+        // The price of a test covers a single pair.
+        if (pairs > 1) budget.pay(price.visit);
+        const order = compareValues(this.textOf(left), one, this.textOf(right), other, budget);
+        if (accepts(order)) return true;
+      }
+    }
+    return false;
+  }
+
+  /** The values of an `@` operand take memory only until its test ends. */
+  private release({ kind }: Operand, { length }: readonly Range[]): void {
+    if (kind === "current") this.budget.held -= (length - (length % heldMatches)) * matchBytes;
   }
 
   private textOf(operand: Operand): Buffer {
     return operand.kind === "constant" ? operand.text : this.text;
   }
 
-  /** As in Redis, a path has a value only if it has exactly one match. */
-  private evaluate(operand: Operand, current: Position): Range | null {
-    if (operand.kind === "constant") return wholeOf(operand.text);
-    if (operand.kind === "current") return this.onlyMatch(operand.steps, current);
+  private evaluate(operand: Operand, current: Position): readonly Range[] {
+    if (operand.kind === "constant") return [wholeOf(operand.text)];
+    if (operand.kind === "current") return this.valuesOf(operand, current);
     this.fromRoot ??= new Map();
-    if (!this.fromRoot.has(operand))
-      this.fromRoot.set(operand, this.onlyMatch(operand.steps, { from: 0, start: 0 }));
-    return this.fromRoot.get(operand) ?? null;
+    const values = this.fromRoot.get(operand) ?? this.valuesOf(operand, { from: 0, start: 0 });
+    this.fromRoot.set(operand, values);
+    return values;
   }
 
-  private onlyMatch(steps: readonly Step[], origin: Position): Range | null {
+  private valuesOf({ steps, allowsSeveral }: PathOperand, origin: Position): Range[] {
+    if (!allowsSeveral) return this.onlyMatch(steps, origin);
+    const values: Range[] = [];
+    this.walk(steps, 0, origin, 0, ({ start }) => {
+      if (values.length === matchesMax) throw limitError("JSON_TOO_MANY_MATCHES");
+      this.budget.pay(price.visit);
+      keep(values, { start, end: this.endOf(start) }, this.budget);
+    });
+    return values;
+  }
+
+  private onlyMatch(steps: readonly Step[], origin: Position): Range[] {
     let count = 0;
     let start = 0;
     this.walk(steps, 0, origin, 0, (position) => {
       count++;
       start = position.start;
     });
-    return count === 1 ? { start, end: this.endOf(start) } : null;
+    return count === 1 ? [{ start, end: this.endOf(start) }] : [];
   }
 }

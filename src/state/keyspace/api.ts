@@ -8,6 +8,7 @@
  * @module
  */
 
+import type { Features } from "../../base/feature-level.ts";
 import type { Budget, ValueSize } from "./budget.ts";
 import type {
   EventClass,
@@ -75,7 +76,7 @@ export const accessesOfNew: Accesses = { idleSeconds: 0, frequency: 5 };
 export const prefetchKeysMax = 16;
 
 /** A view of one database at a point in time. It must not be held across an await. */
-export interface Database {
+export interface Database extends Features {
   readonly number: number;
   /**
    * Milliseconds since 1970. Writes see the entry's time, and reads see the later of the applied
@@ -236,7 +237,7 @@ export interface KeyCatalog {
 }
 
 /** All databases of a group. */
-export interface Keyspace {
+export interface Keyspace extends Features {
   readonly databaseCount: number;
   /**
    * Call before each command.

@@ -5,6 +5,7 @@
  */
 
 import { assertInteger } from "../../base/assert.ts";
+import { type Feature, hasFeature, thisBuild } from "../../base/feature-level.ts";
 import type { KeyCatalog, Keyspace } from "./api.ts";
 import type { Budget } from "./budget.ts";
 import { Draws } from "./draws.ts";
@@ -68,6 +69,11 @@ export class Databases implements Keyspace, SharedState {
    */
   remappedKeys: ((one: number, other: number) => void) | null = null;
 
+  /**
+   * A replica sets this to its control state. Only a control entry changes the level there, so an
+   * entry sees the level at its place in the log, and a read sees the level of the data it reads.
+   */
+  control: { readonly featureLevel: number } = { featureLevel: thisBuild.initialLevel };
   readonly limits = new EncodingLimits();
   readonly users: StoredRows;
   readonly slots: StoredRows;
@@ -105,6 +111,10 @@ export class Databases implements Keyspace, SharedState {
     this.erasures = new StoredRows("erasures", this.internal, begin);
     this.backup = new StoredRows("backup", this.internal, begin);
     this.indexes = new StoredRows("indexes", this.internal, begin);
+  }
+
+  has(feature: Feature): boolean {
+    return hasFeature(this.control.featureLevel, feature);
   }
 
   get databaseCount(): number {

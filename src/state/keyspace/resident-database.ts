@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { Feature, Features } from "../../base/feature-level.ts";
 import type { Accesses, BulkReply, Database, Modified, SetOptions, ValueType } from "./api.ts";
 import { type Budget, keyOverheadBytes, keyUnits, price, type ValueSize } from "./budget.ts";
 import type {
@@ -57,7 +58,7 @@ const recountedBytes = 256;
 const uncheckedBytesMax = 64 * 1024;
 
 /** State shared by all databases of a group. */
-export interface SharedState {
+export interface SharedState extends Features {
   readonly resident: ResidentSet;
   readonly collections: Collections;
   readonly limits: EncodingLimits;
@@ -83,6 +84,10 @@ export class ResidentDatabase implements Database {
     this.resident = owner.resident;
     this.execution = owner.resident.execution;
     this.number = number;
+  }
+
+  has(feature: Feature): boolean {
+    return this.owner.has(feature);
   }
 
   get nowMs(): number {

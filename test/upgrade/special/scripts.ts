@@ -45,7 +45,8 @@ export async function useScripts(client: Client, c: Choices): Promise<void> {
   await client.call("FCALL", "kept", 0);
 
   const calls = lines(`GET own; GET other; MGET own other; DEL own; PUBLISH news m; PUBLISH no m
-    SPUBLISH news m; SORT own BY w*; COPY own own2 DB 1; PUBSUB NUMSUB news; TIME; ECHO e; WAIT 0 0`);
+    SPUBLISH news m; SORT own BY w*; COPY own own2 DB 1; PUBSUB NUMSUB news
+    TIME; ECHO e; WAIT 0 0`);
   await sendLogged(client, calls);
   await client.call(..."ACL SETUSER limited on nopass ~own* &news +@all -del".split(" "));
   await client.call("AUTH", "limited", "any");

@@ -4,7 +4,9 @@
  * before it is written. See docs/decisions/0174-search-across-groups.md.
  * @module
  */
+
 import { StrongroomError } from "../../../base/errors.ts";
+import { allFeatures } from "../../../base/feature-level.ts";
 import type { Hasher } from "../../../state/acl/directory.ts";
 import { Args } from "../../../state/commands/args.ts";
 import type { CommandSpec } from "../../../state/commands/command.ts";
@@ -39,7 +41,7 @@ function requireValid(rows: TextRows["all"], known: TextRows["all"]): void {
     if (!Number.isSafeInteger(offered.version)) throw new RangeError("the version");
     for (const name of offered.names)
       if (offered.textOf(name) !== catalogOf(known).textOf(name))
-        new Schema(offered.definitionOf(name), new Budget());
+        new Schema(offered.definitionOf(name), new Budget(), allFeatures);
   } catch (cause) {
     throw new StrongroomError("FORMAT_RANGE", "index definitions from another group", { cause });
   }

@@ -19,7 +19,7 @@ import { hasDocument } from "./setting.ts";
 /** `rest` is null if nothing remains of the document. */
 function plan(db: Database, target: Target): { count: number; rest: Buffer | null } {
   const { budget } = db;
-  const path = paidPath(target.path, budget);
+  const path = paidPath(target.path, db);
   if (path.steps.length === 0) return { count: Number(hasDocument(db, target.key)), rest: null };
   const text = db.getJson(target.key);
   const removed = text === null ? [] : outermost(select(text, path, budget), budget);

@@ -10,7 +10,7 @@ import { type Match, select } from "../../json/select.ts";
 import { minus } from "../../json/text.ts";
 import type { Kind } from "../../json/values.ts";
 import type { Database } from "../../keyspace/api.ts";
-import { type Budget, keyOverheadBytes, keyUnits } from "../../keyspace/budget.ts";
+import { keyOverheadBytes, keyUnits } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import type { Args } from "../args.ts";
 import type { CommandContext, KeyPreload } from "../command.ts";
@@ -36,9 +36,9 @@ export function targetOf(args: Args, command: string, countMax = 2): Target {
 }
 
 /** @throws CommandError for an invalid path; OverBudget. */
-export function paidPath(bytes: Buffer, budget: Budget): JsonPath {
-  budget.pay(Math.min(bytes.length, pathBytesMax) * jsonPrice.pathByte);
-  return compilePath(bytes);
+export function paidPath(bytes: Buffer, db: Database): JsonPath {
+  db.budget.pay(Math.min(bytes.length, pathBytesMax) * jsonPrice.pathByte);
+  return compilePath(bytes, db);
 }
 
 export interface Found {
@@ -50,7 +50,7 @@ export interface Found {
 
 /** A write must call this inside `budget.reading`. @throws CommandError; OverBudget */
 export function find(db: Database, target: Target): Found {
-  const path = paidPath(target.path, db.budget);
+  const path = paidPath(target.path, db);
   const text = db.getJson(target.key);
   return { path, text, matches: text === null ? [] : select(text, path, db.budget) };
 }

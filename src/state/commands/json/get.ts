@@ -7,6 +7,7 @@
  * https://redis.io/docs/latest/commands/json.get/
  * @module
  */
+
 import { TextBuilder } from "../../json/builder.ts";
 import { type Layout, writeLaidOut } from "../../json/layout.ts";
 import type { JsonPath } from "../../json/path.ts";
@@ -21,6 +22,7 @@ import {
   type Range,
 } from "../../json/text.ts";
 import { quoted } from "../../json/values.ts";
+import type { Database } from "../../keyspace/api.ts";
 import { type Budget, price } from "../../keyspace/budget.ts";
 import type { Args } from "../args.ts";
 import { defineCommand } from "../command.ts";
@@ -74,8 +76,9 @@ function resultOf(text: Buffer, path: JsonPath, isLegacy: boolean, budget: Budge
   return text.subarray(matches[0].start, matches[0].end);
 }
 
-function objectOf(text: Buffer, names: readonly Buffer[], budget: Budget): Buffer {
-  const paths = names.map((name) => paidPath(name, budget));
+function objectOf(text: Buffer, names: readonly Buffer[], db: Database): Buffer {
+  const { budget } = db;
+  const paths = names.map((name) => paidPath(name, db));
   const isLegacy = paths.every((path) => path.isLegacy);
   const seen = new DistinctBytes();
   const out = new TextBuilder(budget, 256, stringBytesMax);
@@ -102,11 +105,11 @@ export const get = defineCommand<Parsed>({
   parse,
   run({ db }, { key, paths, layout }, reply) {
     const { budget } = db;
-    const only = paths.length === 1 ? paidPath(paths[0], budget) : null;
+    const only = paths.length === 1 ? paidPath(paths[0], db) : null;
     const text = db.getJson(key);
     if (text === null) return reply.nil();
     const result =
-      only === null ? objectOf(text, paths, budget) : resultOf(text, only, only.isLegacy, budget);
+      only === null ? objectOf(text, paths, db) : resultOf(text, only, only.isLegacy, budget);
     budget.pay(result.length * price.copiedByte);
     if (layout === null) return reply.bulk(result);
     const out = new TextBuilder(budget, 2 * result.length, stringBytesMax);

@@ -39,7 +39,7 @@ export const mget = defineCommand<Buffer[]>({
   parse: (args) => keysFrom(args, 0),
   run({ keyspace, db }, words, reply) {
     const keys = words.slice(0, -1);
-    const path = paidPath(words[keys.length], db.budget);
+    const path = paidPath(words[keys.length], db);
     const isDocument: boolean[] = [];
     eachKey(db, keys, (key) => isDocument.push(db.typeOf(key) === "json"));
     // `typeOf` has already counted the lookups.

@@ -36,7 +36,7 @@ function plan(db: Database, updates: readonly Update[]): { changes: Change[]; up
     const { key } = update;
     budget.pay(keptTextUnits(key.length));
     const name = names.of(key);
-    const path = paidPath(update.path, budget);
+    const path = paidPath(update.path, db);
     let text: Buffer | null = canonicalText(update.values[0], budget);
     const earlier = changes.get(name)?.text;
     if (path.steps.length === 0) hasDocument(db, key);

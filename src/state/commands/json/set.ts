@@ -45,7 +45,7 @@ function parse(args: Args): Parsed {
 function newText(db: Database, parsed: Parsed): Buffer | null {
   const { key, condition, floats } = parsed;
   const { budget } = db;
-  const path = paidPath(parsed.path, budget);
+  const path = paidPath(parsed.path, db);
   const given = canonicalText(parsed.values[0], budget);
   const value = floats === null ? given : withFloatArrays(given, floats, budget);
   if (path.steps.length > 0) return withValue(db.getJson(key), path, value, condition, budget);

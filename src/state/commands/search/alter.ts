@@ -28,7 +28,7 @@ export const ftAlter = defineSearchCommand({
     const old = call.definitionToChange(name);
     const definition = { ...old, fields: parseFields(reader, old.keyType, old.fields) };
     // Compiling the definition validates its paths and the names of its fields.
-    new Schema(definition, call.context.keyspace.budget);
+    new Schema(definition, call.context.keyspace.budget, call.context.keyspace);
     call.catalog.put(name, definition);
     reply.ok();
   },

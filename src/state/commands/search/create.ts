@@ -66,7 +66,7 @@ export const ftCreate = defineSearchCommand({
     // An index with the name of an alias would capture the queries that use the alias.
     if (call.catalog.resolve(name) !== undefined) throw new CommandError("Index already exists");
     // Compiling the definition validates its paths and its filter.
-    new Schema(definition, keyspace.budget);
+    new Schema(definition, keyspace.budget, keyspace);
     call.catalog.put(name, definition);
     reply.ok();
   },

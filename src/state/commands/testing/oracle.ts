@@ -4,6 +4,7 @@
  * @module
  */
 
+import { allFeatures } from "../../../base/feature-level.ts";
 import type {
   Accesses,
   BulkReply,
@@ -44,6 +45,7 @@ interface Entry {
 const keyText = (key: Uint8Array): string => Buffer.from(key).toString("latin1");
 
 class OracleDatabase implements Database {
+  readonly has = allFeatures.has;
   readonly number: number;
   private readonly owner: OracleKeyspace;
 
@@ -243,6 +245,7 @@ class OracleRows {
 }
 
 export class OracleKeyspace implements Keyspace {
+  readonly has = allFeatures.has;
   readonly databaseCount = 16;
   readonly limits = new EncodingLimits();
   readonly users = new OracleRows();

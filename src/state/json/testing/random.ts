@@ -45,8 +45,8 @@ const elementsOf = (place: Place): Place[] =>
 const descendants = (place: Place): Place[] => [place, ...childrenOf(place).flatMap(descendants)];
 const inQuotes = (text: string): string => `"${text.replace(/["\\]/g, "\\$&")}"`;
 
-function orderOf(left: Json | undefined, right: Json | undefined): number {
-  if (left === undefined || typeof left !== typeof right) return Number.NaN;
+function orderOf(left: Json, right: Json): number {
+  if (typeof left !== typeof right) return Number.NaN;
   if (typeof left === "object") return isDeepStrictEqual(left, right) ? 0 : Number.NaN;
   if (typeof left !== "string") return Number(left) - Number(right);
   return Buffer.compare(Buffer.from(left), Buffer.from(right as string));
@@ -148,16 +148,20 @@ export class RandomJson {
   private test(filtersMax: number): RandomTest {
     const left = this.operand(filtersMax);
     if (this.below(5) === 0)
-      return { text: left.text, passes: (...places) => left.read(...places) !== undefined };
+      return { text: left.text, passes: (...places) => left.read(...places).length > 0 };
     const constant = this.scalar();
     const literal = typeof constant === "string" ? inQuotes(constant) : String(constant);
-    const right = this.of([this.operand(filtersMax), { text: literal, read: () => constant }]);
+    const right = this.of([this.operand(filtersMax), { text: literal, read: () => [constant] }]);
     const n = this.below(operators.length);
     return {
       text: `${left.text}${operators[n]}${right.text}`,
       passes(...places) {
-        const order = orderOf(left.read(...places), right.read(...places));
-        return [order === 0, order !== 0, order < 0, order <= 0, order > 0, order >= 0][n];
+        const others = right.read(...places);
+        const holds = left
+          .read(...places)
+          .flatMap((one) => others.map((other) => orderOf(one, other)))
+          .some((by) => [by === 0, by === 0, by < 0, by <= 0, by > 0, by >= 0][n]);
+        return operators[n] === "!=" ? !holds : holds;
       },
     };
   }
@@ -167,10 +171,8 @@ export class RandomJson {
     const isFromRoot = this.below(5) === 0;
     return {
       text: `${isFromRoot ? "$" : "@"}${path.text}`,
-      read(current: Place, root: Place): Json | undefined {
-        const found = path.find(isFromRoot ? root : current, root);
-        return found.length === 1 ? valueAt(found[0]) : undefined;
-      },
+      read: (current: Place, root: Place): Json[] =>
+        path.find(isFromRoot ? root : current, root).map(valueAt),
     };
   }
 

@@ -6,6 +6,7 @@
  * @module
  */
 
+import type { Feature } from "../../../base/feature-level.ts";
 import type {
   Accesses,
   BulkReply,
@@ -99,6 +100,10 @@ class DryRunDatabase implements Database {
     this.pending = pending;
     this.renamed = renamed;
     this.number = real.number;
+  }
+
+  has(feature: Feature): boolean {
+    return this.real.has(feature);
   }
 
   get nowMs(): number {
@@ -327,6 +332,10 @@ export class DryRunKeyspace implements Keyspace {
       { length: databasesMax },
       (_, number) => new DryRunDatabase(real.database(number), pending, this),
     );
+  }
+
+  has(feature: Feature): boolean {
+    return this.real.has(feature);
   }
 
   get databaseCount(): number {

@@ -3,6 +3,7 @@
  * filter compiled.
  * @module
  */
+import type { Features } from "../../../base/feature-level.ts";
 import { compilePath, type JsonPath } from "../../json/path.ts";
 import type { Budget } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
@@ -37,14 +38,16 @@ export class Schema {
   readonly filter: Expression | null;
   readonly scoreLocation: Location | null;
   readonly payloadLocation: Location | null;
+  private readonly features: Features;
   private readonly byName = new Map<string, Field>();
   /** The locations of the filter's properties. */
   private readonly filtered = new Map<string, Location | null>();
 
   /** @throws CommandError if the definition is invalid, or if the budget is spent. */
-  constructor(definition: IndexDefinition, budget: Budget) {
+  constructor(definition: IndexDefinition, budget: Budget, features: Features) {
     const { fields, filter, scoreField, payloadField, stopWords } = definition;
     const locate = (identifier: string): Location => this.compile(identifier, budget);
+    this.features = features;
     this.definition = definition;
     this.fields = fields.map((field, position) => {
       return { ...field, position, location: locate(field.identifier) };
@@ -63,6 +66,12 @@ export class Schema {
     this.filter = filter === undefined ? null : compileExpression(filter, new Map(), budget);
     for (const name of this.filter?.properties ?? [])
       this.filtered.set(name, this.locationOf(name, budget));
+  }
+
+  /** The places that indexing reads. A new feature level can compile them differently. */
+  get locations(): (Location | null)[] {
+    const ofFields = this.fields.map(({ location }) => location);
+    return [...ofFields, this.scoreLocation, this.payloadLocation, ...this.filtered.values()];
   }
 
   field(name: string): Field | undefined {
@@ -86,6 +95,6 @@ export class Schema {
     const bytes = Buffer.from(identifier, "latin1");
     if (this.definition.keyType === "HASH") return bytes;
     budget.pay(pathUnits + bytes.length * pathByteUnits);
-    return compilePath(bytes);
+    return compilePath(bytes, this.features);
   }
 }

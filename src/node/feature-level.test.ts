@@ -1,0 +1,167 @@
+// Goal: every way to run a command sees the feature level of its database, a new database starts at
+// the newest level, and only the operator raises the level of an existing one.
+// Method: a JSONPath condition with several matches, whose result differs between levels 1 and 2.
+
+import { expect, onTestFinished, test } from "vitest";
+import { type Build, thisBuild } from "../base/feature-level.ts";
+import { TestGroups } from "../cluster/testing/groups.ts";
+import {
+  closeAll,
+  hashOf,
+  inStep,
+  leaderOf,
+  recover,
+  TestCluster,
+} from "../cluster/testing/nodes.ts";
+import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { MemoryObjects } from "../platform/testing/memory-objects.ts";
+import type { Indexer } from "../replica/search/indexer.ts";
+import { SearchClient } from "../replica/search/testing/client.ts";
+import type { ClusterGroups } from "../storage/log/cluster-groups.ts";
+import { convertDirectory } from "./open.ts";
+import { atIndex, BackupRig, replicaOf, shipped } from "./restore/testing/rig.ts";
+import { fresh, openTestNode, provideKek, smallOptions, type TestNode } from "./testing/harness.ts";
+
+const older: { build: Build } = { build: { ...thisBuild, levelMax: 1, initialLevel: 1 } };
+const notRaised: { build: Build } = { build: { ...thisBuild, initialLevel: 1 } };
+const rareFlushes = { flushIntervalMs: 3_600_000, flushBytes: 1 << 20 };
+const team = '[{"id":1,"roles":["admin"]},{"id":2,"roles":["dev","admin"]},{"id":3,"roles":[]}]';
+const admins = '$[?(@.roles[*]=="admin")].id';
+const others = '$[?(@.roles[*]!="admin")]';
+/** The result of `idsLeft` after `deleteOthers` at each level. */
+const atLevel1 = ["[1]", "[1]", "[1]"];
+const atLevel2 = ["[1,2]", "[1,2]", "[1,2]"];
+
+const levelOf = ({ node }: TestNode): number => node.status().featureLevel;
+const raise = ({ node }: TestNode) => node.keys.raiseLevel(fresh(), 2);
+const keysOf = (name: string): string[] => [1, 2, 3].map((n) => `${name}${n}`);
+const idsLeft = (node: TestNode, name: string) =>
+  new SearchClient(node).send("JSON.MGET", ...keysOf(name), "$[*].id");
+
+/** Runs the same write alone, in a transaction and in a script. */
+async function deleteOthers({ run, exec }: TestNode, name: string): Promise<void> {
+  const keys = keysOf(name);
+  for (const key of keys) await run("json.set", key, "$", team);
+  await run("json.del", keys[0], others);
+  await exec(["json.del", keys[1], others]);
+  await run("eval", "return redis.call('json.del', KEYS[1], ARGV[1])", "1", keys[2], others);
+}
+
+test.each(["on", "off"] as const)(
+  "feature level: only a new database starts at the newest level (encryption %s)",
+  { tags: "slow" },
+  async (encryption) => {
+    const options = { ...rareFlushes, encryption, ...(encryption === "off" ? { keks: [] } : {}) };
+    for (const build of [older.build, thisBuild]) {
+      const disk = new MemoryDisk();
+      const first = await openTestNode(disk, options, { build });
+      const killed = disk.fork({ kind: "kept" });
+      await first.node.close();
+      for (const files of [disk, killed]) {
+        const again = await openTestNode(files, options);
+        expect(levelOf(again)).toBe(build.levelMax);
+        await again.node.close();
+      }
+      const downgraded = openTestNode(disk, options, older).then(({ node }) => node.close());
+      if (build === thisBuild) await expect(downgraded).rejects.toThrow(/LEVEL_UNSUPPORTED/);
+      else await downgraded;
+    }
+  },
+);
+
+test("feature level: a replay and a restore give each entry its own level", {
+  tags: "slow",
+}, async () => {
+  const rig = new BackupRig(new MemoryObjects());
+  const disk = new MemoryDisk();
+  const node = await rig.open(disk, rareFlushes, notRaised);
+  await shipped(node);
+  await deleteOthers(node, "before");
+  const target = atIndex(node.node.status().appliedIndex);
+  await raise(node);
+  await deleteOthers(node, "after");
+  await shipped(node);
+  const killed = disk.fork({ kind: "kept" });
+  await node.node.close();
+  for (const files of [killed, await rig.restore()]) {
+    const copy = await rig.openAlone(files);
+    expect(await idsLeft(copy, "before")).toEqual(atLevel1);
+    expect(await idsLeft(copy, "after")).toEqual(atLevel2);
+    await copy.node.close();
+  }
+  expect(await rig.restored({ target }, levelOf)).toBe(1);
+});
+
+test("feature level: reads and search indexes follow a raise", async () => {
+  const node = await openTestNode(new MemoryDisk(), {}, notRaised);
+  onTestFinished(() => node.node.close());
+  const client = new SearchClient(node);
+  await client.setUp(["JSON.SET", "team", "$", team]);
+  for (const [name, path] of Object.entries({ admins, all: "$[*].id" }))
+    await client.setUp(["FT.CREATE", name, "ON", "JSON", "SCHEMA", path, "AS", "id", "NUMERIC"]);
+  const seen = async () => [
+    await client.send("JSON.GET team", admins),
+    await client.send("EVAL_RO", "return redis.call('json.get', 'team', ARGV[1])", 0, admins),
+    await client.keys("admins", "@id:[2 2]"),
+    await client.send("FT.SEARCH all * RETURN 3", admins, "AS", "ids", "DIALECT", 3),
+  ];
+  const indexer: Indexer = Reflect.get(replicaOf(node).search, "indexer");
+  const unaffected = () => indexer.all.find(({ name }) => name === "all")?.index;
+  expect(await seen()).toEqual(["[1]", "[1]", [], [1, "team", ["ids", "[1]"]]]);
+  const before = unaffected();
+  await raise(node);
+  expect(await seen()).toEqual(["[1,2]", "[1,2]", ["team"], [1, "team", ["ids", "[1,2]"]]]);
+  expect(unaffected()).toBe(before);
+});
+
+test("feature level: a converted database keeps its level, on nodes of both builds", {
+  tags: "slow",
+}, async () => {
+  const cluster = new TestCluster();
+  const disk = new MemoryDisk();
+  await (await openTestNode(disk, { nodeId: "a" }, older)).node.close();
+  provideKek();
+  await convertDirectory("attach", smallOptions, { disk });
+  cluster.disks.set("a", disk);
+  const a = await cluster.start("a");
+  await recover(a, {});
+  await leaderOf([a]);
+  const old = await cluster.open("b", {}, older);
+  await deleteOthers(a, "before");
+  await inStep([a, old]);
+  expect(hashOf(old)).toBe(hashOf(a));
+  await old.node.close();
+  const b = await cluster.open("b");
+  await raise(a);
+  await a.node.checkpoint();
+  // The log lacks the first entries, so this node starts from a snapshot.
+  const c = await cluster.open("c");
+  await deleteOthers(a, "after");
+  await inStep([a, b, c]);
+  for (const node of [a, b, c])
+    expect([await idsLeft(node, "before"), await idsLeft(node, "after")]).toEqual([
+      atLevel1,
+      atLevel2,
+    ]);
+  await closeAll([a, b, c]);
+});
+
+test.each([1, thisBuild.levelMax])(
+  "feature level: a group that is added to a cluster at level %i starts at that level",
+  { tags: "slow" },
+  async (level) => {
+    const groups = new TestGroups();
+    onTestFinished(() => closeAll(groups.nodes));
+    await groups.add({}, level === 1 ? older : {});
+    const added = new TestCluster(groups.peers);
+    const keyring = () => groups.clusters[0].storage.connect(Date.now).keyring();
+    added.groups = {
+      ...(groups.clusters[0].groups as ClusterGroups),
+      own: 1,
+      firstSlots: "none",
+      keyring,
+    };
+    groups.nodes.push(await added.open("added"));
+    expect(groups.nodes.map(levelOf)).toEqual([level, level]);
+  },
+);
