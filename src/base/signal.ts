@@ -4,10 +4,11 @@
  * @module
  */
 import type { Scheduler } from "./ports.ts";
+import { timerCancelled } from "./timeout.ts";
 
 export class Signal {
   private readonly scheduler: Scheduler;
-  private waiting: (() => void)[] = [];
+  private readonly waiting = new Set<() => void>();
 
   constructor(scheduler: Scheduler) {
     this.scheduler = scheduler;
@@ -16,14 +17,18 @@ export class Signal {
   /** Resolves at the next change, or after `ms` milliseconds. */
   wait(ms: number): Promise<void> {
     return new Promise((resolve) => {
-      this.waiting.push(resolve);
-      if (ms !== Number.POSITIVE_INFINITY) void this.scheduler.delay(ms).then(resolve);
+      const timer = ms === Number.POSITIVE_INFINITY ? null : new AbortController();
+      const wake = (): void => {
+        this.waiting.delete(wake);
+        timer?.abort(timerCancelled);
+        resolve();
+      };
+      this.waiting.add(wake);
+      if (timer !== null) this.scheduler.delay(ms, timer.signal).then(wake, () => {});
     });
   }
 
   notify(): void {
-    const waiting = this.waiting;
-    this.waiting = [];
-    for (const wake of waiting) wake();
+    for (const wake of this.waiting) wake();
   }
 }

@@ -1,7 +1,9 @@
 // Goal: a wait ends with the work or at its limit, and leaves no timer or unhandled error behind.
 // Method: a manual clock, and work that the test settles itself.
+
 import { expect, test } from "vitest";
 import { keepAliveScheduler } from "../platform/process/scheduler.ts";
+import { isCollected } from "../platform/testing/collected.ts";
 import { ManualTime } from "../platform/testing/manual-time.ts";
 import { abortable, withTimeout } from "./timeout.ts";
 
@@ -56,4 +58,16 @@ test("delay: an abort rejects with its reason and releases the process", async (
   await expect(delay).rejects.toBe(reason);
   expect(timers()).toBe(before);
   await expect(keepAliveScheduler.delay(60_000, controller.signal)).rejects.toBe(reason);
+});
+
+test("withTimeout: pending work does not keep a caller that has given up", async () => {
+  const time = new ManualTime();
+  const work = Promise.withResolvers<string>();
+  const first = new WeakRef(withTimeout(time.scheduler, 10, work.promise));
+  const second = withTimeout(time.scheduler, 20, work.promise);
+  await time.advance(10);
+  expect(await isCollected(first)).toBe(true);
+  work.resolve("done");
+  expect(await second).toBe("done");
+  expect(await withTimeout(time.scheduler, 10, work.promise)).toBe("done");
 });

@@ -6,7 +6,27 @@
 import type { Scheduler } from "./ports.ts";
 
 /** The abort reason of a timer that is no longer needed. Sharing it saves a stack trace. */
-const timerCancelled = new Error("the timer was cancelled");
+export const timerCancelled = new Error("the timer was cancelled");
+
+/** The callers that are waiting for each pending promise. */
+const waitersByWork = new WeakMap<Promise<unknown>, Set<() => void>>();
+
+/**
+ * The functions to call when the work settles. A callback of `then` cannot be removed, so a loop
+ * that waits for the same promise again after each timeout would otherwise keep one per attempt.
+ */
+function waitersOf(work: Promise<unknown>): Set<() => void> {
+  const known = waitersByWork.get(work);
+  if (known !== undefined) return known;
+  const waiters = new Set<() => void>();
+  const settled = (): void => {
+    waitersByWork.delete(work);
+    for (const wake of waiters) wake();
+  };
+  waitersByWork.set(work, waiters);
+  work.then(settled, settled);
+  return waiters;
+}
 
 /**
  * Settles like `work`, or like `onTimeout` if the work takes longer than `ms` milliseconds. The
@@ -23,18 +43,21 @@ export function withTimeout<T, Fallback = undefined>(
 ): Promise<T | Fallback> {
   const timer = new AbortController();
   const timeout = new AbortController();
-  const start = async (): Promise<T> => (typeof work === "function" ? work(timeout.signal) : work);
   const fallBack = async (): Promise<Fallback> => onTimeout?.() as Fallback;
-  return new Promise((resolve, reject) => {
+  return new Promise((resolve) => {
     const expire = (): void => {
       if (timer.signal.aborted) return;
+      waiters.delete(finish);
       resolve(fallBack());
       timeout.abort();
     };
+    const finish = (): void => {
+      timer.abort(timerCancelled);
+      resolve(running);
+    };
     scheduler.delay(ms, timer.signal).then(expire, () => {});
-    start()
-      .finally(() => timer.abort(timerCancelled))
-      .then(resolve, reject);
+    const running = typeof work === "function" ? Promise.try(work, timeout.signal) : work;
+    const waiters = waitersOf(running).add(finish);
   });
 }
 

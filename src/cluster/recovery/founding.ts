@@ -43,6 +43,7 @@ class Offers {
   private readonly seen = new Map<string, { version: number; changedMs: number }>();
 
   count(offers: ReadonlyMap<string, number>, nowMs: number): number {
+    for (const address of this.seen.keys()) if (!offers.has(address)) this.seen.delete(address);
     let count = 0;
     for (const [address, version] of offers) {
       const seen = this.seen.get(address) ?? { version, changedMs: Number.NEGATIVE_INFINITY };
