@@ -4,6 +4,7 @@
  * attempts the member stays halted, so that an operator can skip the entry.
  * @module
  */
+import { waitUntil } from "../base/wait-until.ts";
 import { leaderHasApplied } from "../replica/api/ask-positions.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { ClusterLog } from "../storage/log/cluster-log.ts";
@@ -16,12 +17,10 @@ export function addEntryRepairJob(replica: Replica, log: ClusterLog): void {
   const { applier, entryGuard, state, jobs, node } = replica;
   const isDue = (): boolean => entryGuard.remedy !== null && state.haltedBy !== null;
   jobs.whileServing("entry-repair", { isDue }, async (signal) => {
-    const endMs = node.clock.monotonicMs() + (entryGuard.remedy === "peer" ? haltMsMax : 0);
-    const isOver = (): boolean => signal.aborted || node.stopping();
-    while (!isOver() && !log.isLost && node.clock.monotonicMs() < endMs) {
-      if (await leaderHasApplied(replica, applier.haltedAt)) break;
-      await node.scheduler.delay(pollMs);
-    }
-    if (!isOver()) await replica.clusterRole.reopen();
+    const isOver = async (): Promise<boolean> =>
+      node.stopping() || log.isLost || leaderHasApplied(replica, applier.haltedAt);
+    if (entryGuard.remedy === "peer")
+      await waitUntil(node, { pollMs, deadlineMs: haltMsMax, signal }, isOver);
+    if (!signal.aborted && !node.stopping()) await replica.clusterRole.reopen();
   });
 }

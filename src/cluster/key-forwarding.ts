@@ -7,6 +7,7 @@
  */
 
 import { isStrongroomError } from "../base/errors.ts";
+import { waitUntil } from "../base/wait-until.ts";
 import { keyOperations } from "../key-management/operations.ts";
 import type { Applied, KeyOperations } from "../replica/api/key-api.ts";
 import { definePeerCall, longCallMsMax } from "../replica/api/peer-call.ts";
@@ -52,8 +53,8 @@ const storeCalls = new Map(storeOperations.map((name) => [name, keyCallOf(name)]
 /** Other nodes cannot run any other key operation. */
 export const keyCalls = [...leaderCalls.values(), ...storeCalls.values()];
 
-/** Maximum time that a follower waits for the leader's change to be applied locally. */
-const applyMsMax = 5000;
+/** A follower stops waiting for the leader's change if it applies no entry for this long. */
+const stallMsMax = 5000;
 const pollMs = 100;
 
 async function onLeader(present: () => Replica, call: KeyCall, args: unknown[]): Promise<Applied> {
@@ -65,12 +66,9 @@ async function onLeader(present: () => Replica, call: KeyCall, args: unknown[]):
     throw isOfKek && leader ? errorAtNode(error, leader.nodeId) : error;
   });
   // The operator may query this node for the result right away.
-  for (
-    let ms = 0;
-    present().machine.appliedIndex < done.appliedIndex && ms < applyMsMax;
-    ms += pollMs
-  )
-    await scheduler.delay(pollMs);
+  const progress = (): number => present().machine.appliedIndex;
+  const policy = { pollMs, deadlineMs: stallMsMax, progress };
+  await waitUntil({ scheduler }, policy, () => progress() >= done.appliedIndex);
   return done;
 }
 

@@ -24,7 +24,7 @@ function leaderOf(diesDuring: "listing" | "call"): KeyFiles {
     scheduler: { delay: async () => {} },
     peers: { atNode: () => answer("call", report) },
   };
-  return { node, cluster } as unknown as KeyFiles;
+  return { node, cluster, machine: { appliedIndex: 200 } } as unknown as KeyFiles;
 }
 
 test.each(["listing", "call"] as const)(
@@ -34,3 +34,22 @@ test.each(["listing", "call"] as const)(
     await expect(requireUnusedByMembers(leaderOf(step), 1)).rejects.toThrow("KEY_NODE_DOWN");
   },
 );
+
+test.each([
+  ["waits for a node that is catching up", 200, "clean"],
+  ["gives up on a node that has stalled", 120, "KEY_IN_USE"],
+])("members: a retirement %s", async (_, indexMax, outcome) => {
+  const leader = leaderOf("call");
+  let appliedIndex = 0;
+  const delay = async (): Promise<void> => {
+    appliedIndex = Math.min(appliedIndex + 1, indexMax);
+  };
+  const counted = [{ surface: "record", count: 1 }];
+  const atNode = async () => ({ appliedIndex, clean: appliedIndex === 200, counted });
+  Object.assign(leader.node, { scheduler: { delay }, peers: { atNode } });
+  const ended = requireUnusedByMembers(leader, 1).then(
+    () => "clean",
+    ({ code }) => code,
+  );
+  expect(await ended).toBe(outcome);
+});

@@ -15,7 +15,7 @@ import { liveOthers, type Member } from "../storage/log/cluster-log.ts";
 import type { KeyFiles } from "./key-files.ts";
 import { proofOf } from "./proof.ts";
 
-/** Gives the other nodes five seconds to catch up. */
+/** Gives the other nodes five seconds, from the last progress of one that is catching up. */
 const memberRetries: RetryPolicy = {
   backoff: 100,
   attemptsMax: 50,
@@ -67,19 +67,34 @@ async function firstProblem(
   return found.find((one) => one !== null) ?? null;
 }
 
+/** Repeats a check that another node can pass only after it has applied this node's entries. */
+function retryWhileCatchingUp(replica: KeyFiles, check: () => Promise<void>): Promise<void> {
+  const { appliedIndex } = replica.machine;
+  let leastLag = Number.POSITIVE_INFINITY;
+  return retry(replica.node, memberRetries, (progressed) =>
+    check().catch(async (error) => {
+      const applied = await appliedByMembers(replica, false);
+      const lag = applied.reduce((sum, index) => sum + Math.max(0, appliedIndex - index), 0);
+      if (lag < leastLag) progressed();
+      leastLag = Math.min(leastLag, lag);
+      throw error;
+    }),
+  );
+}
+
 /**
  * Resolves once every live node has unwrapped the key.
  * @throws CRYPTO_KEY_UNKNOWN if this node does not hold the key; CONTROL_MEMBER_INCAPABLE if
  *   another node still does not hold it after a few seconds.
  */
 export async function requireHeld(replica: KeyFiles, keyId: KeyId): Promise<void> {
-  const { keystore, scheduler } = replica.node;
+  const { keystore } = replica.node;
   if (!keystore.has(keyId)) throw new StrongroomError("CRYPTO_KEY_UNKNOWN", `key ${keyId}`);
   const lacks = async (member: Member): Promise<string | null> => {
     const { cluster } = await statusAt(replica, member);
     return cluster?.heldKeys.includes(keyId) === true ? null : `it does not have key ${keyId}`;
   };
-  await retry({ scheduler }, memberRetries, async () => {
+  await retryWhileCatchingUp(replica, async () => {
     const problem = await firstProblem(replica, lacks);
     if (problem !== null) throw incapable(problem);
   });
@@ -154,7 +169,7 @@ export async function requireAllRunning(replica: KeyFiles): Promise<void> {
  * @throws KEY_IN_USE, KEY_NODE_DOWN.
  */
 export async function requireUnusedByMembers(replica: KeyFiles, keyId: number): Promise<void> {
-  const { cluster, peers, scheduler } = replica.node;
+  const { cluster, peers } = replica.node;
   if (cluster === null) return;
   const left = async (member: Member): Promise<string | null> => {
     const { clean, counted } = await peers.atNode(member, proofCall, keyId);
@@ -162,7 +177,7 @@ export async function requireUnusedByMembers(replica: KeyFiles, keyId: number): 
     return clean || found === undefined ? null : `${found.count} ${found.surface}(s)`;
   };
   // A follower learns with a short delay that the leader has deleted log entries.
-  await retry({ scheduler }, memberRetries, async () => {
+  await retryWhileCatchingUp(replica, async () => {
     await requireAllRunning(replica);
     const problem = await firstProblem(replica, left);
     if (problem === null) return;

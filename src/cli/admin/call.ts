@@ -38,14 +38,19 @@ export async function change<T>(
   call: (requestId: string) => Promise<T>,
 ): Promise<T> {
   const requestId = requestIdOf(context, options);
-  const retryIf = (error: unknown): boolean =>
-    isStrongroomError(error) && ambiguous.has(error.code);
+  let mayHaveRun = false;
+  const retryIf = (error: unknown): boolean => {
+    if (!isStrongroomError(error)) return false;
+    mayHaveRun ||= ambiguous.has(error.code);
+    // On a busy machine, an election may take longer than the node waits for it.
+    return ambiguous.has(error.code) || error.code === "CLUSTER_NO_LEADER";
+  };
   try {
     return await retry(keepAliveTime, { backoff: pauseMs, attemptsMax, retryIf }, () =>
       call(requestId),
     );
   } catch (error) {
-    if (!retryIf(error)) throw error;
+    if (!retryIf(error) || !mayHaveRun) throw error;
     const detail = `repeat the command with --request-id ${requestId}`;
     throw new StrongroomError("ADMIN_OUTCOME_UNKNOWN", detail, { cause: error });
   }

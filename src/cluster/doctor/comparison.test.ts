@@ -8,7 +8,9 @@ import { systemClock } from "../../platform/process/clock.ts";
 import { until } from "../../platform/testing/wait.ts";
 import type { Comparison } from "../../replica/api/doctor-api.ts";
 import type { Replica } from "../../replica/replica.ts";
+import type { Member } from "../../storage/log/cluster-log.ts";
 import { closeAll, inStep, leaderOf, TestCluster } from "../testing/nodes.ts";
+import { compareReplicas } from "./comparison.ts";
 
 async function compare({ node }: TestNode): Promise<Comparison> {
   let comparison: Comparison | undefined;
@@ -72,4 +74,26 @@ test("comparison: one other value at one node is found", async () => {
     false,
   ]);
   await closeAll(nodes);
+});
+
+test.each([
+  ["continues while a node is catching up", 1, false],
+  ["ends if a node has stalled", 0, true],
+])("comparison: it %s", async (_, entriesPerPoll, isDone) => {
+  const applied: Record<string, number> = { ahead: 1000, behind: 1 };
+  const delay = async (ms: number): Promise<void> => {
+    // Polls take no time, and the timeout of a call never expires.
+    if (ms > 1000) await new Promise(() => {});
+    applied.behind += entriesPerPoll;
+  };
+  const comparison = await compareReplicas({
+    members: Object.keys(applied).map((nodeId) => ({ nodeId }) as Member),
+    async digest({ nodeId }, index) {
+      const result = applied[nodeId] === index ? { keys: 0, digest: "same" } : null;
+      return { appliedIndex: applied[nodeId], scanned: 0, keys: 0, isReady: true, result };
+    },
+    scheduler: { delay, yieldNow: async () => {} },
+  });
+  expect(comparison.isDone).toBe(isDone);
+  expect(comparison.replicas[1].failure.includes("has applied only")).toBe(isDone);
 });

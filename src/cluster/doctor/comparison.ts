@@ -4,7 +4,9 @@
  * the next attempt chooses one that is further ahead.
  * @module
  */
+
 import type { Scheduler } from "../../base/ports.ts";
+import { waitUntil } from "../../base/wait-until.ts";
 import type { Comparison, DigestReport } from "../../replica/api/doctor-api.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
 import { inTime } from "./examination.ts";
@@ -18,7 +20,8 @@ interface ComparisonDeps {
 /** For each attempt, the number of entries between the most advanced node and the chosen index. */
 const leads = [0, 8, 64, 512] as const;
 const pollMs = 50;
-const pollsMax = 200;
+/** A node that applies no entry during a step of this length is reported as lagging. */
+const stepMsMax = 10_000;
 /** A node may be busy with one large value. */
 const answerMsMax = 20_000;
 
@@ -38,6 +41,18 @@ function askAll({ members, digest, scheduler }: ComparisonDeps, index: number): 
 const reportsIn = (answers: readonly Answer[]): DigestReport[] =>
   answers.flatMap(({ report }) => (report instanceof Error ? [] : [report]));
 
+const openIn = (answers: readonly Answer[]): DigestReport[] =>
+  reportsIn(answers).filter(({ result }) => result === null);
+
+/** True if a node that has no result yet has applied entries between the two rounds. */
+function isCatchingUp(before: readonly Answer[], after: readonly Answer[]): boolean {
+  return after.some(({ report }, n) => {
+    const earlier = before[n].report;
+    if (report instanceof Error || earlier instanceof Error) return false;
+    return report.result === null && report.appliedIndex > earlier.appliedIndex;
+  });
+}
+
 /**
  * Performs one step. Call repeatedly until `isDone`; the nodes keep their progress for a few
  * seconds.
@@ -49,13 +64,14 @@ export async function compareReplicas(deps: ComparisonDeps): Promise<Comparison>
     if (reports.length === 0) return outcome(0, answers, true);
     if (!reports.every(({ isReady }) => isReady)) break;
     const index = Math.max(...reports.map(({ appliedIndex }) => appliedIndex)) + lead;
-    for (let polls = 0; ; polls++) {
+    const before = answers;
+    const isInTime = await waitUntil(deps, { pollMs, deadlineMs: stepMsMax }, async () => {
       answers = await askAll(deps, index);
-      const open = reportsIn(answers).filter(({ result }) => result === null);
-      if (open.length === 0 || polls === pollsMax) return outcome(index, answers, true);
-      if (open.some(({ appliedIndex }) => appliedIndex >= index)) break;
-      await deps.scheduler.delay(pollMs);
-    }
+      const open = openIn(answers);
+      return open.length === 0 || open.some(({ appliedIndex }) => appliedIndex >= index);
+    });
+    if (openIn(answers).length === 0) return outcome(index, answers, true);
+    if (!isInTime) return outcome(index, answers, !isCatchingUp(before, answers));
   }
   return outcome(0, answers, false);
 }

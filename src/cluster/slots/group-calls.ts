@@ -7,6 +7,7 @@
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Scheduler } from "../../base/ports.ts";
 import { difference, formatSlots, parseSlots } from "../../base/slots.ts";
+import { waitUntil } from "../../base/wait-until.ts";
 import { definePeerCall, type PeerCall } from "../../replica/api/peer-call.ts";
 import type { Peers } from "../../replica/api/peers.ts";
 import type { MovedKey } from "../../state/commands/server/moved-keys.ts";
@@ -134,12 +135,12 @@ export function groupCallsOf(
       }
     },
     async isKnown({ target, slots }, signal) {
-      while (!signal.aborted) {
+      await waitUntil({ scheduler }, { pollMs: ownerPollMs, signal }, async () => {
         const found = find(target);
-        if (found !== undefined && !difference(slots, found.slots).includes(1)) return;
+        if (found !== undefined && !difference(slots, found.slots).includes(1)) return true;
         await groups.refresh();
-        await scheduler.delay(ownerPollMs);
-      }
+        return false;
+      });
     },
   };
 }

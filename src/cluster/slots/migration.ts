@@ -13,6 +13,7 @@ import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Scheduler } from "../../base/ports.ts";
 import { difference, formatSlots, haveCommon } from "../../base/slots.ts";
 import { withTimeout } from "../../base/timeout.ts";
+import { waitUntil } from "../../base/wait-until.ts";
 import type { MovedKey } from "../../state/commands/server/moved-keys.ts";
 import {
   type IncomingMigration,
@@ -105,16 +106,15 @@ class Migration {
   /** The target first deletes any keys left over from earlier migrations. */
   private async receive(): Promise<void> {
     const { deps, migration, target } = this;
-    for (;;) {
+    await waitUntil(deps, { pollMs: retryMs }, async () => {
       const state = await target.state();
       // The source's next leader may already have ended this migration.
       if ((state.incoming(deps.source)?.number ?? 0) >= migration.number) throw undone();
       if (state.rows.has(removedRow)) throw failed("the target was removed from the cluster");
       const changes = steps.receiveSlots(state, deps.source, migration);
       const isClean = !haveCommon(state.leftover, migration.slots);
-      if (isClean && (await target.change(changes))) return;
-      await deps.scheduler.delay(retryMs);
-    }
+      return isClean && target.change(changes);
+    });
   }
 
   private async send(keys: readonly MovedKey[]): Promise<void> {
@@ -194,7 +194,7 @@ class Migration {
   private async taken(signal: AbortSignal): Promise<void> {
     const { deps } = this;
     const given = (await deps.own.state()).outgoing as OutgoingMigration;
-    while (!(await isSettled(deps, given))) await deps.scheduler.delay(pauseMs);
+    await waitUntil(deps, { pollMs: pauseMs, signal }, () => isSettled(deps, given));
     await deps.isKnown(given, signal);
   }
 }

@@ -12,6 +12,7 @@
 import { assert } from "../../base/assert.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { exponentialBackoff } from "../../base/retry.ts";
+import { waitUntil } from "../../base/wait-until.ts";
 import { keksOfRewrap } from "../../control/events.ts";
 import { identityOf } from "../../control/planning.ts";
 import type { KeyRow } from "../../control/state.ts";
@@ -88,13 +89,11 @@ async function awaitMoves(replica: ErasureReplica): Promise<void> {
     });
   };
   const begun = moves();
-  const endMs = node.clock.monotonicMs() + stallMsMax;
-  while (engine.slots.rows.has(leftoverRow) || moves().some((move) => begun.includes(move))) {
-    if (node.clock.monotonicMs() > endMs)
-      throw new StrongroomError("ERASE_BLOCKED", "a slot migration has not finished");
-    await node.scheduler.delay(pollMs);
+  const haveEnded = await waitUntil(node, { pollMs, deadlineMs: stallMsMax }, () => {
     replica.state.requireLeader();
-  }
+    return !engine.slots.rows.has(leftoverRow) && !moves().some((move) => begun.includes(move));
+  });
+  if (!haveEnded) throw new StrongroomError("ERASE_BLOCKED", "a slot migration has not finished");
 }
 
 /** Performs one step. @returns the results that later steps need. */
@@ -159,19 +158,19 @@ const rotate: Step = async (replica, { keys }, _progressed, requests) => {
 const rewrite: Step = async (replica, { keys, commitTs }, progressed) => {
   const { machine, erasures, node } = replica;
   const index = machine.appliedIndex;
-  let last = { sum: -1, atMs: 0 };
-  for (let polls = 1; ; polls++) {
-    const left = await atEveryNode(replica, rewriteCall, { index, keys, commitTs });
-    const now = { sum: left.reduce((all, one) => all + one), atMs: node.clock.monotonicMs() };
-    erasures.noteBytesLeft(Math.max(...left));
-    if (now.sum === 0) return {};
-    if (now.sum !== last.sum && last.sum >= 0) progressed();
-    if (now.sum !== last.sum) last = now;
-    if (now.atMs - last.atMs > stallMsMax)
-      throw new StrongroomError("ERASE_BLOCKED", "re-encryption has stalled: is a disk full?");
-    await node.scheduler.delay(pollBackoff(polls));
+  let bytesLeft = -1;
+  const policy = { pollMs: pollBackoff, deadlineMs: stallMsMax, progress: () => bytesLeft };
+  const isDone = await waitUntil(node, policy, async () => {
     replica.state.requireLeader();
-  }
+    const left = await atEveryNode(replica, rewriteCall, { index, keys, commitTs });
+    const sum = left.reduce((all, one) => all + one);
+    erasures.noteBytesLeft(Math.max(...left));
+    if (sum !== bytesLeft && bytesLeft >= 0) progressed();
+    bytesLeft = sum;
+    return sum === 0;
+  });
+  if (isDone) return {};
+  throw new StrongroomError("ERASE_BLOCKED", "re-encryption has stalled: is a disk full?");
 };
 
 const retireKeys: Step = async (replica, cycle, progressed, requests) => {

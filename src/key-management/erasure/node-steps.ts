@@ -6,6 +6,7 @@
  */
 
 import { StrongroomError } from "../../base/errors.ts";
+import { waitUntil } from "../../base/wait-until.ts";
 import { definePeerCall } from "../../replica/api/peer-call.ts";
 import { flushDeletions } from "../../replica/flush/deletions.ts";
 import type { CycleRow, NodeCounts } from "../../replica/shared/erasure-rows.ts";
@@ -17,20 +18,21 @@ import type { ErasureReplica } from "./erasure-replica.ts";
 import { erasureStep } from "./peers.ts";
 import { rewriteBytesPerSecond } from "./schedule.ts";
 
-const behindMsMax = 5000;
+/** A node that is behind is reported once it has applied no entry for this long. */
+const stallMsMax = 5000;
 const pollMs = 10;
 
 /** Resolves once the node has applied an entry and can write to its store. @throws PEER_BEHIND. */
 async function reach(replica: ErasureReplica, index: number): Promise<void> {
   const { machine, storageKeys, executor, node } = replica;
-  for (let waitedMs = 0; ; waitedMs += pollMs) {
+  const progress = (): number => Math.min(machine.appliedIndex, index);
+  const isReady = await waitUntil(node, { pollMs, deadlineMs: stallMsMax, progress }, () => {
     replica.state.requireHealthy();
     const isThere = machine.appliedIndex >= index && !executor.effectsPending;
-    if (isThere && storageKeys.mayWrite && replica.state.isServing) return;
-    if (waitedMs >= behindMsMax)
-      throw new StrongroomError("PEER_BEHIND", `at entry ${machine.appliedIndex} of ${index}`);
-    await node.scheduler.delay(pollMs);
-  }
+    return isThere && storageKeys.mayWrite && replica.state.isServing;
+  });
+  if (!isReady)
+    throw new StrongroomError("PEER_BEHIND", `at entry ${machine.appliedIndex} of ${index}`);
 }
 
 /** Flushes all deletions up to an entry to the store. */

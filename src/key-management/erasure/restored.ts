@@ -4,7 +4,9 @@
  * deleted records would end up in the next backup, so the restore also destroys the old keys.
  * @module
  */
+
 import { StrongroomError } from "../../base/errors.ts";
+import { waitUntil } from "../../base/wait-until.ts";
 import { flushDeletions } from "../../replica/flush/deletions.ts";
 import type { Marks } from "../../replica/shared/erasure-rows.ts";
 import { Args } from "../../state/commands/args.ts";
@@ -54,15 +56,16 @@ async function rewrite(replica: ErasureReplica, keyId: number, progress: Progres
   const { compactor } = store;
   const { bytesLeft: bytes } = compactor.rewriteProgress(keyId);
   compactor.order({ keyId, bytesPerSecond: Number.POSITIVE_INFINITY, paused: false });
-  for (; ; await node.scheduler.delay(pollMs)) {
+  await waitUntil(node, { pollMs }, async () => {
     const { segmentsLeft, corrupted, bytesLeft } = compactor.rewriteProgress(keyId);
-    if (segmentsLeft === 0) break;
+    if (segmentsLeft === 0) return true;
     if (corrupted > 0)
       throw new StrongroomError("KEY_IN_USE", `key ${keyId} has corrupted segments`);
     // A full disk or a failed write ends the wait here.
     await replica.flusher.flush();
     progress(`erasing the records of key ${keyId}`, 1 - bytesLeft / bytes);
-  }
+    return false;
+  });
   compactor.withdraw(keyId);
 }
 
