@@ -11,6 +11,7 @@
 
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import { withTimeout } from "../base/timeout.ts";
+import { waitUntil } from "../base/wait-until.ts";
 import type { Encryption } from "../control/guards.ts";
 import { registerWriter, rotateSoon } from "../key-management/register.ts";
 import type { Replica } from "../replica/replica.ts";
@@ -154,7 +155,7 @@ export class Leadership {
     const { applier, node } = replica;
     this.term++;
     replica.role.follow(this.notLeader());
-    while (!applier.idle && !this.ends) await node.scheduler.delay(pollMs);
+    await waitUntil(node, { pollMs }, () => applier.idle || this.ends);
     void this.settle(this.term).catch(() => {});
   }
 
@@ -182,7 +183,7 @@ export class Leadership {
     // Another node may have applied an entry that the log has lost.
     if (this.log.isLost || last < machine.appliedIndex) proposer.abandon();
     const isOver = (): boolean => this.ends || this.term !== term;
-    while (machine.appliedIndex < last && !isOver()) await node.scheduler.delay(pollMs);
+    await waitUntil(node, { pollMs }, () => machine.appliedIndex >= last || isOver());
     if (!isOver()) proposer.giveUp(this.notLeader());
   }
 
@@ -207,7 +208,10 @@ export class Leadership {
   /** Ends the membership. Must be called before the group stops. */
   async stop(): Promise<void> {
     this.stopping = true;
-    const { proposer, node } = this.replica;
+    const { proposer, node, storageKeys, state } = this.replica;
+    // An unregistered store cannot be flushed, so it would lack the entries of this takeover.
+    if (this.log.leads && !storageKeys.mayWrite && state.haltedBy === null)
+      await withTimeout(node.scheduler, outcomeMsMax, this.registering);
     proposer.refuse(new StrongroomError("NODE_STOPPING"));
     if (this.log.leads) await this.drained();
     // This also hands over leadership, but does not wait long for an unreachable log.

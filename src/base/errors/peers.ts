@@ -144,6 +144,14 @@ export const peerErrors = {
       "choose the history to keep with `strongroom cluster recover --from NODE`; `strongroom " +
       "cluster detach` makes a copy of any other node readable",
   },
+  RECOVERY_MOVE_INCOMPLETE: {
+    retryable: false,
+    what: "the nodes stopped before they had stored the last entries of the log in the old etcd",
+    kept: "the old etcd still has those entries, and every node keeps its data",
+    todo:
+      "start the nodes with the old `--etcd`, run `strongroom cluster recover --nodes N " +
+      "--cancel-move`, stop them with SIGTERM, and repeat the move",
+  },
   RECOVERY_LATER_ENTRIES: {
     retryable: false,
     what: "the log in etcd has entries that none of the running nodes has applied",

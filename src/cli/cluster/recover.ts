@@ -7,7 +7,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { Command } from "commander";
 import { StrongroomError } from "../../base/errors.ts";
 import { positionAt } from "../../control/positions.ts";
-import type { RecoveryProgress } from "../../replica/api/recovery-api.ts";
+import type { RecoveryNode, RecoveryProgress } from "../../replica/api/recovery-api.ts";
 import { print } from "../admin/print.ts";
 import { addTarget, clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
@@ -28,7 +28,7 @@ const stepSeconds = 10;
 const states = {
   ready: "has reported its position",
   empty: "has no data of its own, and does not count",
-  busy: "is still applying the log",
+  busy: "has not reported its final position yet",
   halted: "has halted: restart it",
   unreachable: "is not responding: check its peer port, or stop it",
 } as const;
@@ -45,9 +45,18 @@ function positions({ nodes, logLast }: RecoveryProgress): string[] {
   return [...renderTable([["node", "entry", "session", "state"], ...rows]), log];
 }
 
+function nodeLine({ nodeId, state, index }: RecoveryNode, logLast: number): string {
+  if (state !== "busy" || index >= logLast) return `  ${nodeId} ${states[state]}`;
+  return `  ${nodeId} is applying the log, and has reached entry ${index} of ${logLast}`;
+}
+
 function progressLines(progress: RecoveryProgress, count: number, from: string): string[] {
-  const { phase, leftMs, nodes, chosen } = progress;
-  if (phase === "starting") return [`node ${chosen} continues the log; waiting for a leader`];
+  const { phase, leftMs, nodes, chosen, logLast } = progress;
+  if (phase === "starting") {
+    const failed = nodes.filter(({ state }) => state === "halted" || state === "unreachable");
+    const lines = failed.map((one) => nodeLine(one, logLast));
+    return [`node ${chosen} continues the log; waiting for a leader`, ...lines];
+  }
   if (phase === "closed") {
     if (leftMs === 0) return ["checking that no node of the group is running in another etcd"];
     const seconds = Math.ceil(leftMs / 1000 / stepSeconds) * stepSeconds;
@@ -56,10 +65,16 @@ function progressLines(progress: RecoveryProgress, count: number, from: string):
   const ready = nodes.filter(({ state }) => state === "ready").length;
   const missing = from === "" ? `${ready} of ${count} nodes with data are ready` : `node ${from}`;
   const others = nodes.filter(({ state }) => state !== "ready");
-  return [`waiting: ${missing}`, ...others.map((one) => `  ${one.nodeId} ${states[one.state]}`)];
+  return [`waiting: ${missing}`, ...others.map((one) => nodeLine(one, logLast))];
 }
 
-function conclude(context: CliContext, options: Options, progress: RecoveryProgress): void {
+/** @param oldEnd - The last entry in the etcd from which the group has moved, or 0. */
+function conclude(
+  context: CliContext,
+  options: Options,
+  progress: RecoveryProgress,
+  oldEnd: number,
+): void {
   const { phase, nodes, logLast, chosen } = progress;
   const index = nodes.find(({ nodeId }) => nodeId === chosen)?.index;
   const done = `recovered: the log continues after entry ${index} with the data of node ${chosen}`;
@@ -72,7 +87,9 @@ function conclude(context: CliContext, options: Options, progress: RecoveryProgr
       : [...positions(progress), ...(phase === "done" ? [done] : [])],
   );
   if (phase === "fork") throw new StrongroomError("RECOVERY_FORK");
-  if (phase === "later-entries") throw new StrongroomError("RECOVERY_LATER_ENTRIES");
+  if (phase !== "later-entries") return;
+  const isInOldHome = oldEnd > logLast && nodes.every((one) => one.index < oldEnd);
+  throw new StrongroomError(isInOldHome ? "RECOVERY_MOVE_INCOMPLETE" : "RECOVERY_LATER_ENTRIES");
 }
 
 async function recover({ context, stop, parts }: RecoverDeps, options: Options): Promise<void> {
@@ -95,7 +112,7 @@ async function recover({ context, stop, parts }: RecoverDeps, options: Options):
     const step: unknown = await client.recoverLog(request);
     const progress = step as RecoveryProgress;
     if (!["closed", "positions", "starting"].includes(progress.phase))
-      return conclude(context, options, progress);
+      return conclude(context, options, progress, end?.index ?? 0);
     const text = progressLines(progress, nodes, from).join("\n");
     if (text !== shown) context.err(text);
     shown = text;

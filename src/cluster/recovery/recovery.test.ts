@@ -65,6 +65,55 @@ test("recovery: keys whose entries are lost give way to new keys with the same i
   expect(other.node.keys.keyring().active.log).toBe(keyId);
 });
 
+test("recovery: it is not done until the node can flush, however long that takes", async () => {
+  const cluster = new TestCluster();
+  const { group } = cluster;
+  await (await cluster.open("a")).node.close();
+  await cluster.storage.connect().recovery.close();
+  let skippedMs = 0;
+  const clock = { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + skippedMs };
+  const { node } = closing(await cluster.start("a", {}, { clock }));
+  const request = { id: fresh(), nodes: 1, from: "" };
+  const step = async () => (await node.cluster?.recover(request))?.phase;
+  // The node wins the election, but its registration does not reach the log.
+  group.attempted = () => {
+    group.answers = false;
+  };
+  await until(async () => (await step()) === "starting");
+  await until(() => !group.answers);
+  const elected = await step();
+  skippedMs = 120_000;
+  const later = await step();
+  group.attempted = () => {};
+  group.answers = true;
+  group.changed();
+  expect([elected, later]).toEqual(["starting", "starting"]);
+  await until(async () => (await step()) === "done");
+  await node.close();
+  expect(node.status().durableIndex).toBe(group.last);
+});
+
+test("recovery: a node that is stopped during its takeover stores the whole log", async () => {
+  const cluster = new TestCluster();
+  const { group } = cluster;
+  await (await cluster.open("a")).node.close();
+  await cluster.storage.connect().recovery.close();
+  const started = closing(await cluster.start("a"));
+  group.attempted = () => {
+    group.answers = false;
+  };
+  await recover(started, {}, ({ phase }) => phase === "starting");
+  await until(() => !group.answers);
+  const closed = started.node.close();
+  await expect(started.node.joined).rejects.toMatchObject({ code: "NODE_STOPPING" });
+  await systemScheduler.yieldNow();
+  group.attempted = () => {};
+  group.answers = true;
+  group.changed();
+  await closed;
+  expect(started.node.status().durableIndex).toBe(group.last);
+});
+
 /** Runs one of two founders for a simulated minute. @returns true if it has created a database. */
 async function founds(prepare: (storage: SharedStorage) => void, isOtherRunning = true) {
   const storage = new SharedStorage(systemScheduler);

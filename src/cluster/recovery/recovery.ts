@@ -13,6 +13,7 @@ import { TurnQueue } from "../../base/turn-queue.ts";
 import { activeKey } from "../../control/document.ts";
 import { type Position, positionAt } from "../../control/positions.ts";
 import { entryHeaderIn } from "../../formats/codec/log-entry.ts";
+import type { NodeStatus } from "../../replica/api/api.ts";
 import { askPositions, type PositionAnswer } from "../../replica/api/ask-positions.ts";
 import { definePeerCall } from "../../replica/api/peer-call.ts";
 import type { Peers } from "../../replica/api/peers.ts";
@@ -63,8 +64,6 @@ export const adoptCall = definePeerCall(
 
 /** No lease is valid for more than 30 s, and clock rates may differ by 10 %. */
 const readWindowsMs = 33_000;
-/** The recovery times out after this long, even if there is no leader yet. */
-const startMsMax = 60_000;
 const jobsMax = 16;
 /** With a leaked peer key, the directory could show a generation that has no successor. */
 const listedGenerationMax = 2 ** 32;
@@ -84,7 +83,7 @@ interface Job {
   /** True once the job has seen the log closed. It never closes a reopened log again. */
   hasClosed: boolean;
   /** Set once the job has told a node to continue the log, because the reply may be lost. */
-  ordered: { member: Member; progress: Progress; atMs: number } | null;
+  ordered: { member: Member; progress: Progress } | null;
 }
 
 /** What a step has read before the positions. */
@@ -204,8 +203,7 @@ export class Recovery {
     if (objection !== null) return { ...progress, phase: objection };
     const succession = successionOf(request, answers, closed);
     const starting = { ...progress, phase: "starting", chosen: member.nodeId } as const;
-    const atMs = this.deps.present().node.clock.monotonicMs();
-    job.ordered = { member, progress: starting, atMs };
+    job.ordered = { member, progress: starting };
     try {
       const { ignoresBackup = false } = request;
       const order = { closure, position: report.position, ...succession, ignoresBackup };
@@ -235,13 +233,30 @@ export class Recovery {
     return lacking >= answers.length ? "later-entries" : "fork";
   }
 
-  private async starting({ member, progress, atMs }: NonNullable<Job["ordered"]>) {
-    const { node } = this.deps.present();
-    const status = await this.deps.peers.atNode(member, statusCall).catch(() => null);
-    const serves = status?.state === "serving" && typeof status.cluster?.leader === "string";
-    const isOver = serves || node.clock.monotonicMs() - atMs > startMsMax;
-    return isOver ? { ...progress, phase: "done" as const } : progress;
+  /**
+   * Waits without a time limit, because a large store takes long to reopen. An election is not
+   * enough: a node cannot flush until it has joined, so after a stop no store would have the
+   * entries that the recovery has appended.
+   */
+  private async starting({ member, progress }: NonNullable<Job["ordered"]>): Promise<Progress> {
+    const statusAt = (one: Member) => this.deps.peers.atNode(one, statusCall).catch(() => null);
+    const status = await statusAt(member);
+    const state = status === null ? "unreachable" : status.state === "halted" ? "halted" : "busy";
+    // If the chosen node has failed, another one with the same data may have taken over.
+    const others = state === "busy" ? [] : runningNodes(this.deps.present().log);
+    const statuses = [status, ...(await Promise.all(others.map(statusAt)))];
+    if (statuses.some(hasJoined)) return { ...progress, phase: "done" };
+    const nodes = progress.nodes.map(
+      (one): RecoveryNode => (one.nodeId === member.nodeId ? { ...one, state } : one),
+    );
+    return { ...progress, nodes };
   }
+}
+
+/** True if the node has registered its store, and is the leader or can reach it. */
+function hasJoined(status: NodeStatus | null): boolean {
+  const cluster = status?.state === "serving" ? status.cluster : undefined;
+  return cluster !== undefined && cluster.leader !== null && cluster.cutOff === null;
 }
 
 /** The history that the next generation follows. @throws RECOVERY_GROUP_EXISTS. */
