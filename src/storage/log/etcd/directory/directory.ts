@@ -5,7 +5,9 @@
  * conditional on the revisions that it has read. See docs/formats/etcd.md.
  * @module
  */
+
 import { crc32 } from "node:zlib";
+import { assert } from "../../../../base/assert.ts";
 import { isStrongroomError, StrongroomError } from "../../../../base/errors.ts";
 import type { Clock, Scheduler } from "../../../../base/ports.ts";
 import { withTimeout } from "../../../../base/timeout.ts";
@@ -261,8 +263,9 @@ export class EtcdDirectory implements GroupDirectory {
 
   /** Writes everything but the liveness records. @param slots - Null unless this node leads. */
   private async copyGroup(seen: Snapshot, permit: CopyPermit, slots: string | null): Promise<void> {
-    const { keys, copied, options } = this;
-    const trust = this.trust as DirectoryTrust;
+    const { keys, copied, options, trust } = this;
+    assert(trust !== null, "a group is copied before its keys are known");
+    assert(slots === null || permit.leader, "slots are published without a permit");
     const compare = [
       writtenAt(copied.keyring, seen.document?.modRevision ?? 0),
       writtenAt(copied.leader, seen.leader?.modRevision ?? 0),
@@ -287,6 +290,9 @@ export class EtcdDirectory implements GroupDirectory {
         set(keys.removalOf(group), undefined, "");
     }
     if (success.length === 0) return;
+    assert(compare.length <= operationsMax, "a copy does not fit into one transaction");
+    const isConditional = ({ key }: Operation) => compare.some((one) => one.key.equals(key));
+    assert(success.every(isConditional), "a write could replace a newer copy");
     if (!(await this.attempt(this.channel, { compare, success })).succeeded) {
       // Clients are waiting for the slots of a migration, so the next call of `publish` retries.
       if (slots !== null) this.claim = null;

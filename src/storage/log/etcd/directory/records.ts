@@ -4,6 +4,7 @@
  * the only evidence of that, so it is deleted only once it has fallen silent.
  * @module
  */
+import { assert } from "../../../../base/assert.ts";
 import type { ForeignMember } from "../../cluster-directory.ts";
 import type { LivenessKeys } from "../../cluster-log.ts";
 import type { Operation } from "../client/requests.ts";
@@ -52,6 +53,7 @@ export class RecordCopies {
    * @param readMs - When the read of `copies` started and ended, on the monotonic clock.
    */
   load(copies: Records, originals: Records, readMs: { start: number; end: number }): void {
+    assert(readMs.start <= readMs.end, "a read has ended before it started");
     const { homeClocks } = this;
     this.copies = copies;
     this.originals = originals;
@@ -88,7 +90,9 @@ export class RecordCopies {
 
   /** The id is untrusted and ends up in an operator's terminal. */
   private nodeIdOf(name: string): string {
-    const { nodeId } = decodeLiveness((this.copies.get(name) as KeyValue).value);
+    const copy = this.copies.get(name);
+    assert(copy !== undefined, "a foreign record is not among the copies");
+    const { nodeId } = decodeLiveness(copy.value);
     return /^[\x20-\x7e]{1,255}$/.test(nodeId) ? nodeId : "?";
   }
 
@@ -108,6 +112,7 @@ export class RecordCopies {
     }
     let room = recordsMax - copies.size;
     for (const [name, original] of originals) {
+      assert(!foreign.has(name), "a record of the home counts as foreign");
       const copy = copies.get(name);
       if (copy === undefined ? room <= 0 : copy.value.equals(original.value)) continue;
       if (!this.isValid(name, original, keys)) continue;

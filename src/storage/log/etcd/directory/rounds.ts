@@ -2,6 +2,7 @@
  * Runs a task regularly and on demand, one run at a time.
  * @module
  */
+import { assert } from "../../../../base/assert.ts";
 import type { Scheduler } from "../../../../base/ports.ts";
 import { Signal } from "../../../../base/signal.ts";
 
@@ -30,7 +31,8 @@ export class Rounds {
   /** Resolves after a run that started after the call. Concurrent callers share that run. */
   run(): Promise<void> {
     this.next ??= this.running.then(() => {
-      this.running = this.next as Promise<void>;
+      assert(this.next !== null, "a round has started twice");
+      this.running = this.next;
       this.next = null;
       return this.isStopped ? undefined : this.task();
     });
