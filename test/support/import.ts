@@ -64,7 +64,14 @@ export async function ends(status: number, ...words: string[]): Promise<string> 
 export async function following(...words: string[]): Promise<Process> {
   const child = importer(...words);
   follower = child;
-  await until(() => !child.alive || child.output.includes("follows the source"));
+  // A large import may take any time on a busy machine, but it must keep reporting its progress.
+  while (child.alive && !child.output.includes("follows the source")) {
+    const { output } = child;
+    await until(
+      () => !child.alive || child.output !== output,
+      () => output,
+    );
+  }
   expect(child.alive, child.output).toBe(true);
   return child;
 }

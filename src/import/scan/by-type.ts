@@ -9,7 +9,7 @@ import { ReplyError, type Value } from "../../resp/values.ts";
 import { doubleOf } from "../../state/commands/doubles.ts";
 import { jsonParts } from "../../state/commands/rdb/json.ts";
 import { rdbType } from "../../state/commands/rdb/payload.ts";
-import { encodeLength, encodeString } from "../../state/commands/rdb/strings.ts";
+import { encodeLength } from "../../state/commands/rdb/strings.ts";
 import { timedHashVersion, timedTable } from "../../state/commands/rdb/timed-hash.ts";
 import type { RdbValue } from "../rdb/records.ts";
 import type { ScanSource } from "./source.ts";
@@ -21,6 +21,9 @@ export const version = timedHashVersion.valkey;
 const rememberedMax = 1_000_000;
 
 const otherValue = /^(WRONGTYPE|Existing key has wrong|NOGROUP|ERR no such key)/;
+
+/** The loader decodes the data at once, so compressing it would only cost time. */
+const plainString = (value: Buffer): Buffer[] => [encodeLength(value.length), value];
 
 /** The key was deleted or replaced while it was being read. */
 export class KeyChanged extends Error {}
@@ -70,7 +73,7 @@ async function collect<Row>(
 async function readString(source: ScanSource, key: Buffer): Promise<RdbValue> {
   const value = (await ask(source, "GET", key)) as Buffer | null;
   if (value === null) throw new KeyChanged();
-  return { type: rdbType.string, version, parts: [encodeLength(value.length), value] };
+  return { type: rdbType.string, version, parts: plainString(value) };
 }
 
 async function readDocument(source: ScanSource, key: Buffer): Promise<RdbValue> {
@@ -86,17 +89,19 @@ function readList(source: ScanSource, key: Buffer): Promise<RdbValue> {
     for (let at = 0; at < length; at += pageElements)
       yield (await ask(source, "LRANGE", key, `${at}`, `${at + pageElements - 1}`)) as Buffer[];
   }
-  return collect(rdbType.list, pages(), (elements) => elements.map(encodeString));
+  return collect(rdbType.list, pages(), (elements) => elements.flatMap(plainString));
 }
 
 const readSet = (source: ScanSource, key: Buffer): Promise<RdbValue> =>
-  collect(rdbType.set, scanRows(source, "SSCAN", key, 1), (rows) => rows.flat().map(encodeString));
+  collect(rdbType.set, scanRows(source, "SSCAN", key, 1), (rows) =>
+    rows.flat().flatMap(plainString),
+  );
 
 function readSortedSet(source: ScanSource, key: Buffer): Promise<RdbValue> {
   const encode = ([member, text]: Buffer[]): Buffer[] => {
     const score = Buffer.alloc(8);
     score.writeDoubleLE(doubleOf(String(text)));
-    return [encodeString(member), score];
+    return [...plainString(member), score];
   };
   return collect(rdbType.zset, scanRows(source, "ZSCAN", key, 2), (rows) => rows.flatMap(encode));
 }

@@ -7,8 +7,9 @@
  * copies them again. Any other gap is a `FeedGap`, after which the import copies everything again.
  * @module
  */
+import { assert } from "../../base/assert.ts";
 import { streamTypes } from "../../state/commands/rdb/payload.ts";
-import type { RedisClient } from "../client.ts";
+import type { RedisClient, Send } from "../client.ts";
 import type { Findings } from "../findings.ts";
 import type { RdbInput } from "../rdb/input.ts";
 import { type LoaderOptions, RdbLoader } from "../rdb/loader.ts";
@@ -27,6 +28,7 @@ const waitingKeysMax = 200_000;
 /** A key that takes longer to copy is large. It then rests for a multiple of that time. */
 const largeKeyMs = 20;
 const restFactor = 10;
+const progressBytes = 256 * 1024;
 /** This many keys of the target show whether the source has lost its data. */
 const sampleKeys = 500;
 
@@ -42,7 +44,7 @@ interface FollowerParts {
   readonly clients: readonly RedisClient[];
   readonly findings: Findings;
   readonly report: Report;
-  /** Called after each batch. */
+  /** Called after each batch, and repeatedly during a large one. */
   progressed(): void;
 }
 
@@ -51,6 +53,8 @@ const keyNamed = (name: string): Buffer => Buffer.from(name, "latin1");
 export class ScanFollower {
   /** The number of keys that were copied, including repetitions. */
   copied = 0;
+  /** The size of their RDB data, including the part of a large value that has been sent. */
+  copiedBytes = 0;
   readonly parts: FollowerParts;
   /** The source's status before the copy. */
   readonly first: SourceStatus;
@@ -69,6 +73,7 @@ export class ScanFollower {
   private keyMs = 0;
 
   private constructor(parts: FollowerParts, first: SourceStatus, hasSeveralDatabases: boolean) {
+    assert(parts.clients.length === parts.target.groups.length, "a group has no connection");
     this.parts = parts;
     this.first = first;
     this.hasSeveralDatabases = hasSeveralDatabases;
@@ -187,6 +192,7 @@ export class ScanFollower {
   async *reread(): AsyncGenerator<RdbInput> {
     const { source, master, feed } = this.parts;
     const read = (database: number, keys: readonly Buffer[]) => this.values.read(database, keys);
+    assert(this.fullCopyMs > 0, "keys are verified before all of them were copied");
     await feed?.catchUp();
     const changed = [...(feed?.dirty ?? [])];
     const suspects = (await source.databases()).map((database) => {
@@ -285,19 +291,28 @@ export class ScanFollower {
     return streams;
   }
 
-  private load(input: RdbInput, client: RedisClient, loaded: LoaderOptions["loaded"]) {
+  private async load(input: RdbInput, client: RedisClient, loaded: LoaderOptions["loaded"]) {
     const { findings, target, report } = this.parts;
     checkStop(report);
-    return new RdbLoader({
+    const before = this.copiedBytes;
+    const send: Send = (...words) => {
+      if (before + input.position >= this.copiedBytes + progressBytes) {
+        this.copiedBytes = before + input.position;
+        this.parts.progressed();
+      }
+      return client.send(...words);
+    };
+    await new RdbLoader({
       input,
       findings,
       databaseCount: target.databaseCount,
       shiftsExpiries: false,
       takes: () => true,
-      send: stoppable(client.send, report),
+      send: stoppable(send, report),
       select: (database) => selectIn(client, database),
       loaded,
     }).run();
+    this.copiedBytes = before + input.position;
   }
 
   /** Divides the duration of a batch among its keys by size. */

@@ -60,10 +60,15 @@ export async function fenceOthers(client: RedisClient, owner: string): Promise<v
   await client.exchange(others.map(([, id]) => ["CLIENT", "KILL", "ID", id]));
 }
 
+function requireRecord(record: ImportRecord | null): ImportRecord {
+  if (record === null) throw takenOver();
+  return record;
+}
+
 /** Makes, renews or withdraws the request for the cut-over. */
 function changeRequest(client: RedisClient, route: Route, change: Pick<ImportRecord, "finisher">) {
-  return updateRecord(client, route, (present) => {
-    if (present === null) throw takenOver();
+  return updateRecord(client, route, (found) => {
+    const present = requireRecord(found);
     return { ...present, ...change, finisherPosition: present.position };
   });
 }
@@ -76,7 +81,10 @@ async function watchRecord(
   isDone: (record: ImportRecord) => boolean,
 ): Promise<ImportRecord> {
   for (let last = -1, stalledMs = 0; ; stalledMs += heartbeatMs / 2) {
-    const record = await readRecord(client, route.recordKey);
+    // A busy target may answer reads while the heartbeat is queued. A write waits behind it.
+    const record = await (stalledMs < stallMsMax
+      ? readRecord(client, route.recordKey)
+      : updateRecord(client, route, requireRecord));
     if (record === null) throw takenOver();
     if (record.position !== last) stalledMs = 0;
     last = record.position;

@@ -3,13 +3,15 @@
  * and follows them until the cut-over. After any lost connection, a new session starts over.
  * @module
  */
+
 import { setTimeout as delay } from "node:timers/promises";
+import { assert } from "../../base/assert.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Endpoint, RedisClient } from "../client.ts";
 import type { Findings } from "../findings.ts";
 import { copyIndexes } from "../indexes/copy.ts";
 import { type ImportRecord, readRecord } from "../record.ts";
-import { checkStop, type ImportRequest, SharedReport } from "../report.ts";
+import { checkStop, type ImportRequest, mebibytes, SharedReport } from "../report.ts";
 import { mastersOf, type Shard } from "../shards.ts";
 import { type Route, type Target, takenOver, together } from "../target.ts";
 import { checkMasters, cutOver, forAll, quietMs, replaceLibraries } from "./cut-over.ts";
@@ -64,11 +66,13 @@ export class ScanSession {
    */
   async run(copied: () => void): Promise<void> {
     const { report, task } = this;
+    assert(this.clients.length === 0, "a session is run twice");
     try {
       const keeper = await this.connect(task.route.group);
       for (const master of await mastersOf(task.request.source)) await this.addFollower(master);
       await this.claim(keeper);
       await together([this.work(keeper, copied), this.beat(keeper)], () => report.stop());
+      assert(this.phase === "finishing", "a session has ended without a cut-over");
     } finally {
       this.isLost = this.clients.some(({ isLost }) => isLost);
       for (const client of this.clients) client.close();
@@ -151,6 +155,7 @@ export class ScanSession {
   }
 
   private async work(keeper: RedisClient, copied: () => void): Promise<void> {
+    assert(this.task.isOwner, "keys are copied before the record is claimed");
     const { followers, report } = this;
     // Without a feed, only a copy during the cut-over counts.
     if (followers.every(({ parts }) => parts.feed !== null)) {
@@ -183,6 +188,7 @@ export class ScanSession {
 
   /** @returns true if the import has finished. */
   private async finishOnRequest(keeper: RedisClient): Promise<boolean> {
+    assert(this.phase !== "finishing", "the import continues after its cut-over");
     const { request, findings } = this.task;
     if (!request.finishes && this.finisher === undefined) return false;
     this.status = "checking that the writes have stopped, and copying the last changes";
@@ -210,7 +216,7 @@ export class ScanSession {
     return copyIndexes({ masters, target, findings }, this.report);
   }
 
-  private sum(count: "copied" | "waiting"): number {
+  private sum(count: "copied" | "copiedBytes" | "waiting"): number {
     return this.followers.reduce((sum, follower) => sum + follower[count], 0);
   }
 
@@ -223,7 +229,8 @@ export class ScanSession {
   /** @param withPause - The estimate visits all streams, so it is not made for every batch. */
   private showProgress(withPause = false): void {
     const copied = `${this.sum("copied")} keys`;
-    if (this.phase === "loading") this.status = `loading: ${copied}`;
+    if (this.phase === "loading")
+      this.status = `loading: ${copied}, ${mebibytes(this.sum("copiedBytes"))}`;
     else if (withPause) {
       const state = `${copied} copied, ${this.sum("waiting")} waiting`;
       this.status = `following the source: ${state}; expected pause ${this.pauseText()}`;

@@ -37,7 +37,8 @@ export async function* scanKeys(client: RedisClient): AsyncGenerator<Buffer[]> {
 
 export class ScanSource {
   readonly client: RedisClient;
-  private selected = 0;
+  /** The database that the connection has selected. */
+  selected = 0;
   private readonly hidden = new Set<string>();
   private hasFieldExpiries: Promise<boolean> | undefined;
 

@@ -3,6 +3,7 @@
  * first, which bounds the memory of both sides.
  * @module
  */
+import { assert } from "../../base/assert.ts";
 import { ReplyError, type Value } from "../../resp/values.ts";
 import { isPayload } from "../../state/commands/rdb/payload.ts";
 import { type Findings, keyText } from "../findings.ts";
@@ -33,6 +34,9 @@ const lengthCommands: Readonly<Record<string, string>> = {
   hash: "HLEN",
   stream: "XLEN",
 };
+
+/** An error or an invalid reply counts as 0. */
+const sizeIn = (reply: Value): number => Math.max(0, Number(reply) || 0);
 
 interface SizedKey {
   readonly key: Buffer;
@@ -85,18 +89,20 @@ export class ValueSource {
   private async measure(keys: readonly Buffer[]): Promise<SizedKey[]> {
     const { source } = this;
     const usages = await source.optional(keys.map((key) => ["MEMORY", "USAGE", key]));
-    if (usages !== null) return keys.map((key, n) => ({ key, bytes: Number(usages[n]) || 0 }));
+    if (usages !== null) return keys.map((key, n) => ({ key, bytes: sizeIn(usages[n]) }));
     const types = (await this.askEach("TYPE", keys)).map(String);
     const lengths = await source.client.exchange(
       keys.map((key, n) => [lengthCommands[types[n]] ?? "EXISTS", key]),
     );
     return keys.map((key, n) => {
-      const length = Number(lengths[n]) || 0;
+      const length = sizeIn(lengths[n]);
       return { key, bytes: types[n] === "string" ? length : length * elementBytes };
     });
   }
 
   private async readBatch(database: number, batch: readonly SizedKey[]): Promise<Batch> {
+    const bytes = batch.reduce((sum, one) => sum + one.bytes, 0);
+    assert(batch.length === 1 || bytes <= batchBytesMax, "a large key is not alone in its batch");
     const keys = batch.map(({ key }) => key);
     const payloads = (await this.isDumped(batch[0]))
       ? await this.source.optional(keys.map((key) => ["DUMP", key]))
@@ -105,6 +111,7 @@ export class ValueSource {
       keys.map((key, n) => this.valueOf(database, key, payloads?.[n])),
     );
     const expiries = await this.expiriesOf(keys);
+    assert(this.source.selected === database, "a batch was read from another database");
     const records = new Map<number, Buffer[][]>();
     for (const [n, value] of values.entries()) {
       if (value === null || expiries[n] === -2n) continue;
