@@ -62,7 +62,13 @@ export class Database {
       this.kind === "node"
         ? [join(scripts, "strongroom.sh"), ...node]
         : [join(scripts, "cluster.sh"), "--data-dir", folder];
-    const env = { ...process.env, HOME: folder, STRONGROOM_ROTATE_AFTER: `${periodS}s` };
+    const env = {
+      ...process.env,
+      HOME: folder,
+      STRONGROOM_ROTATE_AFTER: `${periodS}s`,
+      SOAK_FOLDER: folder,
+      NODE_OPTIONS: `--require ${JSON.stringify(join(import.meta.dirname, "live-objects.cjs"))}`,
+    };
     const child = spawn("sh", [...command, ...flags], { env, stdio: ["ignore", "pipe", "pipe"] });
     this.child = child;
     let output = "";
@@ -98,7 +104,8 @@ export class Database {
   }
 
   /**
-   * The highest figures among the processes, by the names of their charts.
+   * The highest figures among the processes, by the names of their charts. Live objects are added
+   * up, so that the leader cannot hide a leak in a follower.
    * @throws if a process has exited, because a restart would hide a leak.
    */
   resources(): Record<string, number> {
@@ -107,8 +114,13 @@ export class Database {
       Math.max(...this.processes.filter((row) => row.kind === kind).map(of));
     const memory = ({ pid }: ProcessRow): number => memoryOf(pid, "VmRSS") / mebibyte;
     const etcdFile = ({ dataDir }: ProcessRow): number => bytesIn(join(dataDir, "member/snap/db"));
+    const live = ({ pid }: ProcessRow): { objects: number; promises: number } =>
+      JSON.parse(readFileSync(join(this.folder, `live-objects-${pid}.json`), "utf8"));
+    const counts = this.processes.filter(({ kind }) => kind === "node").map(live);
     return {
       "Memory (MiB)": most("node", memory),
+      "Live objects": counts.reduce((sum, { objects }) => sum + objects, 0),
+      "Live promises": counts.reduce((sum, { promises }) => sum + promises, 0),
       "File descriptors": most("node", ({ pid }) => readdirSync(`/proc/${pid}/fd`).length),
       "Data directory (MiB)": most("node", ({ dataDir }) => bytesIn(dataDir)) / mebibyte,
       "Backup (MiB)": bytesIn(join(this.folder, "backup")) / mebibyte,

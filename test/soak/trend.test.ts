@@ -10,6 +10,8 @@ const isGrowing = (name: string, at: (minute: number) => number): boolean =>
 
 test("soak: only a series that keeps rising counts as growing", () => {
   expect(isGrowing("Memory (MiB)", (minute) => 200 + minute)).toBe(true);
+  expect(isGrowing("Live objects", (minute) => 80_000 + 300 * minute)).toBe(true);
+  expect(isGrowing("Live promises", (minute) => 300 + 10 * minute)).toBe(true);
   expect(isGrowing("File descriptors", (minute) => 40 + minute)).toBe(true);
   expect(isGrowing("Memory (MiB)", (minute) => 100 + 10 * Math.min(minute, 15))).toBe(false);
   expect(isGrowing("Backup (MiB)", (minute) => 50 + 20 * (minute % 7))).toBe(false);

@@ -23,7 +23,7 @@ export function trendOf(name: string, values: readonly number[]) {
   const typical = isLatency ? (part: readonly number[]) => percentile(part, 0.5) : mean;
   const middle = typical(values.slice(-2 * third, -third));
   const last = typical(values.slice(-third));
-  const ratioMax = isLatency ? 1.5 : name.includes("emory") ? 1.05 : 1.2;
+  const ratioMax = isLatency ? 1.5 : /memory|objects/i.test(name) ? 1.05 : 1.2;
   return { middle, last, isGrowing: !(last <= middle * ratioMax + 2) };
 }
 

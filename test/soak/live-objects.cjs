@@ -1,0 +1,21 @@
+/**
+ * Loaded into the nodes of a soak test. It regularly counts the objects that survive a full garbage
+ * collection, because a leak of a few megabytes per hour does not show in the memory of a process.
+ */
+const { renameSync, writeFileSync } = require("node:fs");
+const { queryObjects } = require("node:v8");
+const { isMainThread } = require("node:worker_threads");
+
+const everyMs = 30_000;
+const path = `${process.env.SOAK_FOLDER}/live-objects-${process.pid}.json`;
+
+function count() {
+  const counts = { objects: queryObjects(Object), promises: queryObjects(Promise) };
+  writeFileSync(`${path}.new`, JSON.stringify(counts));
+  renameSync(`${path}.new`, path);
+}
+
+if (isMainThread && process.argv.includes("serve")) {
+  count();
+  setInterval(count, everyMs).unref();
+}
