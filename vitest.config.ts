@@ -6,18 +6,8 @@
  * @module
  */
 import { defineConfig } from "vitest/config";
-import { BaseSequencer, type TestSpecification } from "vitest/node";
 import { sized } from "./src/platform/testing/sized.ts";
 import { tagsFor } from "./test/support/needs.ts";
-
-/** Starts the longest files first, so that none of them runs alone at the end. */
-class LongestFirst extends BaseSequencer {
-  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const long = /\/test\/(faults|cluster|keys|etcd|install|smoke|simulation)\//;
-    const rank = ({ moduleId }: TestSpecification): number => (long.test(moduleId) ? 0 : 1);
-    return (await super.sort(files)).sort((a, b) => rank(a) - rank(b));
-  }
-}
 
 /**
  * A node allocates about 25 MiB of buffers when it opens. With V8's defaults, the garbage
@@ -31,8 +21,9 @@ const fewerCollections = [
 const timeoutMs = sized(300_000, 3_600_000);
 const shared = {
   pool: "forks",
-  // More workers than two cores, because many tests wait for timers or for other processes.
-  maxWorkers: 4,
+  // More workers than two cores, because many tests wait for timers or for other processes. Yet
+  // more would starve the nodes, which then rightly raise alarms about their deadlines.
+  maxWorkers: 3,
   // Other versions of V8 may refuse the flags.
   execArgv: process.version.startsWith("v24.") ? fewerCollections : [],
   setupFiles: ["test/support/setup.ts"],
@@ -60,7 +51,6 @@ export default defineConfig(({ mode }) => {
   const tags = tagsFor(mode);
   return {
     test: {
-      sequence: { sequencer: LongestFirst },
       projects: projects
         .filter(({ name }) => mode !== "quick" || name !== "process")
         .map((project) => ({ test: { ...shared, tags, ...project } })),

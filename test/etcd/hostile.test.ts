@@ -237,7 +237,10 @@ test("hostile etcd: a replaced peer key opens no link, liveness record or group"
   const added = await cluster.open("e", { group: 9 });
   await until(() => added.node.engine.slots.rows.get("group:1") === listed());
   await until(() => a.node.engine.slots.rows.has("group:9"));
+  const addedName = `copy/9/life/${added.node.cluster?.self.incarnation}`;
   await Promise.all([added, back].map(({ node }) => node.close()));
+  // A stopping node tries to remove its copy only briefly, and these groups have no other node.
+  for (const name of [oldName, addedName]) await cluster.delete(name);
   await until(() => groupsOf(a).flatMap(({ members }) => members).length === 1);
   for (const name of ["1/keyring", "copy/1/keyring"]) await cluster.put(name, replay);
   await cluster.put(oldName, oldLiveness);

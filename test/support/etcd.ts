@@ -75,6 +75,9 @@ export class EtcdCluster {
       "listen-peer-urls": `http://127.0.0.1:${member.peerPort}`,
       "initial-advertise-peer-urls": `http://127.0.0.1:${member.peerPort}`,
       "initial-cluster": peers.join(),
+      // etcd 3.6 can panic if an election starts while it replays more than 100 entries without a
+      // snapshot ("error scanning unapplied entries"), which happens on a busy machine.
+      "snapshot-count": "100",
       "log-level": "error",
       ...(tls && { "trusted-ca-file": tls.ca, "cert-file": tls.cert, "key-file": tls.key }),
     };
