@@ -2,10 +2,11 @@
  * Finds the end of a value in RDB data without decoding it (rdb.c in Redis 8.8).
  * @module
  */
+
 import { skipJson } from "../../state/commands/rdb/json.ts";
 import { rdbType } from "../../state/commands/rdb/payload.ts";
+import { Invalid, skipStream } from "../../state/commands/rdb/stream-reading.ts";
 import type { RdbReader } from "../../state/commands/rdb/strings.ts";
-import { idBytes } from "../../state/keyspace/streams/ids.ts";
 import { corrupted } from "./input.ts";
 
 function need(valid: boolean): void {
@@ -20,43 +21,6 @@ export function countOf(reader: RdbReader): number {
 
 function times(reader: RdbReader, pass: () => void): void {
   for (let left = countOf(reader); left > 0; left--) pass();
-}
-
-function skipStream(reader: RdbReader, type: number): void {
-  const isNew = type !== rdbType.oldStream;
-  const strings = (count: number): void => {
-    for (let n = 0; n < count; n++) need(reader.skipString());
-  };
-  const lengths = (count: number): void => {
-    for (let n = 0; n < count; n++) countOf(reader);
-  };
-  const bytes = (count: number): void => need(reader.take(count) !== null);
-  times(reader, () => strings(2));
-  lengths(isNew ? 8 : 3);
-  times(reader, () => {
-    strings(1);
-    lengths(isNew ? 3 : 2);
-    times(reader, () => {
-      bytes(idBytes + 8);
-      lengths(1);
-    });
-    times(reader, () => {
-      strings(1);
-      bytes(type >= rdbType.activeStream ? 16 : 8);
-      times(reader, () => bytes(idBytes));
-    });
-    if (type === rdbType.releasedStream) times(reader, () => bytes(idBytes));
-  });
-  if (type < rdbType.producedStream) return;
-  lengths(2);
-  times(reader, () => {
-    strings(1);
-    times(reader, () => {
-      strings(1);
-      lengths(2);
-    });
-  });
-  lengths(2);
 }
 
 /** Moves the reader past a value of this type. @throws IMPORT_DATA_DAMAGED */
@@ -98,7 +62,11 @@ export function skipValue(reader: RdbReader, type: number): void {
     case rdbType.activeStream:
     case rdbType.producedStream:
     case rdbType.releasedStream:
-      skipStream(reader, type);
+      try {
+        skipStream(reader, type);
+      } catch (error) {
+        throw error instanceof Invalid ? corrupted("a stream is invalid") : error;
+      }
       break;
     case rdbType.module:
       need(skipJson(reader));

@@ -23,7 +23,7 @@ function referredIds({ groups, producers, lastId }: StreamState): Id[] {
     ...consumers.map((consumer) => consumer.pending),
     released,
   ]);
-  return [...pending.flat(), ...(producers?.messages ?? [])]
+  return [...pending.flat(), ...(producers?.messages.flat() ?? [])]
     .map(({ id }) => id)
     .filter((id) => id <= lastId)
     .sort((one, other) => Number(other - one));
@@ -58,7 +58,8 @@ class StreamWriter {
 
   async finish(nodes: readonly Buffer[], state: StreamState): Promise<void> {
     const { key, send } = this;
-    const { lastId, entriesAdded, maxDeletedId, groups } = state;
+    const { lastId, maxDeletedId, groups } = state;
+    const entriesAdded = state.entriesAdded ?? BigInt(state.length);
     // The stream may have no entries.
     if (this.length === 0) {
       await send("XGROUP", "CREATE", key, "import", "0", "MKSTREAM");
@@ -114,7 +115,8 @@ class StreamWriter {
   private async sendProducers({ producers, lastId }: StreamState): Promise<void> {
     if (producers === null) return;
     const { key, send } = this;
-    const { seconds, countMax, messages } = producers;
+    const { seconds, countMax } = producers;
+    const messages = producers.messages.flat();
     if (isUnusedProduction(producers, messages.length)) return;
     await send("XCFGSET", key, "IDMP-DURATION", `${seconds}`, "IDMP-MAXSIZE", `${countMax}`);
     for (const { producer, name, id } of messages)

@@ -2,9 +2,10 @@
  * Converts the DUMP payloads that Redis 7.0 cannot read: small sets and streams.
  * @module
  */
-import { idBytes } from "../../keyspace/streams/ids.ts";
+
 import { decodeListpack } from "./listpack.ts";
 import { rdbType, sealPayload } from "./payload.ts";
+import { skipStream } from "./stream-reading.ts";
 import { encodeLength, encodeString, RdbReader } from "./strings.ts";
 
 const timeBytes = 8;
@@ -14,24 +15,11 @@ function olderStream(payload: Buffer): Buffer {
   const reader = new RdbReader(payload, 1);
   const parts: Buffer[] = [];
   let from = reader.at;
-  const repeat = (count: number, pass: () => unknown): void => {
-    for (let n = 0; n < count; n++) pass();
-  };
-  repeat(2 * reader.length(), () => reader.skipString());
-  repeat(8, () => reader.long());
-  repeat(reader.length(), () => {
-    reader.skipString();
-    repeat(3, () => reader.long());
-    repeat(reader.length(), () => reader.take(idBytes + timeBytes) && reader.long());
-    repeat(reader.length(), () => {
-      reader.skipString();
-      reader.take(timeBytes);
-      parts.push(payload.subarray(from, reader.at));
-      reader.take(timeBytes);
-      from = reader.at;
-      reader.take(reader.length() * idBytes);
-    });
-  });
+  const { groups } = skipStream(reader, rdbType.activeStream);
+  for (const { activeAt } of groups.flatMap(({ consumers }) => consumers)) {
+    parts.push(payload.subarray(from, activeAt));
+    from = activeAt + timeBytes;
+  }
   return sealPayload(rdbType.stream, [...parts, payload.subarray(from, reader.at)]);
 }
 

@@ -20,7 +20,7 @@ import {
 } from "../../keyspace/streams/production.ts";
 import type { Stream } from "../../keyspace/streams/stream.ts";
 import { DistinctBytes } from "../distinct.ts";
-import { check, need, readCount, readId, readList, takeId } from "./stream-reading.ts";
+import { check, need, type RdbProducers, readCount, readList, takeId } from "./stream-reading.ts";
 import { encodeLength, encodeLong, encodeString, type RdbReader } from "./strings.ts";
 
 const mark = Buffer.from("SRX1");
@@ -83,7 +83,7 @@ export function readExtras(reader: RdbReader, groupCount: number): StreamExtras 
   const seconds = readCount(reader);
   if (seconds === 0) return { released, production: null, messages: [] };
   const [countMax, added, repeated] = [0, 1, 2].map(() => Number(need(reader.long())));
-  check(seconds <= productionMax.seconds && countMax >= 1 && countMax <= productionMax.countMax);
+  checkLimits(seconds, countMax);
   const messages = readList(reader, () => {
     check(reader.admits(idBytes));
     return { producer: need(reader.string()), name: need(reader.string()), id: takeId(reader) };
@@ -98,22 +98,17 @@ export const isUnusedProduction = (
   messages: number,
 ): boolean => seconds === 100 && countMax === 100 && messages === 0;
 
-/** Reads the end of a stream of Redis 8.6 and later. @throws Invalid */
-export function readProducers(reader: RdbReader): Omit<StreamExtras, "released"> {
-  const seconds = readCount(reader);
-  const countMax = readCount(reader);
+/** @throws Invalid */
+export function checkLimits(seconds: number, countMax: number): void {
   check(seconds >= 1 && seconds <= productionMax.seconds);
   check(countMax >= 1 && countMax <= productionMax.countMax);
-  const messages = readList(reader, () => {
-    const producer = need(reader.string());
-    return readList(reader, () => {
-      check(reader.admits(idBytes, producer.length));
-      return { producer, name: need(reader.string()), id: readId(reader) };
-    }).slice(-countMax);
-  }).flat();
+}
+
+/** Converts the producers of Redis 8.6 and later. @throws Invalid */
+export function productionOf(producers: RdbProducers<Buffer>): Omit<StreamExtras, "released"> {
+  const { seconds, countMax, added, repeated } = producers;
+  const messages = producers.messages.flatMap((own) => own.slice(-countMax));
   checkMessages(messages, countMax);
-  const added = readCount(reader);
-  const repeated = readCount(reader);
   const isUnused = isUnusedProduction({ seconds, countMax }, added + messages.length);
   return { production: isUnused ? null : { seconds, countMax, added, repeated }, messages };
 }

@@ -17,41 +17,36 @@ import {
   type PendingRow,
   unknownReads,
 } from "../../keyspace/streams/groups.ts";
-import { idBytes, zeroId } from "../../keyspace/streams/ids.ts";
+import { idBytes } from "../../keyspace/streams/ids.ts";
 import { ReadCounter } from "../../keyspace/streams/reads.ts";
 import { section, writeNode } from "../../keyspace/streams/records.ts";
 import { openOrNew, type Stream } from "../../keyspace/streams/stream.ts";
 import { DistinctBytes } from "../distinct.ts";
-import { rdbType } from "./payload.ts";
 import {
+  checkLimits,
+  productionOf,
   type Released,
   readExtras,
-  readProducers,
   type StreamExtras,
   storeProduction,
 } from "./stream-extras.ts";
 import { idIn, type LoadedNode, readNode, storedNodes } from "./stream-nodes.ts";
-import { check, Invalid, need, readCount, readId, readList, takeId } from "./stream-reading.ts";
+import {
+  check,
+  Invalid,
+  need,
+  parseStream,
+  type RdbGroup,
+  type RdbStream,
+  runParser,
+} from "./stream-reading.ts";
 import type { RdbReader } from "./strings.ts";
 
-interface LoadedPending {
-  readonly id: Buffer;
-  readonly deliveredMs: number;
-  readonly deliveries: bigint;
-  /** Index of its consumer, -1 if it has none, or null until the payload lists it. */
-  owner: number | null;
-}
-
-interface LoadedGroup {
-  readonly name: Buffer;
-  readonly lastId: Buffer;
-  /** Null in payloads from Redis before 7.0. */
-  readonly entriesRead: bigint | null;
-  /** By `nameOf` their ids. */
-  readonly pending: Map<string, LoadedPending>;
-  readonly consumers: readonly { name: Buffer; seenMs: number; activeMs: number; ids: Buffer[] }[];
-  /** Pending entries without a consumer, in the order in which they were released. */
-  readonly unowned: readonly Buffer[];
+interface LoadedGroup extends RdbGroup<Buffer> {
+  /** The positions in `pending`, by `nameOf` their ids. */
+  readonly places: ReadonlyMap<string, number>;
+  /** For each of `pending`: the index of its consumer, or -1 if it has none. */
+  readonly owners: readonly number[];
 }
 
 export interface LoadedStream {
@@ -76,10 +71,8 @@ function checkOrder(nodes: readonly LoadedNode[], lastId: Buffer): void {
   }
 }
 
-function readTime(reader: RdbReader, min = 0): number {
-  const ms = Number(need(reader.take(8)).readBigInt64LE(0));
-  return Math.min(Math.max(min, ms), Number.MAX_SAFE_INTEGER);
-}
+const timeOf = (ms: bigint, min = 0): number =>
+  Math.min(Math.max(min, Number(ms)), Number.MAX_SAFE_INTEGER);
 
 const nameOf = (id: Buffer): string => id.toString("latin1");
 
@@ -88,36 +81,19 @@ function haveDistinctNames(all: readonly { readonly name: Buffer }[]): boolean {
   return all.every(({ name }) => names.add(name));
 }
 
-function readGroup(reader: RdbReader, type: number): LoadedGroup {
-  const isNew = type !== rdbType.oldStream;
-  const name = need(reader.string());
-  const lastId = readId(reader);
-  const entriesRead = isNew ? BigInt.asIntN(64, need(reader.long())) : null;
-  const rows = readList(reader, (): LoadedPending => {
-    const id = takeId(reader);
-    const deliveredMs = readTime(reader);
-    return { id, deliveredMs, deliveries: BigInt.asIntN(64, need(reader.long())), owner: null };
-  });
-  const pending = new Map(rows.map((row) => [nameOf(row.id), row]));
-  check(pending.size === rows.length);
-  const consumers = readList(reader, () => {
-    const name = need(reader.string());
-    const seenMs = readTime(reader);
-    const activeMs = type >= rdbType.activeStream ? readTime(reader, neverActive) : seenMs;
-    return { name, seenMs, activeMs, ids: readList(reader, () => takeId(reader)) };
-  });
-  const unowned = type === rdbType.releasedStream ? readList(reader, () => takeId(reader)) : [];
-  // Each pending entry belongs to exactly one consumer, or is released.
+/** Each pending entry must belong to exactly one consumer, or be released. */
+function withOwners(group: RdbGroup<Buffer>, places: LoadedGroup["places"]): LoadedGroup {
+  const { pending, consumers, released } = group;
+  const owners = pending.map(() => Number.NaN);
   const assign = (id: Buffer, owner: number): void => {
-    const row = need(pending.get(nameOf(id)));
-    check(row.owner === null);
-    row.owner = owner;
+    const place = need(places.get(nameOf(id)));
+    check(Number.isNaN(owners[place]));
+    owners[place] = owner;
   };
   for (const [n, { ids }] of consumers.entries()) for (const id of ids) assign(id, n);
-  for (const id of unowned) assign(id, -1);
-  check(rows.every(({ owner }) => owner !== null));
-  check(haveDistinctNames(consumers));
-  return { name, lastId, entriesRead, pending, consumers, unowned };
+  for (const id of released) assign(id, -1);
+  check(!owners.includes(Number.NaN) && haveDistinctNames(consumers));
+  return Object.assign(group, { places, owners });
 }
 
 /** Released entries belong to the consumer with the empty name. */
@@ -128,12 +104,11 @@ function checkReleased({ consumers }: LoadedGroup, { ids, isMadeUp }: Released):
 
 function extrasOf(
   reader: RdbReader,
-  type: number,
-  groups: readonly LoadedGroup[],
+  { groups, producers }: RdbStream<Buffer, LoadedGroup>,
 ): StreamExtras | null {
-  if (type >= rdbType.producedStream) {
-    const released = groups.map(({ unowned }) => ({ isMadeUp: false, ids: unowned }));
-    return { released, ...readProducers(reader) };
+  if (producers !== null) {
+    const released = groups.map((group) => ({ isMadeUp: false, ids: group.released }));
+    return { released, ...productionOf(producers) };
   }
   const extras = readExtras(reader, groups.length);
   for (const [n, released] of extras?.released.entries() ?? []) checkReleased(groups[n], released);
@@ -142,25 +117,35 @@ function extrasOf(
 
 /** @param type - One of `streamTypes`. @returns null if the data is invalid. */
 export function readStream(reader: RdbReader, type: number): LoadedStream | null {
-  const isNew = type !== rdbType.oldStream;
-  try {
-    const nodes = readList(reader, () => {
+  const nodes: LoadedNode[] = [];
+  let places = new Map<string, number>();
+  const parser = parseStream<Buffer, LoadedGroup>(type, {
+    node() {
       const id = need(reader.string());
       check(id.length === idBytes);
       const found = readNode(Buffer.from(id), need(reader.string()));
       check(reader.admits(found.parts.length + found.node.live));
-      return storedNodes(found);
-    }).flat();
-    const length = readCount(reader);
-    check(length === nodes.reduce((sum, { node }) => sum + node.live, 0));
-    const lastId = readId(reader);
-    if (isNew) readId(reader);
-    const maxDeletedId = isNew ? readId(reader) : zeroId;
-    const entriesAdded = isNew ? need(reader.long()) : null;
-    const groups = readList(reader, () => readGroup(reader, type));
-    check(haveDistinctNames(groups));
-    checkOrder(nodes, lastId);
-    const extras = extrasOf(reader, type, groups);
+      nodes.push(...storedNodes(found));
+    },
+    name: () => need(reader.string()),
+    id: (bytes) => bytes,
+    checkLength: (length) => check(length === nodes.reduce((sum, { node }) => sum + node.live, 0)),
+    checkPending(pending) {
+      places = new Map(pending.map(({ id }, n) => [nameOf(id), n]));
+      check(places.size === pending.length);
+    },
+    group: (group) => withOwners(group, places),
+    checkGroups(groups, lastId) {
+      check(haveDistinctNames(groups));
+      checkOrder(nodes, lastId);
+    },
+    checkLimits,
+    beforeMessage: (producer) => check(reader.admits(idBytes, producer.length)),
+  });
+  try {
+    const stream = runParser(reader, parser);
+    const { lastId, maxDeletedId, entriesAdded, groups } = stream;
+    const extras = extrasOf(reader, stream);
     return { type: "stream", nodes, lastId, maxDeletedId, entriesAdded, groups, extras };
   } catch (error) {
     if (error instanceof Invalid) return null;
@@ -170,20 +155,22 @@ export function readStream(reader: RdbReader, type: number): LoadedStream | null
 
 /** Adds the consumers of a group. @returns its pending entries, which are not stored yet. */
 function storeConsumers(group: Group, loaded: LoadedGroup, released?: Released): PendingRow[] {
-  const numbers = loaded.consumers.map(({ name, seenMs, activeMs }) =>
-    name.length === 0 && released?.isMadeUp
-      ? noConsumer
-      : group.addConsumer(name, seenMs, activeMs).number,
-  );
+  const numbers = loaded.consumers.map(({ name, seenMs, activeMs }) => {
+    if (name.length === 0 && released?.isMadeUp) return noConsumer;
+    const active = activeMs === null ? timeOf(seenMs) : timeOf(activeMs, neverActive);
+    return group.addConsumer(name, timeOf(seenMs), active).number;
+  });
   const releasedNames = new Set(released?.ids.map(nameOf));
   const rows: PendingRow[] = [];
-  for (const [name, { id, owner, deliveredMs, deliveries }] of loaded.pending) {
+  for (const [name, place] of loaded.places) {
     if (releasedNames.has(name)) continue;
-    const consumer = numbers[owner as number];
+    const { id, deliveries } = loaded.pending[place];
+    const deliveredMs = timeOf(loaded.pending[place].deliveredMs);
+    const consumer = numbers[loaded.owners[place]];
     rows.push({ id, consumer, deliveredMs, deliveries, turn: group.takeTurn() });
   }
   for (const name of releasedNames) {
-    const { id, deliveries } = loaded.pending.get(name) as LoadedPending;
+    const { id, deliveries } = loaded.pending[loaded.places.get(name) as number];
     rows.push({ id, consumer: noConsumer, deliveredMs: 0, deliveries, turn: group.takeTurn() });
   }
   return rows;
@@ -235,9 +222,9 @@ export function streamSize({ nodes, groups, extras }: LoadedStream): ValueSize {
       size.add(bytes);
     }
   }
-  for (const { name, consumers, unowned } of groups) {
+  for (const { name, consumers, released } of groups) {
     size.add(name.length + 2 * idBytes);
-    for (let n = 0; n < unowned.length; n++) size.add(2 * idBytes, 2);
+    for (let n = 0; n < released.length; n++) size.add(2 * idBytes, 2);
     for (const consumer of consumers) {
       size.add(consumer.name.length + idBytes, 2);
       for (let n = 0; n < consumer.ids.length; n++) size.add(2 * idBytes, 2);
