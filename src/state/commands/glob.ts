@@ -6,11 +6,9 @@
  * stars match nothing. Bytes in a range compare as signed characters, as in Redis.
  * @module
  */
-import { type Budget, OverBudget } from "../keyspace/budget.ts";
+import { type Budget, commandPrice, OverBudget } from "../keyspace/budget.ts";
 
 const nestingMax = 1000;
-const stepUnits = 2;
-const matchUnits = 10;
 const stepsPerCheck = 1 << 18;
 /**
  * Step limit for a match outside any budget: a base amount, plus an amount per byte of the text.
@@ -132,7 +130,7 @@ export function globMatches(pattern: Uint8Array, text: Uint8Array, meter?: StepM
   const stepsMax = Math.min(freeSteps + freeStepsPerByte * text.length, freeStepsMax);
   const matcher = new Matcher(pattern, text, text.length, stepsMax);
   const matches = matcher.match(0, 0, 0);
-  if (meter !== undefined) meter.steps += matchUnits + stepsMax - matcher.stepsLeft;
+  if (meter !== undefined) meter.steps += commandPrice.globMatch + stepsMax - matcher.stepsLeft;
   return matches;
 }
 
@@ -152,12 +150,12 @@ export function paidMatch(
   start = 0,
   end = text.length,
 ): boolean {
-  const stepsMax = Math.min(Math.floor(budget.left / stepUnits), 2 ** 30 - 1);
+  const stepsMax = Math.min(Math.floor(budget.left / commandPrice.globStep), 2 ** 30 - 1);
   const matcher = new Matcher(pattern, text, end, stepsMax);
   matcher.budget = budget;
   const matches = matcher.match(0, start, 0);
   const { stepsLeft } = matcher;
-  budget.pay(matchUnits + (stepsMax - stepsLeft) * stepUnits);
+  budget.pay(commandPrice.globMatch + (stepsMax - stepsLeft) * commandPrice.globStep);
   if (stepsLeft < 0) throw new OverBudget("REQUEST_TOO_LONG");
   return matches;
 }

@@ -3,7 +3,7 @@
  * cryptographic. https://github.com/Cyan4973/xxHash/blob/dev/doc/xxhash_spec.md
  * @module
  */
-import { price } from "../keyspace/budget.ts";
+import { commandPrice, price } from "../keyspace/budget.ts";
 
 const secret = Buffer.from(
   "b8fe6c3923a44bbe7c01812cf721ad1cded46de9839097db7240a4a4b7b3671f" +
@@ -153,4 +153,5 @@ export function xxh3(data: Buffer): string {
 }
 
 /** Units of work for `xxh3`. */
-export const xxh3Units = (length: number): number => 1000 + length * 2 * price.examinedByte;
+export const xxh3Units = (length: number): number =>
+  commandPrice.digest + length * 2 * price.examinedByte;

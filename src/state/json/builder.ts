@@ -4,13 +4,11 @@
  * and stops at a maximum size.
  * @module
  */
-import { type Budget, price } from "../keyspace/budget.ts";
+import { type Budget, jsonPrice, price } from "../keyspace/budget.ts";
 import { documentBytesMax, limitError } from "./limits.ts";
 
 /** Up to this length, a JavaScript loop is faster than `Buffer.copy`. */
 const loopBytesMax = 48;
-/** Cost of appending a piece, excluding its bytes. */
-const pieceUnits = 4;
 /** Smaller buffers do not count as temporary memory, because they are collected quickly. */
 const heldBytesMin = 64 * 1024;
 
@@ -53,7 +51,7 @@ export class TextBuilder {
 
   add(source: Buffer, start = 0, end = source.length): void {
     const bytes = end - start;
-    this.budget.pay(pieceUnits + bytes * price.copiedByte);
+    this.budget.pay(jsonPrice.piece + bytes * price.copiedByte);
     this.reserve(bytes);
     const { buffer, length } = this;
     if (bytes > loopBytesMax) source.copy(buffer, length, start, end);
@@ -63,7 +61,7 @@ export class TextBuilder {
 
   /** Appends a short ASCII string, such as a number. */
   ascii(text: string): void {
-    this.budget.pay(pieceUnits + text.length * price.examinedByte);
+    this.budget.pay(jsonPrice.piece + text.length * price.examinedByte);
     this.reserve(text.length);
     for (let n = 0; n < text.length; n++) this.buffer[this.length++] = text.charCodeAt(n);
   }

@@ -11,11 +11,12 @@
  * parser works on bytes. Its errors are worded as in Redis, and contain no part of the input.
  * @module
  */
+
 import { isUtf8 } from "node:buffer";
-import { type Budget, price } from "../keyspace/budget.ts";
+import { type Budget, jsonPrice, price } from "../keyspace/budget.ts";
 import { CommandError } from "../keyspace/errors.ts";
 import { TextBuilder } from "./builder.ts";
-import { argumentDepthMax, documentBytesMax, jsonPrice, limitError } from "./limits.ts";
+import { argumentDepthMax, documentBytesMax, limitError } from "./limits.ts";
 import { compareNames, keepMember, type Member, sortedByName } from "./members.ts";
 import {
   backslash,

@@ -4,11 +4,11 @@
  * a client, so every length is checked before use.
  * @module
  */
-import { type Budget, price } from "../keyspace/budget.ts";
+import { type Budget, jsonPrice, price } from "../keyspace/budget.ts";
 import { CommandError } from "../keyspace/errors.ts";
 import { TextBuilder } from "./builder.ts";
 import { type FloatFormat, floatFormats, floatText, twoToThe } from "./floats.ts";
-import { depthMax, jsonPrice, tooDeep } from "./limits.ts";
+import { depthMax, tooDeep } from "./limits.ts";
 import { closeArray, closeObject, colon, comma, openArray, openObject, quote } from "./text.ts";
 import { escapes } from "./values.ts";
 

@@ -2,9 +2,9 @@
  * Compares values in canonical JSON text, for filters and JSON.ARRINDEX.
  * @module
  */
+
 import { sameBytes } from "../../base/bytes.ts";
-import { type Budget, price } from "../keyspace/budget.ts";
-import { jsonPrice } from "./limits.ts";
+import { type Budget, jsonPrice, price } from "../keyspace/budget.ts";
 import { findMember, membersOf, sortedByName } from "./members.ts";
 import { Children, openArray, openObject, type Range } from "./text.ts";
 import { integerOf, isTrue, kindOf, numberOf, startsNumber, stringOf } from "./values.ts";

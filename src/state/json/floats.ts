@@ -4,10 +4,11 @@
  * that format. Here a document stores those digits.
  * @module
  */
+
 import type { Budget } from "../keyspace/budget.ts";
+import { jsonPrice } from "../keyspace/budget.ts";
 import { CommandError } from "../keyspace/errors.ts";
 import { TextBuilder } from "./builder.ts";
-import { jsonPrice } from "./limits.ts";
 import { Children, openArray, quote, stringEnd } from "./text.ts";
 import { doubleText, numberOf, startsNumber } from "./values.ts";
 

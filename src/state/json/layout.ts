@@ -3,8 +3,8 @@
  * @module
  */
 
+import { jsonPrice } from "../keyspace/budget.ts";
 import type { TextBuilder } from "./builder.ts";
-import { jsonPrice } from "./limits.ts";
 import { closes, colon, comma, opens, quote, stringEnd } from "./text.ts";
 
 export interface Layout {

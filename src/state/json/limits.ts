@@ -1,11 +1,10 @@
 /**
- * The limits and prices of JSON documents. They decide replies, so they are part of the meaning of
+ * The limits of JSON documents. They decide replies, so they are part of the meaning of
  * a log entry, and changing one needs a new feature level.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
 import { shortNameBytesMax } from "../../base/long-names.ts";
-import { price } from "../keyspace/budget.ts";
 import { CommandError } from "../keyspace/errors.ts";
 
 export const documentBytesMax = 64 << 20;
@@ -23,25 +22,6 @@ export const filterDepthMax = 32;
 export const rootDepthMax = 2;
 /** Maximum number of values that one path may match. */
 export const matchesMax = 1 << 20;
-
-/** Costs in units of work, in addition to those in `price`. */
-export const jsonPrice = {
-  /**
-   * Cost of finding the structure in a byte of JSON text. The loop branches on each byte, so it is
-   * several times slower than one that compares or counts bytes.
-   */
-  scannedByte: 4 * price.examinedByte,
-  /** Cost of validating and copying a byte of a value. */
-  parsedByte: 5 * price.examinedByte,
-  /** Cost of compiling a byte of a path. */
-  pathByte: 16,
-  /** Cost of remembering the position of an object's member. */
-  member: 24,
-  /** Cost of converting between a double and its text. */
-  conversion: 100,
-  /** Cost of a floating-point power. */
-  power: 20_000,
-} as const;
 
 /** The reply for a request that exceeds one of these limits. */
 export function limitError(code: "JSON_TOO_LARGE" | "JSON_TOO_MANY_MATCHES"): CommandError {

@@ -4,8 +4,7 @@
  * one way, so names are compared with their quotes and escapes.
  * @module
  */
-import { type Budget, price, sortingUnits } from "../keyspace/budget.ts";
-import { jsonPrice } from "./limits.ts";
+import { type Budget, jsonPrice, price, sortingUnits } from "../keyspace/budget.ts";
 import { Children, type Range } from "./text.ts";
 
 /** A member's value, and the offset of its name. The name ends at `start - 1`. */

@@ -4,8 +4,7 @@
  * @module
  */
 
-import { type Budget, price } from "../keyspace/budget.ts";
-import { jsonPrice } from "./limits.ts";
+import { type Budget, jsonPrice } from "../keyspace/budget.ts";
 
 export const quote = 0x22;
 export const backslash = 0x5c;
@@ -76,9 +75,6 @@ export function depthOf(text: Buffer, budget: Budget): number {
   return deepest;
 }
 
-/** Cost of stepping to the next element or member, excluding its bytes. */
-const stepUnits = price.visit / 4;
-
 /** A cursor over the elements of an array, or the members of an object. A scalar has none. */
 export class Children implements Range {
   /** The offset of the current member's quoted name. For an element, it equals `start`. */
@@ -94,7 +90,7 @@ export class Children implements Range {
 
   /** @param at - The offset of the parent value. */
   constructor(text: Buffer, at: number, budget: Budget) {
-    budget.pay(stepUnits);
+    budget.pay(jsonPrice.step);
     this.text = text;
     this.budget = budget;
     this.isObject = text[at] === openObject;
@@ -115,7 +111,7 @@ export class Children implements Range {
     this.from = this.end + 1;
     this.start = this.isObject ? stringEnd(text, this.from) + 1 : this.from;
     this.knownEnd = -1;
-    this.budget.pay(stepUnits + (this.start - this.from) * jsonPrice.scannedByte);
+    this.budget.pay(jsonPrice.step + (this.start - this.from) * jsonPrice.scannedByte);
     return true;
   }
 

@@ -16,8 +16,8 @@ import { type MemoryLimits, widestLimits } from "./memory-limits.ts";
 export const budgetMax = 2 ** 31 - 1;
 
 /**
- * Costs in units of work. A unit is one call or one loop iteration in Lua, about 5 ns. These costs
- * are part of the semantics of a log entry.
+ * Costs in units of work. A unit is one call or one loop iteration in Lua, about 5 ns. This table
+ * and the following ones are part of the log format, so a change needs a new feature level.
  */
 export const price = {
   command: 100,
@@ -42,6 +42,116 @@ export const price = {
   examinedByte: 1 / 4,
   /** Cost of a byte in a JavaScript string. It keeps the strings of one request below 1 GiB. */
   textByte: 2,
+} as const;
+
+/** Costs of particular commands and data types, in addition to those in `price`. */
+export const commandPrice = {
+  /** FLUSHDB and SWAPDB, which mark all keys and leave work for the store. */
+  remapping: 20_000,
+  /** An element that is removed as part of a range. */
+  removedInRange: 4,
+  /** Comparing the length and the last bytes of a list element. */
+  listScreening: 4,
+  /** A position in the result of a search in a list. */
+  listPosition: 20,
+  /** Each member that a search in a single page of a sorted set visits. */
+  comparedMember: 4,
+  /** A stream record may hold one field for every two bytes, and a reply examines each field. */
+  streamByte: 1 / 2,
+  /** Encoding the key of a stream record, and decoding its value. */
+  streamRecord: 150,
+  /** Rewriting or removing the record of a stream node. */
+  streamNode: 8 * price.search + 2 * price.change,
+  /** Looking up a pending entry in one group, and acknowledging it. */
+  streamReference: 12 * price.search + 3 * price.change,
+  /** An entry that becomes pending, or changes its owner. */
+  streamDelivery: 5 * price.change + 16 * price.search,
+  /** Computing the position of a member, and its distance. */
+  geoPosition: 20,
+  geoDistance: 80,
+  /** Comparing a position with one edge of a polygon. */
+  geoEdge: 2,
+  /** Parsing a vertex of a polygon, and its share of the centre. */
+  geoVertex: 200,
+  /** Writing a point's coordinates, and writing its other numbers. */
+  geoRepliedPosition: 800,
+  geoRepliedNumber: 60,
+  /** Starting to match a glob pattern, and each step. */
+  globMatch: 10,
+  globStep: 2,
+  /** Reading all registers of a HyperLogLog. */
+  hyperLogLogRead: 8000,
+  /** A script's call of a command, each value of the reply, and an error. */
+  scriptCall: 200,
+  scriptValue: 30,
+  scriptError: 2000,
+  /** Commands are priced low so that one can handle millions of elements. A script pays more. */
+  scriptFactor: 2,
+  /** Exceeds the amount by which a script may overrun its budget, so that it stops immediately. */
+  scriptStop: 10_000,
+  scriptPublish: 1000,
+  /** A script's scan of the keys: each step, each key, and each record of the index. */
+  scanStep: 5000,
+  scannedKey: 1000,
+  scannedRecord: 32,
+  /** A change to the catalog of search indexes, which may visit all its rows. */
+  indexChange: 200_000,
+  /** Parsing or storing a byte of an index definition. */
+  indexDefinitionByte: 4,
+  /** Compiling a path of an index, each of its bytes, and a byte of an expression. */
+  indexPath: 400,
+  indexPathByte: 40,
+  expressionByte: 40,
+  /** Encoding, compressing and checking an element for DUMP, and each of its bytes. */
+  dumpedElement: 250,
+  dumpedByte: 2,
+  /** RESTORE pays for memory. This is the overhead of a decoded element, in bytes. */
+  restoredElement: 128,
+  /** Verifying a byte of a payload. */
+  checksumByte: 1 / 2,
+  /** An XXH3 digest, excluding its bytes. */
+  digest: 1000,
+} as const;
+
+/** Costs of JSON documents, in addition to those in `price`. */
+export const jsonPrice = {
+  /**
+   * Cost of finding the structure in a byte of JSON text. The loop branches on each byte, so it is
+   * several times slower than one that compares or counts bytes.
+   */
+  scannedByte: 4 * price.examinedByte,
+  /** Cost of validating and copying a byte of a value. */
+  parsedByte: 5 * price.examinedByte,
+  /** Cost of compiling a byte of a path. */
+  pathByte: 16,
+  /** Cost of remembering the position of an object's member. */
+  member: 24,
+  /** Cost of converting between a double and its text. */
+  conversion: 100,
+  /** Cost of a floating-point power. */
+  power: 20_000,
+  /** Cost of appending a piece of text, excluding its bytes. */
+  piece: 4,
+  /** Cost of stepping to the next element or member, excluding its bytes. */
+  step: price.visit / 4,
+} as const;
+
+/** What changes count towards the limit on changed bytes. */
+export const bytePrice = {
+  /** A change at an arbitrary position dirties a leaf and an inner page. */
+  scattered: 3072,
+  /** A change adjacent to the previous one dirties the same pages. */
+  adjacent: 32,
+  /** Size of a deleted page's record, relative to the size of the page. */
+  deletedShare: 1 / 16,
+  /** The equivalent for a single element whose long value has its own page. */
+  deletedMax: 128,
+  /** Pages that have just been split are half full. */
+  splitFactor: 2,
+  /** A new chunk of a string is charged at least the size of the leaf that it changes. */
+  chunkMin: 2048,
+  streamDelivery: 300,
+  scriptPublish: 256,
 } as const;
 
 /**

@@ -8,6 +8,7 @@ import { assertInteger } from "../../base/assert.ts";
 import { type Feature, hasFeature, thisBuild } from "../../base/feature-level.ts";
 import type { KeyCatalog, Keyspace } from "./api.ts";
 import type { Budget } from "./budget.ts";
+import { commandPrice } from "./budget.ts";
 import { Draws } from "./draws.ts";
 import { databasesDefault, databasesMax, EncodingLimits } from "./encoding-limits.ts";
 import type { Execution } from "./execution.ts";
@@ -33,8 +34,6 @@ import { Collections } from "./types/collections.ts";
  */
 export const firstIdOf = (number: number): number =>
   number < databasesDefault ? number + 1 : 0x7000_0000 + number;
-/** Cost of FLUSHDB and SWAPDB, which mark all keys and leave work for the store. */
-const remappingUnits = 20_000;
 
 export class Databases implements Keyspace, SharedState {
   /** All keys known to this node. */
@@ -201,7 +200,7 @@ export class Databases implements Keyspace, SharedState {
    */
   private remapped(): void {
     const { deletions, index } = this.resident;
-    this.budget.charge(remappingUnits);
+    this.budget.charge(commandPrice.remapping);
     deletions.noteAll(this.firstInEntry ? index - 1 : index);
     this.changed = true;
     this.resident.changeObservers.allChanged();

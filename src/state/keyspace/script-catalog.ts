@@ -6,19 +6,13 @@
  */
 
 import type { KeyCatalog, Keyspace, ScanPage } from "./api.ts";
-import { keyOverheadBytes } from "./budget.ts";
+import { commandPrice, keyOverheadBytes } from "./budget.ts";
 
 /** Maximum number of keys that are read before they are charged. */
 const stepKeys = 1000;
-/** Cost of each step, in work units. */
-const stepUnits = 5000;
 const cursorEnd = 2 ** 32;
 /** Number of candidate keys from which RANDOMKEY chooses. */
 const randomKeys = 8;
-/** Cost of one key, whose record may have to be read and decrypted. */
-const keyUnits = 1000;
-/** Cost of scanning one record in the index. */
-const recordUnits = 32;
 
 export class ScriptCatalog implements KeyCatalog {
   /**
@@ -38,7 +32,7 @@ export class ScriptCatalog implements KeyCatalog {
   private payForPass(share = 1): void {
     const { budget } = this.keyspace;
     const records = this.indexRecords + budget.changed / keyOverheadBytes;
-    budget.pay(Math.ceil(records * recordUnits * share));
+    budget.pay(Math.ceil(records * commandPrice.scannedRecord * share));
   }
 
   /** The cost is the same whether or not this node still has expired keys. */
@@ -68,11 +62,11 @@ export class ScriptCatalog implements KeyCatalog {
 
   step(database: number, cursor: bigint, count: number): ScanPage {
     const { budget } = this.keyspace;
-    budget.pay(stepUnits);
+    budget.pay(commandPrice.scanStep);
     const page = this.catalog.step(database, cursor, count);
     const end = page.cursor === 0n ? cursorEnd : Number(page.cursor);
     this.payForPass(Math.max(0, end - Number(cursor)) / cursorEnd);
-    for (const key of page.keys) budget.pay(keyUnits + key.length);
+    for (const key of page.keys) budget.pay(commandPrice.scannedKey + key.length);
     return page;
   }
 

@@ -3,6 +3,7 @@
  * when the script was loaded, and it stops when its fuel is used up, if not before.
  * @module
  */
+
 import { assert } from "../../base/assert.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { makeRoom, noteGarbage } from "../../base/garbage.ts";
@@ -11,10 +12,11 @@ import { globalsIndex, registryIndex } from "./api.ts";
 import { JsonOptions } from "./cjson/options.ts";
 import { addFunctions } from "./host-functions.ts";
 import { heapEnd, imageBytes, type MemoryImage, restoreImage, takeImage } from "./image.ts";
-import { bytesPerFuel, ScriptStopped, type StopReason } from "./imports.ts";
+import { ScriptStopped, type StopReason } from "./imports.ts";
 import { LuaInstance } from "./instance.ts";
 import { type LibraryState, openLibraries } from "./libraries.ts";
 import { hideGlobals, restoreGlobals } from "./library-globals.ts";
+import { luaPrice } from "./prices.ts";
 import { ScriptRandom } from "./random.ts";
 import { setProtected } from "./read-only.ts";
 import type { ScriptHost } from "./redis-api.ts";
@@ -34,10 +36,6 @@ const compileFuel = 1_000_000_000;
 /** Fuel for running a library's code, which amounts to about half a second, as in Redis. */
 const libraryFuel = 100_000_000;
 const fuelMax = 2 ** 31 - 1;
-/** Fuel for creating a new instance after a script has crashed or used a lot of memory. */
-const renewalFuel = 1_000_000;
-/** Fuel for starting a run or a compilation, excluding the cost of copying the memory. */
-const beginningFuel = 500;
 /** An instance whose heap has grown larger than this is replaced, to free its memory. */
 const heapKeptBytesMax = 8 << 20;
 const sourceName = "@user_script";
@@ -340,7 +338,11 @@ export class LuaEngine {
 
   /** Charge fuel for the overhead of the code that has just run. */
   private fixedFuel(image: MemoryImage): number {
-    return beginningFuel + imageBytes(image) / bytesPerFuel + (this.isSpent ? renewalFuel : 0);
+    return (
+      luaPrice.beginning +
+      imageBytes(image) / luaPrice.bytesPerUnit +
+      (this.isSpent ? luaPrice.renewal : 0)
+    );
   }
 
   private execute(script: LoadedScript, { args, keyCount }: ScriptCall): void {

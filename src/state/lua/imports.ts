@@ -4,7 +4,9 @@
  * memory.
  * @module
  */
+
 import type { LuaApi } from "./api.ts";
+import { luaPrice } from "./prices.ts";
 import type { WasmFunction } from "./webassembly.ts";
 
 /** The limit that a script has exceeded. */
@@ -25,11 +27,6 @@ export class ScriptStopped extends Error {
 export const depthMax = 2000;
 /** A protected call passes through TypeScript, which uses as much V8 stack as this many calls. */
 const protectedDepth = 4;
-/** Number of bytes that can be copied per unit of fuel. */
-export const bytesPerFuel = 64;
-
-/** A JavaScript exception takes as long as this many calls. */
-const longJumpFuel = 800;
 
 /** Thrown instead of `longjmp`. Not an Error, because creating one is slow. */
 const longJump = Symbol("longjmp");
@@ -82,7 +79,7 @@ export function importsFor(instance: Instance): object {
     env: {
       ...withoutSystem,
       emscripten_memcpy_js(to: number, from: number, bytes: number): void {
-        charge(instance, bytes / bytesPerFuel);
+        charge(instance, bytes / luaPrice.bytesPerUnit);
         instance.bytes.copyWithin(to, from, from + bytes);
       },
       _emscripten_throw_longjmp(): void {
@@ -93,7 +90,7 @@ export function importsFor(instance: Instance): object {
           return;
         }
         if (depth.value > depthMax) throw new ScriptStopped("depth");
-        charge(instance, longJumpFuel);
+        charge(instance, luaPrice.longJump);
         throw longJump;
       },
       /** Calls a function that may exit through `longjmp`. */

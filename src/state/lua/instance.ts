@@ -6,16 +6,11 @@
  * a function of `api` which may fail must not hold state that it still has to restore.
  * @module
  */
+
 import { assert } from "../../base/assert.ts";
 import { type LuaApi, luaType } from "./api.ts";
-import {
-  bytesPerFuel,
-  charge,
-  depthMax,
-  type Instance,
-  importsFor,
-  ScriptStopped,
-} from "./imports.ts";
+import { charge, depthMax, type Instance, importsFor, ScriptStopped } from "./imports.ts";
+import { luaPrice } from "./prices.ts";
 import { instantiate, type WasmModule } from "./webassembly.ts";
 
 /** This class keeps its buffers in the unused end of the C stack. */
@@ -141,7 +136,7 @@ export class LuaInstance implements Instance {
 
   /** Charges fuel for processing this many bytes. */
   chargeBytes(bytes: number): void {
-    if (bytes >= bytesPerFuel) this.charge(bytes / bytesPerFuel);
+    if (bytes >= luaPrice.bytesPerUnit) this.charge(bytes / luaPrice.bytesPerUnit);
   }
 
   /** Checks that this many more nested calls are allowed. @throws ScriptStopped */

@@ -2,10 +2,12 @@
  * `cmsgpack.pack`, as in lua-cmsgpack 0.4.0. https://github.com/msgpack/msgpack/blob/master/spec.md
  * @module
  */
+
 import { luaType } from "./api.ts";
 import { ByteCollector } from "./byte-collector.ts";
 import type { HostFunction } from "./host-functions.ts";
 import type { LuaInstance } from "./instance.ts";
+import { luaPrice } from "./prices.ts";
 
 /** Tables nested deeper than this are encoded as nil. */
 const nestingMax = 16;
@@ -38,7 +40,7 @@ class Packer {
     const { lua, out } = this;
     const { api } = lua;
     const type = api.lua_type(L, index);
-    lua.charge(20);
+    lua.charge(luaPrice.codedValue);
     if (type === luaType.string) {
       const at = lua.stringAt(L, index);
       const { length } = lua;
@@ -140,7 +142,7 @@ class Packer {
     let count = 0;
     lua.api.lua_pushnil(L);
     while (lua.api.lua_next(L, -2) !== 0) {
-      lua.charge(20);
+      lua.charge(luaPrice.codedValue);
       const key = lua.isType(L, -2, "number") ? lua.api.lua_tonumber(L, -2) : 0;
       if (!(key > 0 && Number.isInteger(key))) isArray = false;
       greatest = Math.max(greatest, key);

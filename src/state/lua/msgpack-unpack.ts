@@ -2,8 +2,10 @@
  * `cmsgpack.unpack`, `unpack_one` and `unpack_limit`.
  * @module
  */
+
 import type { HostFunction } from "./host-functions.ts";
 import type { LuaInstance } from "./instance.ts";
+import { luaPrice } from "./prices.ts";
 
 /** Redis does not limit the depth, but V8's stack does. */
 const nestingMax = 1000;
@@ -57,7 +59,7 @@ class Unpacker {
   value(L: number, depth: number): void {
     const { lua } = this;
     const { api, bytes } = lua;
-    lua.charge(20);
+    lua.charge(luaPrice.codedValue);
     if (depth > nestingMax || api.lua_checkstack(L, 4) === 0) lua.raise(L, malformed);
     const code = bytes[this.take(L, 1)];
     const number = numbers[code];

@@ -2,13 +2,12 @@
  * The `struct` library: packs values into strings and unpacks them.
  * @module
  */
+
 import { ByteCollector } from "./byte-collector.ts";
 import type { HostFunction } from "./host-functions.ts";
 import type { LuaInstance } from "./instance.ts";
+import { luaPrice } from "./prices.ts";
 import { FormatError, StructFormat } from "./struct-format.ts";
-
-/** Fuel for each item of a format. */
-const itemFuel = 10;
 
 const int64Mask = 2n ** 64n - 1n;
 
@@ -31,7 +30,7 @@ class Structs {
     const { lua, out } = this;
     out.begin();
     for (let n = 2; format.next(out.at); ) {
-      lua.charge(itemFuel);
+      lua.charge(luaPrice.structItem);
       for (let left = format.padding; left > 0; left--) out.byte(0);
       const { option } = format;
       if (option === "x") out.byte(0);
@@ -89,7 +88,7 @@ class Structs {
     if (at < 0) lua.raiseArgument(L, 3, "offset must be 1 or greater");
     let count = 0;
     while (format.next(at)) {
-      lua.charge(itemFuel);
+      lua.charge(luaPrice.structItem);
       at += format.padding;
       if (format.option === "c" && format.size === 0) {
         format.size = this.sizeBefore(L, count);
@@ -163,7 +162,7 @@ export function structFunctions(lua: LuaInstance): Record<string, HostFunction> 
     (run: (L: number, format: StructFormat) => number): HostFunction =>
     (L) => {
       const at = lua.checkString(L, 1);
-      lua.charge(lua.length * itemFuel);
+      lua.charge(lua.length * luaPrice.structItem);
       try {
         return run(L, new StructFormat(lua.textAt(at, lua.length)));
       } catch (error) {

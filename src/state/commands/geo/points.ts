@@ -2,7 +2,7 @@
  * Finds the members of a sorted set within a shape on the map.
  * @module
  */
-import { type Budget, sortingUnits } from "../../keyspace/budget.ts";
+import { type Budget, commandPrice, sortingUnits } from "../../keyspace/budget.ts";
 import type { ScoredVisitor, SortedSetView } from "../../keyspace/collections.ts";
 import { Members, pickScores } from "../../keyspace/members.ts";
 import { sortedIndexes } from "../../keyspace/pages/sorting.ts";
@@ -11,11 +11,6 @@ import { decodeScore, firstScore, type Position } from "./cells.ts";
 import { distanceBetween, latitudeDistance } from "./distance.ts";
 import { contains } from "./polygon.ts";
 
-/** Units of work for the position of one member, and for its distance. */
-const positionUnits = 20;
-const distanceUnits = 80;
-/** Units of work for comparing a position with one edge of a polygon. */
-const edgeUnits = 2;
 /** Exceeds the rounding error of any distance, in metres. */
 const distanceErrorMax = 1;
 /** Number of surplus points at which `bestPoints` discards the worse ones, at least. */
@@ -43,8 +38,9 @@ function distanceWithin(shape: Shape, at: Position): number {
 /** Visits the members in the cells around a shape, until the visitor returns false. */
 function visitCells(budget: Budget, elements: SortedSetView, shape: Shape, visit: ScoredVisitor) {
   let isDone = false;
-  const memberUnits = positionUnits + (shape.polygon?.vertices.length ?? 0) * edgeUnits;
-  budget.pay(20 * (positionUnits + distanceUnits));
+  const memberUnits =
+    commandPrice.geoPosition + (shape.polygon?.vertices.length ?? 0) * commandPrice.geoEdge;
+  budget.pay(20 * (commandPrice.geoPosition + commandPrice.geoDistance));
   for (const cell of searchedCells(shape)) {
     if (isDone) break;
     const from = elements.countBelow(firstScore(cell), false);
@@ -69,7 +65,7 @@ export function pointsWithin(
   const distances: number[] = [];
   const at: Position = { longitude: 0, latitude: 0 };
   visitCells(budget, elements, shape, (buffer, start, end, score) => {
-    budget.pay(distanceUnits);
+    budget.pay(commandPrice.geoDistance);
     decodeScore(score, at);
     const distance = distanceWithin(shape, at);
     if (distance < 0) return true;
@@ -116,7 +112,7 @@ export function bestPoints(
     decodeScore(score, at);
     const distanceMin = latitudeDistance(at.latitude, shape.centre.latitude) - distanceErrorMax;
     if (sign === 1 && distanceMin > worst) return;
-    budget.pay(distanceUnits);
+    budget.pay(commandPrice.geoDistance);
     const distance = distanceWithin(shape, at);
     if (distance < 0 || sign * distance >= sign * worst) return;
     points.members.add(buffer, start, end, score);

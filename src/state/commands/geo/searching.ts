@@ -5,6 +5,7 @@
 
 import type { Reply } from "../../../resp/reply.ts";
 import type { Budget } from "../../keyspace/budget.ts";
+import { commandPrice } from "../../keyspace/budget.ts";
 import type { SortedSetView } from "../../keyspace/collections.ts";
 import { Members } from "../../keyspace/members.ts";
 import type { CommandContext, KeyPreload } from "../command.ts";
@@ -14,12 +15,6 @@ import { decodeScore } from "./cells.ts";
 import { type Grammar, readSearch, type Search, type SearchCall } from "./options.ts";
 import { bestPoints, type Points, pointsWithin, sortPoints } from "./points.ts";
 import { distanceText, writePosition } from "./replies.ts";
-
-/** Units of work for writing a point's coordinates, and for writing its other numbers. */
-const positionUnits = 800;
-const numberUnits = 60;
-/** Units of work for parsing a vertex of a polygon, and for its share of the centre. */
-const vertexUnits = 200;
 
 export function preloadSearch(
   { db }: CommandContext,
@@ -83,11 +78,14 @@ export function runSearch(
   const elements = countingHits(keyspace, () => db.sortedSet(key));
   const search = readSearch(args, elements, grammar, command);
   const { budget } = db;
-  budget.pay((search.size?.polygon?.vertices.length ?? 0) * vertexUnits);
+  budget.pay((search.size?.polygon?.vertices.length ?? 0) * commandPrice.geoVertex);
   const points = budget.reading(() => findPoints(budget, elements, search));
   const unit = search.size?.unit ?? 1;
   if (target === null) {
-    budget.pay(points.members.length * (search.withPosition ? positionUnits : numberUnits));
+    budget.pay(
+      points.members.length *
+        (search.withPosition ? commandPrice.geoRepliedPosition : commandPrice.geoRepliedNumber),
+    );
     writePoints(points, search, unit, reply);
     return;
   }

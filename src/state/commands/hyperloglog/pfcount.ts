@@ -5,17 +5,18 @@
  * result is cached in the value, which is a write. https://redis.io/docs/latest/commands/pfcount/
  * @module
  */
+import { commandPrice } from "../../keyspace/budget.ts";
 import { type CommandContext, defineCommand } from "../command.ts";
 import { countingHits } from "../counted.ts";
 import { keysFrom } from "../key-args.ts";
 import { estimate } from "./estimate.ts";
 import { cacheCount, cachedCount, hyperLogLogAt, registerCount } from "./format.ts";
-import { mergeRegisters, readingUnits } from "./registers.ts";
+import { mergeRegisters } from "./registers.ts";
 
 const registers = new Uint8Array(registerCount);
 
 function countAll({ keyspace, db }: CommandContext, keys: readonly Buffer[]): bigint {
-  keyspace.budget.pay((keys.length + 1) * readingUnits);
+  keyspace.budget.pay((keys.length + 1) * commandPrice.hyperLogLogRead);
   registers.fill(0);
   for (const key of keys) {
     const value = hyperLogLogAt(db, key);

@@ -6,12 +6,14 @@
  * https://redis.io/docs/latest/commands/pfmerge/
  * @module
  */
+
 import type { Database } from "../../keyspace/api.ts";
+import { commandPrice } from "../../keyspace/budget.ts";
 import { defineCommand } from "../command.ts";
 import { countingHits } from "../counted.ts";
 import { keysFrom } from "../key-args.ts";
 import { dense, encodingAt, hyperLogLogAt, registerCount } from "./format.ts";
-import { mergeRegisters, raisingUnits, readingUnits } from "./registers.ts";
+import { mergeRegisters, raisingUnits } from "./registers.ts";
 import { sketch } from "./sketch.ts";
 
 const registers = new Uint8Array(registerCount);
@@ -48,7 +50,7 @@ export const pfmerge = defineCommand<readonly Buffer[]>({
   parse: (args) => keysFrom(args, 0),
   run({ keyspace, db }, keys, reply) {
     const [target] = keys as [Buffer];
-    keyspace.budget.pay((keys.length + 2) * readingUnits);
+    keyspace.budget.pay((keys.length + 2) * commandPrice.hyperLogLogRead);
     const isDense = countingHits(keyspace, () => mergeAll(db, keys));
     const old = hyperLogLogAt(db, target);
     const { hyperLogLogSparse } = keyspace.limits;

@@ -4,9 +4,6 @@
  */
 import { corrupted, dense, encodingAt, headerBytes, registerCount } from "./format.ts";
 
-/** Units of work to read all registers. */
-export const readingUnits = 8000;
-
 /**
  * Units to raise `count` registers. In the sparse encoding, each one scans the runs before it.
  * @param sparseLimit - Length at which the encoding becomes dense.

@@ -6,13 +6,14 @@
  * https://redis.io/docs/latest/commands/json.numincrby/
  * @module
  */
+
 import type { Reply } from "../../../resp/reply.ts";
 import { canonicalText } from "../../json/canonical.ts";
-import { jsonPrice } from "../../json/limits.ts";
 import { power } from "../../json/power.ts";
 import { type Range, wholeOf } from "../../json/text.ts";
 import { doubleText, integerOf, kindOf, numberOf, startsNumber } from "../../json/values.ts";
 import type { Budget } from "../../keyspace/budget.ts";
+import { jsonPrice } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import { type CommandDefinition, defineCommand } from "../command.ts";
 import { editsDocument, type Target } from "./documents.ts";

@@ -4,13 +4,14 @@
  * See docs/json.md.
  * @module
  */
-import { jsonPrice, pathBytesMax } from "../../json/limits.ts";
+
+import { pathBytesMax } from "../../json/limits.ts";
 import { compilePath, type JsonPath } from "../../json/path.ts";
 import { type Match, select } from "../../json/select.ts";
 import { minus } from "../../json/text.ts";
 import type { Kind } from "../../json/values.ts";
 import type { Database } from "../../keyspace/api.ts";
-import { keyOverheadBytes, keyUnits } from "../../keyspace/budget.ts";
+import { jsonPrice, keyOverheadBytes, keyUnits } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import type { Args } from "../args.ts";
 import type { CommandContext, KeyPreload } from "../command.ts";

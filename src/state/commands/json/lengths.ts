@@ -5,10 +5,11 @@
  * https://redis.io/docs/latest/commands/json.arrlen/
  * @module
  */
-import { jsonPrice } from "../../json/limits.ts";
+
 import { countOf, type Range } from "../../json/text.ts";
 import { stringLength } from "../../json/values.ts";
 import type { Budget } from "../../keyspace/budget.ts";
+import { jsonPrice } from "../../keyspace/budget.ts";
 import { defineCommand } from "../command.ts";
 import { find, noMatch, readsDocument, type Target, targetOf } from "./documents.ts";
 import { type Inspector, inspect } from "./reading.ts";

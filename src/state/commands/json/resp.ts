@@ -6,11 +6,12 @@
  * https://redis.io/docs/latest/commands/json.resp/
  * @module
  */
+
 import type { Reply } from "../../../resp/reply.ts";
-import { jsonPrice } from "../../json/limits.ts";
 import { Children, countOf, type Range } from "../../json/text.ts";
 import { isTrue, kindOf, stringOf } from "../../json/values.ts";
 import type { Budget } from "../../keyspace/budget.ts";
+import { jsonPrice } from "../../keyspace/budget.ts";
 import { defineCommand } from "../command.ts";
 import { jsonNumberOf, replyWithNumber } from "./arithmetic.ts";
 import { find, readsDocument, type Target, targetOf } from "./documents.ts";

@@ -7,9 +7,9 @@
  */
 
 import { canonicalText } from "../../json/canonical.ts";
-import { jsonPrice } from "../../json/limits.ts";
 import { wholeOf } from "../../json/text.ts";
 import { kindOf, stringLength } from "../../json/values.ts";
+import { jsonPrice } from "../../keyspace/budget.ts";
 import { defineCommand } from "../command.ts";
 import { wrongArity } from "../errors.ts";
 import { defaultPath, editsDocument, type Target, wrongKind } from "./documents.ts";

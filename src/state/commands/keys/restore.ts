@@ -8,6 +8,7 @@
 
 import type { Reply } from "../../../resp/reply.ts";
 import { type Accesses, accessesOfNew } from "../../keyspace/api.ts";
+import { commandPrice } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import type { Args } from "../args.ts";
 import { type CommandContext, defineCommand } from "../command.ts";
@@ -56,7 +57,7 @@ function run({ db }: CommandContext, parsed: Parsed, reply: Reply): void {
   const ttl = args.int64(1);
   if (ttl < 0n) throw new CommandError("ERR Invalid TTL value, must be >= 0");
   const payload = args.bytes(2);
-  db.budget.pay(payload.length / 2);
+  db.budget.pay(payload.length * commandPrice.checksumByte);
   if (!isPayload(payload)) throw new CommandError("ERR DUMP payload version or checksum are wrong");
   const loaded = decodePaid(db, payload);
   if (loaded === null) throw new CommandError("ERR Bad data format");

@@ -4,12 +4,10 @@
  */
 
 import type { Budget } from "../../keyspace/budget.ts";
+import { commandPrice } from "../../keyspace/budget.ts";
 import type { ListView } from "../../keyspace/collections.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import type { Args } from "../args.ts";
-
-/** Units for a position in the result. */
-const foundUnits = 20;
 
 interface Search {
   /** From the last element to the first. */
@@ -33,7 +31,7 @@ export function matchesOf(
   let left = skipped;
   const add = (position: number): boolean => {
     if (left-- > 0) return true;
-    budget.pay(foundUnits);
+    budget.pay(commandPrice.listPosition);
     return found.push(position) < countMax;
   };
   budget.reading(() => list.search(element, backwards, Math.min(visitsMax, list.length), add));

@@ -4,7 +4,9 @@
  * checked before use.
  * @module
  */
+
 import { ByteWriter } from "../../../base/bytes.ts";
+import { commandPrice } from "../../keyspace/budget.ts";
 import type { Slices } from "../../keyspace/byte-strings.ts";
 import { copyBytes } from "../../keyspace/pages/page/layout.ts";
 import { asBuffer } from "../../keyspace/types/view.ts";
@@ -18,12 +20,10 @@ import { lzfCompress, lzfDecompress } from "./lzf.ts";
  * to any size.
  */
 export const decodedBytesMax = 2 ** 30;
-/** Memory overhead of an element, beyond its bytes. */
-const elementBytes = 128;
 /**
  * Maximum number of elements in one compact encoding. More would not fit into `decodedBytesMax`.
  */
-export const elementsMax = decodedBytesMax / elementBytes;
+export const elementsMax = decodedBytesMax / commandPrice.restoredElement;
 
 const integerBytesMax = 11;
 const compressedFrom = 21;
@@ -116,7 +116,7 @@ export class RdbReader {
 
   /** Counts decoded elements. @returns false if together they use too much memory. */
   admits(count: number, bytes = 0): boolean {
-    this.room -= count * elementBytes + bytes;
+    this.room -= count * commandPrice.restoredElement + bytes;
     return this.room >= 0;
   }
 
@@ -219,4 +219,5 @@ export class RdbReader {
 }
 
 /** Units of work to encode, compress and check an element of this length. */
-export const encodingUnits = (length: number): number => 250 + 2 * length;
+export const encodingUnits = (length: number): number =>
+  commandPrice.dumpedElement + commandPrice.dumpedByte * length;

@@ -4,7 +4,7 @@
  */
 
 import type { Keyspace } from "../../keyspace/api.ts";
-import { budgetMax, price } from "../../keyspace/budget.ts";
+import { budgetMax, commandPrice, price } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import type { CallArguments, ScriptHost } from "../../lua/redis-api.ts";
 import { kind, type ReplyTape } from "../../lua/reply-tape.ts";
@@ -20,20 +20,6 @@ import {
   sessionCommands,
 } from "./calls/index.ts";
 
-/**
- * Units for a call, for each value of its reply, and for an error, on top of the command's own
- * cost.
- */
-const callUnits = 200;
-const valueUnits = 30;
-const errorUnits = 2000;
-/**
- * Commands are priced low, so that one command can handle millions of elements. A script repeats
- * commands until its budget is spent, and pays a multiple that matches their time.
- */
-const commandFactor = 2;
-/** Exceeds the amount by which a script may overrun its budget, so the script stops immediately. */
-const stoppingUnits = 10_000;
 /** Caches names that were used before, because creating a string is slower than comparing one. */
 const recentNames: string[] = Array<string>(256).fill("");
 const placesMask = 255;
@@ -95,18 +81,21 @@ export class ScriptCommands implements ScriptHost, ScriptSession {
     const { used: before, left } = budget;
     const args = this.begin(given);
     const bytes = bytesOf(args);
-    budget.allow(left / commandFactor);
+    budget.allow(left / commandPrice.scriptFactor);
     this.perform(args, reply);
-    const units = Math.ceil((budget.used - before) * commandFactor);
+    const units = Math.ceil((budget.used - before) * commandPrice.scriptFactor);
     budget.isStrict = false;
     budget.used = before;
     budget.allow(left);
     budget.charge(units);
     budget.charge(
-      callUnits + (bytes + reply.dataEnd) * price.copiedByte + reply.count * valueUnits,
+      commandPrice.scriptCall +
+        (bytes + reply.dataEnd) * price.copiedByte +
+        reply.count * commandPrice.scriptValue,
     );
-    if (reply.kinds[0] === kind.error) budget.charge(errorUnits + bytes * price.examinedByte);
-    return budget.used - before + (budget.left > 0 ? 0 : stoppingUnits);
+    if (reply.kinds[0] === kind.error)
+      budget.charge(commandPrice.scriptError + bytes * price.examinedByte);
+    return budget.used - before + (budget.left > 0 ? 0 : commandPrice.scriptStop);
   }
 
   private perform(args: Args, reply: ReplyTape): void {

@@ -4,10 +4,11 @@
  * them. Each one must check its user against the prefixes of the index that it has resolved.
  * @module
  */
+
 import { StrongroomError } from "../../../base/errors.ts";
 import type { Reply } from "../../../resp/reply.ts";
 import { ValueReply } from "../../../resp/values.ts";
-import { OverBudget, price } from "../../keyspace/budget.ts";
+import { commandPrice, OverBudget, price } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import {
   type IndexHandle,
@@ -31,10 +32,6 @@ import { ArgumentReader } from "./arguments.ts";
 
 /** A unit of work takes about 5 ns. */
 const unitsPerMs = 200_000;
-/** The cost of parsing or storing one byte of a definition. */
-const definitionByteUnits = 4;
-/** The cost of a change to the catalog, which may visit all its rows. */
-const catalogChangeUnits = 200_000;
 
 export const unknownIndex = (): CommandError => new CommandError("Unknown index name");
 
@@ -157,7 +154,7 @@ export class SearchCall {
    */
   definitionToChange(name: string): IndexDefinition {
     const bytes = this.catalog.textOf(name)?.length ?? 0;
-    this.context.keyspace.budget.pay(bytes * definitionByteUnits);
+    this.context.keyspace.budget.pay(bytes * commandPrice.indexDefinitionByte);
     const definition = this.catalog.definitionOf(name);
     this.requireAccess(name, definition);
     return definition;
@@ -260,8 +257,10 @@ export function defineSearchCommand<Parsed>({
   const begin = (context: CommandContext, args: Args, scope: PartScope | null): SearchCall => {
     const { budget } = context.keyspace;
     for (let n = 0; n < args.count; n++)
-      budget.pay(args.length(n) * (isWrite ? definitionByteUnits : price.examinedByte));
-    if (isWrite) budget.pay(catalogChangeUnits);
+      budget.pay(
+        args.length(n) * (isWrite ? commandPrice.indexDefinitionByte : price.examinedByte),
+      );
+    if (isWrite) budget.pay(commandPrice.indexChange);
     return new SearchCall(context, spec as CommandSpec, args, scope);
   };
   partRunners.set(spec as CommandSpec, (context, request: SearchRequest<Parsed>, scope) => {

@@ -5,7 +5,7 @@
  */
 
 import type { Database } from "../../keyspace/api.ts";
-import { price, storedBytes } from "../../keyspace/budget.ts";
+import { bytePrice, commandPrice, price, storedBytes } from "../../keyspace/budget.ts";
 import { type Consumer, type Group, oneMore } from "../../keyspace/streams/groups.ts";
 import { idAfter, maxId, zeroId } from "../../keyspace/streams/ids.ts";
 import { ReadCounter } from "../../keyspace/streams/reads.ts";
@@ -116,10 +116,6 @@ export function deliverAgain(db: Database, delivery: Delivery, after: Buffer): F
   return { key, stream, start, count: history.length, history };
 }
 
-/** Units and bytes of one entry that becomes pending, or changes its owner. */
-const deliveryUnits = 5 * price.change + 16 * price.search;
-const deliveryBytes = 300;
-
 /** A delivery visits an entry to claim it, to make it pending, and to reply with it. */
 const passes = 3;
 /** Maximum number of times that it writes the records containing the group and consumer names. */
@@ -131,7 +127,10 @@ const nameWrites = 3;
  * @throws OverBudget if the request cannot afford to deliver or claim that many entries.
  */
 export function requireDeliveryBudget(db: Database, count: number, units = 0, bytes = 0): void {
-  db.budget.need(count * deliveryUnits + units, count * deliveryBytes + bytes);
+  db.budget.need(
+    count * commandPrice.streamDelivery + units,
+    count * bytePrice.streamDelivery + bytes,
+  );
 }
 
 /**

@@ -4,16 +4,13 @@
  * has read and acknowledged.
  * @module
  */
-import { price } from "../budget.ts";
+import { commandPrice } from "../budget.ts";
 import { type Group, groupsOf } from "./groups.ts";
 import { maxId } from "./ids.ts";
 import type { Stream } from "./stream.ts";
 
 export const referenceRules = ["keepref", "delref", "acked"] as const;
 export type ReferenceRule = (typeof referenceRules)[number];
-
-/** The cost of looking up a pending entry, and of acknowledging it. */
-const groupUnits = 12 * price.search + 3 * price.change;
 
 export class References {
   private readonly rule: ReferenceRule;
@@ -31,7 +28,7 @@ export class References {
 
   /** The maximum number of units that `keeps` and `drop` need for one entry. */
   get units(): number {
-    return this.groups.length * groupUnits;
+    return this.groups.length * commandPrice.streamReference;
   }
 
   /** True if the rule forbids the deletion of the entry. */

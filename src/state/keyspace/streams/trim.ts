@@ -3,7 +3,7 @@
  * look at the references to each entry.
  * @module
  */
-import { type Budget, price } from "../budget.ts";
+import { type Budget, commandPrice, price } from "../budget.ts";
 import { FreeEntries } from "./free-entries.ts";
 import { compareIds } from "./ids.ts";
 import { type StreamNode, section } from "./records.ts";
@@ -26,9 +26,6 @@ interface Untouched {
   readonly nodes: number;
   readonly entries: number;
 }
-
-/** Units to rewrite or remove the record of a node. */
-const nodeUnits = 8 * price.search + 2 * price.change;
 
 const noNodes: Untouched = { nodes: 0, entries: 0 };
 
@@ -164,7 +161,7 @@ export function requireTrimBudget(
       const count = losses.reduce((sum, { ids }) => sum + ids.length, added);
       // Finding the entries again costs about as much as it just did, at most.
       const units = count * (references.units + 4 * price.search + price.change);
-      budget.need(budget.used - used + units + losses.length * nodeUnits, 0);
+      budget.need(budget.used - used + units + losses.length * commandPrice.streamNode, 0);
       stream.records.requireChangeBudget(count);
       return untouched;
     });

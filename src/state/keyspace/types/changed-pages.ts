@@ -4,21 +4,10 @@
  * from elements alone, never from the pages that a replica has. The dry run counts in the same way.
  * @module
  */
-import { type Budget, type CountedPages, elementBytes } from "../budget.ts";
+import { type Budget, bytePrice, type CountedPages, elementBytes } from "../budget.ts";
 import { contentBytesOffset, elementsOffset, treeBytes, treesOffset } from "../pages/root.ts";
 import { type EntryTable, flag } from "../resident/entries.ts";
 import { hasChunks, hasPages } from "../resident/resident.ts";
-
-/** A change at an arbitrary position dirties a leaf and an inner page. */
-const scatteredBytes = 3072;
-/** A change adjacent to the previous one dirties the same pages. */
-const adjacentBytes = 32;
-/** Size of a deleted page's record, relative to the size of the page. */
-const deletedShare = 1 / 16;
-/** The equivalent for a single element whose long value has its own page. */
-const deletedBytesMax = 128;
-/** Pages that have just been split are half full. */
-const slack = 2;
 
 /**
  * The maximum number of bytes that changes to existing elements can dirty, which is the size of all
@@ -34,7 +23,7 @@ export function allPagesBytes(entries: EntryTable, root: number): number {
   for (let at = start + treesOffset; at < end; at += treeBytes)
     bytes += elementBytes * buffer.readUInt32BE(at + elementsOffset);
   // Chunks fill their pages.
-  return hasChunks(entries.flags(root) & flag.type) ? bytes : slack * bytes;
+  return hasChunks(entries.flags(root) & flag.type) ? bytes : bytePrice.splitFactor * bytes;
 }
 
 /**
@@ -50,8 +39,8 @@ export function countedPages(budget: Budget, entries: EntryTable, root: number):
  * @param isAdjacent - True if the changes are at one end of a list, or in a stream.
  */
 export function changeBytes(pages: CountedPages, count: number, isAdjacent: boolean): number {
-  const first = pages.counted === 0 && count > 0 ? scatteredBytes : 0;
-  const bytes = isAdjacent ? first + count * adjacentBytes : count * scatteredBytes;
+  const first = pages.counted === 0 && count > 0 ? bytePrice.scattered : 0;
+  const bytes = isAdjacent ? first + count * bytePrice.adjacent : count * bytePrice.scattered;
   return Math.min(bytes, pages.all - pages.counted);
 }
 
@@ -61,7 +50,7 @@ export function changeBytes(pages: CountedPages, count: number, isAdjacent: bool
  * @param bytes - Size of the pages that hold these `count` elements.
  */
 export function removalBytes(count: number, bytes: number): number {
-  return Math.min(bytes * deletedShare, count * deletedBytesMax);
+  return Math.min(bytes * bytePrice.deletedShare, count * bytePrice.deletedMax);
 }
 
 /**
@@ -69,5 +58,5 @@ export function removalBytes(count: number, bytes: number): number {
  * set. The members are adjacent only in the second tree. Each tree has half of the pages.
  */
 export function membersBytes({ all, counted, members }: CountedPages, count: number): number {
-  return Math.min(count * scatteredBytes, all / 2 - members, all - counted);
+  return Math.min(count * bytePrice.scattered, all / 2 - members, all - counted);
 }

@@ -3,7 +3,7 @@
  * @module
  */
 
-import { price } from "../budget.ts";
+import { commandPrice, price } from "../budget.ts";
 import type { ByteStrings } from "../byte-strings.ts";
 import type { ListView, MemberVisitor } from "../collections.ts";
 import { treeKind } from "../pages/kinds.ts";
@@ -16,8 +16,6 @@ import { typeList } from "../resident/resident.ts";
 import { asBuffer, bytesOf, CollectionView } from "./view.ts";
 
 const none = Buffer.alloc(0);
-/** Units to compare the length and the last bytes of an element. */
-const screeningUnits = 4;
 
 export class StoredList extends CollectionView implements ListView {
   readonly type = typeList;
@@ -89,13 +87,13 @@ export class StoredList extends CollectionView implements ListView {
     // Skipping an element costs the same as rejecting it, so the charge does not depend on pages.
     const skip: Skipper = (buffer, view, page, slot, slots) => {
       const skipped = countUnlike(wanted, buffer, view, page, slot, slots, step);
-      budget.charge(skipped * screeningUnits);
+      budget.charge(skipped * commandPrice.listScreening);
       position += skipped * step;
       return skipped;
     };
     const visit = (element: Element): boolean => {
       const { value } = element;
-      budget.charge(screeningUnits);
+      budget.charge(commandPrice.listScreening);
       position += step;
       if (value.length !== wanted.length) return true;
       if (value.length <= screenedBytesMax && !endsAlike(wanted, value.buffer, value.end))

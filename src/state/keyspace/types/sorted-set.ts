@@ -4,6 +4,7 @@
  * @module
  */
 
+import { commandPrice } from "../budget.ts";
 import type { ByteStrings } from "../byte-strings.ts";
 import type { ScoredVisitor, SortedSetView } from "../collections.ts";
 import { Members } from "../members.ts";
@@ -20,9 +21,6 @@ import { asBuffer, bytesOf, CollectionView } from "./view.ts";
 
 /** A score in the form in which it is stored next to a member. */
 const scoreBytes = Buffer.alloc(8);
-
-/** Cost of each member that a search in a single page visits. */
-const comparedUnits = 4;
 
 /** A range is removed in batches, whose members are copied. A batch ends at one of these sizes. */
 const partMembersMax = 1 << 17;
@@ -67,7 +65,7 @@ export class StoredSortedSet extends CollectionView implements SortedSetView {
       if (!found) position++;
       return !found;
     });
-    this.resident.budget.charge(position * comparedUnits);
+    this.resident.budget.charge(position * commandPrice.comparedMember);
     return found ? position : -1;
   }
 

@@ -3,18 +3,13 @@
  * @module
  */
 
-import { price } from "../budget.ts";
+import { commandPrice, price } from "../budget.ts";
 import type { ByteStrings } from "../byte-strings.ts";
 import type { FieldVisitor, MemberVisitor, StreamView } from "../collections.ts";
 import { treeKind } from "../pages/kinds.ts";
 import { Column } from "../pages/page/rows.ts";
 import { typeStream } from "../resident/resident.ts";
 import { asBuffer, bytesOf, CollectionView } from "./view.ts";
-
-/** A record may hold one field for every two bytes, and a reply has to examine each field. */
-const bytePrice = 1 / 2;
-/** Commands encode the key of each record that they use, and decode its value. */
-const recordUnits = 150;
 
 export class StoredStream extends CollectionView implements StreamView {
   readonly type = typeStream;
@@ -28,13 +23,13 @@ export class StoredStream extends CollectionView implements StreamView {
   get(section: number, key: Uint8Array): Buffer | null {
     if (!this.has(section, key)) return null;
     const { element } = this.collection.tree;
-    this.chargeVisit(element, bytePrice);
+    this.chargeVisit(element, commandPrice.streamByte);
     return bytesOf(element.value);
   }
 
   private chargeRecord(key: Uint8Array): void {
     this.chargeSearch(key.length);
-    this.resident.budget.charge(recordUnits);
+    this.resident.budget.charge(commandPrice.streamRecord);
   }
 
   /** Seeks to a record without loading its value. */
@@ -99,7 +94,9 @@ export class StoredStream extends CollectionView implements StreamView {
 
   visit(from: number, count: number, visitor: FieldVisitor): void {
     if (from >= 0 && from < this.length)
-      this.visiting(({ tree }) => tree.walk(from, count, this.fieldVisitor(visitor, bytePrice)));
+      this.visiting(({ tree }) =>
+        tree.walk(from, count, this.fieldVisitor(visitor, commandPrice.streamByte)),
+      );
   }
 
   visitKeys(from: number, count: number, visitor: MemberVisitor): void {
@@ -116,7 +113,7 @@ export class StoredStream extends CollectionView implements StreamView {
   visitBackwards(from: number, count: number, visitor: FieldVisitor): void {
     if (from >= 0 && from < this.length)
       this.visiting(({ tree }) =>
-        tree.walkBack(from, count, this.fieldVisitor(visitor, bytePrice)),
+        tree.walkBack(from, count, this.fieldVisitor(visitor, commandPrice.streamByte)),
       );
   }
 }

@@ -4,7 +4,7 @@
  * document is stored in the same way, but is only read and replaced as a whole.
  * @module
  */
-import { keyOverheadBytes, OverBudget, price } from "../budget.ts";
+import { bytePrice, keyOverheadBytes, OverBudget, price } from "../budget.ts";
 import type { PieceVisitor, StringView } from "../collections.ts";
 import { chunkAt, chunkBytes, shortStringBytesMax } from "../pages/chunks.ts";
 import { treeKind } from "../pages/kinds.ts";
@@ -22,8 +22,6 @@ import { asBuffer, CollectionView } from "./view.ts";
 
 const none = Buffer.alloc(0);
 const zeros = Buffer.alloc(chunkBytes);
-/** A new chunk is charged at least the size of the leaf that it changes. */
-const leafBytes = 2048;
 
 export class StoredString extends CollectionView implements StringView {
   readonly type = typeLongString;
@@ -173,7 +171,7 @@ export class StoredString extends CollectionView implements StringView {
       old?.buffer.copy(chunk, 0, old.start, old.end);
       bytes.copy(chunk, offset - prefix);
     }
-    resident.budget.change(old === null ? Math.max(length, leafBytes) : length);
+    resident.budget.change(old === null ? Math.max(length, bytePrice.chunkMin) : length);
     tree.set(prefix, none, 0, 0, chunk);
   }
 

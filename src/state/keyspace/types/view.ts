@@ -4,7 +4,13 @@
  * @module
  */
 
-import { type CountedPages, keyOverheadBytes, price, storedBytes } from "../budget.ts";
+import {
+  type CountedPages,
+  commandPrice,
+  keyOverheadBytes,
+  price,
+  storedBytes,
+} from "../budget.ts";
 import type { ByteStrings } from "../byte-strings.ts";
 import type { FieldVisitor } from "../collections.ts";
 import { compactBytesMax, type EncodingLimits } from "../encoding-limits.ts";
@@ -23,8 +29,6 @@ import {
 } from "./changed-pages.ts";
 import type { OpenCollection, OpenCollections } from "./open-collections.ts";
 
-/** Cost of an element that is removed as part of a range. */
-const neighbourUnits = 4;
 /**
  * If a collection longer than this loses all its elements, it is deleted in the background, like a
  * key.
@@ -199,7 +203,7 @@ export abstract class CollectionView {
   }
 
   private removalUnits(count: number): number {
-    if (this.trees === 1) return price.change + count * neighbourUnits;
+    if (this.trees === 1) return price.change + count * commandPrice.removedInRange;
     return count * 2 * price.change + this.shareOf(count) * price.copiedByte;
   }
 

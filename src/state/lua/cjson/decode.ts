@@ -2,10 +2,12 @@
  * `cjson.decode`. Reads the text in Lua's memory, and passes its strings to Lua from there.
  * @module
  */
+
 import { registryIndex } from "../api.ts";
 import { ByteCollector } from "../byte-collector.ts";
 import type { HostFunction } from "../host-functions.ts";
 import type { LuaInstance } from "../instance.ts";
+import { luaPrice } from "../prices.ts";
 import { arrayMetatable, depthMax, type JsonOptions } from "./options.ts";
 import { describeToken, numberPattern } from "./tokens.ts";
 
@@ -27,7 +29,6 @@ const numberBytesMax = 400;
 const shortDigits = 15;
 const escapes: Readonly<Record<string, string>> = { b: "\b", f: "\f", n: "\n", r: "\r", t: "\t" };
 const escapePattern = /\\(?:ud[89ab][\da-f]{2}\\u[\da-f]{4}|u[\da-f]{4}|.)/iy;
-const escapeFuel = 10;
 
 class JsonDecoder {
   private readonly lua: LuaInstance;
@@ -170,7 +171,7 @@ class JsonDecoder {
       const to = found < 0 ? last : found;
       if (to > from) out.text(quoted.slice(from, to));
       if (to === last) return;
-      lua.charge(escapeFuel);
+      lua.charge(luaPrice.jsonEscape);
       escapePattern.lastIndex = to;
       const [sequence] = escapePattern.exec(quoted) as RegExpExecArray;
       out.text(unescaped(sequence));

@@ -2,10 +2,12 @@
  * `cjson.encode`.
  * @module
  */
+
 import { luaType } from "../api.ts";
 import { ByteCollector } from "../byte-collector.ts";
 import type { HostFunction } from "../host-functions.ts";
 import type { LuaInstance } from "../instance.ts";
+import { luaPrice } from "../prices.ts";
 import { arrayMark, depthMax, digitsMax, type JsonOptions } from "./options.ts";
 
 const quote = 34;
@@ -152,7 +154,7 @@ class JsonEncoder {
     let items = 0;
     api.lua_pushnil(L);
     while (api.lua_next(L, -2) !== 0) {
-      lua.charge(20);
+      lua.charge(luaPrice.codedValue);
       const key = lua.isType(L, -2, "number") ? api.lua_tonumber(L, -2) : 0;
       if (!(key > 0 && Number.isInteger(key))) {
         lua.pop(L, 2);
@@ -172,7 +174,7 @@ class JsonEncoder {
     out.text("[");
     for (let n = 1; n <= length; n++) {
       if (n > 1) out.text(",");
-      lua.charge(20);
+      lua.charge(luaPrice.codedValue);
       lua.api.lua_rawgeti(L, -1, n);
       this.value(L, depth);
       lua.pop(L);

@@ -9,7 +9,9 @@
  * false, except that null equals null.
  * @module
  */
+
 import type { Budget } from "../../keyspace/budget.ts";
+import { commandPrice } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import { parseNumber, unsignedPattern } from "../text/numbers.ts";
 import { type Parameters, quote, Scanner, unsupported } from "../text/scanner.ts";
@@ -36,8 +38,7 @@ export interface Expression {
 type Operator = (left: Value, right: Evaluator, scope: Scope) => Value;
 
 const expressionBytesMax = 256 * 1024;
-/** The cost of compiling one byte, of applying an operator, and of calling a function. */
-const compiledByteUnits = 40;
+/** The cost of applying an operator, and of calling a function. */
 const operatorUnits = 20;
 const callUnits = 80;
 
@@ -204,7 +205,7 @@ export function compileExpression(
 ): Expression {
   if (source.length > expressionBytesMax)
     throw new CommandError(`ERR an expression may have at most ${expressionBytesMax} bytes`);
-  budget.pay(source.length * compiledByteUnits);
+  budget.pay(source.length * commandPrice.expressionByte);
   const scanner = new Scanner(source, parameters);
   const parser = new ExpressionParser(scanner);
   const evaluate = parser.binary();

@@ -3,9 +3,11 @@
  * filter compiled.
  * @module
  */
+
 import type { Features } from "../../../base/feature-level.ts";
 import { compilePath, type JsonPath } from "../../json/path.ts";
 import type { Budget } from "../../keyspace/budget.ts";
+import { commandPrice } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import { compileExpression, type Expression } from "../expressions/expression.ts";
 import { quote } from "../text/scanner.ts";
@@ -20,10 +22,6 @@ export interface Field extends FieldDefinition {
   readonly position: number;
   readonly location: Location;
 }
-
-/** The cost of compiling a path, and of each of its bytes. */
-const pathUnits = 400;
-const pathByteUnits = 40;
 
 export const hasFlag = (field: FieldDefinition, flag: FieldFlag): boolean =>
   field.flags.includes(flag);
@@ -94,7 +92,7 @@ export class Schema {
   private compile(identifier: string, budget: Budget): Location {
     const bytes = Buffer.from(identifier, "latin1");
     if (this.definition.keyType === "HASH") return bytes;
-    budget.pay(pathUnits + bytes.length * pathByteUnits);
+    budget.pay(commandPrice.indexPath + bytes.length * commandPrice.indexPathByte);
     return compilePath(bytes, this.features);
   }
 }

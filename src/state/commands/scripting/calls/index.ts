@@ -8,7 +8,7 @@ import { noteGarbage } from "../../../../base/garbage.ts";
 import type { Reply } from "../../../../resp/reply.ts";
 import { redisVersion } from "../../../../resp/version.ts";
 import type { Keyspace } from "../../../keyspace/api.ts";
-import { keptTextUnits } from "../../../keyspace/budget.ts";
+import { bytePrice, commandPrice, keptTextUnits } from "../../../keyspace/budget.ts";
 import { CommandError } from "../../../keyspace/errors.ts";
 import type { Args } from "../../args.ts";
 import type { InnerCommands } from "../../command.ts";
@@ -36,8 +36,6 @@ export interface SessionCommand {
 
 export const dependsOnServer =
   "ERR This command is not allowed from script, because its result depends on the server";
-
-const publishingUnits = 1000;
 
 /** The subscribers of the channel in argument `at`, as counted by the leader. */
 function subscribersOf({ subscribers }: InnerCommands, args: Args, at: number): Subscribers {
@@ -76,9 +74,6 @@ const info: SessionCommand = {
   },
 };
 
-/** The objects that hold a message. */
-const messageOverheadBytes = 256;
-
 function publishing(isShard: boolean): SessionCommand {
   return {
     arity: 3,
@@ -87,9 +82,9 @@ function publishing(isShard: boolean): SessionCommand {
       // The message stays in memory until the entry is applied.
       const { budget } = keyspace;
       const bytes = args.length(0) + args.length(1);
-      budget.pay(publishingUnits + keptTextUnits(bytes));
-      budget.need(0, bytes + messageOverheadBytes);
-      budget.change(bytes + messageOverheadBytes);
+      budget.pay(commandPrice.scriptPublish + keptTextUnits(bytes));
+      budget.need(0, bytes + bytePrice.scriptPublish);
+      budget.change(bytes + bytePrice.scriptPublish);
       noteGarbage(bytes);
       inner.publish(Buffer.from(args.bytes(0)), Buffer.from(args.bytes(1)), isShard);
       const { direct, matching, shard } = subscribersOf(inner, args, 0);
