@@ -4,6 +4,7 @@
  * and stops at a maximum size.
  * @module
  */
+import { assert } from "../../base/assert.ts";
 import { type Budget, jsonPrice, price } from "../keyspace/budget.ts";
 import { documentBytesMax, limitError } from "./limits.ts";
 
@@ -51,6 +52,8 @@ export class TextBuilder {
 
   add(source: Buffer, start = 0, end = source.length): void {
     const bytes = end - start;
+    // A short copy would leave uninitialized memory in the document.
+    assert(start >= 0 && bytes >= 0 && end <= source.length, "a range outside its JSON text");
     this.budget.pay(jsonPrice.piece + bytes * price.copiedByte);
     this.reserve(bytes);
     const { buffer, length } = this;
@@ -68,6 +71,7 @@ export class TextBuilder {
 
   /** The last byte. The builder must not be empty. */
   get last(): number {
+    assert(this.length > 0, "an empty JSON text has no last byte");
     return this.buffer[this.length - 1];
   }
 

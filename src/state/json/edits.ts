@@ -3,11 +3,12 @@
  * halfway has changed nothing.
  * @module
  */
+import { assert } from "../../base/assert.ts";
 import { type Budget, sortingUnits } from "../keyspace/budget.ts";
 import { TextBuilder } from "./builder.ts";
 import { depthMax, tooDeep } from "./limits.ts";
 import type { Match } from "./select.ts";
-import { comma, type Range, wholeOf } from "./text.ts";
+import { closes, comma, opens, type Range, wholeOf } from "./text.ts";
 
 /**
  * Writes the new text of a matched value.
@@ -62,6 +63,7 @@ export function rewrite(
     let at = start;
     while (hasMatchBefore(end)) {
       const match = ordered[next++];
+      assert(match.start >= at && match.end <= end, "JSON matches overlap without nesting");
       out.add(document, at, match.start);
       const text = hasMatchBefore(match.end) ? edited(match) : document;
       edit(out, text, text === document ? match : wholeOf(text), match);
@@ -70,7 +72,9 @@ export function rewrite(
     out.add(document, at, end);
     return out.finish();
   };
-  return edited(wholeOf(document));
+  const result = edited(wholeOf(document));
+  assert(next === ordered.length, "a JSON match was not edited");
+  return result;
 }
 
 /**
@@ -85,6 +89,7 @@ export function copyWithout(
 ): void {
   let at = start;
   for (const child of removed) {
+    assert(child.from > start && child.end < end, "a removed JSON value is outside its parent");
     out.add(text, at, child.from);
     at = child.end;
     if (text[at] === comma) at++;
@@ -100,6 +105,7 @@ export function copyExtended(
   { start, end }: Range,
   children: Buffer,
 ): void {
+  assert(opens(text[start]) && closes(text[end - 1]), "only an array or object has children");
   out.add(text, start, end - 1);
   if (end - start > 2) out.byte(comma);
   out.add(children);

@@ -1,9 +1,10 @@
 /**
  * Finds the values in canonical JSON text (see canonical.ts) without building objects. The text is
- * valid and has no white space, so these functions check nothing.
+ * valid and has no white space, so these functions do not validate it.
  * @module
  */
 
+import { assert } from "../../base/assert.ts";
 import { type Budget, jsonPrice } from "../keyspace/budget.ts";
 
 export const quote = 0x22;
@@ -72,6 +73,7 @@ export function depthOf(text: Buffer, budget: Budget): number {
     if (opens(byte)) deepest = Math.max(deepest, ++depth);
     else if (closes(byte)) depth--;
   }
+  assert(depth === 0, "a JSON text has unbalanced brackets");
   return deepest;
 }
 

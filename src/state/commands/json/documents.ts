@@ -5,6 +5,7 @@
  * @module
  */
 
+import { assert } from "../../../base/assert.ts";
 import { pathBytesMax } from "../../json/limits.ts";
 import { compilePath, type JsonPath } from "../../json/path.ts";
 import { type Match, select } from "../../json/select.ts";
@@ -66,6 +67,7 @@ export function store(db: Database, changes: readonly Change[]): void {
   let units = 0;
   let bytes = 0;
   for (const { key, text } of changes) {
+    assert(text.length > 0, "a JSON document is empty");
     units += 2 * keyUnits(key.length);
     bytes += keyOverheadBytes + key.length + text.length;
   }

@@ -3,6 +3,7 @@
  * whole. A key keeps its id while it exists. The id of a deleted key is reused.
  * @module
  */
+import { assert } from "../../../base/assert.ts";
 import { Queue } from "../../../base/queue.ts";
 import type { Modified } from "../../keyspace/api.ts";
 import type { HashSecret } from "../../keyspace/pages/hash.ts";
@@ -103,12 +104,14 @@ export class DocumentTable {
   }
 
   dequeue(): void {
+    assert(this.backlog.length > 0, "the backlog is empty");
     this.queued.delete(this.backlog.shift() as number);
     this.meter.bytes -= queuedBytes;
   }
 
   /** Makes a document searchable. */
   show(doc: number, modified: Modified, statistics: DocumentStatistics): void {
+    assert(!this.searchable.has(doc), "a document is counted twice");
     const { rows } = this;
     const at = doc * columnCount;
     rows[at + column.index] = modified.index;
@@ -123,6 +126,7 @@ export class DocumentTable {
 
   /** @param doc - A searchable document. */
   hide(doc: number): void {
+    assert(this.searchable.has(doc), "a hidden document was not searchable");
     this.lengthSum -= Math.round(this.lengthOf(doc) * 1024);
     this.searchable.delete(doc);
     this.count--;

@@ -2,6 +2,7 @@
  * The data that an index holds for one field of its schema.
  * @module
  */
+import { assert } from "../../../base/assert.ts";
 import type { HashSecret } from "../../keyspace/pages/hash.ts";
 import type { AnalyzedField } from "../documents/analysis.ts";
 import { type Field, hasFlag } from "../schema/schema.ts";
@@ -48,6 +49,7 @@ export class FieldIndex {
 
   /** @returns the frequency of the most frequent term, or 0 if there are no terms. */
   add(doc: number, { terms, original, numbers, vectors }: AnalyzedField): number {
+    assert(!this.present.has(doc), "a field still has the old values of a document");
     this.present.reserve(doc + 1, this.meter);
     this.present.add(doc);
     if (numbers !== undefined) this.numbers?.add(doc, numbers);

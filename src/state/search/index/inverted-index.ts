@@ -5,6 +5,7 @@
  * entries behind, and does not need the old version of the document.
  * @module
  */
+import { assert } from "../../../base/assert.ts";
 import type { HashSecret } from "../../keyspace/pages/hash.ts";
 import type { BlockAllocator } from "../structures/block-allocator.ts";
 import { absent, Dictionary } from "../structures/dictionary.ts";
@@ -65,6 +66,7 @@ export class InvertedIndex {
    * @returns the frequency of its most frequent term.
    */
   add(doc: number, words: readonly (string | null)[]): number {
+    assert(this.forward.length(doc) === 0, "a document still has its old postings");
     const ids = words.map((word) => (word === null ? valueBoundary : this.intern(word)));
     this.sequences?.set(doc, ids);
     const sorted = ids.length > 1 ? new Int32Array(ids).sort() : ids;
@@ -87,7 +89,7 @@ export class InvertedIndex {
   /** @returns the number of postings that were removed. */
   remove(doc: number): number {
     const pairs = this.forward.view(doc);
-    for (let at = 0; at < pairs.length; at += 2) this.removePosting(pairs[at], pairs[at + 1]);
+    for (let at = 0; at < pairs.length; at += 2) this.removePosting(doc, pairs[at], pairs[at + 1]);
     this.forward.resize(doc, 0);
     this.sequences?.resize(doc, 0);
     this.postingCount -= pairs.length / 2;
@@ -95,16 +97,19 @@ export class InvertedIndex {
   }
 
   /** Moves the term's last posting into the gap. */
-  private removePosting(term: number, position: number): void {
+  private removePosting(doc: number, term: number, position: number): void {
     const { postings, forward } = this;
     const page = postings.page(term);
     const start = postings.start(term);
     const last = postings.length(term) - 2;
+    assert(position <= last && page[start + position] === doc, "a posting is not its document's");
     if (position !== last) {
       const moved = page[start + last];
       page[start + position] = moved;
       page[start + position + 1] = page[start + last + 1];
-      forward.page(moved)[this.findInForward(moved, term) + 1] = position;
+      const at = this.findInForward(moved, term);
+      assert(at !== absent, "a posting is missing from the forward index");
+      forward.page(moved)[at + 1] = position;
     }
     postings.resize(term, last);
     if (last === 0) this.forget(term);

@@ -3,6 +3,7 @@
  * which needs no tree to be maintained and takes about two milliseconds per million documents.
  * @module
  */
+import { assert } from "../../../base/assert.ts";
 import type { Budget } from "../../keyspace/budget.ts";
 import type { BlockAllocator } from "../structures/block-allocator.ts";
 import { IntLists } from "../structures/int-lists.ts";
@@ -34,6 +35,7 @@ export class NumberColumn {
 
   add(doc: number, numbers: readonly number[]): void {
     const { width } = this;
+    assert(numbers.length % width === 0, "a point has only one coordinate");
     this.first = this.meter.grow(this.first, (doc + 1) * width, Number.NaN);
     this.first.set(numbers.slice(0, width), doc * width);
     if (numbers.length > width)

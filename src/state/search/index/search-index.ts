@@ -5,6 +5,7 @@
  * is empty.
  * @module
  */
+import { assert } from "../../../base/assert.ts";
 import { isStrongroomError } from "../../../base/errors.ts";
 import type { Modified } from "../../keyspace/api.ts";
 import { Budget, OverBudget } from "../../keyspace/budget.ts";
@@ -81,7 +82,8 @@ export class SearchIndex {
    */
   indexNext(reader: DocumentReader): number {
     const { documents, budget } = this;
-    const doc = documents.nextQueued as number;
+    const doc = documents.nextQueued;
+    assert(doc !== undefined, "the backlog is empty");
     budget.reset();
     budget.allow(documentUnitsMax);
     const reading = this.read(reader, documents.keyOf(doc));

@@ -2,6 +2,7 @@
  * An index that is up to date, together with access to its documents.
  * @module
  */
+import { assert } from "../../../base/assert.ts";
 import { type Budget, price } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import { type DocumentReader, type StoredDocument, valueAt } from "../documents/document.ts";
@@ -36,6 +37,7 @@ export class IndexView {
   private readonly reader: DocumentReader;
 
   constructor(index: SearchIndex, reader: DocumentReader, scans: VectorScan[] | null) {
+    assert(index.documents.backlogLength === 0, "a query would read an outdated index");
     this.scans = scans;
     this.index = index;
     this.schema = index.schema;

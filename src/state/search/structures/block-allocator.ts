@@ -4,6 +4,7 @@
  * released with it.
  * @module
  */
+import { assert } from "../../../base/assert.ts";
 import type { MemoryMeter } from "./memory-meter.ts";
 
 const pageWords = 1 << 14;
@@ -66,6 +67,7 @@ export class BlockAllocator {
   free(page: number, offset: number, sizeClass: number): void {
     const { freeLists, meter } = this;
     const capacity = capacityOf(sizeClass);
+    assert(offset + capacity <= this.words[page].length, "a freed block is outside its page");
     if (capacity > sharedWordsMax) {
       this.words[page] = noWords;
       this.bytes[page] = noBytes;

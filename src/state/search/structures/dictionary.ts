@@ -4,6 +4,7 @@
  * secret.
  * @module
  */
+import { assert } from "../../../base/assert.ts";
 import { sameBytes } from "../../../base/bytes.ts";
 import { type HashSecret, hashKey } from "../../keyspace/pages/hash.ts";
 import type { BlockAllocator } from "./block-allocator.ts";
@@ -72,7 +73,10 @@ export class Dictionary {
     const { slots, hashes } = this;
     const mask = slots.length - 1;
     let hole = hashes[id] & mask;
-    while (slots[hole] !== id) hole = (hole + 1) & mask;
+    while (slots[hole] !== id) {
+      assert(slots[hole] !== absent, "a deleted string is not in the dictionary");
+      hole = (hole + 1) & mask;
+    }
     // Backward-shift deletion: an entry moves into the hole unless its home slot lies after it.
     for (let slot = (hole + 1) & mask; slots[slot] !== absent; slot = (slot + 1) & mask) {
       const home = hashes[slots[slot]] & mask;

@@ -2,6 +2,7 @@
  * Assigns small integer ids, and reuses released ones, so that arrays indexed by id stay dense.
  * @module
  */
+import { assert } from "../../../base/assert.ts";
 import type { MemoryMeter } from "./memory-meter.ts";
 
 export class IdPool {
@@ -25,6 +26,7 @@ export class IdPool {
   }
 
   release(id: number): void {
+    assert(id >= 0 && id < this.end && this.size > 0, "a released id was not in use");
     this.released = this.meter.grow(this.released, this.releasedCount + 1);
     this.released[this.releasedCount++] = id;
   }

@@ -4,6 +4,7 @@
  * its `page` and `start`.
  * @module
  */
+import { assert } from "../../../base/assert.ts";
 import { type BlockAllocator, capacityOf, sizeClassOf } from "./block-allocator.ts";
 
 /** Each list is described by three words: its page, its offset and size class, and its length. */
@@ -61,6 +62,7 @@ export class IntLists {
 
   /** Keeps the existing elements that fit. The values of new elements are undefined. */
   resize(list: number, length: number): void {
+    assert(list >= 0 && length >= 0, "a list has a negative id or length");
     const oldLength = this.length(list);
     if (length === oldLength) return;
     const at = list * headerWords;

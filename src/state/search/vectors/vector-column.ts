@@ -3,6 +3,7 @@
  * dimension. A JSON document may have several vectors, and its distance is that of the nearest one.
  * @module
  */
+import { assert } from "../../../base/assert.ts";
 import type { VectorOptions } from "../schema/definition.ts";
 import type { BitSet } from "../structures/bit-set.ts";
 import { IdPool } from "../structures/id-pool.ts";
@@ -60,9 +61,11 @@ export class VectorColumn implements PageLayout {
   add(doc: number, vectors: readonly Float64Array[]): void {
     const { meter, rowsPerPage } = this;
     this.firstRow = meter.grow(this.firstRow, doc + 1, noRow);
+    assert(this.firstRow[doc] === noRow, "a document still has its old vectors");
     this.documentCount++;
     this.version++;
     for (const vector of vectors) {
+      assert(vector.length === this.options.dimensions, "a vector has the wrong dimension");
       // Only released rows count as free, because a rebuild would allocate the others again.
       if (this.rows.size < this.rows.end) meter.freeBytes -= this.bytesPerRow;
       const row = this.rows.take();
@@ -77,7 +80,9 @@ export class VectorColumn implements PageLayout {
   remove(doc: number): void {
     const { pages, rowsPerPage } = this;
     for (let row = this.firstRow[doc]; row !== noRow; row = this.nextRow[row]) {
-      pages[Math.floor(row / rowsPerPage)].docs[row % rowsPerPage] = noDocument;
+      const { docs } = pages[Math.floor(row / rowsPerPage)];
+      assert(docs[row % rowsPerPage] === doc, "a removed vector belongs to another document");
+      docs[row % rowsPerPage] = noDocument;
       this.rows.release(row);
       this.meter.freeBytes += this.bytesPerRow;
     }
