@@ -49,7 +49,7 @@ export interface BootstrapKey {
 }
 
 /** The end of the entry that creates a database. */
-export interface InitialLevel {
+interface InitialLevel {
   /** The feature level at which the database starts. Level 1 is not encoded, and is the default. */
   readonly level?: number;
 }

@@ -50,18 +50,18 @@ function streamParts(type: number): string[] {
 const restore = (payload: Buffer): Command => ["RESTORE", "r", 0, payload, "REPLACE"];
 const dump = ["DUMP", "r"];
 
-/** The cost of a malformed payload depends on where it is refused, so each part is damaged. */
+/** The cost of a refused payload depends on where it fails, so each part is corrupted. */
 function streams(type: number): Command[] {
   const parts = streamParts(type);
   const of = (all: string[]): Command => restore(sealParts(all.map(bytesOf)));
   const alike = (n: number): string =>
     parts.slice(0, n).findLast((one) => one.length === parts[n].length && one !== parts[n]) ?? "\0";
-  const damaged = parts.flatMap((_, n) => [
+  const corrupted = parts.flatMap((_, n) => [
     of(parts.slice(0, n + 1)),
     of(parts.with(n, alike(n))),
     dump,
   ]);
-  return [of(parts), ["XINFO", "STREAM", "r", "FULL"], ...damaged];
+  return [of(parts), ["XINFO", "STREAM", "r", "FULL"], ...corrupted];
 }
 
 export function payloadCommands(c: Choices): Command[] {

@@ -89,7 +89,7 @@ export interface RdbStream<Id, Group> {
  * Decides how the parts are decoded and checked. Hazard: a refused RESTORE is charged for the
  * strings that it has read, so the place of each check is part of the feature level.
  */
-export interface StreamVisitor<Id, Group> {
+interface StreamVisitor<Id, Group> {
   /** The step that consumes the two strings of a node. */
   node(reader: RdbReader): unknown;
   name(reader: RdbReader): Buffer;
