@@ -102,8 +102,7 @@ export class FrozenStore {
     resident.pages.keptBytesMax = cacheBytes;
     this.store = store;
     this.keys = keys;
-    this.databases = new Databases(resident, catalog, keys.orderSeed());
-    this.databases.control = place;
+    this.databases = new Databases(resident, catalog, keys.orderSeed(), place);
     catalog.attach(this.databases, { flushing: new Int32Array(0) });
     const state = { databases: this.databases, timeMs: 0, timeLogical: 0 };
     for (const { table, value } of store.controls()) restoreRecord(state, table, value);

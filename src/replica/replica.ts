@@ -140,8 +140,7 @@ export class Replica implements ReplicaParts {
     const catalog = new NodeKeyCatalog({ store, source, keys });
     const resident = new ResidentSet(source, random.bytes(4).readInt32BE(), node.nativeEntries);
     if (store.durable.appliedIndex === 0) resident.holds = "all";
-    this.databases = new Databases(resident, catalog, keys.orderSeed());
-    this.databases.control = control;
+    this.databases = new Databases(resident, catalog, keys.orderSeed(), control);
     this.reclaimer = new PageReclaimer(this.databases, source, alarm);
     this.executor = this.makeExecutor();
     this.machine = new StateMachine(this.databases, codeToSpec, this.executor, node.scripts);

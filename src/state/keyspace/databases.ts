@@ -69,10 +69,10 @@ export class Databases implements Keyspace, SharedState {
   remappedKeys: ((one: number, other: number) => void) | null = null;
 
   /**
-   * A replica sets this to its control state. Only a control entry changes the level there, so an
+   * The replica's control state. Only a control entry changes the level there, so an
    * entry sees the level at its place in the log, and a read sees the level of the data it reads.
    */
-  control: { readonly featureLevel: number } = { featureLevel: thisBuild.initialLevel };
+  readonly control: { readonly featureLevel: number };
   readonly limits = new EncodingLimits();
   readonly users: StoredRows;
   readonly slots: StoredRows;
@@ -91,7 +91,13 @@ export class Databases implements Keyspace, SharedState {
   /**
    * @param orderSeed - A secret 32-bit value that is the same on all replicas and never changes.
    */
-  constructor(resident: ResidentSet, directory: KeyCatalog, orderSeed = 0) {
+  constructor(
+    resident: ResidentSet,
+    directory: KeyCatalog,
+    orderSeed = 0,
+    control = { featureLevel: thisBuild.initialLevel },
+  ) {
+    this.control = control;
     const secret = hashSecret(orderSeed);
     this.orderSecret = secret;
     this.execution = resident.execution;
