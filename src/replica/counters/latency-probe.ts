@@ -51,7 +51,8 @@ export class CommandProbe implements LatencyProbe {
 
   /** Returns the number of calls that this write's duration represents, or 0 if it is not timed. */
   times(code: number, bytes: number): number {
-    if (bytes >= largeBytes || slowCodes.has(code)) return 1;
+    // The comparison only saves the lookup for the most frequent write.
+    if (bytes >= largeBytes || (code !== set.code && slowCodes.has(code))) return 1;
     return this.timesShort(code);
   }
 
