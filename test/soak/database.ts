@@ -66,6 +66,8 @@ export class Database {
       ...process.env,
       HOME: folder,
       STRONGROOM_ROTATE_AFTER: `${periodS}s`,
+      // Counting the objects must not cause a failover.
+      ...(this.kind === "cluster" && { STRONGROOM_FAILURE_TIMEOUT: "10s" }),
       SOAK_FOLDER: folder,
       NODE_OPTIONS: `--require ${JSON.stringify(join(import.meta.dirname, "live-objects.cjs"))}`,
     };

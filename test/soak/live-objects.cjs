@@ -6,7 +6,8 @@ const { renameSync, writeFileSync } = require("node:fs");
 const { queryObjects } = require("node:v8");
 const { isMainThread } = require("node:worker_threads");
 
-const everyMs = 30_000;
+/** A count stops the node for a second or two, so it must be too rare to affect the p99. */
+const everyMs = 120_000;
 const path = `${process.env.SOAK_FOLDER}/live-objects-${process.pid}.json`;
 
 function count() {
