@@ -8,10 +8,15 @@ tier=$1
 shift
 
 sh scripts/install.sh --tools || exit 1
-sh scripts/build.sh
+sh scripts/build.sh &
 
 results=$(mktemp -d) || exit 1
 trap 'rm -rf "$results"' EXIT
+trap 'exit 130' INT TERM
+if [ "$tier" = quick ]; then
+  # The tools and the tests must leave nothing in the user's home or temporary directory.
+  export TMPDIR="$results" XDG_CACHE_HOME="$results" XDG_DATA_HOME="$results"
+fi
 export NODE_COMPILE_CACHE="$PWD/node_modules/.cache/node"
 step() {
   name=$1
@@ -25,6 +30,7 @@ step() {
 step format-and-lint sh scripts/run.sh --tool biome check --error-on-warnings .
 step types sh scripts/run.sh --tool tsc --noEmit
 step console-types sh scripts/run.sh --tool tsc -p console
+wait
 step tests sh scripts/run.sh --tool vitest run --mode "$tier" \
   --reporter=default --reporter=json --outputFile.json="$results/tests.json" "$@"
 [ $# = 0 ] || tier=part

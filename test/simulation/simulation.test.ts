@@ -16,8 +16,14 @@ function simulate(...flags: (string | number)[]): Promise<string> {
 
 const fingerprintIn = (output: string) => /^fingerprint.*: (\w{8})$/m.exec(output)?.[1];
 
-test("simulation: fixed seeds find nothing, and a seed alone repeats its run exactly", async () => {
-  const first = 1;
+test("simulation: a few seeds find nothing", async () => {
+  expect(await simulate("--seed", 1, "--count", 3)).toContain("3 runs, 0 findings");
+});
+
+test("simulation: more seeds find nothing, and a seed alone repeats its run exactly", {
+  tags: "slow",
+}, async () => {
+  const first = 4;
   const count = sized(6, 1000);
   const all = await simulate("--seed", first, "--count", count);
   expect(all).toContain(`${count} runs, 0 findings`);

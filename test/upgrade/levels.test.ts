@@ -1,5 +1,5 @@
 // Goal: this build applies the log of each feature level with the same result as the build that
-// wrote it. If this fails for a frozen level, the change needs a new level (see CONTRIBUTING.md).
+// wrote it. If this fails for a frozen level, the change needs a new level (docs/development).
 // Method: a stored log of commands, scripts and writes to queues, with its digests and costs.
 import { expect, test } from "vitest";
 import { thisBuild } from "../../src/base/feature-level.ts";

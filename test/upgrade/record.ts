@@ -22,7 +22,7 @@ import { commandsAt, digestsOf, openAtFixedTime, replay, type StoredLog } from "
 
 const level = thisBuild.levelMax;
 const [ordinaryFile, specialFile] = levelFiles(level);
-refuseFrozen(ordinaryFile, "To change behavior, add a feature level (see CONTRIBUTING.md).");
+refuseFrozen(ordinaryFile, "To change behavior, add a feature level (see docs/development).");
 
 /**
  * Number of commands that share a database. A command that empties it then hides only a few others.

@@ -1,4 +1,5 @@
 // Goal: plain connections behave the same with the addon's sockets and with Node's.
+// @module-tag slow
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

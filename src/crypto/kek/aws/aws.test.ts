@@ -2,6 +2,7 @@
 // only with the right binding.
 // Method: run the AWS SDK against a local server that implements the documented protocol and
 // simulates failures.
+// @module-tag slow
 import { afterAll, afterEach, expect, test } from "vitest";
 import { systemDeps } from "../deps.ts";
 import type { Environment } from "../env.ts";

@@ -3,6 +3,7 @@
 // unwrapped after a rotation.
 // Method: run Google's client against a local server that implements the documented REST API and
 // simulates failures.
+// @module-tag slow
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,6 +1,7 @@
 // Goal: a Transit key passes the common KEK tests, even if the service's responses are incomplete,
 // and its token is only sent to this service.
 // Method: use a local server that implements the documented HTTP API and simulates failures.
+// @module-tag slow
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
