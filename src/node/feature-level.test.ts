@@ -69,6 +69,23 @@ test.each(["on", "off"] as const)(
   },
 );
 
+test.each(["on", "off"] as const)(
+  "feature level: a keyring file rebuilt from the first entry has its level (encryption %s)",
+  async (encryption) => {
+    const options = { ...rareFlushes, encryption, ...(encryption === "off" ? { keks: [] } : {}) };
+    const disk = new MemoryDisk();
+    const first = await openTestNode(disk, options);
+    const killed = disk.fork({ kind: "kept" });
+    await first.node.close();
+    killed.unlink(`${smallOptions.dataDir}/encryption/keys.json`);
+    const downgraded = openTestNode(killed, options, older).then(({ node }) => node.close());
+    await expect(downgraded).rejects.toThrow(/LEVEL_UNSUPPORTED/);
+    const again = await openTestNode(killed, options);
+    expect(levelOf(again)).toBe(thisBuild.initialLevel);
+    await again.node.close();
+  },
+);
+
 test("feature level: a replay and a restore give each entry its own level", {
   tags: "slow",
 }, async () => {

@@ -151,19 +151,21 @@ function fromLog(input: RebuildInput, stored: string | null): KeyringFileDocumen
   if (first === undefined) throw new StrongroomError("SIDECAR_MISSING");
   const bootstrap = bootstrapIn(first.entry);
   if (bootstrap !== null) {
-    const { registrations } = bootstrap;
+    const { registrations, level: featureLevel = 1 } = bootstrap;
     const cluster = Buffer.from(bootstrap.cluster);
     const wrote = (full: bigint) => registrations.some(({ fullNodeId }) => fullNodeId === full);
     const nodeId = nodeIdFor(input, stored, wrote);
-    return { nodeId, cluster, ...beforeFirstEntry, keys: keysOf(bootstrap), clear: null };
+    const keys = keysOf(bootstrap);
+    return { nodeId, cluster, ...beforeFirstEntry, featureLevel, keys, clear: null };
   }
   const isChange = first.entry[entryHeaderBytes] === controlOpcodes.keyChange;
   const change = isChange ? decodeKeyChange(first.entry.subarray(entryHeaderBytes + 1)) : null;
   if (change?.kind !== "clear-index-key") throw new StrongroomError("SIDECAR_MISSING");
-  const { cluster, keyId, raw, registration } = change;
+  const { keyId, raw, registration, level: featureLevel = 1 } = change;
+  const cluster = Buffer.from(change.cluster);
   const nodeId = nodeIdFor(input, stored, (full) => registration.fullNodeId === full);
   const clear = { keyId, raw: Buffer.from(raw), localEpoch: beyond(registration.epoch) };
-  return { nodeId, cluster: Buffer.from(cluster), ...beforeFirstEntry, keys: new Map(), clear };
+  return { nodeId, cluster, ...beforeFirstEntry, featureLevel, keys: new Map(), clear };
 }
 
 function keysOf(bootstrap: Bootstrap): Map<number, KeyringFileKey> {
