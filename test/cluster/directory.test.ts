@@ -119,6 +119,35 @@ test("directory: groups find each other, and one moves out of an etcd with a log
   await untilRouted();
 });
 
+test("directory: a move after a kill is refused, and its advice keeps the last write", async () => {
+  const { dataDir, flags } = one;
+  await one.stop();
+  one.flags = [...flags, "--flush-interval-ms", "3600000"];
+  const writer = await (await one.start()).client();
+  await until(async () => (await writer.send("SET", "{a}last", "only in etcd")) === "OK");
+  await one.kill();
+  one.flags = flags;
+
+  const newHome = await EtcdCluster.start();
+  const newFlags = await flagsOf(1, ["--etcd", newHome.endpoints[0]]);
+  const moved = new Server({ kek, environment, dataDir, flags: newFlags });
+  servers.push(moved);
+  await untilWaiting(moved);
+  const refused = await moved.run("cluster", "recover", "--nodes", "1", "--old-home", shared[1]);
+  expect(refused.output).toMatch(/RECOVERY_MOVE_INCOMPLETE.*--cancel-move/s);
+  expect(refused.output).not.toContain("--from");
+  await moved.stop();
+  await newHome.stop();
+
+  await untilWaiting(one);
+  const cancelled = await one.run("cluster", "recover", "--nodes", "1", "--cancel-move");
+  expect(cancelled.status, cancelled.output).toBe(0);
+  await untilRouted();
+  const reader = await one.client();
+  expect(await reader.call("GET", "{a}last")).toBe("only in etcd");
+  reader.close();
+});
+
 test("directory: a retirement does not succeed while the directory has the key", async () => {
   await zero.rotate("log");
   await directory.etcd.stop();
