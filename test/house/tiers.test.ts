@@ -2,6 +2,7 @@
 // cannot provide.
 import { expect, test } from "vitest";
 import { tagsFor } from "../support/needs.ts";
+import { sourceFiles } from "./sources.ts";
 
 /** The tags whose tests run, on a machine where the checks that match `lacking` fail. */
 function running(tier: string, lacking: RegExp): string[] {
@@ -24,4 +25,10 @@ test("tiers: without micromamba, the full tier skips only the tests of its packa
   const skipped = running("all", /^$/).filter((name) => !left.includes(name));
   expect(skipped).toEqual(["helm", "minio", "redis8", "valkey", "vault"]);
   expect(left).toContain("slow");
+});
+
+// A shard cannot compare the files that ran with those in the repository.
+test("tiers: every test file is where the runner looks for it", () => {
+  const paths = sourceFiles("", [".test.ts", ".test.tsx"]).map(({ path }) => path);
+  expect(paths.filter((path) => !/^(src|native|bench|test)\/.*\.ts$/.test(path))).toEqual([]);
 });

@@ -55,7 +55,8 @@ function progressLines(progress: RecoveryProgress, count: number, from: string):
   if (phase === "starting") {
     const failed = nodes.filter(({ state }) => state === "halted" || state === "unreachable");
     const lines = failed.map((one) => nodeLine(one, logLast));
-    return [`node ${chosen} continues the log; waiting for a leader`, ...lines];
+    const hint = "  if this takes long, run `strongroom health` on that node to see why";
+    return [`node ${chosen} continues the log; waiting for a leader`, ...lines, hint];
   }
   if (phase === "closed") {
     if (leftMs === 0) return ["checking that no node of the group is running in another etcd"];
