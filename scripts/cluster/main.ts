@@ -6,6 +6,8 @@
 import { existsSync, mkdirSync } from "node:fs";
 import { connect } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
+import { waitUntil } from "../../src/base/wait-until.ts";
+import { keepAliveTime } from "../../src/platform/process/scheduler.ts";
 import { EtcdMembers } from "./etcd.ts";
 import { chooseLayout } from "./layout.ts";
 import { nodeServices } from "./nodes.ts";
@@ -15,6 +17,8 @@ import { type Service, Supervisor } from "./supervisor.ts";
 
 const retryMs = 200;
 const promotionsMax = 25;
+/** A slot may have no leader for good, for example after a start with fewer groups. */
+const routingMsMax = 30_000;
 
 function optionsOrExit(): ClusterOptions {
   try {
@@ -46,6 +50,20 @@ function ask(port: number, command: string): Promise<string> {
 async function untilServing(nodes: readonly Service[]): Promise<void> {
   for (const { port } of nodes)
     while (!stopping && !(await ask(port, "DBSIZE")).startsWith(":")) await delay(retryMs);
+}
+
+/**
+ * Waits until every node knows the leader of every slot. Nodes learn of the other groups with a
+ * delay, and a cluster client that connects before then keeps an incomplete slot map.
+ */
+async function untilRouting(nodes: readonly Service[]): Promise<void> {
+  const policy = { pollMs: retryMs, deadlineMs: routingMsMax };
+  const isRouting = await waitUntil(keepAliveTime, policy, async () => {
+    const replies = await Promise.all(nodes.map(({ port }) => ask(port, "CLUSTER INFO")));
+    return stopping || replies.every((reply) => reply.includes("cluster_state:ok"));
+  });
+  if (!isRouting)
+    console.error("strongroom: only some slots are served; `cluster doctor` shows the reason");
 }
 
 /**
@@ -107,6 +125,7 @@ for (const service of services) void supervisor.run(service);
 await untilServing(services);
 await Promise.all(services.filter(({ leadsFirst }) => isNew && leadsFirst).map(promote));
 await untilServing(services);
+if (options.groups > 1) await untilRouting(services);
 if (!stopping) {
   const several = options.groups > 1;
   const advice = several ? "Cluster clients can start from any node" : "Clients can use any node";
