@@ -144,6 +144,8 @@ export class PageCacheWarmer {
 
   /** Called regularly. @param nowMs - Monotonic time. */
   tick(nowMs: number): void {
+    // The time of a miss before the first tick was unknown, and would otherwise seem long past.
+    if (this.missedMs === 0) this.missedMs = nowMs;
     this.nowMs = nowMs;
     if (nowMs - this.sinceMs < quietMs) return;
     const flushed = this.flushed();
