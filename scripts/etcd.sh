@@ -1,11 +1,12 @@
 #!/bin/sh
 # Puts an etcd server into `.etcd`, for the tests and for `npm run cluster`. Builds etcd 3.6 from
 # its Go module if Go is installed. Otherwise takes the server from Debian's package, which is etcd
-# 3.4. Quick and silent if the server is there. Returns an error if neither works; the caller
+# 3.4. Quick and silent if the server is up to date. Returns an error if neither works; the caller
 # decides whether that matters.
 set -eu
 cd "$(dirname -- "$0")/.."
-[ -x .etcd/etcd ] && exit 0
+wanted=$(sed -n 's|.*go.etcd.io/etcd/server/v3 v||p' scripts/etcd/go.mod)
+.etcd/etcd --version 2>/dev/null | grep -qx "etcd Version: $wanted" && exit 0
 mkdir -p .etcd
 
 # Go 1.21 and later download a newer Go if the module needs one.
@@ -35,8 +36,14 @@ unpack() {
   return "$status"
 }
 
-build || unpack || {
-  echo "strongroom: etcd is missing: install Go 1.21 or later, or Debian's etcd-server" >&2
-  exit 1
-}
+if ! build; then
+  if [ -x .etcd/etcd ]; then
+    echo "strongroom: keeping another version of etcd, because $wanted could not be built" >&2
+    exit 0
+  fi
+  unpack || {
+    echo "strongroom: etcd is missing: install Go 1.21 or later, or Debian's etcd-server" >&2
+    exit 1
+  }
+fi
 mv .etcd/etcd.new .etcd/etcd

@@ -11,7 +11,7 @@ import { EtcdChannel } from "../../src/storage/log/etcd/client/channel.ts";
 import { MessageWriter } from "../../src/storage/log/etcd/client/protobuf.ts";
 import { freePort, Process, root, temporaryFolder } from "./server.ts";
 
-const program = join(root, ".etcd/etcd");
+export const etcdProgram = join(root, ".etcd/etcd");
 const readyMsMax = 30_000;
 const connect = (url: string, tls: GrpcTls) => new GrpcConnection(url, tls);
 
@@ -41,7 +41,7 @@ export class EtcdCluster {
   }
 
   static async start(options: EtcdOptions = {}): Promise<EtcdCluster> {
-    if (!existsSync(program))
+    if (!existsSync(etcdProgram))
       throw new Error("etcd is missing: run scripts/etcd.sh, which says what it needs");
     const cluster = new EtcdCluster(options);
     for (let n = 0; n < (options.members ?? 1); n++) {
@@ -62,7 +62,8 @@ export class EtcdCluster {
     return this.members.map(({ port }) => `${this.scheme}://127.0.0.1:${port}`);
   }
 
-  startMember(n: number): void {
+  /** @param changed - Flags that replace the usual ones or add to them. */
+  startMember(n: number, changed: Readonly<Record<string, string>> = {}): void {
     const member = this.members[n];
     const { tls } = this.options;
     const client = `${this.scheme}://127.0.0.1:${member.port}`;
@@ -80,10 +81,11 @@ export class EtcdCluster {
       "snapshot-count": "100",
       "log-level": "error",
       ...(tls && { "trusted-ca-file": tls.ca, "cert-file": tls.cert, "key-file": tls.key }),
+      ...changed,
     };
     const all = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
     const mutual = tls === undefined ? [] : ["--client-cert-auth"];
-    member.process = new Process([program, ...all, ...mutual, ...(this.options.flags ?? [])]);
+    member.process = new Process([etcdProgram, ...all, ...mutual, ...(this.options.flags ?? [])]);
   }
 
   /** Waits until every running member answers and knows a leader. */

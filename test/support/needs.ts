@@ -44,6 +44,7 @@ const needs: Readonly<Record<string, Need>> = {
   ],
   etcd: ["etcd (scripts/etcd.sh)", "test -x .etcd/etcd"],
   glibc: ["the allocator of glibc", "getconf GNU_LIBC_VERSION", never],
+  salvage: ["etcd built with Go (scripts/etcd.sh)", "grep -q 'etcd salvage' .etcd/etcd", hasGo],
   go: ["Go 1.21 or later (scripts/faults.sh --build)", "test -x .faults/faults", hasGo],
   helm: [
     "Helm (micromamba, scripts/conda.sh)",

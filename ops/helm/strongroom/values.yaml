@@ -76,6 +76,8 @@ etcd:
   # Existing etcds for the logs of single groups, by group number. `tlsSecret` is optional.
   # Example: { "1": { endpoints: [https://etcd-b:2379], tlsSecret: etcd-b } }
   homes: {}
+  # Only during a recovery: the pod of the last member with data, which then runs alone.
+  survivor: ""
   # The beginning of the keys in etcd. Default: /strongroom/NAMESPACE/NAME.
   root: ""
   # A Secret with ca.crt, tls.crt and tls.key. Default for the chart's own etcd: a hook creates

@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"etcd/salvage"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -190,11 +191,28 @@ func flagsOfEmpty(own member, others []member) []string {
 	return nil
 }
 
+// flagsOfSurvivor runs the named member alone, on a copy of its files. The other members stay idle.
+func flagsOfSurvivor(survivor string) []string {
+	for survivor != setting("name") {
+		log.Printf("this member is idle while %s runs alone", survivor)
+		time.Sleep(time.Minute)
+	}
+	target := setting("data-dir") + "-salvaged"
+	if err := salvage.Copy(setting("data-dir"), target); err != nil && !errors.Is(err, os.ErrExist) {
+		log.Fatal(err)
+	}
+	os.Unsetenv("ETCD_DATA_DIR")
+	return []string{"--data-dir=" + target, "--force-new-cluster"}
+}
+
 func main() {
 	args := os.Args
+	salvage.RunCommand(args)
 	own, others := configured()
 	isEmpty := !wal.Exist(filepath.Join(setting("data-dir"), "member", "wal"))
-	if isEmpty && own.name != "" && len(others) > 0 && setting("initial-cluster-state") == "" {
+	if survivor := os.Getenv("SURVIVOR"); survivor != "" {
+		args = append(args, flagsOfSurvivor(survivor)...)
+	} else if isEmpty && own.name != "" && len(others) > 0 && setting("initial-cluster-state") == "" {
 		args = append(args, flagsOfEmpty(own, others)...)
 	}
 	etcdmain.Main(args)

@@ -54,6 +54,9 @@ spec:
           {{- include "strongroom.container" (list . .Values.etcd.image) | nindent 10 }}
           env:
             - { name: POD, valueFrom: { fieldRef: { apiVersion: v1, fieldPath: metadata.name } } }
+            {{- if regexMatch (printf "^%s-[0-9]+$" $name) .Values.etcd.survivor }}
+            - { name: SURVIVOR, value: {{ .Values.etcd.survivor }} }
+            {{- end }}
           args:
             - --name=$(POD)
             - --listen-client-urls=https://0.0.0.0:2379

@@ -1,0 +1,87 @@
+// Goal: after the loss of two machines, the steps of docs/operations/recovery.md keep every write
+// that the surviving etcd member has stored, even if it never learned of the commit.
+// @module-tag salvage
+// @module-tag openssl
+
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { until } from "../../src/platform/testing/wait.ts";
+import { EtcdCluster, etcdProgram } from "../support/etcd.ts";
+import { createCertificates, requireLogin } from "../support/etcd-access.ts";
+import {
+  type Ended,
+  freePort,
+  Process,
+  runProgram,
+  Server,
+  temporaryFolder,
+} from "../support/server.ts";
+
+async function succeeds(command: Promise<Ended>): Promise<void> {
+  const { status, output } = await command;
+  expect(status, output).toBe(0);
+}
+
+async function untilPrinted({ process }: Server, text: string): Promise<void> {
+  await until(() => process?.printed.includes(text) === true || process?.alive === false);
+  expect(process?.output).toContain(text);
+}
+
+async function recover(server: Server): Promise<void> {
+  await server.spawn();
+  await untilPrinted(server, "is WAITING");
+  await succeeds(server.run("cluster", "recover", "--nodes", "1"));
+  await untilPrinted(server, "is ready");
+}
+
+test("lost quorum: the writes that only the surviving etcd member has are recovered", async () => {
+  const { tls, clientTls, clientFiles } = createCertificates();
+  const etcd = await EtcdCluster.start({ members: 3, tls, clientTls, flags: ["--bcrypt-cost=4"] });
+  await requireLogin(etcd, "/strongroom", "secret");
+  const access = [
+    ...etcd.endpoints.map((url) => `--etcd=${url}`),
+    ...Object.entries(clientFiles).map(([name, path]) => `--etcd-${name}=${path}`),
+    ...["--etcd-user=node", "--etcd-password=secret"],
+  ];
+  const shared = [
+    ...access,
+    "--backup",
+    temporaryFolder(),
+    "--founders=1",
+    "--recovery-wait-ms=0",
+    "--failure-timeout=10s",
+  ];
+  const flags = async () => [...shared, `--peer-port=${await freePort()}`];
+  // Without the third member, every acknowledged write is on the survivor.
+  await etcd.kill(2);
+  const lost = await new Server({ flags: await flags() }).start();
+  const survivor = await new Server({ kek: lost.kek, flags: await flags() }).start();
+  await succeeds(survivor.stop());
+  const original = join(etcd.folder, "m0");
+  const copy = join(etcd.folder, "salvaged");
+  const salvage = () => new Process([etcdProgram, "salvage", original, copy]).ended;
+  expect((await salvage()).output).toContain("stop the member first");
+  const writer = await lost.client();
+  for (let n = 0; n < 50; n++) await writer.call("INCR", "n");
+  writer.close();
+  await Promise.all([etcd.kill(0), etcd.kill(1), lost.kill()]);
+
+  await succeeds(salvage());
+  etcd.startMember(0, {
+    "data-dir": copy,
+    "force-new-cluster": "true",
+    "listen-peer-urls": `http://127.0.0.1:${await freePort()}`,
+  });
+  await succeeds(runProgram(["cluster", "close", ...access]));
+  await recover(survivor);
+  await succeeds(survivor.stop());
+
+  await etcd.interrupt("lose");
+  await requireLogin(etcd, "/strongroom", "secret");
+  await recover(survivor);
+  const added = await new Server({ kek: lost.kek, flags: await flags() }).start();
+  const client = await added.client();
+  expect(await client.call("INCR", "n")).toBe(51);
+  client.close();
+  await Promise.all([added.kill(), survivor.kill(), etcd.stop()]);
+}, 300_000);
