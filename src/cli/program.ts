@@ -8,7 +8,6 @@ import { StrongroomError } from "../base/errors.ts";
 import { kekForms } from "../crypto/kek/spec.ts";
 import { crashStatus } from "../platform/process/exit.ts";
 import { isService } from "../platform/process/systemd.ts";
-import { settingsInToken } from "../servers/admin/join-token.ts";
 import { inGroups } from "./admin/groups.ts";
 import { preferLocalNode } from "./admin/local-node.ts";
 import { addPlaces, clientOf } from "./admin/target.ts";
@@ -20,7 +19,7 @@ import { addCluster } from "./cluster/commands.ts";
 import { addRecover } from "./cluster/recover.ts";
 import { addRemoveGroup } from "./cluster/remove-group.ts";
 import { addStoppedCommands, type StoppedParts } from "./cluster/stopped.ts";
-import { addJoinToken } from "./cluster/token.ts";
+import { addJoinToken, joinSettingsOf } from "./cluster/token.ts";
 import { addConsole } from "./console.ts";
 import type { CliContext } from "./context.ts";
 import { addEncryption } from "./encryption/commands.ts";
@@ -110,9 +109,7 @@ function addJoin<Node extends ServedNode>(cluster: Command, on: Invocation<Node>
     .argument("<token>", "from `cluster token`");
   const example = "$ strongroom cluster join TOKEN --data-dir rooms --kek file:/etc/strongroom/kek";
   addServeFlags(command, `\nExample:\n  ${example}`);
-  command.action(async (token: string, options: Options) =>
-    end(await runNode(on, { ...settingsInToken(token), ...options })),
-  );
+  command.action(async (token: string, options: Options) => end(await runNode(on, options, token)));
 }
 
 function addServeFlags(command: Command, examples: string): void {
@@ -129,8 +126,15 @@ function addServeFlags(command: Command, examples: string): void {
 }
 
 /** @returns the exit status. */
-function runNode<Node extends ServedNode>(on: Invocation<Node>, options: Options): Promise<number> {
-  const reread = () => settingsOf(on.context, options, on.redisFlags);
+function runNode<Node extends ServedNode>(
+  on: Invocation<Node>,
+  options: Options,
+  token?: string,
+): Promise<number> {
+  const reread = () =>
+    token === undefined
+      ? settingsOf(on.context, options, on.redisFlags)
+      : joinSettingsOf(on.context, token, options, on.redisFlags);
   const settings = reread();
   checkOutsideProgram(on.context, settings["data-dir"]);
   checkEnvironment(on.context.environment, settings.kek);

@@ -2,16 +2,39 @@
  * `strongroom cluster token` prints what a new node needs to find its group.
  * @module
  */
+
 import type { Command } from "commander";
 import type { AdminClient } from "../../servers/admin/client.ts";
+import { settingsInToken } from "../../servers/admin/join-token.ts";
 import { addGroupTarget, inGroups } from "../admin/groups.ts";
 import { print } from "../admin/print.ts";
 import { clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
+import type { FileEntry } from "../settings/file.ts";
+import { settingsOf } from "../settings/read.ts";
+import type { Settings } from "../settings/resolve.ts";
 
 /** The token of the group that the client is connected to. @throws CLUSTER_NONE. */
 export async function tokenOf(client: AdminClient): Promise<string> {
   return (await client.getCluster({ runningOnly: true })).joinToken;
+}
+
+/**
+ * The settings of `cluster join`. The token is reused at every start, but etcd can move, so it only
+ * supplies defaults for the addresses and the root. Its ids still prevent joining another group.
+ * @throws CONFIG_INVALID, CONFIG_UNREADABLE, CONFIG_UNSAFE.
+ */
+export function joinSettingsOf(
+  context: CliContext,
+  token: string,
+  options: Options,
+  redisFlags?: readonly FileEntry[],
+): Settings {
+  const { clusterId, group, ...defaults } = settingsInToken(token);
+  const settings = settingsOf(context, { clusterId, group, ...options }, redisFlags, defaults);
+  // Neither an old token nor an old file may admit a peer key that the other has locked out.
+  const peerKeyMin = Math.max(settings["peer-key-min"], Number(defaults.peerKeyMin) || 0);
+  return { ...settings, "peer-key-min": peerKeyMin };
 }
 
 async function printToken(context: CliContext, options: Options): Promise<void> {

@@ -52,18 +52,25 @@ export const includeFiles: Include = (pattern) => {
 
 /**
  * @param redisFlags - See `takeRedisFlags`.
+ * @param defaults - Like `options`, but every other source overrides them.
  * @throws CONFIG_INVALID, CONFIG_UNREADABLE, CONFIG_UNSAFE.
  */
 export function settingsOf(
   context: CliContext,
   options: Record<string, unknown>,
   redisFlags?: readonly FileEntry[],
+  defaults: Record<string, unknown> = {},
 ): Settings {
   const path = options.config ?? context.environment.STRONGROOM_CONFIG;
   if (path === "")
     throw new StrongroomError("CONFIG_INVALID", "--config or STRONGROOM_CONFIG: must not be empty");
   const file = typeof path === "string" ? { name: path, text: readFileOf(path) } : undefined;
-  const sources = { flags: givenFlags(options), redisFlags, environment: context.environment };
+  const sources = {
+    flags: givenFlags(options),
+    defaults: givenFlags(defaults),
+    redisFlags,
+    environment: context.environment,
+  };
   const all = resolveSettings({ ...sources, ...(file && { file }), include: includeFiles });
   const settings = fitDefaults(all, memoryBytes(context.disk));
   const dataDir = all.origins.has("data-dir") ? settings["data-dir"] : defaultDataDir(context);

@@ -90,6 +90,8 @@ type Origins = ReadonlyMap<SettingName, Origin>;
 interface Sources {
   /** Values from the command line, by name. */
   readonly flags: Readonly<Record<string, string | readonly string[]>>;
+  /** Values that replace the defaults of the table. */
+  readonly defaults?: Sources["flags"];
   /** See `takeRedisFlags`. */
   readonly redisFlags?: readonly FileEntry[] | undefined;
   /** Secrets are deleted from it after they are read. */
@@ -174,7 +176,13 @@ function restOf(file: FileSettings, name: string, used: Origins, fsync: unknown)
 export function resolveSettings(sources: Sources): { settings: Settings; origins: Origins } {
   const environment = fromEnvironment(sources.environment);
   const file = new FileSettings(sources.file, sources.include, sources.redisFlags);
-  const layers = [fromFlags(sources.flags), fromRedisFlags(file), environment, file.given];
+  const layers = [
+    fromFlags(sources.flags),
+    fromRedisFlags(file),
+    environment,
+    file.given,
+    fromFlags(sources.defaults ?? {}),
+  ];
   const values: Record<string, SettingValue | undefined> = {};
   const origins = new Map<SettingName, Origin>();
   for (const name of settingNames) {
