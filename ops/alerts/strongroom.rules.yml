@@ -62,13 +62,37 @@ groups:
           summary: 'The node has restarted {{ $value }} times in 30 minutes'
           description: 'Look for a crash or an out-of-memory kill in its log. See docs/operations/troubleshooting.md'
       - alert: StrongroomUnsafeSetup
-        expr: 'strongroom_risk == 2'
+        expr: 'strongroom_risk{risk!="certificate-expiry"} == 2'
         for: 5m
         labels:
           severity: critical
         annotations:
           summary: 'The data is exposed: {{ $labels.risk }}'
           description: '`strongroom health` shows the remedy. See docs/operations/risks.md'
+      - alert: StrongroomCertificateExpiring
+        expr: 'strongroom_certificate_expiry_timestamp_seconds - time() < 30 * 86400'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'A certificate expires within 30 days: {{ $labels.certificate }}'
+          description: 'Replace its files, and send SIGHUP to the node. See docs/operations/certificates.md'
+      - alert: StrongroomCertificateAlmostExpired
+        expr: 'strongroom_certificate_expiry_timestamp_seconds - time() < 3 * 86400'
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'A certificate expires within 3 days, or has expired: {{ $labels.certificate }}'
+          description: 'Replace its files, and send SIGHUP to the node. See docs/operations/certificates.md'
+      - alert: StrongroomJobFailing
+        expr: 'strongroom_job_failing{name!~"(backup|erasure|kek-renewal|search-indexing).*"} > 0'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The background job {{ $labels.name }} keeps failing'
+          description: '`strongroom health` shows the error and its remedy'
       - alert: StrongroomDiskAlmostFull
         expr: 'strongroom_disk_free_bytes < 4 * strongroom_disk_reserve_bytes'
         for: 10m

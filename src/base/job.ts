@@ -15,6 +15,7 @@ import type { Clock } from "./ports.ts";
 import { type Backoff, exponentialBackoff } from "./retry.ts";
 
 const defaultBackoff = exponentialBackoff(1000, 60_000);
+const stuckMs = 60_000;
 const repeatAlarmMsDefault = 600_000;
 
 export interface JobOptions {
@@ -244,6 +245,11 @@ export class JobRunner {
   get failing(): FailingJob[] {
     const jobs = [...this.jobs.values()];
     return jobs.flatMap(({ name, problem }) => (problem === "" ? [] : [{ name, problem }]));
+  }
+
+  /** The jobs that have not succeeded for a minute, so that a failover cannot be the cause. */
+  get stuck(): FailingJob[] {
+    return this.failing.filter(({ name }) => this.jobs.get(name)?.errorOlderThan(stuckMs));
   }
 
   /** Starts the jobs that are due, and raises alarms. Must be called a few times per second. */

@@ -3,60 +3,50 @@
  * @module
  */
 
-import { X509Certificate } from "node:crypto";
-import { readFileSync } from "node:fs";
-import { createSecureContext } from "node:tls";
-import { StrongroomError } from "../base/errors.ts";
 import type { HomeParts } from "../cli/cluster/home.ts";
 import { clusterAddresses } from "../cli/settings/cluster.ts";
 import { type EtcdAccess, etcdAccess } from "../cli/settings/etcd-access.ts";
 import type { Settings } from "../cli/settings/resolve.ts";
 import { ThreadBusySigner } from "../cluster/busy/signer.ts";
 import { systemRandom } from "../platform/crypto/random.ts";
-import { GrpcConnection, type GrpcTls } from "../platform/net/grpc.ts";
 import { systemClock } from "../platform/process/clock.ts";
 import { keepAliveScheduler, systemScheduler } from "../platform/process/scheduler.ts";
 import { durableCall } from "../replica/api/ask-positions.ts";
 import type { ClusterParts } from "../replica/api/peer-api.ts";
 import { Peers } from "../replica/api/peers.ts";
 import { PeerConnections } from "../servers/peers/network.ts";
+import { AccessCheck } from "../storage/log/etcd/client/access-check.ts";
 import { EtcdChannel, type EtcdServers } from "../storage/log/etcd/client/channel.ts";
 import { type ClosedLog, closeEtcdLogs } from "../storage/log/etcd/close.ts";
 import { EtcdHome } from "../storage/log/etcd/directory/home.ts";
 import { ClusterKeys } from "../storage/log/etcd/format/keys.ts";
 import { openEtcdGroups } from "../storage/log/etcd/groups.ts";
 import { openEtcdRoot } from "../storage/log/etcd/open.ts";
+import { EtcdTls } from "./etcd-tls.ts";
 
 interface Cluster extends ClusterParts {
   readonly network: PeerConnections;
+  /** Reads the TLS files again. The returned function applies them. @throws CONFIG_INVALID. */
+  prepareTls(settings: Settings): () => void;
 }
 
-/** Reads the files, and checks that they belong together. @throws CONFIG_INVALID. */
-function tlsOf({ name, ca, cert, key }: EtcdAccess): GrpcTls {
-  try {
-    const tls = {
-      ...(ca === undefined ? {} : { ca: readFileSync(ca, "utf8") }),
-      ...(cert === undefined ? {} : { cert: readFileSync(cert, "utf8") }),
-      ...(key === undefined ? {} : { key: readFileSync(key, "utf8") }),
-    };
-    // A TLS context ignores CA certificates that it cannot parse.
-    if (tls.ca !== undefined) new X509Certificate(tls.ca);
-    createSecureContext(tls);
-    return tls;
-  } catch (error) {
-    const detail = `${name}-ca, ${name}-cert or ${name}-key: ${(error as Error).message}`;
-    throw new StrongroomError("CONFIG_INVALID", detail, { cause: error });
-  }
-}
-
-function serversOf(access: EtcdAccess): EtcdServers {
+function serversOf(access: EtcdAccess, { connect } = new EtcdTls(access)): EtcdServers {
   const { endpoints, user, password } = access;
   return {
-    connect: (url, tls) => new GrpcConnection(url, tls),
+    connect,
     endpoints,
-    tls: tlsOf(access),
     ...(user === undefined || password === undefined ? {} : { login: { user, password } }),
   };
+}
+
+/** An etcd that a node keeps using, with the check of its permissions and certificates. */
+function watchedEtcd(settings: Settings, name: "etcd" | "directory-etcd") {
+  const access = etcdAccess(settings, name);
+  const tls = new EtcdTls(access);
+  const permissions = new AccessCheck(name, serversOf(access, tls), systemClock);
+  const check = async (): Promise<void> =>
+    void (await Promise.all([permissions.run(), tls.check()]));
+  return { name, tls, check, servers: permissions.servers };
 }
 
 function prefixOf(settings: Settings): string {
@@ -87,9 +77,11 @@ export async function clusterOf(settings: Settings): Promise<Cluster> {
   const network = new PeerConnections({ host: peerHost, port: settings["peer-port"] });
   const peers = new Peers({ clock: systemClock, scheduler: systemScheduler }, network);
   const { group, groups: count } = settings;
-  const servers = serversOf(etcdAccess(settings, "etcd"));
-  const access = etcdAccess(settings, "directory-etcd");
-  const directory = access.endpoints.length === 0 ? undefined : serversOf(access);
+  const home = watchedEtcd(settings, "etcd");
+  const hasDirectory = settings["directory-etcd"].length > 0;
+  const etcds = hasDirectory ? [home, watchedEtcd(settings, "directory-etcd")] : [home];
+  const { servers } = home;
+  const directory = etcds.at(1)?.servers;
   const prefix = prefixOf(settings);
   // While etcd refuses connections, only the retry timer keeps the process alive.
   const ports = { servers, clock: systemClock, scheduler: keepAliveScheduler };
@@ -104,7 +96,14 @@ export async function clusterOf(settings: Settings): Promise<Cluster> {
       storesMin: settings.copies,
     },
     durable: (member) => peers.atNode(member, durableCall),
-    busySigner: new ThreadBusySigner(servers, settings["failure-timeout"]),
+    busySigner: new ThreadBusySigner(servers, settings["failure-timeout"], () => home.tls.current),
   });
-  return { root, groups, peers, network, ...addresses };
+  const accessChecks = Object.fromEntries(etcds.map(({ name, check }) => [name, check]));
+  const prepareTls = (next: Settings) => {
+    const commits = etcds.map(({ name, tls }) => tls.prepare(etcdAccess(next, name)));
+    return () => {
+      for (const commit of commits) commit();
+    };
+  };
+  return { root, groups, peers, network, accessChecks, prepareTls, ...addresses };
 }

@@ -167,6 +167,7 @@ async function openServed(
   const waits = setTimeout(() => logger.warn({ etcd: settings.etcd }, "waiting for etcd"), 3000);
   const cluster = await clusterOf(settings).finally(() => clearTimeout(waits));
   peers = cluster.network;
+  hooks.reloads(cluster.prepareTls);
   return openNode(nodeOptions(settings), { ...deps, cluster });
 }
 

@@ -46,9 +46,10 @@ export class LeaderContact implements LeaderReach {
   }
 
   private cause(): string {
-    const { space, isRenewed, leader, self } = this.deps.log;
+    const { space, isRenewed, renewalFailure, leader, self } = this.deps.log;
     if (space.isFull) return "etcd is full";
-    if (!isRenewed) return "etcd is not responding to this node, or has no quorum";
+    const reason = renewalFailure ? ` (${renewalFailure})` : "";
+    if (!isRenewed) return `etcd is not responding to this node, or has no quorum${reason}`;
     if (leader?.alive !== true) return "there is no leader";
     if (leader.incarnation === self.incarnation) return "this node cannot append to the log";
     return `node ${leader.nodeId} is not responding as the leader at ${leader.peerAddress}`;

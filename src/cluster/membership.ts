@@ -133,6 +133,9 @@ export class Membership implements ClusterRole {
     const { jobs, engine, node } = replica;
     const every = (isDue: () => boolean) => ({ everyMs: retryMs, backoff: retryMs, isDue });
     addEntryRepairJob(replica, log);
+    const checking: JobOptions = { everyMs: 2000, backoff: 5000, alarm: "etcd-refuses" };
+    for (const [name, check] of Object.entries(node.cluster?.accessChecks ?? {}))
+      jobs.whileServing(`${name}-access`, checking, check);
     // An operator may have removed this node while it was unreachable.
     let enrolled = log.self.incarnation;
     const mustEnroll = (): boolean => log.self.incarnation !== enrolled;

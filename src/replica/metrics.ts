@@ -3,6 +3,7 @@
  * values.
  * @module
  */
+import type { FailingJob } from "../base/job.ts";
 import type { StoreStats } from "../storage/store/store.ts";
 import type { NodeStatus, SearchMetrics } from "./api/api.ts";
 import type { QueueCounters, QueueTotals } from "./api/queue-api.ts";
@@ -40,6 +41,7 @@ export interface NodeMetrics {
   readonly evicted: number;
   readonly queues: QueueTotals;
   readonly search: SearchMetrics;
+  readonly stuckJobs: readonly FailingJob[];
 }
 
 export interface ClusterMetrics {
@@ -115,6 +117,7 @@ export function metricsOf(group: Replica): NodeMetrics {
       return engine.databases();
     },
     disk: space.usage,
+    stuckJobs: group.jobs.stuck,
     cluster: clusterMetrics(group),
     hits: databases.hits,
     misses: databases.misses,

@@ -5,10 +5,15 @@
 
 import { expect, test } from "vitest";
 import { GrpcConnection, type GrpcTls } from "../../src/platform/net/grpc.ts";
+import { systemClock } from "../../src/platform/process/clock.ts";
 import { until } from "../../src/platform/testing/wait.ts";
 import { ListNode } from "../../src/storage/log/cluster-suite.ts";
+import { AccessCheck } from "../../src/storage/log/etcd/client/access-check.ts";
+import { EtcdChannel } from "../../src/storage/log/etcd/client/channel.ts";
+import { encodeWatch, method } from "../../src/storage/log/etcd/client/requests.ts";
+import { decodeWatch } from "../../src/storage/log/etcd/client/responses.ts";
 import { EtcdCluster } from "../support/etcd.ts";
-import { createCertificates, requireLogin } from "../support/etcd-access.ts";
+import { createCertificates, manageUsers, requireLogin } from "../support/etcd-access.ts";
 import { openTestLog, openTestRoot } from "../support/etcd-log.ts";
 
 test("access: TLS with client certificates", { tags: "openssl" }, async () => {
@@ -33,7 +38,7 @@ test("access: TLS with client certificates", { tags: "openssl" }, async () => {
 test("access: a user who may only use the cluster's keys, and whose token expires", async () => {
   const etcd = await EtcdCluster.start();
   const root = "/cluster";
-  await requireLogin(etcd, root, "secret");
+  await requireLogin(etcd, root, "secret", "strongroom");
   const servers = { login: { user: "node", password: "secret" } };
   const other = { root: "/other", servers };
   const wrong = { root, servers: { login: { user: "node", password: "no" } } };
@@ -55,5 +60,80 @@ test("access: a user who may only use the cluster's keys, and whose token expire
   await until(() => b.entries.length >= 40);
   expect(b.entries).toEqual(a.entries);
   await Promise.all(nodes.map(({ log }) => log.close()));
+  await etcd.stop();
+});
+
+const key = Buffer.from("/cluster/key");
+const put = (bytes = 1) => ({
+  success: [{ kind: "put", key, value: Buffer.alloc(bytes) } as const],
+});
+
+async function startWithUser(...flags: string[]) {
+  const etcd = await EtcdCluster.start({ flags: ["--bcrypt-cost=4", ...flags] });
+  const login = { user: "node", password: "secret" };
+  const servers = {
+    connect: (url: string) => new GrpcConnection(url),
+    endpoints: etcd.endpoints,
+    login,
+  };
+  const check = new AccessCheck("etcd", servers, systemClock);
+  const finding = () =>
+    check.run().then(
+      () => "none",
+      ({ code }) => code,
+    );
+  return { etcd, finding, channel: new EtcdChannel(check.servers) };
+}
+
+test("access: whatever etcd refuses is named, until it is granted", async () => {
+  const { etcd, finding, channel } = await startWithUser("--max-request-bytes=10000");
+  await channel.transact(put(), 30_000);
+  expect(await finding()).toBe("LOG_LOGIN_UNUSED");
+  await requireLogin(etcd, "/cluster", "secret", "strongroom");
+  await channel.transact(put(), 30_000);
+  expect(await finding()).toBe("LOG_MAINTENANCE_DENIED");
+  await manageUsers(etcd, "UserGrantRole", "node", "root");
+  expect(await finding()).toBe("none");
+  await channel.compact(2, 30_000);
+  await expect(channel.transact(put(20_000), 30_000)).rejects.toThrow("too large");
+  expect(await finding()).toBe("LOG_ETCD_LIMIT");
+  await manageUsers(etcd, "UserChangePassword", "node", "another");
+  await expect(channel.transact(put(), 30_000)).rejects.toThrow("authentication failed");
+  expect(await finding()).toBe("LOG_ACCESS_DENIED");
+  channel.close();
+  await etcd.stop();
+});
+
+test("access: the token of a lost etcd does not keep a channel from its replacement", async () => {
+  const { etcd, channel } = await startWithUser();
+  for (let n = 0; n < 100; n++) await channel.transact(put(), 30_000);
+  await requireLogin(etcd, "/cluster", "secret");
+  await channel.transact(put(), 30_000);
+  await etcd.interrupt("lose");
+  await requireLogin(etcd, "/cluster", "secret");
+  await until(() =>
+    channel.transact(put(), 2000).then(
+      () => true,
+      () => false,
+    ),
+  );
+  channel.close();
+  await etcd.stop();
+});
+
+test("access: a watch whose token has become invalid succeeds at the next attempt", async () => {
+  const { etcd, channel } = await startWithUser();
+  await requireLogin(etcd, "/cluster", "secret");
+  const isCanceled = () =>
+    new Promise((resolve, ended) => {
+      const message = (bytes: Buffer): void => resolve(decodeWatch(bytes).canceled);
+      channel.subscribe(method.watch, encodeWatch({ key }, 1), { message, ended });
+    });
+  expect(await isCanceled()).toBe(false);
+  await manageUsers(etcd, "UserChangePassword", "node", "secret");
+  expect(await isCanceled()).toBe(true);
+  channel.moveOn();
+  expect(await isCanceled()).toBe(false);
+  channel.close();
   await etcd.stop();
 });

@@ -2,9 +2,12 @@
  * Certificates and users for a real etcd.
  * @module
  */
+
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { GrpcConnection } from "../../src/platform/net/grpc.ts";
+import { EtcdChannel } from "../../src/storage/log/etcd/client/channel.ts";
 import { MessageWriter } from "../../src/storage/log/etcd/client/protobuf.ts";
 import type { EtcdCluster } from "./etcd.ts";
 import { temporaryFolder } from "./server.ts";
@@ -18,13 +21,13 @@ export function createCertificates() {
   const run = (...args: string[]): void => {
     execFileSync("openssl", args, { cwd: folder, stdio: "ignore" });
   };
-  const key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2"];
+  const key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "90"];
   run("req", "-x509", ...key, "-keyout", "ca.key", "-out", "ca.pem", "-subj", "/CN=test");
   writeFileSync(join(folder, "names"), "subjectAltName=IP:127.0.0.1");
   for (const name of ["server", "client"]) {
     run("req", ...key, "-keyout", `${name}.key`, "-out", `${name}.csr`, "-subj", `/CN=${name}`);
     const ca = ["-CA", "ca.pem", "-CAkey", "ca.key", "-CAcreateserial", "-extfile", "names"];
-    run("x509", "-req", "-in", `${name}.csr`, ...ca, "-out", `${name}.pem`, "-days", "2");
+    run("x509", "-req", "-in", `${name}.csr`, ...ca, "-out", `${name}.pem`, "-days", "90");
   }
   const filesOf = (name: string) => ({
     ca: join(folder, "ca.pem"),
@@ -37,13 +40,31 @@ export function createCertificates() {
   return { tls: filesOf("server"), clientTls, clientFiles };
 }
 
-/** Turns authentication on, with the user `node`, who may only use the keys below `root`. */
-export async function requireLogin(etcd: EtcdCluster, root: string, password: string) {
-  const text = (...fields: string[]): MessageWriter => {
-    const message = new MessageWriter();
-    for (const [n, field] of fields.entries()) message.data(n + 1, Buffer.from(field));
-    return message;
-  };
+function text(...fields: string[]): MessageWriter {
+  const message = new MessageWriter();
+  for (const [n, field] of fields.entries()) message.data(n + 1, Buffer.from(field));
+  return message;
+}
+
+/** Calls a method of etcd's Auth service, after `requireLogin` in an etcd without TLS. */
+export async function manageUsers({ endpoints }: EtcdCluster, name: string, ...fields: string[]) {
+  const login = { user: "root", password: "root" };
+  const channel = new EtcdChannel({ connect: (url) => new GrpcConnection(url), endpoints, login });
+  await channel
+    .call(`/etcdserverpb.Auth/${name}`, text(...fields), 30_000)
+    .finally(() => channel.close());
+}
+
+/**
+ * Turns authentication on, with the user `node`.
+ * @param role - The guide prescribes `root`. `strongroom` may only use the keys below `root`.
+ */
+export async function requireLogin(
+  etcd: EtcdCluster,
+  root: string,
+  password: string,
+  role: "root" | "strongroom" = "root",
+) {
   const manage = (name: string, message?: MessageWriter) =>
     etcd.call(`/etcdserverpb.Auth/${name}`, message);
   await manage("UserAdd", text("root", "root"));
@@ -53,6 +74,6 @@ export async function requireLogin(etcd: EtcdCluster, root: string, password: st
   const permission = new MessageWriter().integer(1, 2).data(2, Buffer.from(`${root}/`));
   permission.data(3, Buffer.from(`${root}0`));
   await manage("RoleGrantPermission", text("strongroom").message(2, permission));
-  await manage("UserGrantRole", text("node", "strongroom"));
+  await manage("UserGrantRole", text("node", role));
   await manage("AuthEnable");
 }

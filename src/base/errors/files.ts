@@ -173,9 +173,27 @@ export const fileErrors = {
     retryable: false,
     what: "etcd rejected the node's credentials or denied it access to the cluster's keys",
     kept: "nothing was changed",
-    todo:
-      "check the user name and password, and grant the user read and write access to all keys " +
-      "under the root",
+    todo: "check the user name and password, and grant the user etcd's role `root`",
+  },
+  LOG_MAINTENANCE_DENIED: {
+    retryable: false,
+    what:
+      "the node's etcd user lacks the root role, and thus the permission to compact and " +
+      "defragment etcd, which will fill up and stop all writes",
+    kept: "all acknowledged writes are durable",
+    todo: "run `etcdctl user grant-role USER root`, which takes effect without a restart",
+  },
+  LOG_LOGIN_UNUSED: {
+    retryable: false,
+    what: "the node has an etcd user, but authentication is not enabled in etcd",
+    kept: "the node continues without a login",
+    todo: "create the users and run `etcdctl auth enable`, as in docs/operations/etcd.md",
+  },
+  LOG_ETCD_LIMIT: {
+    retryable: false,
+    what: "etcd refuses a request because it exceeds one of etcd's limits",
+    kept: "all acknowledged writes are durable",
+    todo: "restart etcd's members with the defaults of --max-request-bytes and --max-txn-ops",
   },
   LOG_LOST: {
     retryable: false,

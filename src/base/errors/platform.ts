@@ -37,7 +37,7 @@ export const platformErrors = {
     what: "the backup destination's TLS certificate cannot be verified",
     kept: "the request was not sent, and objects that were stored before are not affected",
     todo:
-      "add its authority to the system's certificate store or to AWS_CA_BUNDLE, and restart; if " +
+      "add its authority to the system's certificate store or to AWS_CA_BUNDLE; if " +
       "the name does not match, check the endpoint and --backup-addressing",
   },
   DESTINATION_DELETE_DENIED: {

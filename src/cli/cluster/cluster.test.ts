@@ -99,7 +99,7 @@ test("cluster: doctor is silent about a healthy cluster, also with one copy on p
 test("cluster: doctor reports forks, the newest data, and the KEKs of every node", () => {
   const node = (nodeId: string, index: number, lacks: string[], kekProblems: string[] = []) => {
     const directory = { directoryEndpoints: [], directoryId: "", directoryProblem: "" };
-    return { nodeId, index, lacks, kekProblems, ...directory };
+    return { nodeId, index, lacks, kekProblems, etcdRefusals: [], ...directory };
   };
   const members = [member("a"), member("b", { state: "waiting" })];
   expect(nodeProblems([node("a", 9, []), node("b", 5, ["a"], ["KEK k fails"])], members)).toEqual([

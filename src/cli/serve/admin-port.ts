@@ -10,6 +10,7 @@ import { shareDescriptors } from "../../base/descriptors.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { keyringFileFolder } from "../../control/keeper.ts";
 import { stateFolderOf, stateFolders, whereStateUsable } from "../../node/state-directory.ts";
+import { parseCertificates, usedCertificates } from "../../platform/net/expiry.ts";
 import type { QueueOperations } from "../../replica/api/queue-api.ts";
 import type { CommandMetrics } from "../../replica/metrics.ts";
 import type { AdminBackend } from "../../servers/admin/backend.ts";
@@ -56,11 +57,24 @@ function readPem(context: CliContext, path: string): Buffer {
   }
 }
 
+function checked(authorities: Buffer): Buffer {
+  try {
+    parseCertificates(authorities);
+    return authorities;
+  } catch (cause) {
+    throw new StrongroomError("ADMIN_TLS_INVALID", "admin-tls-ca is not a certificate", { cause });
+  }
+}
+
 function tlsOf(context: CliContext, settings: Settings): HttpTls | undefined {
   const { "admin-tls-cert": cert, "admin-tls-key": key, "admin-tls-ca": ca } = settings;
   if (cert === undefined || key === undefined) return undefined;
   const read = (path: string): Buffer => readPem(context, path);
-  return { cert: read(cert), key: read(key), ...(ca === undefined ? {} : { ca: read(ca) }) };
+  return {
+    cert: read(cert),
+    key: read(key),
+    ...(ca === undefined ? {} : { ca: checked(read(ca)) }),
+  };
 }
 
 /** Uses another free port if no port is configured and the default port is taken. */
@@ -195,6 +209,7 @@ export async function openAdminPort(
     const certificate = used === undefined ? {} : { certificate: used.cert.toString("latin1") };
     const run = { pid: process.pid, url: server.url, ...certificate };
     whereStateUsable(stateDir, () => writeRunFile(disk, folder, dataDir, run));
+    if (used !== undefined) usedCertificates.noteListener("admin port", used);
   };
   let health: HttpServer | null = null;
   try {

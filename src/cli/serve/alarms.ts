@@ -30,6 +30,7 @@ export const alarmMessages: Readonly<Record<string, string>> = {
   "entry-skipped": "skipped a log entry at an operator's request; its writes are lost",
   "erasure-blocked": "an erasure cannot continue; the node will retry",
   "erasure-late": "erasure is behind schedule and may miss --erase-within",
+  "etcd-refuses": "etcd refuses requests that this node needs; see docs/operations/etcd.md",
   "flush-failed": "changes could not be flushed to the store; they are safe in the log",
   "founding-waits": "etcd has no database for this node; the node is waiting",
   halted: "the node stopped applying the log",

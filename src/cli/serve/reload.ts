@@ -16,11 +16,13 @@ type Commit = () => void;
  * them, and is called only if no component has rejected them. Only the last component may make
  * changes during validation.
  */
-type Reloadable = (settings: Settings) => Promise<Commit>;
+export type Reloadable = (settings: Settings) => Promise<Commit>;
 
 const reloaded: readonly SettingName[] = ["kek", "log-level", "tls-cert", "tls-key", "tls-ca"];
 /** These files can be replaced, but adding or removing one requires a restart. */
-const replaced: readonly SettingName[] = ["admin-tls-cert", "admin-tls-key", "admin-tls-ca"];
+const replaced: readonly SettingName[] = (["admin-tls", "etcd", "directory-etcd"] as const).flatMap(
+  (name) => [`${name}-cert`, `${name}-key`, `${name}-ca`] as const,
+);
 
 /** The names of the changed settings that SIGHUP does not apply. */
 export function settingsNeedingRestart(before: Settings, after: Settings): string[] {
@@ -48,6 +50,15 @@ function changedSettings(before: Settings, after: Settings): SettingName[] {
   });
 }
 
+/** Adds the etcd passwords that were deleted from the environment when `before` was read. */
+export function withEarlierSecrets(before: Settings, after: Settings): Settings {
+  const kept = (["etcd", "directory-etcd"] as const)
+    .filter((name) => after[`${name}-user`] !== undefined)
+    .map((name) => `${name}-password` as const)
+    .map((name) => [name, after[name] ?? before[name]]);
+  return { ...after, ...Object.fromEntries(kept) };
+}
+
 export class Reload {
   private readonly read: () => Settings;
   private readonly logger: Logger;
@@ -57,6 +68,7 @@ export class Reload {
    */
   private parts: readonly Reloadable[] | null = null;
   private asked = false;
+  private wasEverAsked = false;
   private busy = false;
 
   /** @param read - Throws if the settings are invalid. */
@@ -67,11 +79,13 @@ export class Reload {
 
   request(): void {
     this.asked = true;
+    this.wasEverAsked = true;
     void this.run();
   }
 
-  /** Called once the node is serving. */
+  /** Called whenever more components have opened. They catch up on any earlier request. */
   begin(parts: readonly Reloadable[]): void {
+    this.asked = this.wasEverAsked;
     this.parts = parts;
     void this.run();
   }

@@ -34,7 +34,11 @@ function clients(rules: string[], protectedMode = "yes"): Pick<RiskFacts, "clien
 
 function risks(settings: Partial<Settings>, facts: Partial<RiskFacts> = {}): Risk[] {
   const safe = { nowMs, backup: { drillMs: nowMs }, ...keyring({}), ...clients([`on ${hash}`]) };
-  return risksOf({ ...local, ...settings } as Settings, [], { ...safe, ...facts });
+  return risksOf({ ...local, ...settings } as Settings, [], {
+    ...safe,
+    certificates: [],
+    ...facts,
+  });
 }
 
 const brief = (found: readonly Risk[]) => found.map(({ name, level }) => `${name} ${level}`).join();
@@ -108,5 +112,15 @@ test("risks: a group lists each one once, and one drill is enough for all nodes"
   expect(mergeAlarms(byNode).map(({ what }) => what.split(",")[0])).toEqual([
     "there is only one KEK",
     "node b: the audit log is off",
+  ]);
+});
+
+test("risks: a certificate is reported from 30 days before it expires", () => {
+  const withDaysLeft = (days: number): string =>
+    brief(risks({}, { certificates: [{ name: "certificate", expiresMs: nowMs + days * dayMs }] }));
+  expect([30.1, 29.9, -0.1].map(withDaysLeft)).toEqual([
+    "",
+    "certificate-expiry serious",
+    "certificate-expiry critical",
   ]);
 });

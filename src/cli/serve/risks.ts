@@ -3,10 +3,12 @@
  * an unreachable network file system, so paths are examined only at startup and after a reload.
  * @module
  */
+
 import { dirname, resolve } from "node:path";
 import { isLoopback, parseBind } from "../../base/address.ts";
 import type { Disk } from "../../base/ports.ts";
 import { splitSpec } from "../../crypto/kek/spec.ts";
+import type { CertificateExpiry } from "../../platform/net/expiry.ts";
 import type { BackupStatus } from "../../replica/api/backup-api.ts";
 import type { KeyringInfo } from "../../replica/api/key-api.ts";
 import type { Risk } from "../../servers/admin/doctor/risks.ts";
@@ -19,6 +21,7 @@ const dayMs = 86_400_000;
 /** NIST SP 800-57 Part 1, section 5.3.6, allows two years at most. Most audits expect one. */
 const keyDaysMax = 365;
 const drillDaysMax = 90;
+const certificateDaysMin = 30;
 
 type Found = readonly (Risk | false)[];
 
@@ -105,6 +108,7 @@ export function placementRisks(
 /** The parts of a node's state that can change while it runs. */
 export interface RiskFacts {
   readonly nowMs: number;
+  readonly certificates: readonly CertificateExpiry[];
   readonly keyring: Pick<KeyringInfo, "keys">;
   readonly backup: Pick<BackupStatus, "drillMs"> | undefined;
   /** Null until clients can connect. */
@@ -162,6 +166,22 @@ function backupRisks({ backup, nowMs }: RiskFacts): Found {
         todo: "run `strongroom backup drill` regularly, with this node's --state-dir",
       },
   ];
+}
+
+function certificateRisks({ certificates, nowMs }: RiskFacts): Found {
+  return certificates
+    .filter(({ expiresMs }) => expiresMs - nowMs < certificateDaysMin * dayMs)
+    .toSorted((one, other) => one.expiresMs - other.expiresMs)
+    .map(({ name, expiresMs }): Risk => {
+      const hasExpired = expiresMs < nowMs;
+      const time = new Date(expiresMs).toISOString().replace(".000", "");
+      return {
+        name: "certificate-expiry",
+        level: hasExpired ? "critical" : "serious",
+        what: `the ${name} ${hasExpired ? "expired" : "expires"} at ${time}`,
+        todo: "renew the certificate, and send the node SIGHUP (docs/operations/certificates.md)",
+      };
+    });
 }
 
 const isOnNetwork = ({ bind }: Settings): boolean =>
@@ -258,6 +278,7 @@ export function risksOf(settings: Settings, placement: readonly Risk[], facts: R
     ...placement,
     ...passwordRisks(settings, facts),
     ...connectionRisks(settings),
+    ...certificateRisks(facts),
     ...backupRisks(facts),
     ...keyRisks(facts),
   ].filter((one) => one !== false);

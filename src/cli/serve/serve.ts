@@ -12,6 +12,7 @@ import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { withTimeout } from "../../base/timeout.ts";
 import { closeToGroup } from "../../platform/disk/group-volume.ts";
 import { pathError } from "../../platform/disk/path-errors.ts";
+import { usedCertificates } from "../../platform/net/expiry.ts";
 import { memoryBytes } from "../../platform/process/memory.ts";
 import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
 import { holdsData } from "../../replica/api/data-directory.ts";
@@ -29,7 +30,7 @@ import { noteFailedStart, noteStart, noteStop, openAudit } from "./audit.ts";
 import { banner, newKeyAdvice, waitingLines } from "./banner.ts";
 import { type Logger, loggableFields } from "./logger.ts";
 import { StartProgress } from "./progress.ts";
-import { Reload, settingsNeedingRestart } from "./reload.ts";
+import { Reload, type Reloadable, settingsNeedingRestart, withEarlierSecrets } from "./reload.ts";
 import { placementRisks, type RiskFacts, risksOf } from "./risks.ts";
 import type { StopReason, StopRequest } from "./stop.ts";
 
@@ -63,6 +64,8 @@ export interface StartHooks {
   replaying(index: number, last: number): void;
   /** Called when startup has to wait. */
   waiting(reason: string): void;
+  /** Registers certificates that SIGHUP reloads, like `Listening.prepareTls`. */
+  reloads(prepareTls: (settings: Settings) => () => void): void;
 }
 
 /** The components of a running server. `bin` passes the real ones, and tests pass fakes. */
@@ -109,7 +112,7 @@ function withKek(context: CliContext, request: ServeRequest): Settings {
 
 /** Reads the settings again, with the same checks as at startup. */
 function rereadSettings(context: CliContext, request: ServeRequest): Settings {
-  const settings = request.reread();
+  const settings = withEarlierSecrets(request.settings, request.reread());
   checkSettings(settings);
   return withKek(context, { ...request, settings });
 }
@@ -149,7 +152,7 @@ async function openWithAdminPort<Node extends ServedNode>(
   parts: ServeParts<Node>,
   { settings, stop, logger, auditLog }: Starting,
   closers: Close[],
-): Promise<{ node: Node; admin: AdminPort }> {
+): Promise<{ node: Node; admin: AdminPort; certificates: Reloadable[] }> {
   const dataDir = resolve(settings["data-dir"]);
   const progress = new StartProgress(context.clock, logger);
   const mark = closers.length;
@@ -168,13 +171,15 @@ async function openWithAdminPort<Node extends ServedNode>(
     port ??= openPort();
     return port;
   };
+  const certificates: Reloadable[] = [async (next) => (await opened()).prepareTls(next)];
   const node = await parts.openNode(settings, stop, logger, auditLog ?? noAudit, {
     locked: async () => void (await opened()),
     replaying: (index, last) => progress.replaying(index, last),
     waiting: (reason) => progress.waiting(reason),
+    reloads: (prepareTls) => void certificates.push(async (next) => prepareTls(next)),
   });
   closers.splice(mark, 0, () => node.close());
-  return { node, admin: await opened() };
+  return { node, admin: await opened(), certificates };
 }
 
 /** Opens all components. Each one adds its `close` to `closers`. */
@@ -191,7 +196,7 @@ async function start<Node extends ServedNode>(
   const created = settings.etcd.length === 0 && isNew(context, dataDir);
   const reload = new Reload(() => rereadSettings(context, request), logger);
   parts.onHangup?.(() => reload.request());
-  const { node, admin } = await openWithAdminPort(context, parts, request, closers);
+  const { node, admin, certificates } = await openWithAdminPort(context, parts, request, closers);
   const status = await node.status();
   if (!status.encryption)
     logger.warn("encryption is not fully enabled: some or all data is written as plaintext");
@@ -207,14 +212,18 @@ async function start<Node extends ServedNode>(
   let placement = placementRisks(context, settings);
   const risks = () => risksOf(settings, placement, riskFacts(context, node, redis()));
   admin.attach({ backend: node, listens, commands, queues, redis, risks });
-  if (status.state === "waiting")
+  if (status.state === "waiting") {
+    // The recovery that the node is waiting for needs a valid certificate on the admin port.
+    reload.begin(certificates);
+    closers.push(() => reload.end());
     for (const line of waitingLines(request.version, status)) context.out(line);
+  }
   await node.joined;
   const opened = await parts.listen(node, settings, stop, logger, audit);
   listening = opened;
   closers.push(() => opened.close());
   reload.begin([
-    async (next) => admin.prepareTls(next),
+    ...certificates,
     async (next) => opened.prepareTls?.(next) ?? unchanged,
     async (next) => () => {
       logger.level = next["log-level"];
@@ -237,6 +246,7 @@ function riskFacts({ clock }: CliContext, node: ServedNode, redis: RedisServer |
   return {
     nowMs: clock.nowMs(),
     keyring: node.keys.keyring(),
+    certificates: usedCertificates.list(),
     backup: node.metrics().status.backup,
     clients: redis && { users: redis.users, parameter: (name) => redis.settings.get(name) },
   };

@@ -10,7 +10,7 @@ import type { EtcdServers } from "../../storage/log/etcd/client/channel.ts";
 import type { BusySigner, LeadingLiveness } from "../../storage/log/etcd/group/busy-sign.ts";
 
 export interface BusyWorkerData {
-  readonly servers: Omit<EtcdServers, "connect">;
+  readonly servers: Omit<EtcdServers, "connect" | "refused">;
   /**
    * A single counter, which the main thread increments at least once per `periodMs` unless it is
    * blocked.
@@ -23,17 +23,29 @@ export interface BusyWorkerData {
 const looksPerRenewal = 6;
 
 export class ThreadBusySigner implements BusySigner {
-  private readonly data: BusyWorkerData;
+  private data: BusyWorkerData;
+  private readonly currentTls: () => EtcdServers["tls"];
   /** Started when this node first becomes the leader. */
   private worker: Worker | null = null;
   private timer: NodeJS.Timeout | undefined;
 
-  constructor({ connect: _, ...servers }: EtcdServers, validMs: number) {
+  /** @param currentTls - Returns another object once the certificates have been renewed. */
+  constructor(
+    { connect: _connect, refused: _refused, ...servers }: EtcdServers,
+    validMs: number,
+    currentTls = () => servers.tls,
+  ) {
+    this.currentTls = currentTls;
     const turns = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
     this.data = { servers, turns, periodMs: validMs / looksPerRenewal };
   }
 
   standFor(liveness: LeadingLiveness | null): void {
+    const tls = this.currentTls();
+    if (tls !== undefined && tls !== this.data.servers.tls) {
+      this.close();
+      this.data = { ...this.data, servers: { ...this.data.servers, tls } };
+    }
     if (liveness !== null) this.worker ??= this.start();
     this.worker?.postMessage(liveness);
   }

@@ -10,10 +10,15 @@ import type { Scheduler } from "../../base/ports.ts";
 import { withTimeout } from "../../base/timeout.ts";
 import { keyOperations } from "../../key-management/operations.ts";
 import { askPositions, positionCall } from "../../replica/api/ask-positions.ts";
-import type { DirectoryView, ExaminedNode } from "../../replica/api/doctor-api.ts";
+import {
+  type DirectoryView,
+  type ExaminedNode,
+  etcdRefusalsIn,
+} from "../../replica/api/doctor-api.ts";
 import { definePeerCall } from "../../replica/api/peer-call.ts";
 import type { Peers } from "../../replica/api/peers.ts";
 import type { Replica } from "../../replica/replica.ts";
+import { statusCall } from "../../replica/status.ts";
 import type { GroupDirectory } from "../../storage/log/cluster-directory.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
 
@@ -65,9 +70,10 @@ export async function examineNodes(
     const compare = () => peers.atNode(member, positionCall, positions);
     const compared = await inTime(compare, scheduler, keksMsMax);
     const lacks = (n: number): boolean => !(compared instanceof Error || compared.contains[n]);
-    const [keyring, directory] = await Promise.all([
+    const [keyring, directory, status] = await Promise.all([
       inTime(() => peers.atNode(member, probeKeyringCall), scheduler, keksMsMax),
       inTime(() => peers.atNode(member, directoryViewCall), scheduler, keksMsMax),
+      inTime(() => peers.atNode(member, statusCall), scheduler, keksMsMax),
     ]);
     return {
       nodeId: member.nodeId,
@@ -75,6 +81,7 @@ export async function examineNodes(
       lacks: found.flatMap((other, n) => (lacks(n) ? other.member.nodeId : [])),
       keyring: keyring instanceof Error ? null : keyring,
       directory: directory instanceof Error ? null : directory,
+      etcdRefusals: status instanceof Error ? [] : etcdRefusalsIn(status.failingJobs),
     };
   };
   return Promise.all(found.map(examine));

@@ -4,18 +4,24 @@
  * and the service's certificate is verified as usual. See docs/decisions/0150-outgoing.md.
  * @module
  */
+
 import { lookup as lookUpName } from "node:dns";
 import { type ClientRequest, Agent as HttpAgent, request as requestHttp } from "node:http";
 import { Agent as HttpsAgent, type RequestOptions, request as requestHttps } from "node:https";
 import { isIPv6, type LookupFunction } from "node:net";
 import { unescape as decodePercents } from "node:querystring";
 import type { Duplex } from "node:stream";
+import { TLSSocket } from "node:tls";
 import type { Environment } from "../process/variables.ts";
+import { defaultAuthorities } from "./authorities.ts";
+import { usedCertificates } from "./expiry.ts";
 import { ProxyError, proxyFor } from "./proxy.ts";
-import { type ClientTls, clientContext, defaultAuthorities } from "./trust.ts";
+import { type ClientTls, clientContext } from "./trust.ts";
 
 /** A request that times out earlier cannot cancel its tunnel, so the tunnel has its own timeout. */
 const tunnelMsMax = 15_000;
+/** An older connection is not reused, because only a handshake shows a renewed certificate. */
+const reusedMsMax = 600_000;
 
 /**
  * Names such as `bucket.localhost` refer to the loopback address, but many resolvers do not
@@ -32,6 +38,8 @@ export interface AgentOptions extends ClientTls {
   readonly environment: Environment;
   /** The name that the certificate must contain. Default: the host of the URL. */
   readonly servername?: string;
+  /** Supplies `ca` for each new connection, so that its file can be replaced. */
+  readonly readCa?: () => string;
 }
 
 type Connected = (error: Error | null, socket: Duplex) => void;
@@ -54,29 +62,45 @@ function requestTunnel(proxy: URL, target: string, ca: ClientTls["ca"]): ClientR
 class TunnelAgent extends HttpsAgent {
   readonly #given: AgentOptions;
   readonly #opening = new Set<ClientRequest>();
+  readonly #openedMs = new WeakMap<Duplex, number>();
 
   constructor(given: AgentOptions) {
     const { servername } = given;
-    super({ ...pool, ...(servername === undefined ? {} : { servername }) });
+    // A resumed session would skip the verification against the current authorities.
+    super({ ...pool, maxCachedSessions: 0, ...(servername === undefined ? {} : { servername }) });
     this.#given = given;
   }
 
   override createConnection(options: RequestOptions, connected?: Connected) {
     const done = connected as (error: Error | null, socket?: Duplex | null) => void;
     try {
+      const ca = this.#given.readCa?.() ?? this.#given.ca;
       // Created on first use, so that a client without TLS does not load any certificates.
-      const secure = { ...options, secureContext: clientContext(this.#given) };
+      const secure = { ...options, secureContext: clientContext(this.#given, ca) };
       const host = options.host ?? "localhost";
       const target = `${isIPv6(host) ? `[${host}]` : host}:${options.port}`;
       const proxy = proxyFor(new URL(`https://${target}`), this.#given.environment);
-      if (proxy === null) return super.createConnection(secure);
-      this.#openTunnel(proxy, target)
-        .then((socket) => super.createConnection({ ...secure, socket } as RequestOptions))
+      if (proxy === null) return this.#connect(target, secure);
+      this.#openTunnel(proxy, target, ca)
+        .then((socket) => this.#connect(target, { ...secure, socket } as RequestOptions))
         .then((socket) => done(null, socket), done);
     } catch (error) {
       done(error as Error);
     }
     return undefined;
+  }
+
+  #connect(target: string, options: RequestOptions): Duplex {
+    const { cert } = this.#given;
+    if (cert !== undefined) usedCertificates.noteClient(target, cert);
+    const socket = super.createConnection(options) as TLSSocket;
+    this.#openedMs.set(socket, performance.now());
+    return socket.once("secureConnect", () => usedCertificates.noteServer(target, socket));
+  }
+
+  override keepSocketAlive(socket: Duplex) {
+    const ageMs = performance.now() - (this.#openedMs.get(socket) ?? 0);
+    return ageMs < reusedMsMax && super.keepSocketAlive(socket);
   }
 
   override destroy(): void {
@@ -85,8 +109,8 @@ class TunnelAgent extends HttpsAgent {
   }
 
   /** @throws ProxyError. */
-  #openTunnel(proxy: URL, target: string): Promise<Duplex> {
-    const request = requestTunnel(proxy, target, this.#given.ca);
+  #openTunnel(proxy: URL, target: string, ca: ClientTls["ca"]): Promise<Duplex> {
+    const request = requestTunnel(proxy, target, ca);
     this.#opening.add(request);
     return new Promise<Duplex>((resolve, reject) => {
       const fail = (reason: string): void => {
@@ -97,6 +121,7 @@ class TunnelAgent extends HttpsAgent {
       request.on("error", (error: NodeJS.ErrnoException) => fail(error.code ?? error.name));
       request.on("connect", ({ statusCode = 0 }, socket) => {
         socket.setTimeout(0);
+        if (socket instanceof TLSSocket) usedCertificates.noteServer(proxy.host, socket);
         if (statusCode >= 200 && statusCode < 300) return resolve(socket);
         socket.destroy();
         fail(`status ${statusCode}`);
@@ -104,6 +129,19 @@ class TunnelAgent extends HttpsAgent {
       request.end();
     }).finally(() => this.#opening.delete(request));
   }
+}
+
+/**
+ * The options for the authorities in a file, or for the default ones if the path is null.
+ * @throws the errors of `read`, which is called at once so that a wrong path is reported early.
+ */
+export function authoritiesAt(
+  path: string | null,
+  read: (path: string) => string,
+): Pick<AgentOptions, "readCa"> {
+  if (path === null) return {};
+  read(path);
+  return { readCa: () => read(path) };
 }
 
 /** An agent for `https:` URLs. Its requests may fail with ProxyError. Call `destroy` at the end. */

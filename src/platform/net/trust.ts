@@ -5,7 +5,9 @@
  * inside other applications.
  * @module
  */
-import { createSecureContext, getCACertificates, type SecureContext } from "node:tls";
+
+import { createSecureContext, type SecureContext } from "node:tls";
+import { defaultAuthorities } from "./authorities.ts";
 
 /** The contents of PEM files. */
 export interface ClientTls {
@@ -17,27 +19,22 @@ export interface ClientTls {
 }
 
 const defaults: ClientTls = {};
-const contexts = new WeakMap<ClientTls, SecureContext>();
-
-/**
- * Node's built-in authorities, those in NODE_EXTRA_CA_CERTS, and the system's store, which
- * SSL_CERT_FILE and SSL_CERT_DIR can relocate. Node reads them once per process.
- */
-export function defaultAuthorities(): string[] {
-  return [...new Set([...getCACertificates("default"), ...getCACertificates("system")])];
-}
+const contexts = new WeakMap<ClientTls, { trusted: unknown; context: SecureContext }>();
 
 /**
  * The context for `tls.connect`. It is cached for each `tls` object, because parsing hundreds of
  * certificates blocks the thread for tens of milliseconds.
+ * @param ca - The current authorities, if they can differ from those in `tls`.
  * @throws OpenSSL's errors, with `code`, for an invalid client certificate or key.
  */
-export function clientContext(tls: ClientTls): SecureContext {
-  const { ca, cert, key } = tls;
+export function clientContext(tls: ClientTls, ca = tls.ca): SecureContext {
+  const { cert, key } = tls;
   const owner = ca === undefined && cert === undefined ? defaults : tls;
-  const context =
-    contexts.get(owner) ?? createSecureContext({ ca: ca ?? defaultAuthorities(), cert, key });
-  contexts.set(owner, context);
+  const trusted = ca ?? defaultAuthorities();
+  const cached = contexts.get(owner);
+  if (cached?.trusted === trusted) return cached.context;
+  const context = createSecureContext({ ca: trusted, cert, key });
+  contexts.set(owner, { trusted, context });
   return context;
 }
 

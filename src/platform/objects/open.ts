@@ -3,9 +3,11 @@
  * tools: https://docs.aws.amazon.com/sdkref/latest/guide/environment-variables.html
  * @module
  */
+
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { StrongroomError } from "../../base/errors.ts";
+import { authoritiesAt } from "../net/agents.ts";
 import { awsSettings } from "../net/aws-settings.ts";
 import { type Environment, takeVariable } from "../process/variables.ts";
 import { addressingStyles, type BucketOptions } from "./bucket-options.ts";
@@ -77,9 +79,9 @@ function encryptionOf(options: BucketOptions): S3Destination["encryption"] {
   return { ServerSideEncryption: backupSse, ...(backupSseKey && { SSEKMSKeyId: backupSseKey }) };
 }
 
-function authoritiesIn(caBundle: string | null): { ca?: Buffer } {
+function authoritiesIn(caBundle: string | null) {
   try {
-    return caBundle === null ? {} : { ca: readFileSync(caBundle) };
+    return authoritiesAt(caBundle, (path) => readFileSync(path, "latin1"));
   } catch (error) {
     throw invalid(`the AWS CA bundle ${caBundle} cannot be read: ${Object(error).code}`);
   }

@@ -17,12 +17,20 @@ export interface TestCertificate {
 
 /** @param names - The host names for which it is valid, besides 127.0.0.1. */
 export function makeCertificate(folder: string, ...names: string[]): TestCertificate {
+  return makeExpiringCertificate(folder, 90, ...names);
+}
+
+export function makeExpiringCertificate(
+  folder: string,
+  days: number,
+  ...names: string[]
+): TestCertificate {
   const keyFile = join(folder, "tls.key");
   const caFile = join(folder, "tls.pem");
   const subjects = ["IP:127.0.0.1", ...names.map((name) => `DNS:${name}`)].join(",");
   const words = [
     ...["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"],
-    ...["-days", "2", "-keyout", keyFile, "-out", caFile],
+    ...["-days", String(days), "-keyout", keyFile, "-out", caFile],
     ...["-subj", "/CN=test", "-addext", `subjectAltName=${subjects}`],
   ];
   execFileSync("openssl", words, { stdio: "ignore" });

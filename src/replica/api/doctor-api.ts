@@ -3,6 +3,7 @@
  * are JSON-serializable.
  * @module
  */
+import type { FailingJob } from "../../base/job.ts";
 import type { StorageReport } from "../../storage/log/cluster-log.ts";
 import type { KeyringInfo } from "./key-api.ts";
 
@@ -16,6 +17,7 @@ export interface ExaminedNode {
   readonly keyring: KeyringInfo | null;
   /** Null if the node did not report it in time. */
   readonly directory: DirectoryView | null;
+  readonly etcdRefusals: readonly string[];
 }
 
 /** The directory as one node sees it. */
@@ -67,4 +69,9 @@ export interface Comparison {
   /** The entry at which the nodes were compared, or 0 if none was chosen. */
   readonly index: number;
   readonly replicas: readonly ComparedReplica[];
+}
+
+/** What the home and the directory refuse to a node, according to its `accessChecks`. */
+export function etcdRefusalsIn(jobs: readonly FailingJob[] = []): string[] {
+  return jobs.filter(({ name }) => name.endsWith("etcd-access")).map(({ problem }) => problem);
 }

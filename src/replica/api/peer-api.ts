@@ -134,6 +134,8 @@ interface SlotCalls {
  * its startup fails.
  */
 export interface ClusterParts {
+  /** For each etcd, by the name of its setting, a function that throws what that etcd refuses. */
+  readonly accessChecks?: Readonly<Record<string, () => Promise<void>>>;
   readonly root: ClusterRoot;
   readonly peers: Peers;
   /** Absent if the cluster has only this group. */

@@ -33,6 +33,7 @@ export const alarmEvents = [
   "entry-skipped",
   "erasure-blocked",
   "erasure-late",
+  "etcd-refuses",
   "flush-failed",
   "founding-waits",
   "halted",

@@ -10,7 +10,7 @@ import type { Interceptor, Transport } from "@connectrpc/connect";
 import { createConnectTransport } from "@connectrpc/connect-node";
 import { isLoopback } from "../../base/address.ts";
 import { StrongroomError } from "../../base/errors.ts";
-import { defaultAuthorities } from "../../platform/net/trust.ts";
+import { defaultAuthorities } from "../../platform/net/authorities.ts";
 import { type AdminTarget, groupHeader } from "./find.ts";
 
 const answerMsMax = 120_000;

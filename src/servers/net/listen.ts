@@ -2,6 +2,7 @@
  * The listening sockets of the Redis port: TCP, TLS and Unix socket.
  * @module
  */
+
 import { lookup } from "node:dns/promises";
 import { chmodSync } from "node:fs";
 import {
@@ -15,6 +16,7 @@ import type { TlsOptions } from "node:tls";
 import type { Audit } from "../../audit/event.ts";
 import { type BindAddress, parseBind } from "../../base/address.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import { usedCertificates } from "../../platform/net/expiry.ts";
 import { type NativeSocket, nativeSockets } from "../../platform/net/sockets.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
 import type { ClusterAccess } from "../redis/cluster-api.ts";
@@ -229,8 +231,12 @@ class Listeners {
   }
 }
 
+function noteCertificates({ dataServer }: ListenOptions, tls: TlsOptions): void {
+  usedCertificates.noteListener(dataServer === undefined ? "client port" : "sentinel port", tls);
+}
+
 /** Reloads the certificates of running listeners. `files` are the ones given at startup. */
-function tlsRenewal(redis: RedisServer, listeners: Listeners, files: TlsFiles) {
+function tlsRenewal(redis: RedisServer, listeners: Listeners, files: ListenOptions) {
   let checksClients = files.tlsCa !== undefined;
   return (paths: TlsPaths): (() => void) => {
     const { "tls-cert-file": tlsCert, "tls-key-file": tlsKey, "tls-ca-cert-file": tlsCa } = paths;
@@ -246,6 +252,7 @@ function tlsRenewal(redis: RedisServer, listeners: Listeners, files: TlsFiles) {
     const tls = tlsOptions({ tlsCert, tlsKey, ...authority, handshakeMsMax });
     return () => {
       listeners.renewTls(tls);
+      noteCertificates(files, tls);
       checksClients = demanded;
       for (const [name, path] of Object.entries(paths)) redis.settings.set(name, path);
     };
@@ -284,6 +291,7 @@ export async function serveRedis(options: ListenOptions): Promise<Listening> {
   try {
     options.configure?.(redis);
     await listeners.open(options, tls);
+    if (tls !== null) noteCertificates(options, tls);
   } catch (error) {
     redis.close();
     throw error;

@@ -12,6 +12,7 @@ import type { TlsOptions } from "node:tls";
 import { isLoopback, parseBind } from "../../base/address.ts";
 import { outputGate } from "../../base/output-gate.ts";
 import { withTimeout } from "../../base/timeout.ts";
+import { usedCertificates } from "../../platform/net/expiry.ts";
 import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
 import { Exchange, type SqsReply, type SqsRequest } from "../sqs/protocol/http.ts";
 import type { SqsService } from "../sqs/service/service.ts";
@@ -115,6 +116,7 @@ export class SqsListener {
     this.port ||= bound.port;
     this.servers.push(server);
     if (secure !== null) this.secure.push(secure);
+    if (tls !== null) usedCertificates.noteListener("SQS port", tls);
   }
 
   /**
@@ -122,9 +124,11 @@ export class SqsListener {
    * @throws SERVER_TLS_INVALID.
    */
   prepareTls(files: TlsFiles): () => void {
-    const tls = this.secure.length === 0 ? {} : tlsOptions(files);
+    if (this.secure.length === 0) return () => {};
+    const tls = tlsOptions(files);
     return () => {
       for (const server of this.secure) server.setSecureContext(tls);
+      usedCertificates.noteListener("SQS port", tls);
     };
   }
 

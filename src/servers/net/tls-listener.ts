@@ -5,6 +5,7 @@
  * because a message would have to be encrypted.
  * @module
  */
+
 import { readFileSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
 import {
@@ -14,6 +15,7 @@ import {
   type TlsOptions,
 } from "node:tls";
 import { StrongroomError } from "../../base/errors.ts";
+import { parseCertificates } from "../../platform/net/expiry.ts";
 import type { RedisServer } from "../redis/server/server.ts";
 
 export const handshakeMsDefault = 10_000;
@@ -42,6 +44,7 @@ export function tlsOptions(options: TlsFiles): TlsOptions {
       ...(options.tlsCa === undefined ? {} : { ca: readFileSync(options.tlsCa) }),
     };
     createSecureContext(files);
+    if (files.ca !== undefined) parseCertificates(files.ca);
     return {
       ...files,
       requestCert: options.tlsCa !== undefined,

@@ -118,6 +118,8 @@ export interface ClusterLog extends ReplicatedLog {
   readonly failureTimeoutMs: number;
   /** True while this node's last renewal is valid, during which no other node can replace it. */
   readonly isRenewed: boolean;
+  /** Why the last renewal failed, such as an expired certificate. Empty if it succeeded. */
+  readonly renewalFailure?: string;
   /** Calls `run` whenever the leader or the members change. */
   onChange(run: () => void): void;
   /**

@@ -7,7 +7,7 @@
  */
 import type { KMSClient } from "@aws-sdk/client-kms";
 import { StrongroomError } from "../../../base/errors.ts";
-import { httpsAgent } from "../../../platform/net/agents.ts";
+import { authoritiesAt, httpsAgent } from "../../../platform/net/agents.ts";
 import { awsSettings } from "../../../platform/net/aws-settings.ts";
 import { loadSdk } from "../../../platform/process/sdks.ts";
 import { takeVariable } from "../../../platform/process/variables.ts";
@@ -111,7 +111,7 @@ class AwsKms implements RemoteKms {
     const credentials = this.#credentials();
     const { environment } = this.#deps;
     const { caBundle } = awsSettings(environment, profile);
-    const authorities = caBundle === null ? {} : { ca: readCertificates(caBundle) };
+    const authorities = authoritiesAt(caBundle, readCertificates);
     const client = new sdk.KMSClient({
       region,
       maxAttempts: 1,

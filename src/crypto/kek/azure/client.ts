@@ -5,10 +5,13 @@
  * service still allows for unwrapping. See the Azure Key Vault REST API, Keys.
  * @module
  */
+
 import type { DefaultAzureCredential } from "@azure/identity";
 import type { CryptographyClient, KeyClient, KeyClientOptions } from "@azure/keyvault-keys";
 import { StrongroomError } from "../../../base/errors.ts";
-import { ServiceAgents } from "../../../platform/net/agents.ts";
+import { authoritiesAt, ServiceAgents } from "../../../platform/net/agents.ts";
+import { certificatesIn } from "../../../platform/net/authorities.ts";
+import { usedCertificates } from "../../../platform/net/expiry.ts";
 import { loadSdk } from "../../../platform/process/sdks.ts";
 import { readVariable, takeVariable } from "../../../platform/process/variables.ts";
 import type { KekDeps } from "../deps.ts";
@@ -39,7 +42,7 @@ export async function loadAzure(spec: AzureSpec, deps: KekDeps): Promise<AzureCl
   const missing = "KEK_DRIVER_MISSING";
   const sdk = await loadSdk("@azure/keyvault-keys", missing, () => import("@azure/keyvault-keys"));
   const ids = await loadSdk("@azure/identity", missing, () => import("@azure/identity"));
-  const authorities = spec.caFile === null ? {} : { ca: readCertificates(spec.caFile) };
+  const authorities = authoritiesAt(spec.caFile, readCertificates);
   const agents = new ServiceAgents({ environment: deps.environment, ...authorities });
   const transport = {
     retryOptions: { maxRetries: 0 },
@@ -91,7 +94,22 @@ function credentialOf(ids: Identity, transport: object, deps: KekDeps): Credenti
   const options = { ...transport, ...authority };
   if (tenant !== null && client !== null && secret !== null)
     return new ids.ClientSecretCredential(tenant, client, secret, options);
-  return new ids.DefaultAzureCredential(options);
+  const create = (): Credential => new ids.DefaultAzureCredential(options);
+  const path = readVariable(environment, ["AZURE_CLIENT_CERTIFICATE_PATH"]);
+  return path === null ? create() : followingCertificate(path, create);
+}
+
+/** The SDK keeps the first certificate that it reads, so a renewal needs a new credential. */
+function followingCertificate(path: string, create: () => Credential): Credential {
+  let known: { readonly chain: string; readonly credential: Credential } | null = null;
+  return {
+    getToken: async (...all) => {
+      const chain = certificatesIn(readCertificates(path)).join("\n");
+      if (chain !== "") usedCertificates.noteClient("Microsoft Entra ID", chain);
+      if (known?.chain !== chain) known = { chain, credential: create() };
+      return known.credential.getToken(...all);
+    },
+  };
 }
 
 /** Replaces the SDK's proxy support, which ignores `ca`. */

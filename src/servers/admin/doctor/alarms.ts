@@ -3,9 +3,11 @@
  * rules in ops/alerts.
  * @module
  */
+
 import { errorTable, isErrorCode } from "../../../base/errors.ts";
 import type { Alarm as AlarmMessage } from "../../../proto/strongroom/admin/v1/admin_pb.ts";
 import type { BackupStatus } from "../../../replica/api/backup-api.ts";
+import { etcdRefusalsIn } from "../../../replica/api/doctor-api.ts";
 import type { Plain } from "../convert.ts";
 import { kekWarnings } from "../health.ts";
 import type { Snapshot } from "../metrics/family.ts";
@@ -163,6 +165,17 @@ function renewalAlarms({ status: { failingJobs = [] } }: Snapshot["node"]): Alar
     );
 }
 
+/** The jobs whose failures have alarms of their own. */
+const reportedJobs = /^(backup|erasure|kek-renewal|search-indexing)|etcd-access$/;
+
+function jobAlarms({ status, stuckJobs }: Snapshot["node"]): Alarm[] {
+  const stuck = stuckJobs
+    .filter(({ name }) => !reportedJobs.test(name))
+    .map(({ name, problem }) => `the background job ${name} keeps failing: ${problem}`);
+  const lines = [...etcdRefusalsIn(status.failingJobs), ...stuck];
+  return lines.map((line) => alarmIn("service", false, line));
+}
+
 export type Facts = Pick<Snapshot, "node" | "keyring" | "capability" | "audit">;
 
 /** @param events - The names of the events in the last ten minutes. */
@@ -174,6 +187,7 @@ export function nodeAlarms(facts: Facts, events: readonly string[]): Alarm[] {
     ...inArea("service", [...serviceRows(facts), ...searchRows(facts)]),
     ...inArea("encryption", encryptionRows(facts)),
     ...renewalAlarms(facts.node),
+    ...jobAlarms(facts.node),
     ...kekWarnings(facts.keyring).map((line) => alarmIn("encryption", /^no KEK/.test(line), line)),
     ...Object.entries(eventAlarms)
       .filter(([event]) => events.includes(event))

@@ -52,7 +52,7 @@ test("etcds: the same address on two machines is not the same etcd", () => {
 test("etcds: directories differ by their ids, not by their addresses", () => {
   const node = (nodeId: string, directoryId: string, url: string): ExaminedNode => {
     const directory = { directoryId, directoryEndpoints: [url], directoryProblem: "" };
-    return { nodeId, index: 1, lacks: [], kekProblems: [], ...directory };
+    return { nodeId, index: 1, lacks: [], kekProblems: [], etcdRefusals: [], ...directory };
   };
   const agreeing = [node("a", "1", "http://d"), node("b", "1", "http://proxy"), node("c", "", "")];
   expect(directoryProblems(agreeing)).toEqual([]);

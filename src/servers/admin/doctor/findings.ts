@@ -31,8 +31,9 @@ export function nodeProblems(
       `${named(newest)} has the newest data, which ${behind.map(named).join(" and ")} ` +
         `${behind.length === 1 ? "lacks" : "lack"}: keep its data directory`,
     );
-  for (const { nodeId, kekProblems } of nodes)
-    for (const problem of kekProblems) found.push(`node ${nodeId}: ${problem}`);
+  for (const { nodeId, kekProblems, etcdRefusals } of nodes)
+    for (const problem of [...kekProblems, ...etcdRefusals])
+      found.push(`node ${nodeId}: ${problem}`);
   return found;
 }
 

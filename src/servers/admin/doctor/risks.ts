@@ -18,6 +18,7 @@ export const riskAreas = {
   "sqs-without-tls": "access",
   "sentinel-without-tls": "access",
   "etcd-without-tls": "access",
+  "certificate-expiry": "access",
   "no-audit-log": "access",
   "no-backup": "backup",
   "backup-on-data-disk": "backup",
@@ -29,8 +30,8 @@ export type RiskName = keyof typeof riskAreas;
 export interface Risk {
   readonly name: RiskName;
   /**
-   * `critical` means that the data is currently exposed. `serious` and `critical` risks are also
-   * logged at startup.
+   * `critical` means that the data is currently exposed, or that connections fail. `serious` and
+   * `critical` risks are also logged at startup.
    */
   readonly level: "critical" | "serious" | "advisory";
   /**

@@ -41,6 +41,13 @@ const cases: readonly Case[] = [
   ["NodeGone", 12, { strongroom_info: "1x5 stale", up: "1x5 stale", [second]: always(1) }],
   ["Restarting", 9, { strongroom_uptime_seconds: "10 70 10 70 10 70 10+60x90" }],
   ["UnsafeSetup", 6, { 'strongroom_risk{risk="a"}': always(2), strongroom_risk: always(1) }],
+  [
+    "CertificateExpiring",
+    6,
+    { strongroom_certificate_expiry_timestamp_seconds: always(29 * 86_400) },
+  ],
+  ["CertificateAlmostExpired", 6, { strongroom_certificate_expiry_timestamp_seconds: always(0) }],
+  ["JobFailing", 11, { 'strongroom_job_failing{name="etcd-access"}': always(1) }],
   ["Waiting", 7, { 'strongroom_state{state="waiting"}': event }],
   [
     "DiskAlmostFull",
@@ -152,10 +159,14 @@ const cases: readonly Case[] = [
 ];
 
 /** Alerts that a problem of another one also causes. */
-const along: Readonly<Record<string, readonly string[]>> = { NoKekHealthy: ["KekUnhealthy"] };
+const along: Readonly<Record<string, readonly string[]>> = {
+  NoKekHealthy: ["KekUnhealthy"],
+  CertificateAlmostExpired: ["CertificateExpiring"],
+};
 
 /** Includes another program that Prometheus monitors, and a node that has a new address. */
 const harmless = {
+  'strongroom_certificate_expiry_timestamp_seconds{certificate="a"}': always(32 * 86_400),
   strongroom_info: always(1),
   'strongroom_cluster_info{group_number="1"}': always(1),
   'strongroom_encryption_key_writes_left{state="active",purpose="peer"}': always(0),

@@ -2,7 +2,9 @@
  * Metrics for the node, log, store, memory and commands.
  * @module
  */
+
 import { codeIn } from "../../../audit/event.ts";
+import { usedCertificates } from "../../../platform/net/expiry.ts";
 import type { NodeStatus } from "../../../replica/api/api.ts";
 import { Histogram } from "../../../replica/counters/histogram.ts";
 import { riskAreas } from "../doctor/risks.ts";
@@ -45,6 +47,19 @@ const general: readonly Family[] = [
         const level = risks.find(({ name }) => name === risk)?.level;
         return sample({ risk }, level === undefined ? 0 : level === "critical" ? 2 : 1);
       }),
+  ),
+  gauge(
+    "strongroom_certificate_expiry_timestamp_seconds",
+    "When each certificate or authority that this node depends on expires",
+    () =>
+      usedCertificates
+        .list()
+        .map(({ name, expiresMs }) => sample({ certificate: name }, expiresMs / 1000)),
+  ),
+  gauge(
+    "strongroom_job_failing",
+    "1 for each background job whose last run has failed",
+    ({ node }) => node.status.failingJobs?.map(({ name }) => sample({ name }, 1)) ?? 0,
   ),
   gauge(
     "strongroom_uptime_seconds",

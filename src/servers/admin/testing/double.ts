@@ -151,6 +151,7 @@ export class NodeDouble implements AdminBackend, KeyOperations {
     const usage = { segments, bytes, deadBytes, records: 3 };
     return {
       status: this.nodeState,
+      stuckJobs: [],
       uptimeMs: 1000,
       queues: { queues: 1, visible: 2, inFlight: 1, delayed: 0, oldestAgeMs: 5000 },
       search: {

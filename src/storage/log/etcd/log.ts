@@ -18,7 +18,7 @@ import {
   type Member,
 } from "../cluster-log.ts";
 import type { AppendDone, LogEntry } from "../log.ts";
-import { EtcdChannel, type EtcdServers, isFull } from "./client/channel.ts";
+import { EtcdChannel, type EtcdServers, isDenied, isFull } from "./client/channel.ts";
 import { Follower } from "./follow.ts";
 import type { GroupKeys } from "./format/keys.ts";
 import type { EtcdLogLimits } from "./format/limits.ts";
@@ -80,6 +80,7 @@ function openChannels({ servers, random, limits }: EtcdLogOptions) {
 
 export class EtcdLog implements ClusterLog {
   readonly space: Space;
+  renewalFailure = "";
   private readonly options: EtcdLogOptions;
   private readonly keys: GroupKeys;
   private readonly local: LocalMember;
@@ -173,10 +174,12 @@ export class EtcdLog implements ClusterLog {
           this.leadership.depose();
           pauseMs = 0;
         }
+        this.renewalFailure = "";
       } catch (error) {
         if (!(error instanceof GrpcError)) throw error;
         this.space.isFull = isFull(error);
-        if (!this.space.isFull) pauseMs = 0;
+        this.renewalFailure = error.message;
+        if (!this.space.isFull && !isDenied(error)) pauseMs = 0;
       }
       this.observer.check();
       this.checkStall();
@@ -417,10 +420,7 @@ export class EtcdLog implements ClusterLog {
   }
 }
 
-/**
- * The next cleanup retries a failed step. If the etcd user lacks the permission for it, operators
- * maintain etcd themselves.
- */
+/** The next cleanup retries a failed step, and `AccessCheck` reports one that etcd refuses. */
 async function unlessRefused(step: Promise<void>): Promise<void> {
   try {
     await step;

@@ -33,9 +33,17 @@ export interface EtcdServers {
   readonly responseBytesMax?: number;
   /** The maximum number of protobuf fields in the response to a transaction. */
   readonly responseFieldsMax?: number;
+  /** Called for each request that etcd refuses, even if its sender simply tries again. */
+  readonly refused?: (path: string, error: GrpcError) => void;
 }
 
 const loginTimeoutMs = 2000;
+/**
+ * A token names a Raft index. A replaced etcd waits for that index instead of rejecting the token,
+ * so the channel logs in again after this many connections have failed in a row. It does not do so
+ * after the first, because a login is slow, and the loss of one member must not cost the lease.
+ */
+const failuresPerLogin = 2;
 
 const sameEverywhere: ReadonlySet<number> = new Set([
   grpcStatus.permissionDenied,
@@ -45,12 +53,23 @@ const sameEverywhere: ReadonlySet<number> = new Set([
 
 /** etcd reports an expired token with different codes, depending on its version. */
 const tokenErrors = /invalid auth token|revision of auth store is old|user name is empty/;
-const deniedErrors = /authentication failed|authentication is not enabled|user name is empty/;
+const deniedErrors = /authentication failed|user name is empty/;
+const limitErrors = /request is too large|too many operations|message larger than max/;
 const fullErrors = /database space exceeded/;
 
 /** True if etcd rejects the user or denies permission for the request. */
 export function isDenied({ status, message }: GrpcError): boolean {
   return status === grpcStatus.permissionDenied || deniedErrors.test(message);
+}
+
+/** True if etcd has refused a login because it admits everyone. */
+export function isLoginOff({ message }: GrpcError): boolean {
+  return message.includes("authentication is not enabled");
+}
+
+/** True if etcd is working, but a retry cannot succeed until an operator changes something. */
+function isRefusal(error: GrpcError): boolean {
+  return isDenied(error) || limitErrors.test(error.message);
 }
 
 /** True if etcd has exceeded its quota and accepts only deletions. */
@@ -74,6 +93,9 @@ export class EtcdChannel {
   private at: number;
   private connection: GrpcConnection | null = null;
   private token: Promise<string> | null = null;
+  /** Connections that were abandoned since the last successful call or login. */
+  private failures = 0;
+  private isAnonymous = false;
   private closed = false;
 
   /**
@@ -99,6 +121,7 @@ export class EtcdChannel {
     if (this.connection !== connection) return;
     this.connection = null;
     this.at++;
+    if (++this.failures >= failuresPerLogin) this.token = null;
     connection.close();
   }
 
@@ -107,15 +130,32 @@ export class EtcdChannel {
     if (this.connection !== null) this.leave(this.connection);
   }
 
-  private async headers(connection: GrpcConnection): Promise<Record<string, string>> {
-    const { login, responseBytesMax } = this.servers;
-    if (login === undefined) return {};
-    const request = (): Uint8Array[] => encodeLogin(login.user, login.password).finish();
-    this.token ??= connection
-      .unary({ path: method.authenticate, message: request(), responseBytesMax }, loginTimeoutMs)
-      .then((answer) => decodeAnswer(answer, decodeToken));
+  /** @returns an empty token if etcd needs none, as a replacement does until it has its users. */
+  private async logIn(connection: GrpcConnection, request: MessageWriter, timeoutMs: number) {
+    const { responseBytesMax, refused } = this.servers;
+    const call = { path: method.authenticate, message: request.finish(), responseBytesMax };
     try {
-      return { token: await this.token };
+      const answer = await connection.unary(call, Math.max(loginTimeoutMs, timeoutMs));
+      this.failures = 0;
+      return decodeAnswer(answer, decodeToken);
+    } catch (error) {
+      if (!(error instanceof GrpcError && isLoginOff(error))) throw error;
+      refused?.(call.path, error);
+      return "";
+    }
+  }
+
+  private async headers(
+    connection: GrpcConnection,
+    timeoutMs: number,
+  ): Promise<Record<string, string>> {
+    const { login } = this.servers;
+    if (login === undefined) return {};
+    this.token ??= this.logIn(connection, encodeLogin(login.user, login.password), timeoutMs);
+    try {
+      const token = await this.token;
+      this.isAnonymous = token === "";
+      return this.isAnonymous ? {} : { token };
     } catch (error) {
       this.token = null;
       throw error;
@@ -126,27 +166,36 @@ export class EtcdChannel {
   async call(path: string, message: MessageWriter, timeoutMs: number): Promise<Buffer> {
     const connection = this.open();
     const target = { path, responseBytesMax: this.servers.responseBytesMax };
+    const limitMs = Math.max(timeoutMs, this.timeoutMsMin);
     try {
       const call = async (): Promise<Buffer> =>
         connection.unary(
-          { ...target, message: message.finish(), headers: await this.headers(connection) },
-          Math.max(timeoutMs, this.timeoutMsMin),
+          {
+            ...target,
+            message: message.finish(),
+            headers: await this.headers(connection, limitMs),
+          },
+          limitMs,
         );
-      return await call().catch((error: GrpcError) => {
+      const answer = await call().catch((error: GrpcError) => {
         if (!this.forgetToken(error)) throw error;
         return call();
       });
+      this.failures = 0;
+      return answer;
     } catch (error) {
+      if (isRefusal(error as GrpcError)) this.servers.refused?.(path, error as GrpcError);
       // Any other member would refuse the request in the same way.
       if (!sameEverywhere.has((error as GrpcError).status)) this.leave(connection);
       throw error;
     }
   }
 
-  /** Returns true if the call failed only because the token had expired. */
+  /** Returns true if the call failed only for lack of a valid token. */
   private forgetToken(error: GrpcError): boolean {
     const expired = error.status === grpcStatus.unauthenticated || tokenErrors.test(error.message);
-    if (!expired || this.token === null) return false;
+    const needsLogin = expired || (this.isAnonymous && isDenied(error));
+    if (!needsLogin || this.servers.login === undefined) return false;
     this.token = null;
     return true;
   }
@@ -186,8 +235,10 @@ export class EtcdChannel {
     let stop: (() => void) | null = null;
     let over = false;
     const begin = async (): Promise<void> => {
+      // etcd cancels a watch with an expired token in a message, and the caller then moves on.
+      if (this.connection === null) this.token = null;
       const connection = this.open();
-      const headers = await this.headers(connection);
+      const headers = await this.headers(connection, this.timeoutMsMin);
       const call = { path, message: message.finish(), headers };
       const ended = (error: GrpcError): void => {
         this.forgetToken(error);

@@ -34,7 +34,7 @@ export function statusOf(channel: EtcdChannel): Promise<StatusResult> {
 }
 
 /** Runs `work` against one member. @returns its result, or the error of a call. */
-async function atMember<T>(
+export async function atMember<T>(
   servers: EtcdServers,
   endpoint: string,
   work: (channel: EtcdChannel) => Promise<T>,

@@ -10,6 +10,7 @@ export const method = {
   compact: "/etcdserverpb.KV/Compact",
   watch: "/etcdserverpb.Watch/Watch",
   authenticate: "/etcdserverpb.Auth/Authenticate",
+  roles: "/etcdserverpb.Auth/RoleList",
   alarm: "/etcdserverpb.Maintenance/Alarm",
   status: "/etcdserverpb.Maintenance/Status",
   members: "/etcdserverpb.Cluster/MemberList",

@@ -339,7 +339,7 @@ export class EtcdDirectory implements GroupDirectory {
       ? reclaim(channel, this.keys.count)
       : channel.compact(compaction.revision, compactionMs);
     work.catch((error) => {
-      // If the etcd user lacks the permission, operators maintain etcd themselves.
+      // The next round retries, and `AccessCheck` reports a refusal.
       if (!(error instanceof GrpcError)) throw error;
     });
   }
