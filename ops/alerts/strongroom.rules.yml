@@ -238,6 +238,22 @@ groups:
         annotations:
           summary: 'The backup has lost objects, a node runs without it, or another copy of the data writes to it'
           description: 'Run `strongroom backup list` and `backup verify`, and look for a clone or a rule that expires objects. See docs/operations/backup.md'
+      - alert: StrongroomBackupNotShared
+        expr: 'increase(strongroom_alarms_total{event="backup-not-shared"}[15m]) > 0'
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'This node cannot read the backup that another node is writing'
+          description: 'Mount the same network directory on every machine, or use a bucket. See docs/operations/backup.md'
+      - alert: StrongroomUsersDiffer
+        expr: 'increase(strongroom_alarms_total{event="users-differ"}[15m]) > 0'
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The groups have different ACL users, so a revoked login may still work'
+          description: 'Run `strongroom cluster sync-users --from GROUP`. See docs/operations/users.md'
       - alert: StrongroomRotationFailed
         expr: 'increase(strongroom_alarms_total{event="rotation-failed"}[10m]) > 0'
         for: 0m

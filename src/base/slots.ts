@@ -52,6 +52,10 @@ export function difference(one: Uint8Array, other: Uint8Array): Uint8Array {
   return one.map((flag, slot) => (other[slot] === 1 ? 0 : flag));
 }
 
+export function intersection(one: Uint8Array, other: Uint8Array): Uint8Array {
+  return one.map((isIn, slot) => isIn & other[slot]);
+}
+
 export function haveCommon(one: Uint8Array, other: Uint8Array): boolean {
   return one.some((flag, slot) => flag === 1 && other[slot] === 1);
 }

@@ -17,6 +17,8 @@ import { systemScheduler } from "../platform/process/scheduler.ts";
 import { type AclFile, parseFile } from "../servers/redis/acl-file.ts";
 import { subjectOfChange } from "../servers/redis/audit.ts";
 import { storedPasswords } from "../servers/redis/config/options.ts";
+import { defaultName } from "../state/acl/directory.ts";
+import { requireClosedGroup } from "./joining.ts";
 
 interface Logs {
   readonly logger: Logger;
@@ -59,7 +61,16 @@ async function load(node: StrongroomNode, path: string, text: string, { logger, 
   users.fileOwner = cluster?.self.nodeId ?? null;
   // An operator has created an empty file for ACL SAVE.
   const isPlaceholder = found.users.size === 0 && !users.knowsFile;
-  const isChanged = !isPlaceholder && users.lockUntilLoaded(text);
+  const wanted = found.users.get(defaultName);
+  if (users.isJoining && wanted !== undefined && !(wanted.enabled && wanted.nopass))
+    await requireClosedGroup(node, path);
+  if (users.isJoining && !isPlaceholder && users.isNewFile(text))
+    logger.warn(
+      {},
+      "this node is new, so it keeps the group's users instead of loading its own; if its users " +
+        "are the right ones, run ACL LOAD or ACL SETUSER on the leader",
+    );
+  const isChanged = !isPlaceholder && !users.isJoining && users.lockUntilLoaded(text);
   let failure: unknown = null;
   const onRetry = (error: Error): void => {
     failure = error;

@@ -28,6 +28,7 @@ import { commandMetrics } from "../servers/redis/server/command-metrics.ts";
 import type { RedisServer } from "../servers/redis/server/server.ts";
 import { commands } from "../state/commands/table.ts";
 import { loadUsers } from "./acl-file.ts";
+import { beginJoining, endJoining } from "./joining.ts";
 import { setParameters, shareSettings } from "./parameters.ts";
 import { storePassword } from "./password.ts";
 import { hasSqsPort, openSqs } from "./sqs.ts";
@@ -130,6 +131,7 @@ export async function listen(
 ): Promise<Listening> {
   if (node.cluster?.leads !== false) await shareSettings(node, settings, logger);
   const options = redisSettings(settings);
+  await beginJoining(node, settings, options);
   await loadUsers(node, settings, options.aclFile, { logger, audit });
   const cluster =
     peers === null || node.cluster === null ? null : new ClusterConnections(peers, node.cluster);
@@ -166,6 +168,7 @@ export async function listen(
     reportLeader(cluster.view, logger);
   }
   await storePassword(node, logger);
+  endJoining(node, settings);
   return {
     port: settings.port === 0 ? 0 : listening.port,
     redis: listening.redis,

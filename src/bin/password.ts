@@ -37,6 +37,12 @@ export async function storePassword(node: StrongroomNode, logger: Logger): Promi
       failure === null ? {} : loggableFields(failure),
       "the node cannot store `requirepass` yet, and will keep trying; do not remove the setting",
     );
+  if (users.hasForeignPassword)
+    logger.warn(
+      {},
+      "`requirepass` has no effect, because it is not the password of the group that this node " +
+        "has joined; the group's password still works, so correct the setting",
+    );
   if (users.ignoresStartPassword)
     logger.warn(
       {},

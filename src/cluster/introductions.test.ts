@@ -28,7 +28,9 @@ test("introductions: a group gets the list of the others once it is reachable", 
   const jobs = new ReplicaJobs({ clock: time.clock, alarm: () => {} }, state);
   const known = new Map([0, 1, 2].map((n) => [n, { cluster: `${n}`.repeat(32), floor: 5001 + n }]));
   const sideOf = () => side as GroupSide;
-  new Introductions({ jobs, sideOf, known: () => known, mayTell: () => true }).add(2);
+  new Introductions({ jobs, sideOf, known: () => known, mayTell: () => true, recovered: null }).add(
+    2,
+  );
   for (let second = 0; second < 2; second++) {
     jobs.tick();
     await time.advance(1000);

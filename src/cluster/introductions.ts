@@ -9,6 +9,7 @@
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import type { ReplicaJobs } from "../replica/jobs.ts";
 import { type GroupList, listChanges, readGroupList } from "../state/keyspace/slots/group-list.ts";
+import { catchUpWith } from "../state/keyspace/slots/steps.ts";
 import type { GroupSide } from "./slots/group-side.ts";
 
 const retryMs = 1000;
@@ -20,6 +21,8 @@ interface IntroductionDeps {
   known(): GroupList;
   /** True if this node has accepted the group, and its own list is up to date. */
   mayTell(group: number): boolean;
+  /** The number of this node's group if it has ever been recovered, otherwise null. */
+  readonly recovered: number | null;
 }
 
 export class Introductions {
@@ -38,7 +41,7 @@ export class Introductions {
     const isDue = (): boolean => !isTold && this.deps.mayTell(group);
     const options = { everyMs: retryMs, backoff: retryMs, isDue };
     this.deps.jobs.whileLeading(`introduction-${group}`, options, async () => {
-      isTold = await this.tell(group);
+      isTold = (await this.tell(group)) && (await this.catchUp(group));
     });
   }
 
@@ -47,6 +50,17 @@ export class Introductions {
     const news = new Map([...this.deps.known()].filter(([number]) => number !== group));
     const changes = listChanges((await side.state()).rows, news);
     return changes.length === 0 || side.change(changes);
+  }
+
+  /** See `catchUpWith`. @returns true if nothing is left to do. */
+  private async catchUp(group: number): Promise<boolean> {
+    const { recovered, sideOf } = this.deps;
+    if (recovered === null) return true;
+    const other = { group, state: await sideOf(group).state() };
+    const own = sideOf(recovered);
+    const changes = catchUpWith({ group: recovered, state: await own.state() }, other);
+    if (changes !== null && changes.length > 0) await own.change(changes);
+    return changes?.length === 0;
   }
 }
 

@@ -7,6 +7,7 @@
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import type { Job, JobOptions } from "../base/job.ts";
 import { withTimeout } from "../base/timeout.ts";
+import { firstGeneration } from "../control/document.ts";
 import type { Encryption } from "../control/guards.ts";
 import type { NodeStatus } from "../replica/api/api.ts";
 import { type ClusterRole, type LeaderReach, noClusterRole } from "../replica/api/cluster-role.ts";
@@ -21,6 +22,7 @@ import {
   type Member,
 } from "../storage/log/cluster-log.ts";
 import { addEntryRepairJob } from "./entry-repair.ts";
+import { addUsersCheck } from "./group-users.ts";
 import { Introductions } from "./introductions.ts";
 import { checkMs, KeyringPublisher } from "./keyring.ts";
 import { LeaderContact } from "./leader-contact.ts";
@@ -116,6 +118,8 @@ export class Membership implements ClusterRole {
       sideOf: (group) => this.slotsOf(group),
       known: () => trust.known,
       mayTell: (group) => this.isListCurrent && trust.accepted.has(group),
+      recovered:
+        replica.node.keeper.document.generation > firstGeneration ? root.place.group : null,
     });
     this.publishing = this.addJobs();
     const groups = replica.node.cluster?.groups;
@@ -124,6 +128,7 @@ export class Membership implements ClusterRole {
     this.slotMigrations = new SlotMigrations(replica, this.groupCalls);
     peers.serve(this.slotMigrations, slotCalls);
     this.slotMigrations.addJobs(replica.jobs);
+    addUsersCheck(replica, groups, (group) => this.slotsOf(group));
     replica.jobs.whileServing("leader-spread", {}, () => this.spreadLeaders());
   }
 

@@ -16,6 +16,7 @@ import {
 import { dropMigration, endMigration, takeSlots } from "../state/keyspace/slots/steps.ts";
 import type { RowChange } from "../state/keyspace/stored-rows.ts";
 import type { GroupSide } from "./slots/group-side.ts";
+import { hiddenGroup, orphansIn } from "./slots/unowned.ts";
 
 type Side = Pick<GroupSide, "state" | "change">;
 
@@ -61,21 +62,13 @@ async function refuseMigrations(side: Side): Promise<void> {
   refuse(later);
 }
 
-/** The slots that none of these groups owns. */
-function orphansIn(states: readonly SlotState[]): SlotTable {
-  const owned = states.map((state) => state.owned).reduce(union);
-  return owned.map((isOwned) => 1 - isOwned);
-}
-
 /**
  * The directory could hide a running group, whose slots would then look like those of the lost one.
  * So every group that another one has in its replicated list must take part.
  */
 function requireAllKnown(states: readonly SlotState[], known: readonly number[]): void {
-  const listed = states.flatMap(({ rows }) => [...readGroupList(rows)]);
-  const gone = listed.filter(([, { removed }]) => removed).map(([group]) => group);
-  const hidden = listed.find(([group]) => !known.includes(group) && !gone.includes(group));
-  if (hidden !== undefined) refuse(`this node cannot find group ${hidden[0]} in the directory`);
+  const hidden = hiddenGroup(states, known);
+  if (hidden !== undefined) refuse(`this node cannot find group ${hidden} in the directory`);
 }
 
 /** A migrating slot briefly has no owner, and must not be mistaken for a slot of the lost group. */

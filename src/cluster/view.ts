@@ -6,11 +6,17 @@
 
 import { assert } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
+import { withTimeout } from "../base/timeout.ts";
 import type { Position } from "../control/positions.ts";
 import type { NodeStatus } from "../replica/api/api.ts";
 import { positionCall } from "../replica/api/ask-positions.ts";
 import type { Comparison, Examination } from "../replica/api/doctor-api.ts";
-import type { ClusterMembership, ClusterParts, GroupRemoval } from "../replica/api/peer-api.ts";
+import type {
+  ClusterMembership,
+  ClusterParts,
+  GroupRemoval,
+  UserDifference,
+} from "../replica/api/peer-api.ts";
 import { definePeerCall } from "../replica/api/peer-call.ts";
 import type { Peers } from "../replica/api/peers.ts";
 import type {
@@ -27,6 +33,7 @@ import type { ClusterLog, KnownNode, Member } from "../storage/log/cluster-log.t
 import { awaitsRecovery } from "../storage/log/cluster-recovery.ts";
 import { compareReplicas } from "./doctor/comparison.ts";
 import { directoryViewCall, examineNodes } from "./doctor/examination.ts";
+import { syncUsers, usersProblem } from "./group-users.ts";
 import { fenceGroup, requireCurrentHome } from "./homes.ts";
 import type { Membership } from "./membership.ts";
 import { digestCall, type PeerService } from "./peer-service.ts";
@@ -34,7 +41,11 @@ import { Recovery } from "./recovery/recovery.ts";
 import { removeGroup } from "./remove-group.ts";
 import { differences } from "./slots/environment.ts";
 import type { RemoteSide } from "./slots/group-calls.ts";
+import { assignUnowned } from "./slots/unowned.ts";
 import type { ClusterTrust } from "./trust.ts";
+
+/** A health check must not wait long for a group that is not responding. */
+const comparisonMsMax = 2000;
 
 /** See `SharedUsers.change`. A repeated change would report a conflict. */
 export const changeUsersCall = definePeerCall(
@@ -201,6 +212,33 @@ export class MemberView implements ClusterMembership {
     return differences(await first.environment(), await second.environment());
   }
 
+  async usersProblem(): Promise<string> {
+    if (this.groups === null) return "";
+    const comparing = usersProblem(this.groups, (group) => this.slotsOf(group));
+    const problem = await withTimeout(
+      this.own.replica.node.scheduler,
+      comparisonMsMax,
+      comparing,
+      () => null,
+    );
+    return problem?.explain() ?? "";
+  }
+
+  async syncUsers(source: number, isDryRun: boolean): Promise<UserDifference[]> {
+    return this.groups === null ? [] : syncUsers(this.peers, this.groups, source, isDryRun);
+  }
+
+  assignSlots(): Promise<{ group: number; slots: string }> {
+    const { foundingCount } = this.trust.directory;
+    return assignUnowned(this.groupNumbers, foundingCount, (group) => this.slotsOf(group));
+  }
+
+  /** This node's own group is missing from `groups.all` while the directory lacks its slots. */
+  private get groupNumbers(): number[] {
+    const known = this.groups?.all.map(({ group }) => group) ?? [];
+    return [...new Set([this.root.place.group, ...known])].sort((one, other) => one - other);
+  }
+
   async checkHome(group: number, document: Buffer, replacesGroup = false): Promise<void> {
     const { trust, groups, root } = this;
     const found = await trust.authenticate(group, document);
@@ -235,8 +273,7 @@ export class MemberView implements ClusterMembership {
     const all = this.groups?.all ?? [];
     const running = all.filter(({ members }) => members.some(({ alive }) => alive));
     const deps = {
-      // This node's own group is missing from `all` while the directory lacks its slots.
-      groups: [...new Set([this.root.place.group, ...all.map((one) => one.group)])],
+      groups: this.groupNumbers,
       running: running.map((one) => one.group),
       fence: (number: number) => this.fence(number, home),
       sideOf: (number: number) => this.slotsOf(number),

@@ -44,6 +44,11 @@ export interface KeyringFileDocument {
    */
   readonly replacedPeerKey?: number | undefined;
   /**
+   * After `cluster recover --give-up-slots`: "INDEX SLOTS", the last entry before that recovery and
+   * the slots that other groups own. No node serves them, and the first leader records their loss.
+   */
+  readonly givenUpSlots?: string | undefined;
+  /**
    * The number of groups among which the slots were divided when this group was founded. Absent
    * for a single node, and for a restored or attached group.
    */

@@ -79,6 +79,9 @@ export function parseKeyringFile(bytes: Buffer): ReadKeyringFile {
     replacedPeerKey: Object.hasOwn(root, "replaced_peer_key")
       ? integer(root, "replaced_peer_key", 1, 0xffff_ffff)
       : undefined,
+    givenUpSlots: Object.hasOwn(root, "given_up_slots")
+      ? text(root, "given_up_slots", /^\d{1,16} [\d,-]+$/)
+      : undefined,
     groups: Object.hasOwn(root, "groups") ? integer(root, "groups", 1, 1000) : undefined,
     durableIndex: Object.hasOwn(root, "durable_index") ? index(root, "durable_index") : undefined,
     featureLevel: integer(root, "feature_level", 1, 0xffff_ffff),

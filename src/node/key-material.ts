@@ -43,6 +43,7 @@ import type { NodeOptions } from "../replica/api/api.ts";
 import {
   folders,
   foreignNames,
+  joiningPath,
   keyringGroup,
   knownNames,
   markUsed,
@@ -250,8 +251,8 @@ async function withLineage(
   const shared = await checkGroup(options, own, { ...deps, root });
   const generation = Math.max(own.generation, firstGeneration);
   const historyId = own.historyId || (shared?.historyId ?? "");
-  const { replaces, replacedPeerKey, groups } = shared ?? {};
-  return { ...own, generation, historyId, replaces, replacedPeerKey, groups };
+  const { replaces, replacedPeerKey, givenUpSlots, groups } = shared ?? {};
+  return { ...own, generation, historyId, replaces, replacedPeerKey, givenUpSlots, groups };
 }
 
 /** @param found - Null if the node would create a database. @throws CLUSTER_OTHER. */
@@ -318,13 +319,18 @@ async function joinKeyring(
 ): Promise<KeyringFileDocument> {
   const { root, random } = deps;
   const nodeId = options.nodeId ?? newNodeId(random);
-  const shared = (await root.keyring()) ?? (await awaitFounding({ ...options, nodeId }, deps));
+  const found = await root.keyring();
+  const shared = found ?? (await awaitFounding({ ...options, nodeId }, deps));
   // A node that knows that keys exist must not suggest starting without encryption.
   if (!options.peerKeyMin) checkFlag(options.encryption, peekDocument(shared, root.place));
   const known = { cluster: options.clusterId ?? null, floor: 0 };
   const document = await accept(shared, known, options, deps);
   checkFlag(options.encryption, document);
   await unwrapInto(keystore, document, deps);
+  // A founder that is restarted before the group has had a leader finds the document too.
+  const isEarly = found === null || document.appliedIndex === 0;
+  if (!isEarly || document.generation > firstGeneration)
+    deps.disk.replaceFile(joiningPath(options.dataDir), Buffer.alloc(0));
   return withoutEpochs(document, nodeId);
 }
 

@@ -5,6 +5,7 @@
  */
 
 import { probeKeyringCall } from "../cluster/doctor/examination.ts";
+import { groupUserCalls } from "../cluster/group-users.ts";
 import { keyCalls } from "../cluster/key-forwarding.ts";
 import { registerWriterCall } from "../cluster/storage-registration.ts";
 import { changeUsersCall, leaveCall } from "../cluster/view.ts";
@@ -23,6 +24,7 @@ const replicaCalls = [
   leaveCall,
   probeKeyringCall,
   proofCall,
+  ...groupUserCalls,
   ...keyCalls,
   ...erasureCalls,
 ];

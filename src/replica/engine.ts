@@ -56,7 +56,7 @@ import type { RecordLoader } from "./records/record-loader.ts";
 import { BlockedClients } from "./reply/blocked-clients.ts";
 import { KeyEventQueue } from "./reply/key-events.ts";
 import type { CommandBlocks } from "./shared/command-blocks.ts";
-import { GroupSlots } from "./shared/group-slots.ts";
+import { GroupSlots, type InitialSlots } from "./shared/group-slots.ts";
 import { ReplicatedUsers } from "./shared/replicated-users.ts";
 import { ReplicatedSettings } from "./shared/shared-settings.ts";
 import { saveStatus } from "./status.ts";
@@ -85,8 +85,7 @@ interface EngineDeps extends AdmissionDeps, ReadRunnerDeps {
   readonly expiry: ExpiryCycle;
   readonly memory: MemoryLimit;
   readonly settings: EngineSettings & RequestLimits & { readonly readMsMax: number };
-  /** See `ClusterGroups.firstSlots`. */
-  readonly firstSlots: string | null;
+  readonly initialSlots: InitialSlots;
   readonly primitives: Hasher;
   readonly status: () => NodeStatus;
   readonly redisReplicas: () => RedisReplicas | null;
@@ -126,7 +125,7 @@ export class GroupEngine implements Engine {
     this.slots = new GroupSlots(
       deps.machine.databases.slots,
       deps.proposer,
-      deps.firstSlots,
+      deps.initialSlots,
       () => {
         for (const observer of deps.observers.all) observer.slotsChanged?.();
       },

@@ -384,7 +384,10 @@ export class Replica implements ReplicaParts {
       watchdog: this.node.watchdog,
       defer: afterTick,
       settings,
-      firstSlots: this.node.cluster?.groups?.firstSlots ?? null,
+      initialSlots: {
+        first: this.node.cluster?.groups?.firstSlots ?? null,
+        givenUp: this.node.keeper.document.givenUpSlots,
+      },
       scripts,
       probe,
       observers,

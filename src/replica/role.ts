@@ -62,15 +62,20 @@ export class Role {
    * @returns the promise of `endOldWaits`, whose entry precedes all writes.
    */
   takeOver(): Promise<void> {
-    const { node, machine, proposer, engine } = this.deps;
+    const { proposer, engine } = this.deps;
     proposer.hold(true);
     proposer.refuse(null);
     const ended = this.endOldWaits();
-    const mayBeAlone = node.cluster?.groups?.own === 0 && machine.timeMs > 0;
     // If this fails, the next leader retries.
-    engine.slots.claim(mayBeAlone).catch(() => {});
+    engine.slots.claim(this.mayBeAlone).catch(() => {});
     this.state.change({ kind: "take-over" });
     return ended;
+  }
+
+  /** See `GroupSlots.claim`. */
+  get mayBeAlone(): boolean {
+    const { node, machine } = this.deps;
+    return node.cluster?.groups?.own === 0 && machine.timeMs > 0;
   }
 
   /** Releases the held writes. Call once this node is registered as the leader. */

@@ -25,6 +25,7 @@
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import type { Job } from "../../base/job.ts";
 import { Signal } from "../../base/signal.ts";
 import type { KekProvider } from "../../crypto/kek/provider.ts";
 import type { BasePlace } from "../../formats/backup/content.ts";
@@ -45,6 +46,7 @@ import { addBackupJobs } from "./jobs.ts";
 import { LeaderBackup } from "./leader-backup.ts";
 import { readBack } from "./read-back.ts";
 import { keepMsDefault } from "./retention.ts";
+import { addSharingCheck } from "./sharing.ts";
 import { groupOf } from "./start.ts";
 import { wallTimeOf } from "./wall-time.ts";
 
@@ -73,6 +75,7 @@ export class BackupWriter implements GroupBackup {
   readonly erasures: GroupBackup["erasures"];
   private readonly replica: BackupReplica;
   private readonly context: BackupContext;
+  private readonly sharing: Job;
   private leaderBackup: LeaderBackup | null = null;
   private isStopped = false;
   /** The monotonic time of the first call to `finish`. All calls share one deadline. */
@@ -110,6 +113,7 @@ export class BackupWriter implements GroupBackup {
       jobs: addBackupJobs(replica.jobs, node.random, () => this.leaderBackup),
       counts: { uploadedBytes: 0, gaps: 0, rowWrites: 0 },
     };
+    this.sharing = addSharingCheck(replica, objects);
     proposer.observe({
       sent: (batch, entry, timeMs) => capture.sent(batch, entry, wallTimeOf(replica, timeMs)),
       ended: (batch, index) => capture.ended(batch, index),
@@ -308,7 +312,7 @@ export class BackupWriter implements GroupBackup {
   /** The reported error, for the status. The message of a bug may quote user data. */
   private get problem(): string {
     const error = Object.values(this.context.jobs).find((job) => job.reported)?.reported?.error;
-    if (error === undefined) return "";
+    if (error === undefined) return this.sharing.problem;
     if (isStrongroomError(error)) return error.explain();
     return new StrongroomError("BACKUP_BEHIND", "see the node's log for the cause").explain();
   }

@@ -51,7 +51,15 @@ export const backupErrors = {
     retryable: false,
     what: "the destination has lost the newest part of this database's timeline",
     kept: "the data is not affected, and the node starts a new timeline (at most once an hour)",
-    todo: "find out who deleted or changed the objects, and check the destination's name",
+    todo:
+      "find out who deleted or changed the objects, and check the destination's name; in a " +
+      "cluster, check that all machines share the directory",
+  },
+  BACKUP_NOT_SHARED: {
+    retryable: true,
+    what: "the backup destination is not shared by all nodes",
+    kept: "the data is not affected, but no single destination will hold a complete backup",
+    todo: "mount the same network directory on every machine, or give all nodes the same bucket",
   },
   BACKUP_CONFLICT: {
     retryable: true,

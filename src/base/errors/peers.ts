@@ -362,8 +362,44 @@ export const peerErrors = {
     what: "the target group is configured differently, so clients could see different behavior",
     kept: "no slot was moved",
     todo:
-      "run the same ACL SETUSER, FUNCTION LOAD and CONFIG SET commands in both groups, or add " +
-      "--force",
+      "copy the users with `strongroom cluster sync-users`, and run the same FUNCTION LOAD and " +
+      "CONFIG SET commands in both groups; or add --force",
+  },
+  SLOTS_NOT_ASSIGNED: {
+    retryable: true,
+    what: "the slots without an owner cannot be assigned safely right now",
+    kept: "nothing was changed",
+    todo: "start all groups, wait for any migration to end, and repeat the command",
+  },
+  RECOVERY_SLOTS_DIFFER: {
+    retryable: false,
+    what: "the chosen data does not match the cluster's slots, usually because of a later migration",
+    kept: "the log stays closed, and no group has lost any data or slots",
+    todo:
+      "recover from newer data, restore all groups to the same time, or continue without those " +
+      "slots by adding --give-up-slots; see docs/operations/recovery.md",
+  },
+  USERS_DIFFER: {
+    retryable: false,
+    what: "the ACL users differ between groups, so a revoked login may still work in one of them",
+    kept: "each group keeps enforcing its own users",
+    todo:
+      "run `strongroom cluster sync-users --from GROUP` with the group whose users are correct; " +
+      "--dry-run lists the differences",
+  },
+  USERS_NOT_COPIED: {
+    retryable: true,
+    what: "a group could not take over the users",
+    kept: "every group has either all of its old users or all of the new ones",
+    todo: "make sure that the group accepts writes and runs this version, and repeat the command",
+  },
+  JOIN_GROUP_OPEN: {
+    retryable: false,
+    what: "this new node requires a password, but the group that it has joined does not",
+    kept: "the group's users are unchanged, and its clients keep working",
+    todo:
+      "set the password in the group first, with CONFIG SET requirepass, or remove the setting; " +
+      "then start this node again",
   },
   GROUP_REMOVAL_REFUSED: {
     retryable: false,

@@ -8,11 +8,13 @@ import { change } from "../admin/call.ts";
 import { print } from "../admin/print.ts";
 import { addTarget, clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
+import { addAssignSlots } from "./assign-slots.ts";
 import { diagnose, renderDiagnosis } from "./examine.ts";
 import { addFailover } from "./failover.ts";
 import { allMembers } from "./members.ts";
 import { addSlots } from "./slots.ts";
 import { renderMembers } from "./status.ts";
+import { addSyncUsers } from "./sync-users.ts";
 
 /** @param end - Called with false if the command succeeded but found a problem. */
 export function addCluster(
@@ -50,6 +52,13 @@ export function addCluster(
     });
   addSlots(cluster, context);
   addFailover(cluster, context);
+  addSyncUsers(cluster, context);
+  addAssignSlots(cluster, context);
+  addDepartures(cluster, context);
+  return cluster;
+}
+
+function addDepartures(cluster: Command, context: CliContext): void {
   addTarget(cluster.command("leave"))
     .summary("permanently stop a node")
     .description(
@@ -83,5 +92,4 @@ export function addCluster(
       );
       print(context, options, done, () => [`node ${node} has been removed`]);
     });
-  return cluster;
 }

@@ -75,12 +75,13 @@ async function diagnoseGroup(
 ): Promise<GroupDiagnosis> {
   const problems: string[] = [];
   const comparisons: Diagnosis["comparisons"] = [];
-  let examined: Examined = { etcds: [], nodes: [] };
+  let examined: Examined = { etcds: [], nodes: [], usersProblem: "" };
   try {
     const isOwn = members.some(({ self }) => self);
     const client = await clientOf(context, isOwn ? options : { ...options, group });
     examined = isOwn ? own : await client.examineGroup();
     problems.push(...nodeProblems(examined.nodes, members));
+    if (examined.usersProblem !== "") problems.push(examined.usersProblem);
     const comparison = options.deep === true ? await compare(context, client) : undefined;
     if (comparison === null)
       problems.push(

@@ -107,7 +107,13 @@ async function recover({ context, stop, parts }: RecoverDeps, options: Options):
   const requestId = context.random.bytes(16).toString("hex");
   const ignoreBackup = options.ignoreBackup === true;
   const cancelMove = options.cancelMove === true;
-  const request = { requestId, nodes, from, ignoreBackup, replaceGroup, cancelMove, oldHomeEnd };
+  const flags = {
+    ignoreBackup,
+    replaceGroup,
+    cancelMove,
+    giveUpSlots: String(options.giveUpSlots ?? ""),
+  };
+  const request = { requestId, nodes, from, oldHomeEnd, ...flags };
   stop.catchSignals();
   for (let shown = ""; stop.reason === null; await delay(pauseMs)) {
     const step: unknown = await client.recoverLog(request);
@@ -145,6 +151,10 @@ export function addRecover(cluster: Command, deps: RecoverDeps): void {
     .option(
       "--replace-group",
       "continue with restored or older data, although the directory knows other data of the group",
+    )
+    .option(
+      "--give-up-slots <ranges>",
+      "continue with data from before a slot migration, without the keys of the migrated slots",
     )
     .option("--cancel-move", "reopen the log that --old-home has closed, after a failed move");
   addHomeFlags(command, "old-home", "the etcd from which the group has moved; its log is closed")

@@ -12,6 +12,7 @@ export const alarmMessages: Readonly<Record<string, string>> = {
     "the log no longer retains entries for the backup, which may end up with a gap",
   "backup-missing": "the database had a backup, but this node was started without one",
   "backup-new-timeline": "the backup does not match this data; the node is starting a new timeline",
+  "backup-not-shared": "this node cannot read the backup that another node is writing",
   clearing: "removed keys could not be purged from old files; the next start will retry",
   clock: "the system clock is too far from the last commit; writes are refused",
   "command-blocked": "a command has crashed the node repeatedly, and is now blocked for its user",
@@ -75,4 +76,5 @@ export const alarmMessages: Readonly<Record<string, string>> = {
   "sidecar-rebuilt": "rebuilt encryption/keys.json from the store and the log",
   "snapshot-received": "received a snapshot from another node",
   "snapshot-waits": "the node needs a snapshot, but no other node can send one right now",
+  "users-differ": "the groups have different ACL users",
 };

@@ -64,6 +64,12 @@ export const adoptCall = definePeerCall(
 
 /** No lease is valid for more than 30 s, and clock rates may differ by 10 %. */
 const readWindowsMs = 33_000;
+/** After these errors, the chosen node has certainly not continued the log. */
+const refusals = [
+  "RECOVERY_BACKUP_AHEAD",
+  "RECOVERY_BACKUP_UNCHECKED",
+  "RECOVERY_SLOTS_DIFFER",
+] as const;
 const jobsMax = 16;
 /** With a leaked peer key, the directory could show a generation that has no successor. */
 const listedGenerationMax = 2 ** 32;
@@ -205,13 +211,18 @@ export class Recovery {
     const starting = { ...progress, phase: "starting", chosen: member.nodeId } as const;
     job.ordered = { member, progress: starting };
     try {
-      const { ignoresBackup = false } = request;
-      const order = { closure, position: report.position, ...succession, ignoresBackup };
+      const { ignoresBackup = false, givesUpSlots } = request;
+      const order = {
+        closure,
+        position: report.position,
+        ...succession,
+        ignoresBackup,
+        givesUpSlots,
+      };
       await this.deps.peers.atNode(member, adoptCall, order);
       return starting;
     } catch (error) {
-      if (isStrongroomError(error, "RECOVERY_BACKUP_AHEAD", "RECOVERY_BACKUP_UNCHECKED"))
-        job.ordered = null;
+      if (isStrongroomError(error, ...refusals)) job.ordered = null;
       if (!isStrongroomError(error, "RECOVERY_INTERRUPTED", "PEER_UNREACHABLE")) throw error;
       if (error.code === "RECOVERY_INTERRUPTED") job.ordered = null;
       return { ...progress, phase: "positions" };

@@ -37,6 +37,7 @@ import {
   matchLog,
   reportLoss,
 } from "./log-match.ts";
+import { claimRecoveredSlots } from "./slot-check.ts";
 
 /**
  * `reopen` means that the keyring file or the log has changed. A list contains the nodes to copy
@@ -212,9 +213,10 @@ export class Waiting {
 
   /**
    * Handles `adoptCall`. The node reopens its group when it finds the log open.
-   * @throws RECOVERY_INTERRUPTED, RECOVERY_BACKUP_*.
+   * @throws RECOVERY_INTERRUPTED, RECOVERY_BACKUP_*, RECOVERY_SLOTS_DIFFER.
    */
-  adopt({ closure, position, generation, replaced, ignoresBackup }: AdoptionOrder): Promise<void> {
+  adopt(order: AdoptionOrder): Promise<void> {
+    const { closure, position, generation, replaced, ignoresBackup } = order;
     return this.turns.run(async () => {
       const { replica, shared } = this;
       const { keeper, alarm } = replica.node;
@@ -222,11 +224,12 @@ export class Waiting {
       if (this.settledIn !== closure || !isUnchanged)
         throw new StrongroomError("RECOVERY_INTERRUPTED");
       if (!ignoresBackup) await this.checkBackup();
+      const givenUpSlots = await claimRecoveredSlots(replica, order.givesUpSlots);
       const before = Math.max(generation, (await shared.read())?.generation ?? 0);
       await rewindKeyringFile(replica);
       const entry = await continuingEntry(replica);
       const { root } = this.parts;
-      const next = { ...keeper.document, generation: before + 1, ...replaced };
+      const next = { ...keeper.document, generation: before + 1, ...replaced, givenUpSlots };
       const document = encodeDocument(next, root.place, replica.node);
       const index = position.index + 1;
       const keepsEarlier = this.logMatch === "continues";

@@ -11,7 +11,8 @@ import { Args } from "../../state/commands/args.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
 import { commandNamed, withoutContainer } from "../../state/commands/table.ts";
 
-const parts = ["ACL users", "functions", "settings"] as const;
+export const usersPart = "ACL users";
+const parts = [usersPart, "functions", "settings"] as const;
 
 /** The source code of each library. */
 async function libraries({ engine }: Replica): Promise<string[]> {
@@ -27,7 +28,7 @@ export async function environmentOf(replica: Replica): Promise<string[]> {
   const { engine, databases, node } = replica;
   const functions = await libraries(replica);
   const rows = [...databases.users.all];
-  const users = rows.filter(([name]) => !name.includes(" "));
+  const users = [...engine.users.storedRules];
   const limits = engine.sharedSettings.names.map((name) => engine.sharedSettings.get(name));
   const settings = [limits, ...rows.filter(([name]) => name.startsWith(parameterRows))];
   return [users, functions, settings].map((items) => {

@@ -281,11 +281,13 @@ async function isSettled(
     if (number > migration.number) return true;
     if (number === migration.number && (known?.state === "taken" || known?.state === "dropped"))
       return true;
-    if (migration.state === "undone")
-      return await side.change(steps.dropMigration(state, source, migration));
-    return known?.state === "complete" && number === migration.number
-      ? await side.change(steps.takeSlots(state, source, known))
-      : false;
+    // A target that was recovered from older data lacks the keys, and must not take the slots.
+    const isComplete = known?.state === "complete" && number === migration.number;
+    return await side.change(
+      migration.state === "given" && isComplete
+        ? steps.takeSlots(state, source, known)
+        : steps.dropMigration(state, source, migration),
+    );
   } catch (error) {
     if (!isStrongroomError(error)) throw error;
     return false;

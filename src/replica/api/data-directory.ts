@@ -11,6 +11,8 @@ export const folders = {
   downloaded: "downloaded",
   /** A file that exists while the store is being replaced by a snapshot of another node. */
   incoming: "incoming",
+  /** A file that exists while the node is new to its group. See `bin/joining.ts`. */
+  joining: "joining",
   lock: "lock",
   log: "log",
   /** An earlier state from the backup, kept while keys are read from it. */
@@ -28,6 +30,7 @@ export const knownNames: readonly string[] = [
   folders.downloaded,
   "encryption",
   folders.incoming,
+  folders.joining,
   folders.lock,
   folders.log,
   folders.past,
@@ -87,6 +90,8 @@ export function isUsed(disk: Disk, dataDir: string): boolean {
 export function markIncoming(disk: Disk, dataDir: string): void {
   disk.replaceFile(`${dataDir}/${folders.incoming}`, Buffer.alloc(0));
 }
+
+export const joiningPath = (dataDir: string): string => `${dataDir}/${folders.joining}`;
 
 /** fsck(8) creates this directory at the root of a volume. */
 export const ofVolumes = "lost+found";

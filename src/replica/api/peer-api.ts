@@ -92,6 +92,18 @@ export interface ClusterMembership extends ClusterView {
    * `SlotCalls`.
    */
   compareGroups(one: number, other: number): Promise<string[]>;
+  /** Explains USERS_DIFFER if this group and an earlier one have different users; otherwise "". */
+  usersProblem(): Promise<string>;
+  /**
+   * Gives all groups the ACL users of one.
+   * @throws ADMIN_REQUEST_INVALID, USERS_NOT_COPIED, and the errors of `SlotCalls`.
+   */
+  syncUsers(source: number, isDryRun: boolean): Promise<UserDifference[]>;
+  /**
+   * Gives the slots that no group owns to the first group, without keys.
+   * @throws SLOTS_NOT_ASSIGNED, and the errors of `SlotCalls`.
+   */
+  assignSlots(): Promise<{ group: number; slots: string }>;
   /**
    * Removes a group without slots from the lists of all other groups.
    * @throws GROUP_REMOVAL_REFUSED, GROUP_HOME_UNKNOWN, HOME_IN_USE, and the errors of `SlotCalls`.
@@ -103,6 +115,13 @@ export interface ClusterMembership extends ClusterView {
    * @throws HOME_MISMATCH, DIRECTORY_UNREACHABLE.
    */
   checkHome(group: number, document: Buffer, replacesGroup?: boolean): Promise<void>;
+}
+
+/** What `syncUsers` does to one user of one group. */
+export interface UserDifference {
+  readonly group: number;
+  readonly user: string;
+  readonly change: "added" | "changed" | "deleted";
 }
 
 export interface GroupRemoval {

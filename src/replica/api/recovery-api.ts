@@ -34,6 +34,7 @@ export interface AdoptionOrder {
   /** What the next keyring document records about the data whose place the node takes. */
   readonly replaced?: { readonly replaces?: string; readonly replacedPeerKey?: number };
   readonly ignoresBackup: boolean;
+  readonly givesUpSlots?: string | undefined;
 }
 
 export interface RecoveryRequest {
@@ -51,6 +52,8 @@ export interface RecoveryRequest {
   readonly replacesGroup?: boolean;
   /** Continue even if the log was closed for a move to another etcd. */
   readonly cancelsMove?: boolean;
+  /** Continue without these slots, if other groups own them by now or the data lacks them. */
+  readonly givesUpSlots?: string | undefined;
   /**
    * If the group has moved: the last entry of the closed log in its former etcd. The index is 0 if
    * that etcd has been destroyed.

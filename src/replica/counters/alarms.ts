@@ -18,6 +18,7 @@ export const alarmEvents = [
   "backup-hold-ended",
   "backup-missing",
   "backup-new-timeline",
+  "backup-not-shared",
   "clearing",
   "clock",
   "command-blocked",
@@ -71,6 +72,7 @@ export const alarmEvents = [
   "sidecar-rebuilt",
   "snapshot-received",
   "snapshot-waits",
+  "users-differ",
 ] as const;
 
 /** Alarms that the audit log also records. */

@@ -6,32 +6,40 @@
  * order.
  * @module
  */
-import { allSlots, formatSlots, parseSlots } from "../../base/slots.ts";
+import { allSlots, difference, formatSlots, parseSlots } from "../../base/slots.ts";
 import { slotRows } from "../../state/commands/server/slot-rows.ts";
+import { givenUpRow, SlotState } from "../../state/keyspace/slots/state.ts";
+import { giveUpSlots } from "../../state/keyspace/slots/steps.ts";
 import type { RowChange, StoredRows } from "../../state/keyspace/stored-rows.ts";
 import type { SlotOwnership } from "../api/engine-api.ts";
 import { writeRows } from "../propose/own-write.ts";
 import type { Proposer } from "../propose/proposer.ts";
+
+/** What is known about the slots outside of the log. */
+export interface InitialSlots {
+  /** The slots before the first change. Null means all slots, and clients need not know of them. */
+  readonly first: string | null;
+  /** See `KeyringFileDocument.givenUpSlots`. */
+  readonly givenUp: string | undefined;
+}
 
 export class GroupSlots implements SlotOwnership {
   private readonly onChange: () => void;
   private readonly stored: StoredRows;
   private readonly proposer: Proposer;
   private first: string | null;
+  private readonly givenUp: string | undefined;
   /** The slots that remain after each change that is in progress. */
   private readonly remaining = new Set<Uint8Array>();
   private current: Uint8Array | null = null;
   private isRead = false;
 
-  /**
-   * @param first - The slots before the first change. Null means all slots, and clients need not
-   *   know about them.
-   */
-  constructor(stored: StoredRows, proposer: Proposer, first: string | null, onChange: () => void) {
+  constructor(stored: StoredRows, proposer: Proposer, initial: InitialSlots, onChange: () => void) {
     this.onChange = onChange;
     this.stored = stored;
     this.proposer = proposer;
-    this.first = first;
+    this.first = initial.first;
+    this.givenUp = initial.givenUp;
     stored.changed = () => this.update();
   }
 
@@ -48,11 +56,19 @@ export class GroupSlots implements SlotOwnership {
     return this.table === null ? allSlots : formatSlots(this.table);
   }
 
+  /** The slots that a recovery has given up, until the log says so too. */
+  get unrecordedLoss(): Uint8Array {
+    const isRecorded = this.givenUp === undefined || this.givenUp === this.rows.get(givenUpRow);
+    return parseSlots(isRecorded ? "none" : this.givenUp.split(" ")[1]);
+  }
+
   private update(): void {
     this.isRead = true;
     const owned = this.stored.all.get("owned") ?? this.first;
-    const isDivided = owned !== null || this.remaining.size > 0;
-    this.current = isDivided ? parseSlots(owned ?? allSlots) : null;
+    const isDivided = owned !== null || this.remaining.size > 0 || this.givenUp !== undefined;
+    this.current = isDivided
+      ? difference(parseSlots(owned ?? allSlots), this.unrecordedLoss)
+      : null;
     for (const left of this.remaining)
       left.forEach((stays, slot) => {
         if (stays === 0) (this.current as Uint8Array)[slot] = 0;
@@ -61,19 +77,21 @@ export class GroupSlots implements SlotOwnership {
   }
 
   /**
-   * Records the initial slots in the log, if they are not there yet.
+   * Records the initial slots, and those that a recovery has given up, if the log lacks them.
    * @param mayBeAlone - True for group 0 once it has applied a write. The record precedes all
    *   writes, so if it is missing, the group began as the only one, whatever the shared storage
    *   says now.
    */
   async claim(mayBeAlone = false): Promise<void> {
-    if (this.first === null || this.rows.has("owned")) return;
-    if (mayBeAlone) {
-      this.first = null;
+    if (this.first !== null && !this.rows.has("owned")) {
+      if (mayBeAlone) this.first = null;
+      else await this.change([{ name: "owned", from: "", to: this.first }]);
       this.update();
-      return;
     }
-    await this.change([{ name: "owned", from: "", to: this.first }]);
+    while (this.givenUp !== undefined && this.unrecordedLoss.includes(1)) {
+      const mark = { name: givenUpRow, from: this.rows.get(givenUpRow) ?? "", to: this.givenUp };
+      await this.change([mark, ...giveUpSlots(new SlotState(this.rows), this.unrecordedLoss)]);
+    }
   }
 
   async change(changes: readonly RowChange[]): Promise<boolean> {

@@ -37,6 +37,9 @@ const cluster: ClusterMembership = {
   stepAside: async () => {},
   compareGroups: async () => [],
   removeGroup: async () => {},
+  usersProblem: async () => "",
+  syncUsers: async () => [],
+  assignSlots: async () => ({ group: 0, slots: "none" }),
   checkHome: async () => {},
   peers: new LocalPeers().at("a"),
   slotsOf: () => {

@@ -5,7 +5,7 @@
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { StrongroomError } from "../../base/errors.ts";
-import { allSlots, formatSlots } from "../../base/slots.ts";
+import { allSlots, formatSlots, parseSlots } from "../../base/slots.ts";
 import { withTimeout } from "../../base/timeout.ts";
 import { systemScheduler } from "../../platform/process/scheduler.ts";
 import {
@@ -188,7 +188,10 @@ export function etcdsOf(cluster: ClusterMembership, { storage, directory }: Exam
 /** @throws CLUSTER_NONE. */
 export async function examineGroup(backend: AdminBackend): Promise<ExamineGroupResponse> {
   const cluster = clusterOf(backend);
-  const examination = await cluster.examine();
+  const [examination, usersProblem] = await Promise.all([
+    cluster.examine(),
+    cluster.usersProblem(),
+  ]);
   const nodes = examination.nodes.map(({ keyring, directory, ...node }) => {
     const late = ["its KEK check did not finish in time; see `strongroom keys status`"];
     return {
@@ -199,7 +202,11 @@ export async function examineGroup(backend: AdminBackend): Promise<ExamineGroupR
       directoryProblem: directory?.problem ?? "",
     };
   });
-  return toMessage(ExamineGroupResponseSchema, { etcds: etcdsOf(cluster, examination), nodes });
+  return toMessage(ExamineGroupResponseSchema, {
+    etcds: etcdsOf(cluster, examination),
+    nodes,
+    usersProblem,
+  });
 }
 
 /** @throws CLUSTER_NONE. */
@@ -235,9 +242,22 @@ export async function recoverLog(
     throw new StrongroomError("ADMIN_REQUEST_INVALID", "a session has 16 hexadecimal digits");
   const oldHomeEnd = end && { index: Number(end.index), session: end.session };
   const { replaceGroup: replacesGroup, cancelMove: cancelsMove } = given;
-  const request = { id, nodes, from, ignoresBackup, replacesGroup, cancelsMove, oldHomeEnd };
+  const givesUpSlots = formatSlots(requestedSlots(given.giveUpSlots || "none"));
+  const flags = { ignoresBackup, replacesGroup, cancelsMove, givesUpSlots };
+  const request = { id, nodes, from, oldHomeEnd, ...flags };
   const { isNew, ...progress } = await clusterOf(backend).recover(request);
   // The audit log records the responses that have this field.
   const applied = { appliedIndex: 0, changed: progress.phase !== "intact", requestId: id };
   return toMessage(RecoverLogResponseSchema, { ...progress, ...(isNew ? { applied } : {}) });
+}
+
+/** @throws ADMIN_REQUEST_INVALID. */
+export function requestedSlots(text: string): Uint8Array {
+  try {
+    return parseSlots(text);
+  } catch (error) {
+    throw new StrongroomError("ADMIN_REQUEST_INVALID", "slots: use a list such as 0-99,200", {
+      cause: error,
+    });
+  }
 }

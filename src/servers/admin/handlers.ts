@@ -564,6 +564,16 @@ export function adminHandlers(deps: HandlerDeps): Implementation {
       const remove = () => removeGroup(backend, request);
       return { applied: (await changes.local(request, "free", remove)).applied };
     },
+    assignSlots: async (request) => {
+      const assign = () => clusterOf(backend).assignSlots();
+      const { applied, value } = await changes.local(request, "free", assign);
+      return { applied, ...value };
+    },
+    syncUsers: async (request) => {
+      const sync = () => clusterOf(backend).syncUsers(request.source, request.dryRun);
+      const { applied, value } = await changes.local(request, "free", sync);
+      return { applied, changes: value };
+    },
     moveSlots: async (request) => {
       const { applied, value } = await changes.local(request, "free", () =>
         beginMigration(backend, request),

@@ -4,7 +4,7 @@
  */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { StrongroomError } from "../../base/errors.ts";
-import { formatSlots, parseSlots } from "../../base/slots.ts";
+import { formatSlots } from "../../base/slots.ts";
 import type {
   MoveSlotsRequest,
   RemoveGroupRequest,
@@ -12,7 +12,7 @@ import type {
 } from "../../proto/strongroom/admin/v1/admin_pb.ts";
 import type { OutgoingMigration } from "../../state/keyspace/slots/state.ts";
 import type { AdminBackend } from "./backend.ts";
-import { statusOf } from "./cluster.ts";
+import { requestedSlots, statusOf } from "./cluster.ts";
 
 /** @throws CLUSTER_NONE. */
 export async function slotGroups(
@@ -65,7 +65,7 @@ export async function beginMigration(
   const isKnown = cluster.groups.all.some(({ group }) => group === target);
   if (!isKnown || target === source)
     throw new StrongroomError("SLOTS_GROUP_UNKNOWN", `group ${target}`);
-  const table = tableOf(slots);
+  const table = requestedSlots(slots);
   // The migration would succeed, but no node could redirect clients to the new owner.
   const problem = cluster.groups.directory?.problem;
   if (problem?.code === "DIRECTORY_UNREACHABLE") throw problem;
@@ -85,14 +85,4 @@ export async function removeGroup(
   if (cluster === null || cluster.groups === null) throw new StrongroomError("CLUSTER_NONE");
   const home = homeClosed ? "closed" : homeNamed ? "named" : "shared";
   await cluster.removeGroup(group, { force, heir, home });
-}
-
-function tableOf(text: string): Uint8Array {
-  try {
-    return parseSlots(text);
-  } catch (error) {
-    throw new StrongroomError("ADMIN_REQUEST_INVALID", "slots: use a list such as 0-99,200", {
-      cause: error,
-    });
-  }
 }

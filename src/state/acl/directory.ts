@@ -107,6 +107,12 @@ export class UserDirectory {
   private awaitedFile: string | null = null;
   /** In a cluster: the id of this node, if it has an ACL file. */
   fileOwner: string | null = null;
+  /** Set at startup for a node that is new to its group, whose settings must not change users. */
+  isJoining = false;
+  /** True if the node is joining, and the group has never had its `requirepass`. */
+  hasForeignPassword = false;
+  /** False until a call of `noteFile` has succeeded. True if there was none. */
+  hasNotedFile = true;
   /** Set by the engine. Called with the name of a user who was changed or deleted. */
   onChange: (name: string) => void = () => {};
 
@@ -200,11 +206,18 @@ export class UserDirectory {
 
   /**
    * Like `require`, for the startup of a cluster node. It has no effect if the group has replaced
-   * this password, because a restart would otherwise bring it back on this node.
+   * this password, because a restart would otherwise bring it back on this node. Nor has it any on
+   * a node that is joining.
    */
   requireAtStart(digest: Buffer): void {
-    this.started = digest.toString("hex");
-    if (!this.replaced.includes(this.started)) this.require(digest);
+    const text = digest.toString("hex");
+    const isReplaced = this.replaced.includes(text);
+    if (this.isJoining && !isReplaced) {
+      this.hasForeignPassword = !this.default.passwords.includes(text);
+      return;
+    }
+    this.started = text;
+    if (!isReplaced) this.require(digest);
   }
 
   /** True if the group has replaced the password of `requireAtStart`, which is now rejected. */
@@ -394,18 +407,24 @@ export class UserDirectory {
 
   /**
    * Refuses all logins until this ACL file is loaded.
-   * @returns false if it is the group's newest file, or if it has not changed on this node.
+   * @returns false if the file is not new.
    */
   lockUntilLoaded(text: string): boolean {
-    const rows = this.fileChanges(text);
-    this.awaitedFile = rows.some(({ from, to }) => from === to) ? null : rows[0].to;
+    this.awaitedFile = this.isNewFile(text) ? this.fileChanges(text)[0].to : null;
     return this.isLocked;
   }
 
+  /** False for the group's newest ACL file, and for the one that this node had before. */
+  isNewFile(text: string): boolean {
+    return this.fileChanges(text).every(({ from, to }) => from !== to);
+  }
+
   /** Records that this node has the file, so that it is treated as unchanged at the next start. */
-  noteFile(text: string, write?: SharedUsers["change"]): Promise<void> {
+  async noteFile(text: string, write?: SharedUsers["change"]): Promise<void> {
+    this.hasNotedFile = false;
     const own = (): RowChange[] => this.fileChanges(text).slice(1);
-    return this.commit(write, () => own().filter(({ from, to }) => from !== to));
+    await this.commit(write, () => own().filter(({ from, to }) => from !== to));
+    this.hasNotedFile = true;
   }
 
   /** The group's row, followed by this node's row. */
@@ -427,14 +446,46 @@ export class UserDirectory {
     await this.commit(write, () => {
       const gone = this.all.filter(({ name }) => name !== defaultName && !found.has(name));
       const deleted = gone.map(({ name }): [string, User | null] => [name, null]);
-      const reset = this.all
-        .filter((user) => isResetByFile(user, found.get(user.name) ?? user))
-        .map(({ name }) => name);
       const users = new Map([...deleted, ...found]);
       changes = this.changesTo(users);
-      return [...this.rowsOf(users, reset), ...this.fileChanges(text)];
+      return [...this.rowsOf(users, this.resetBy(users)), ...this.fileChanges(text)];
     });
     return changes.filter(({ before, after }) => String(before) !== String(after));
+  }
+
+  /** The names of the users who lose their access keys if they are replaced with these. */
+  private resetBy(users: ReadonlyMap<string, User | null>): string[] {
+    return this.all
+      .filter((user) => isResetByFile(user, users.get(user.name) ?? user))
+      .map(({ name }) => name);
+  }
+
+  /** The replicated rules, by user name. "default" is missing until it is first changed. */
+  get storedRules(): Map<string, string> {
+    return new Map([...this.shared.all].filter(([name]) => !name.includes(" ")));
+  }
+
+  /**
+   * Replaces all users with the `storedRules` of another group, as an ACL file would.
+   * @throws CommandError if a rule is unknown here, or if the node does not accept writes.
+   */
+  replaceAll(wanted: ReadonlyMap<string, string>): Promise<void> {
+    const parse = (name: string): User | null => {
+      const rules = wanted.get(name);
+      const user = rules === undefined || isBlank(name) ? null : User.parse(name, rules);
+      if (rules !== undefined && user === null)
+        throw new CommandError("ERR a user has rules that this version does not know");
+      return user;
+    };
+    return this.commit(undefined, () => {
+      const stored = this.storedRules;
+      const names = [...stored.keys(), ...wanted.keys()];
+      const differing = names.filter((name) => stored.get(name) !== wanted.get(name));
+      const users = new Map(differing.map((name) => [name, parse(name)]));
+      const rows = this.rowsOf(users, this.resetBy(users));
+      // Groups are compared by this text, which parsing could normalize.
+      return rows.map((row) => ({ ...row, to: wanted.get(row.name) ?? row.to }));
+    });
   }
 
   /** Records the text that ACL SAVE has written, so that the next start does not load it. */

@@ -62,6 +62,15 @@ export interface DirectoryCondition {
   readonly isBlank: boolean;
 }
 
+/** The slots that a group has published in the directory. */
+export interface SlotClaim {
+  readonly group: number;
+  /** One byte per slot, which is 1 if the group owns it. */
+  readonly slots: Uint8Array;
+  /** True if the group's log has been stopped since, so that it must claim its slots again. */
+  readonly awaitsRecovery: boolean;
+}
+
 export type ClosingReason = "move" | "removal";
 
 /** The keys of any group in one shared storage, as seen by somebody who is not its member. */
@@ -93,8 +102,14 @@ export interface GroupDirectory {
   readonly document: Buffer | null;
   /** Copies now. Resolves after an attempt that started after the call, even if that failed. */
   copy(): Promise<void>;
-  /** @throws DIRECTORY_UNREACHABLE, LOG_UNREACHABLE, LOG_ACCESS_DENIED, like the next two. */
+  /** @throws DIRECTORY_UNREACHABLE, LOG_UNREACHABLE, LOG_ACCESS_DENIED, like the next three. */
   inspect(): Promise<DirectoryCondition>;
+  /**
+   * Publishes this group's slots while it has no leader.
+   * @param choose - Gets the claims of all groups that have not been removed, and returns the slots.
+   * @returns false if a claim has changed in the meantime, in which case the caller must try again.
+   */
+  claimSlots(choose: (claims: readonly SlotClaim[]) => string): Promise<boolean>;
   /**
    * Records `--groups` unless the directory already has a number.
    * @returns the number in the directory, or 0 if it is malformed.

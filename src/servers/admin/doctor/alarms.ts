@@ -8,6 +8,7 @@ import { errorTable, isErrorCode } from "../../../base/errors.ts";
 import type { Alarm as AlarmMessage } from "../../../proto/strongroom/admin/v1/admin_pb.ts";
 import type { BackupStatus } from "../../../replica/api/backup-api.ts";
 import { etcdRefusalsIn } from "../../../replica/api/doctor-api.ts";
+import type { ClusterMember } from "../client.ts";
 import type { Plain } from "../convert.ts";
 import { kekWarnings } from "../health.ts";
 import type { Snapshot } from "../metrics/family.ts";
@@ -207,6 +208,15 @@ export function backupAlarms(
   if (state === "gap")
     return [alarmOf("backup", [true, "the newest writes cannot be restored", wait])];
   return state === "starting" ? [alarmOf("backup", [isLate, "the backup is not ready", wait])] : [];
+}
+
+/** The followers that could not continue the backup after a failover. */
+export function standbyAlarms(members: readonly ClusterMember[]): Alarm[] {
+  return members.flatMap(({ nodeId, backup }) =>
+    backup?.state === "standby" && backup.problem !== ""
+      ? [alarmIn("backup", false, `node ${nodeId} cannot continue the backup: ${backup.problem}`)]
+      : [],
+  );
 }
 
 /**

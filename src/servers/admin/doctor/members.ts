@@ -109,8 +109,9 @@ export function problemsOf(
   if (absent.length === 0 && served.includes(0))
     found.push(
       "some hash slots have no group: if this persists for more than a minute, check that every " +
-        "group is running and that all nodes use the same --directory-etcd; if so, restart all " +
-        "nodes of every group",
+        "group is running and that all nodes use the same --directory-etcd; if a group was " +
+        "recovered from older data, run `strongroom cluster assign-slots`, and otherwise restart " +
+        "all nodes of every group",
     );
   return [...found, ...backupProblems(members)];
 }

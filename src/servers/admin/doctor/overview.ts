@@ -35,6 +35,7 @@ import {
   backupAlarms,
   mergeAlarms,
   nodeAlarms,
+  standbyAlarms,
 } from "./alarms.ts";
 import { distinctEtcds, etcdProblems, hasQuorum, repeatsOutage } from "./etcds.ts";
 import { problemsOfGroup } from "./members.ts";
@@ -208,9 +209,10 @@ export class Overview {
   async #ownPart(group: number): Promise<Part> {
     const backend = this.#backend;
     const { cluster } = backend;
-    const [etcds, ofNodes, ...found] = await Promise.all([
+    const [etcds, ofNodes, usersProblem, ...found] = await Promise.all([
       cluster === null ? [] : this.#examineEtcds(cluster),
       this.#alarmsOfNodes(),
+      cluster?.usersProblem(),
       cluster && clusterMembers(backend, "own group"),
       cluster && within(waitsMs.stopped, stoppedMembers(cluster)),
     ]);
@@ -233,6 +235,8 @@ export class Overview {
     const alarms = [
       ...lines.map((line) => alarmIn("service", isDown, line)),
       ...(backup === undefined ? [] : backupAlarms(toPlain(backup))),
+      ...standbyAlarms(toPlain(members)),
+      ...(usersProblem ? [alarmIn("service", false, usersProblem)] : []),
       ...ofNodes,
     ];
     const described = {

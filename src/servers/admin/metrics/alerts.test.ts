@@ -101,6 +101,8 @@ const cases: readonly Case[] = [
     },
   ],
   ["LocksSoon", 6, { 'strongroom_alarms_total{event="lock-soon"}': event }],
+  ["BackupNotShared", 6, { 'strongroom_alarms_total{event="backup-not-shared"}': event }],
+  ["UsersDiffer", 6, { 'strongroom_alarms_total{event="users-differ"}': event }],
   ["RotationFailed", 6, { 'strongroom_alarms_total{event="rotation-failed"}': event }],
   ["KekRenewalFailed", 22, { 'strongroom_alarms_total{event="kek-renewal-failed"}': "0+1x90" }],
   ["SidecarUnsettled", 6, { strongroom_encryption_sidecar_usable: always(0) }],

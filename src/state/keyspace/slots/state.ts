@@ -8,6 +8,7 @@
  *   out        "number state target slots problem" of the last move to another group
  *   in:GROUP   "number state slots parts" of the last move from that group
  *   leftover   slots that the group does not own, but in which it may still have keys
+ *   given-up   "index slots" of the last recovery in which the group gave up slots
  *   removed    exists if the group accepts no more slots, because it is leaving the cluster
  *   queues     exists while the group has queues, which prevent it from leaving the cluster
  * @module
@@ -49,6 +50,7 @@ export interface IncomingMigration {
 }
 
 export const leftoverRow = "leftover";
+export const givenUpRow = "given-up";
 export const removedRow = "removed";
 export const queuesRow = "queues";
 /** The row for the last migration from a group. */

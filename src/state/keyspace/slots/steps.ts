@@ -12,7 +12,7 @@
  * effect.
  * @module
  */
-import { difference, union } from "../../../base/slots.ts";
+import { difference, haveCommon, parseSlots, union } from "../../../base/slots.ts";
 import type { RowChange } from "../stored-rows.ts";
 import {
   type IncomingMigration,
@@ -97,7 +97,7 @@ export function dropMigration(
   const { number, slots } = migration;
   return [
     state.setIncoming(source, { number, state: "dropped", slots, parts: 0 }),
-    state.setLeftover(union(state.leftover, slots)),
+    state.setLeftover(union(state.leftover, difference(slots, state.owned))),
   ];
 }
 
@@ -108,4 +108,47 @@ export function dropCopies(state: SlotState): RowChange[] {
     if (migration?.state !== "receiving") return [];
     return [state.setIncoming(source, { ...migration, state: "dropped" })];
   });
+}
+
+/** After a recovery from older data, the group relinquishes slots that other groups own by now. */
+export function giveUpSlots(state: SlotState, slots: SlotTable): RowChange[] {
+  let leftover = union(state.leftover, slots);
+  const dropped = state.sources.flatMap((source) => {
+    const migration = state.incoming(source);
+    if (migration?.state !== "complete" || !haveCommon(migration.slots, slots)) return [];
+    leftover = union(leftover, migration.slots);
+    return [state.setIncoming(source, { ...migration, state: "dropped" })];
+  });
+  return [...dropped, state.setOwned(difference(state.owned, slots)), state.setLeftover(leftover)];
+}
+
+/** A group and its rows. */
+interface Party {
+  readonly group: number;
+  readonly state: SlotState;
+}
+
+/**
+ * Records the migrations that another group knows of, but that this group has forgotten because it
+ * was recovered from older data. Otherwise it would reuse their numbers, and a restore would find
+ * the two groups inconsistent. The other group's rows must have been read first.
+ * @returns no changes if nothing was forgotten, or null if a migration has to end first.
+ */
+export function catchUpWith({ group, state }: Party, other: Party): RowChange[] | null {
+  const sent = other.state.incoming(group);
+  if (sent !== null && sent.number > (state.outgoing?.number ?? 0)) {
+    if ((state.outgoing?.state ?? "ended") !== "ended") return null;
+    const migration = { ...sent, state: "undone", target: other.group, problem: "" } as const;
+    return undoMigration(state, migration, "the group has since been recovered from older data");
+  }
+  const last = other.state.outgoing;
+  if (last === null) return [];
+  // The source keeps only its last migration, and all earlier ones have ended.
+  const number = last.state === "ended" ? last.number : last.number - 1;
+  const known = state.incoming(other.group);
+  const isOpen = known?.state === "receiving" || known?.state === "complete";
+  if ((known?.number ?? 0) >= number + Number(isOpen)) return [];
+  const taken = { number, state: "taken", slots: parseSlots("none"), parts: 0 } as const;
+  const copies = isOpen ? [state.setLeftover(union(state.leftover, known.slots))] : [];
+  return [state.setIncoming(other.group, taken), ...copies];
 }

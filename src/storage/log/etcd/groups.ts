@@ -5,13 +5,14 @@
  * and the leader corrects its slots. See docs/formats/etcd.md.
  * @module
  */
-import { isStrongroomError } from "../../../base/errors.ts";
-import { haveCommon, parseSlots, shareOfSlots, slotCount } from "../../../base/slots.ts";
+
+import { haveCommon, shareOfSlots, slotCount } from "../../../base/slots.ts";
 import { GrpcError } from "../../../platform/net/grpc.ts";
 import type { ClusterGroups, GroupSummary, GroupTrust } from "../cluster-groups.ts";
 import type { EtcdChannel } from "./client/channel.ts";
 import type { Operation } from "./client/requests.ts";
 import type { KeyValue } from "./client/responses.ts";
+import { noSlots, slotsIn } from "./directory/claims.ts";
 import { type DirectoryOptions, EtcdDirectory, operationsMax } from "./directory/directory.ts";
 import { Rounds } from "./directory/rounds.ts";
 import { ClusterKeys, type GroupKeys, nameIn } from "./format/keys.ts";
@@ -25,8 +26,6 @@ const lonePauseMs = 2000;
 const copyDelayMs = 1000;
 /** The time that the groups of a new cluster get to start. */
 const foundingMsMax = 60_000;
-/** Exceeds the longest text representation of a set of slots. */
-const slotsBytesMax = 6 * slotCount;
 
 /**
  * A separate directory need not respond, because only a founding and a recovery depend on it.
@@ -293,18 +292,6 @@ function overlapsOf(own: number, claims: ReadonlyMap<number, KeyValue>): number[
     .filter(([group, { value }]) => group !== own && haveCommon(slots, slotsIn(value)))
     .map(([group]) => group);
 }
-
-/** A value that was not written by a leader contains no slots. */
-function slotsIn(value: Buffer): Uint8Array {
-  try {
-    return value.length > slotsBytesMax ? noSlots() : parseSlots(value.toString());
-  } catch (error) {
-    if (!isStrongroomError(error, "FORMAT_RANGE")) throw error;
-    return noSlots();
-  }
-}
-
-const noSlots = (): Uint8Array => new Uint8Array(slotCount);
 
 function summaryOf(
   group: number,

@@ -18,6 +18,7 @@ import type {
   DirectoryCondition,
   DirectoryTrust,
   GroupDirectory,
+  SlotClaim,
 } from "../../cluster-directory.ts";
 import { EtcdChannel, type EtcdServers, isFull } from "../client/channel.ts";
 import { examine, reclaim } from "../client/maintenance.ts";
@@ -27,6 +28,7 @@ import { transactWithRetries } from "../client/retry.ts";
 import { GrowingTimeout } from "../client/timeouts.ts";
 import { ClusterKeys, type GroupKeys } from "../format/keys.ts";
 import { etcdLogDefaults } from "../format/limits.ts";
+import { claimSlots } from "./claims.ts";
 import { EtcdHome } from "./home.ts";
 import { RecordCopies, type Records, recordsMax } from "./records.ts";
 import { Rounds } from "./rounds.ts";
@@ -365,6 +367,11 @@ export class EtcdDirectory implements GroupDirectory {
       .map((range): Operation => ({ kind: "get", ...range, limit: 1, keysOnly: true }));
     const { ranges } = await this.transact(this.channel, { success });
     return ranges.some(({ found }) => found.length > 0);
+  }
+
+  claimSlots(choose: (claims: readonly SlotClaim[]) => string): Promise<boolean> {
+    const transact = (transaction: EtcdTransaction) => this.transact(this.channel, transaction);
+    return claimSlots(transact, this.keys, this.options.group, choose);
   }
 
   async recordCount(): Promise<number> {

@@ -1,0 +1,94 @@
+/**
+ * Compares the slots in the data that a recovery has chosen with those of the other groups. Hazard:
+ * a restored backup or an outdated node may predate a slot migration. The group would then serve
+ * slots that it has handed over, or lack those that it has received. The directory is not
+ * authenticated, so it can only stop a recovery; a group gives up no slot that the operator has not
+ * named. See docs/decisions/0211-slots-in-a-recovery.md.
+ * @module
+ */
+import { StrongroomError } from "../../base/errors.ts";
+import { difference, formatSlots, intersection, parseSlots, union } from "../../base/slots.ts";
+import type { Replica } from "../../replica/replica.ts";
+import { readGroupList } from "../../state/keyspace/slots/group-list.ts";
+import { SlotState, type SlotTable } from "../../state/keyspace/slots/state.ts";
+import type { SlotClaim } from "../../storage/log/cluster-directory.ts";
+
+const unionOf = (tables: readonly SlotTable[]) => tables.reduce(union, parseSlots("none"));
+
+/** The slots that the group owns, and those that any group but `except` may still hand over. */
+function prospectiveSlots(state: SlotState, except: number): SlotTable {
+  const moves = state.sources.filter((source) => source !== except).map((n) => state.incoming(n));
+  return unionOf([
+    state.owned,
+    ...moves.flatMap((one) => (one?.state === "complete" ? [one.slots] : [])),
+  ]);
+}
+
+/** The slots that the group published last, and that would be left without an owner. */
+function missingSlots(own: number, state: SlotState, claims: readonly SlotClaim[]): SlotTable {
+  const others = claims.filter(({ group }) => group !== own);
+  const last = claims.find(({ group }) => group === own);
+  // Another group may be returning to the same earlier time.
+  if (last === undefined || others.some(({ awaitsRecovery }) => awaitsRecovery)) return unionOf([]);
+  const given = state.outgoing?.state === "given" ? [state.outgoing.slots] : [];
+  const placed = [prospectiveSlots(state, own), ...given, ...others.map(({ slots }) => slots)];
+  return difference(last.slots, unionOf(placed));
+}
+
+/**
+ * @param accepted - The slots without which the operator has agreed to continue.
+ * @returns the slots that the group must give up, because other groups own them.
+ * @throws RECOVERY_SLOTS_DIFFER.
+ */
+export function contestedSlots(
+  own: number,
+  state: SlotState,
+  published: readonly SlotClaim[],
+  accepted: SlotTable,
+): SlotTable {
+  const list = readGroupList(state.rows);
+  const claims = published.filter(({ group }) => list.get(group)?.removed !== true);
+  const overlaps = claims
+    .filter(({ group, awaitsRecovery }) => group !== own && !awaitsRecovery)
+    .map(({ group, slots }) => ({
+      group,
+      slots: intersection(slots, prospectiveSlots(state, group)),
+    }))
+    .filter(({ slots }) => slots.includes(1));
+  const contested = unionOf(overlaps.map(({ slots }) => slots));
+  const missing = missingSlots(own, state, claims);
+  const differing = union(contested, missing);
+  if (!difference(differing, accepted).includes(1)) return contested;
+  const facts = overlaps.map(
+    ({ group, slots }) => `it has the slots ${formatSlots(slots)}, which group ${group} owns`,
+  );
+  if (missing.includes(1)) facts.push(`it lacks this group's slots ${formatSlots(missing)}`);
+  const flag = `the flag would be --give-up-slots ${formatSlots(differing)}`;
+  throw new StrongroomError("RECOVERY_SLOTS_DIFFER", [...facts, flag].join("; "));
+}
+
+/**
+ * Publishes the slots with which a waiting node is about to continue the log.
+ * @param accepted - See `RecoveryRequest.givesUpSlots`.
+ * @returns the value for `KeyringFileDocument.givenUpSlots`.
+ * @throws RECOVERY_SLOTS_DIFFER, RECOVERY_INTERRUPTED, and the errors of `GroupDirectory.inspect`.
+ */
+export async function claimRecoveredSlots(
+  { node, engine, role, position }: Replica,
+  accepted = "none",
+): Promise<string | undefined> {
+  const groups = node.cluster?.groups;
+  if (groups?.directory == null) return undefined;
+  const { rows, text, unrecordedLoss } = engine.slots;
+  const hasSlots = rows.has("owned") || role.mayBeAlone;
+  const state = new SlotState(hasSlots ? rows : new Map([...rows, ["owned", text]]));
+  // An earlier recovery may have ended before a leader could record what it gave up.
+  const allowed = union(parseSlots(accepted), unrecordedLoss);
+  let givenUp = unrecordedLoss;
+  const isPublished = await groups.directory.claimSlots((claims) => {
+    givenUp = union(givenUp, contestedSlots(groups.own, state, claims, allowed));
+    return formatSlots(difference(state.owned, givenUp));
+  });
+  if (!isPublished) throw new StrongroomError("RECOVERY_INTERRUPTED");
+  return givenUp.includes(1) ? `${position.index} ${formatSlots(givenUp)}` : undefined;
+}
