@@ -126,7 +126,16 @@ function filesBelow(disk: Disk, directory: string): string[] {
   return files.sort();
 }
 
+const notSearched = [
+  "etcd (a cluster's log) and other nodes",
+  "backups and other copies",
+  "deleted files",
+  "compressed data",
+];
+
 export interface PlaintextScan {
+  /** The places about which the result says nothing. */
+  readonly notSearched: readonly string[];
   readonly files: number;
   readonly findings: readonly Finding[];
 }
@@ -152,5 +161,5 @@ export function scanDirectory(
       if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
     }
   }
-  return { files, findings };
+  return { files, findings, notSearched };
 }

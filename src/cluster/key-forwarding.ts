@@ -9,6 +9,7 @@
 import { isStrongroomError } from "../base/errors.ts";
 import { waitUntil } from "../base/wait-until.ts";
 import { keyOperations } from "../key-management/operations.ts";
+import { requestBytesOf } from "../key-management/requests.ts";
 import type { Applied, KeyOperations } from "../replica/api/key-api.ts";
 import { definePeerCall, longCallMsMax } from "../replica/api/peer-call.ts";
 import { errorAtNode } from "../replica/api/peers.ts";
@@ -59,9 +60,16 @@ const pollMs = 100;
 
 async function onLeader(present: () => Replica, call: KeyCall, args: unknown[]): Promise<Applied> {
   const { peers, scheduler } = present().node;
+  const [request] = args;
+  const isInHistory = (): boolean =>
+    typeof request === "string" && present().control.history.find(requestBytesOf(request)) !== null;
+  const isRepeated = isInHistory();
   const done = await peers.atLeader(call, args).catch((error) => {
     // Each node has its own KEK settings, so the operator must learn which node to correct.
-    const isOfKek = isStrongroomError(error) && error.code.startsWith("KEK_");
+    const isOfKek =
+      isStrongroomError(error) &&
+      error.code.startsWith("KEK_") &&
+      !error.detail.startsWith("node ");
     const leader = peers.leads() ? null : present().cluster?.leader;
     throw isOfKek && leader ? errorAtNode(error, leader.nodeId) : error;
   });
@@ -69,7 +77,8 @@ async function onLeader(present: () => Replica, call: KeyCall, args: unknown[]):
   const progress = (): number => present().machine.appliedIndex;
   const policy = { pollMs, deadlineMs: stallMsMax, progress };
   await waitUntil({ scheduler }, policy, () => progress() >= done.appliedIndex);
-  return done;
+  // A new peer key or a failover cuts off the reply, and the retry then finds the change made.
+  return !isRepeated && isInHistory() ? { ...done, changed: true } : done;
 }
 
 /** @returns this node's result. @throws an error that identifies the failed node. */

@@ -53,10 +53,12 @@ const meetingMsMax = 2000;
 interface MembershipParts {
   readonly root: ClusterRoot;
   readonly trust: ClusterTrust;
+  readonly logSince: number;
 }
 
 export class Membership implements ClusterRole {
   joinsAt = 0;
+  readonly logSince: number;
   readonly leadership: Leadership;
   readonly contact: LeaderContact;
   /** Null if there is only one group. */
@@ -93,7 +95,7 @@ export class Membership implements ClusterRole {
   constructor(
     replica: Replica,
     log: ClusterLog,
-    { root, trust }: MembershipParts,
+    { root, trust, logSince }: MembershipParts,
     encryption: Encryption,
     changed: () => void,
   ) {
@@ -101,6 +103,7 @@ export class Membership implements ClusterRole {
     this.log = log;
     const { peers } = replica.node;
     this.root = root;
+    this.logSince = logSince;
     this.trust = trust;
     this.changed = changed;
     replica.state.onChange(changed);

@@ -3,6 +3,7 @@
  * on whether the node has joined its group or is still waiting.
  * @module
  */
+
 import type { LogIndex } from "../base/brand.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Position } from "../control/positions.ts";
@@ -13,6 +14,7 @@ import type { DigestReport } from "../replica/api/doctor-api.ts";
 import { definePeerCall } from "../replica/api/peer-call.ts";
 import type { HeldFiles, SnapshotNeed, SnapshotSource } from "../replica/api/peer-network.ts";
 import type { PositionReport } from "../replica/api/recovery-api.ts";
+import { hasPlaintextSegments } from "../replica/keystate/key-usage.ts";
 import type { Replica } from "../replica/replica.ts";
 import { readGroupList } from "../state/keyspace/slots/group-list.ts";
 import { RunningDigest } from "./doctor/running-digest.ts";
@@ -102,6 +104,8 @@ export class PeerService implements PositionSource, SnapshotSource {
     const { replica, secret } = this;
     if (!this.follows || replica.machine.appliedIndex < from - 1 || !replica.contains(position))
       throw new StrongroomError("PEER_BEHIND", `at entry ${replica.machine.appliedIndex}`);
+    if (replica.control.logCutover > 0 && hasPlaintextSegments(replica))
+      throw new StrongroomError("PEER_BEHIND", "it has not finished `keys rewrite 0`");
     yield* sendSnapshot(replica, secret, held);
   }
 }

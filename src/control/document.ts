@@ -114,6 +114,11 @@ export function bornEncrypted(document: KeyringFileDocument): boolean {
   );
 }
 
+/** The last cutover of a migration to encryption; 0 if there was none. */
+export function migratedAt(document: KeyringFileDocument): number {
+  return bornEncrypted(document) ? 0 : Math.max(document.storageCutover, document.logCutover);
+}
+
 /** Id of the active key of a purpose, 0 if there is none. */
 export function activeKey(document: KeyringFileDocument, purpose: Purpose): number {
   for (const [id, key] of document.keys)

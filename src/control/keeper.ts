@@ -6,6 +6,7 @@
  * ahead by entries that are still in the log. Writes do not block the event loop.
  * @module
  */
+
 import { assert } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Disk } from "../base/ports.ts";
@@ -20,6 +21,7 @@ import {
 import { requireOlder, sameDocument } from "./keyring-file-compare.ts";
 import { keyringFileBytesMax } from "./keyring-file-parse.ts";
 import type { MacSource } from "./macs.ts";
+import { type KeyringFileProbe, keyringFileProbe } from "./preconditions.ts";
 import type { ControlState } from "./state.ts";
 
 export const keyringFileFolder = "encryption";
@@ -42,6 +44,7 @@ export function readKeyringFile(disk: Disk, dataDir: string): ReadKeyringFile | 
 export class KeyringFileKeeper {
   /** Called when a new document has become durable. */
   onWrite: () => void = () => {};
+  readonly probe: KeyringFileProbe;
   private readonly disk: Disk;
   private readonly dataDir: string;
   private readonly macs: MacSource;
@@ -56,6 +59,7 @@ export class KeyringFileKeeper {
     this.dataDir = dataDir;
     this.macs = macs;
     this.kept = found;
+    this.probe = keyringFileProbe(disk, `${dataDir}/${keyringFileFolder}`);
   }
 
   /** The document on disk. */

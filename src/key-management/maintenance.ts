@@ -8,6 +8,7 @@
 import type { Replica } from "../replica/replica.ts";
 import { addErasureJobs } from "./erasure/work.ts";
 import { addKekCheckJob, addKekRenewalJob, reportMismatch } from "./kek-watch.ts";
+import { addPlaintextPurgeJob } from "./migration.ts";
 import { addRotationJobs, parsePolicy } from "./policy.ts";
 import { purgeRemovedWrappedKeys } from "./removed-wrapped-keys.ts";
 import { KeyRequests } from "./requests.ts";
@@ -24,6 +25,7 @@ export function startKeyMaintenance(replica: Replica): void {
   addKekRenewalJob(replica);
   if (state.haltedBy === null) replica.rewrites.resume();
   addPurgeJob(replica);
+  addPlaintextPurgeJob(replica);
   addErasureJobs(replica, new KeyRequests(replica));
 }
 

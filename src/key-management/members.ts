@@ -8,6 +8,7 @@
 import type { KeyId } from "../base/brand.ts";
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import { type RetryPolicy, retry } from "../base/retry.ts";
+import type { NodeStatus } from "../replica/api/api.ts";
 import { durableCall } from "../replica/api/ask-positions.ts";
 import { definePeerCall, longCallMsMax } from "../replica/api/peer-call.ts";
 import { statusCall } from "../replica/status.ts";
@@ -19,7 +20,8 @@ import { proofOf } from "./proof.ts";
 const memberRetries: RetryPolicy = {
   backoff: 100,
   attemptsMax: 50,
-  retryIf: (error) => isStrongroomError(error, "CONTROL_MEMBER_INCAPABLE", "KEY_IN_USE"),
+  retryIf: (error) =>
+    isStrongroomError(error, "CONTROL_MEMBER_INCAPABLE", "CONTROL_CUTOVER_ORDER", "KEY_IN_USE"),
 };
 
 interface Problem {
@@ -83,7 +85,7 @@ function retryWhileCatchingUp(replica: KeyFiles, check: () => Promise<void>): Pr
 }
 
 /**
- * Resolves once every live node has unwrapped the key.
+ * Resolves once every live node has unwrapped the key. A halted node gets it when it restarts.
  * @throws CRYPTO_KEY_UNKNOWN if this node does not hold the key; CONTROL_MEMBER_INCAPABLE if
  *   another node still does not hold it after a few seconds.
  */
@@ -91,7 +93,8 @@ export async function requireHeld(replica: KeyFiles, keyId: KeyId): Promise<void
   const { keystore } = replica.node;
   if (!keystore.has(keyId)) throw new StrongroomError("CRYPTO_KEY_UNKNOWN", `key ${keyId}`);
   const lacks = async (member: Member): Promise<string | null> => {
-    const { cluster } = await statusAt(replica, member);
+    const { cluster, state } = await statusAt(replica, member);
+    if (state === "halted") return null;
     return cluster?.heldKeys.includes(keyId) === true ? null : `it does not have key ${keyId}`;
   };
   await retryWhileCatchingUp(replica, async () => {
@@ -104,12 +107,77 @@ function incapable({ nodeId, text }: Problem): StrongroomError {
   return new StrongroomError("CONTROL_MEMBER_INCAPABLE", `${nodeId}: ${text}`);
 }
 
-/** @throws CONTROL_MEMBER_INCAPABLE if another live node cannot encrypt. */
+/**
+ * Requires that every node of the group is running, has applied the previous step of the migration,
+ * and can encrypt. A node that missed a step would keep its plaintext.
+ * @throws CONTROL_MEMBER_INCAPABLE, ENCRYPTION_NODE_DOWN.
+ */
 export async function requireCapableMembers(replica: KeyFiles): Promise<void> {
-  const incapacity = async (member: Member): Promise<string | null> =>
-    (await statusAt(replica, member)).cluster?.incapable ?? null;
-  const problem = await firstProblem(replica, incapacity);
-  if (problem !== null) throw incapable(problem);
+  const { keyringIndex } = replica.control;
+  const incapacity = async (member: Member): Promise<string | null> => {
+    const { state, appliedIndex, cluster } = await statusAt(replica, member);
+    if (state !== "serving") return `it is ${state}`;
+    const lag = appliedIndex < keyringIndex ? `it has not applied entry ${keyringIndex} yet` : null;
+    return cluster?.incapable ?? lag;
+  };
+  await retryWhileCatchingUp(replica, async () => {
+    await requireAllMigrating(replica);
+    const problem = await firstProblem(replica, incapacity);
+    if (problem !== null) throw incapable(problem);
+  });
+}
+
+/** @throws ENCRYPTION_NODE_DOWN. */
+function requireAllMigrating(replica: KeyFiles): Promise<void> {
+  return requireAllRunning(replica).catch((error: StrongroomError) => {
+    if (error.code !== "KEY_NODE_DOWN") throw error;
+    throw new StrongroomError("ENCRYPTION_NODE_DOWN", error.detail);
+  });
+}
+
+/**
+ * Requires a proof from every other node that its store has no unencrypted file.
+ * @throws CONTROL_CUTOVER_ORDER, ENCRYPTION_NODE_DOWN.
+ */
+export async function requireEncryptedStores(replica: KeyFiles): Promise<void> {
+  const left = async (member: Member): Promise<string | null> => {
+    const { counted } = await replica.node.peers.atNode(member, proofCall, 0);
+    const found = counted.find(
+      ({ surface, count }) => count > 0 && ["store segment", "linked file"].includes(surface),
+    );
+    if (found === undefined) return null;
+    return `${found.count} unencrypted files are left: run keys rewrite 0 --wait there first`;
+  };
+  await retryWhileCatchingUp(replica, async () => {
+    await requireAllMigrating(replica);
+    const problem = await firstProblem(replica, left);
+    if (problem === null) return;
+    throw new StrongroomError("CONTROL_CUTOVER_ORDER", `node ${problem.nodeId}: ${problem.text}`);
+  });
+}
+
+/**
+ * The nodes of other groups can reach this group only if they can unwrap its peer key.
+ * @throws CONTROL_MEMBER_INCAPABLE unless each one that is running has one of these KEKs.
+ */
+export async function requireKekInOtherGroups({ node }: KeyFiles, kekIds: readonly string[]) {
+  const groups = node.cluster?.groups;
+  for (const { group, members } of groups?.all ?? []) {
+    if (group === groups?.own) continue;
+    for (const member of members.filter(({ alive }) => alive)) {
+      const nodeId = `${member.nodeId} of group ${group}`;
+      const text = await node.peers.atNode({ ...member, group }, statusCall).then(
+        (status) => missingKek(status, kekIds),
+        (error: Error) => error.message,
+      );
+      if (text !== null) throw incapable({ nodeId, text });
+    }
+  }
+}
+
+function missingKek({ cluster }: NodeStatus, kekIds: readonly string[]): string | null {
+  if (kekIds.some((id) => cluster?.kekIds.includes(id))) return null;
+  return `it has none of the KEKs ${kekIds.join(", ")} in its configuration`;
 }
 
 /**
@@ -121,11 +189,7 @@ export async function requireKekAtMembers(
   replica: KeyFiles,
   kekIds: readonly string[],
 ): Promise<void> {
-  const lacks = async (member: Member): Promise<string | null> => {
-    const opened = (await statusAt(replica, member)).cluster?.kekIds ?? [];
-    const none = `it has none of the KEKs ${kekIds.join(", ")} in its configuration`;
-    return kekIds.some((id) => opened.includes(id)) ? null : none;
-  };
+  const lacks = async (member: Member) => missingKek(await statusAt(replica, member), kekIds);
   const problem = await firstProblem(replica, lacks);
   if (problem !== null) throw incapable(problem);
 }

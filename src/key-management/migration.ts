@@ -6,16 +6,32 @@
  * that the compactor finished late. See docs/operations/plaintext-to-sealed.md.
  * @module
  */
+
 import { assert } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
-import { moveToKeystore } from "../control/deks.ts";
+import { exponentialBackoff } from "../base/retry.ts";
+import { waitUntil } from "../base/wait-until.ts";
+import { moveToKeystore, wrappedDeks } from "../control/deks.ts";
 import { planIncarnation, planMigration } from "../control/planning.ts";
 import { proposeBootstrap, proposeChange, proposeRegistration } from "../control/start.ts";
 import type { Stamp } from "../formats/codec/stamp.ts";
 import type { Applied, RequestId } from "../replica/api/key-api.ts";
+import { hasPlaintextEntries } from "../replica/keystate/key-usage.ts";
+import { purgeLog } from "../replica/keystate/purge.ts";
 import type { Replica } from "../replica/replica.ts";
 import { incapacityOf } from "../replica/status.ts";
-import { requireCapableMembers } from "./members.ts";
+import { requireUnwrappable } from "./gate.ts";
+import {
+  appliedByMembers,
+  requireCapableMembers,
+  requireEncryptedStores,
+  requireKekAtMembers,
+  requireKekInOtherGroups,
+} from "./members.ts";
+import { clearing } from "./retirement.ts";
+
+/** How long a step waits for the other nodes, so that the next command finds them ready. */
+const memberWait = { pollMs: 20, deadlineMs: 5000 };
 
 function stampFor(replica: Replica, request: RequestId): Stamp {
   return { request: Buffer.from(request, "hex"), timeMs: replica.node.clock.nowMs() };
@@ -50,12 +66,16 @@ export function bootstrap(replica: Replica, request: RequestId): Promise<Applied
     const [broken] = kekSet.broken;
     if (broken !== undefined) throw broken.error;
     await requireCapable(replica);
+    const kekIds = keks.map(({ id }) => id);
+    await requireKekAtMembers(replica, kekIds);
+    await requireKekInOtherGroups(replica, kekIds);
     const { document, deks } = await planMigration(control, keeper.document, keks, random);
     // The new log key signs the entry. The keystore already holds the index key.
     const fresh = deks.filter(({ purpose }) => purpose !== "index");
     for (const { purpose, raw } of deks) if (purpose === "index") raw.fill(0);
     moveToKeystore(fresh, keystore);
     try {
+      await requireUnwrappable(replica, wrappedDeks(document.keys)[0]);
       const incarnation = planIncarnation(control, document, random);
       const { log, storage } = incarnation;
       assert(storage !== null);
@@ -91,10 +111,14 @@ export function enableStorage(replica: Replica, request: RequestId): Promise<App
     if (!control.bootstrapped) throw new StrongroomError("CONTROL_NOT_BOOTSTRAPPED");
     if (control.storageCutover > 0) return { appliedIndex: control.storageCutover, changed: false };
     await requireCapable(replica);
-    // The cutover waits for the current flush, so flushing now keeps that wait short.
-    await replica.flusher.flush();
+    // The cutover waits for the current flush, so flushing now keeps that wait short. It also puts
+    // the keys into every store, so that losing etcd cannot undo the bootstrap.
+    await clearing(replica).flush();
     const proposal = proposeChange({ kind: "enable-storage" }, stampFor(replica, request));
     const appliedIndex = await replica.propose(proposal, null);
+    await waitUntil(replica.node, memberWait, async () =>
+      (await appliedByMembers(replica, false)).every((index) => index >= appliedIndex),
+    );
     return { appliedIndex, changed: true };
   });
 }
@@ -102,8 +126,9 @@ export function enableStorage(replica: Replica, request: RequestId): Promise<App
 /**
  * Encrypts all log entries after this one. A new session starts in a new log file, after which the
  * plaintext entries are flushed and truncated, and their files are deleted.
- * @throws CONTROL_CUTOVER_ORDER while plaintext segments remain; CONTROL_NOT_BOOTSTRAPPED;
- *   CONTROL_MEMBER_INCAPABLE.
+ * @throws CONTROL_CUTOVER_ORDER while plaintext segments remain on any node;
+ *   CONTROL_NOT_BOOTSTRAPPED; CONTROL_MEMBER_INCAPABLE; ENCRYPTION_NODE_DOWN; CLEARING_INCOMPLETE
+ *   if etcd still has plaintext entries, which the leader keeps trying to delete.
  */
 export function enableLog(replica: Replica, request: RequestId): Promise<Applied> {
   return replica.node.keyTurns.run(async () => {
@@ -113,6 +138,7 @@ export function enableLog(replica: Replica, request: RequestId): Promise<Applied
     if (changed) {
       requireNothingClear(replica);
       await requireCapable(replica);
+      await requireEncryptedStores(replica);
       // Delete the free files first, so that clients do not have to wait for that during the
       // cutover.
       await log.retireFiles();
@@ -120,7 +146,10 @@ export function enableLog(replica: Replica, request: RequestId): Promise<Applied
       await replica.propose(proposal, null);
       await beginSession(replica);
     }
-    await dropClearEntries(replica);
+    if (replica.cluster === null) await dropClearEntries(replica);
+    else if (hasPlaintextEntries(control, log)) await purgeLog(clearing(replica));
+    // A new node that is started with `--encryption on` needs a document with both cutovers.
+    await replica.clusterRole.shareKeyring();
     return { appliedIndex: control.logCutover, changed };
   });
 }
@@ -161,4 +190,20 @@ async function dropClearEntries(replica: Replica): Promise<void> {
   } catch (error) {
     alarm("log-truncate", error as Error);
   }
+}
+
+/**
+ * Deletes the plaintext entries that are left in a shared log after its cutover, because
+ * `enable-log` was interrupted, or was run by version 1.0.0-rc.1.
+ */
+export function addPlaintextPurgeJob(replica: Replica): void {
+  const { control, cluster, jobs, node } = replica;
+  if (cluster === null || control.bornEncrypted) return;
+  const isDue = (): boolean => hasPlaintextEntries(control, cluster);
+  const options = { isDue, backoff: exponentialBackoff(5000, 60_000), alarm: "clearing" } as const;
+  jobs.whileLeading("plaintext-purge", options, () =>
+    node.keyTurns.run(async () => {
+      if (isDue()) await purgeLog(clearing(replica));
+    }),
+  );
 }

@@ -30,6 +30,9 @@ import { skip } from "./skip.ts";
 import { raiseLevel } from "./upgrade.ts";
 import { capabilityOf, historyOf, keyringOf } from "./views.ts";
 
+/** The timeout is long, because the step waits until every node has flushed. */
+const enableLogMsMax = 600_000;
+
 export function keyOperations(replica: Replica): KeyOperations {
   const requests = new KeyRequests(replica);
   const rotation = new Rotation(requests);
@@ -39,6 +42,7 @@ export function keyOperations(replica: Replica): KeyOperations {
     keyring: () => keyringOf(replica),
     history: () => historyOf(replica),
     probeKeks: () => probeKeks(replica),
+    probeKeyringFile: () => replica.node.keeper.probe(),
     configureKeks: (specs) => configureKeks(replica, specs),
     bootstrap: (request) =>
       requests.guarded(request, doneBefore("bootstrap"), () => bootstrap(replica, request)),
@@ -47,7 +51,12 @@ export function keyOperations(replica: Replica): KeyOperations {
         enableStorage(replica, request),
       ),
     enableLog: (request) =>
-      requests.guarded(request, doneBefore("enable-log"), () => enableLog(replica, request)),
+      requests.guarded(
+        request,
+        doneBefore("enable-log"),
+        () => enableLog(replica, request),
+        enableLogMsMax,
+      ),
     rotate: (request, purpose, ifActive, without = []) =>
       rotation.rotate(request, purpose, ifActive, without),
     registerWriter: (request) => registerWriter(requests, request),
@@ -82,7 +91,7 @@ export function rewriting(requests: KeyRequests): Rewriting {
       ask,
       () => rewrites.info(ask.keyId) ?? nothingLeft(ask.keyId),
       (note) => {
-        requests.gate();
+        requests.requireServing();
         return change(note);
       },
     );

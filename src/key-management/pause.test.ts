@@ -12,7 +12,7 @@ class SlowDisk extends MemoryDisk {
   readonly held: (() => void)[] = [];
 
   override async replaceFileAsync(path: string, data: Uint8Array): Promise<void> {
-    if (this.slow && path.includes("/encryption/"))
+    if (this.slow && path.includes("/encryption/keys.json"))
       await new Promise<void>((resolve) => this.held.push(resolve));
     await super.replaceFileAsync(path, data);
   }

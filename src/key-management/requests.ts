@@ -15,6 +15,7 @@ import type { Applied, RequestId } from "../replica/api/key-api.ts";
 import type { RequestKind } from "../replica/keystate/local-records.ts";
 import type { PendingRequest } from "../replica/keystate/request-log.ts";
 import type { Replica } from "../replica/replica.ts";
+import { passGate } from "./gate.ts";
 
 /** The maximum time that a caller waits. The work continues, or the next start completes it. */
 const operationMsMax = 30_000;
@@ -71,7 +72,7 @@ export class KeyRequests {
    * Runs an operator's request.
    * @param known - Builds the result for a request that has already been executed.
    * @throws KEY_REQUEST_INVALID, NODE_HALTED, NODE_STOPPING, KEY_OPERATION_TIMEOUT, and errors from
-   *   `work`.
+   *   `passGate` and `work`.
    */
   async mutate<T extends Applied>(
     request: RequestId,
@@ -105,8 +106,9 @@ export class KeyRequests {
     const event = control.history.find(id);
     // An entry counts as applied only once its effects are durable.
     if (event !== null && !executor.effectsPending) return known(event);
-    this.gate();
+    this.requireServing();
     if (replica.state.notLeader !== null) throw replica.state.notLeader;
+    await passGate(replica);
     return work(id);
   }
 
@@ -133,7 +135,7 @@ export class KeyRequests {
   }
 
   /** @throws NODE_HALTED or NODE_STOPPING if the node is not serving. */
-  gate(): void {
+  requireServing(): void {
     const { haltedBy, isServing } = this.replica.state;
     if (haltedBy !== null)
       throw new StrongroomError("NODE_HALTED", haltedBy.message, { cause: haltedBy });

@@ -7,6 +7,7 @@
  * docs/operations/keks.md.
  * @module
  */
+
 import { assert } from "../base/assert.ts";
 import type { KeyId } from "../base/brand.ts";
 import { StrongroomError } from "../base/errors.ts";
@@ -21,6 +22,7 @@ import { proposeChange } from "../control/start.ts";
 import type { KeyRow } from "../control/state.ts";
 import type { KekSet } from "../crypto/kek/kek-set.ts";
 import type { Applied, RequestId } from "../replica/api/key-api.ts";
+import { passGate, requireUnwrappable } from "./gate.ts";
 import { requireHeld } from "./members.ts";
 import { doneBefore, type KeyRequests, reused } from "./requests.ts";
 
@@ -57,6 +59,7 @@ export class Rotation {
       const request = this.requests.derived("rotate", reason, purpose, active);
       const event = this.requests.replica.control.history.find(request);
       if (event !== null) return this.known(event, purpose);
+      await passGate(this.requests.replica);
       const rotated = await this.once(request, purpose, active);
       const detail = { keyId: rotated.keyId, purpose, reason };
       this.requests.replica.node.audit.note({ event: "keys", what: "rotate", detail });
@@ -144,6 +147,7 @@ export class Rotation {
     const plan = await planRotation(control, purpose, keks, random, above).catch(throwKekNeeded);
     executor.prepare(plan.keyId, plan.add.wrappedKeys, plan.dek.raw);
     try {
+      await requireUnwrappable(requests.replica, plan.add);
       // The step's id includes the key id. An earlier attempt of this request may have added a key
       // that was since fenced or activated by another rotation.
       await requests.entry({

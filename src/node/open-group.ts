@@ -6,7 +6,7 @@
 
 import { StrongroomError } from "../base/errors.ts";
 import type { Build } from "../base/feature-level.ts";
-import { activeKey, bornEncrypted } from "../control/document.ts";
+import { activeKey, bornEncrypted, migratedAt } from "../control/document.ts";
 import { explainStoreFailure, type Reconciliation, reconcile } from "../control/reconcile.ts";
 import { fromRecords } from "../control/restore.ts";
 import { controlRows } from "../control/row-text.ts";
@@ -52,10 +52,12 @@ async function buildGroup(node: NodeContext, at: GroupPlace, closers: Close[]) {
   const { document } = keeper;
   const { group } = at;
   const place = { cluster: document.cluster, group };
-  const encrypted = bornEncrypted(document);
+  // An empty member of a migrated group waits for a snapshot, and must never write plaintext.
+  const isEmptyMember = node.cluster !== null && node.disk.list(at.store).length === 0;
+  const encrypted = bornEncrypted(document) || (isEmptyMember && migratedAt(document) > 0);
   const port = new StorageKeyProvider(keystore, group, identity.node16, encrypted);
   requireLevel(node.build, document.featureLevel);
-  const store = openStore(node, at, port);
+  const store = openStore(node, at, port, encrypted);
   closers.push(() => store.close());
   const records = [...store.controls()];
   const sha256 = (data: Uint8Array): Buffer => primitives.sha256(data);
@@ -64,6 +66,7 @@ async function buildGroup(node: NodeContext, at: GroupPlace, closers: Close[]) {
   // A snapshot from another node may be newer than the keyring file.
   requireLevel(node.build, Math.max(state.featureLevel, document.featureLevel));
   port.state = state;
+  port.refusesPlaintext ||= store.hasCutOver;
   const reconciled = reconcile(document, state, options.encryption);
   const cluster = await joinLog(node);
   const log = cluster === null ? openLog(node, at) : new SharedGroupLog(cluster);
@@ -92,7 +95,12 @@ function requireLevel({ levelMin, levelMax }: Build, level: number): void {
   throw new StrongroomError("FEATURE_LEVEL_UNSUPPORTED", detail);
 }
 
-function openStore(node: NodeContext, at: GroupPlace, keys: StorageKeyProvider): SegmentStore {
+function openStore(
+  node: NodeContext,
+  at: GroupPlace,
+  keys: StorageKeyProvider,
+  requireSealed: boolean,
+): SegmentStore {
   const { options, disk, random, scheduler, primitives, alarm } = node;
   const { document } = node.keeper;
   const { segmentBytes, idleBytes, outputBytes } = fileSizesOf(disk, options);
@@ -113,8 +121,8 @@ function openStore(node: NodeContext, at: GroupPlace, keys: StorageKeyProvider):
       memoryBytes: memoryBytes(disk),
       runBytes: runBytesFor(options.cacheBytes),
       compactor: { idleBytes, outputBytes, alarm },
-      requireSealed: bornEncrypted(document),
-      requireCutover: document.storageCutover > 0 && !bornEncrypted(document),
+      requireSealed,
+      requireCutover: document.storageCutover > 0 && !requireSealed,
       segmentBytes,
       ...executors,
     });

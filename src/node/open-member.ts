@@ -170,11 +170,16 @@ export class MemberOpening {
       cluster: node.keeper.document.cluster,
       secret: snapshotSecretOf(node),
       // The new store may use keys that the cluster added while this node was down.
-      replacing: async () => shared.take(await shared.read()),
+      replacing: async (index: number) => {
+        const document = await shared.read();
+        // A store from before the storage cutover does not open with a later document.
+        if (document !== null && document.storageCutover <= index) await shared.take(document);
+      },
     };
     await store.close();
-    if (!(await fetchSnapshot(node, log, senders, to))) return false;
-    await to.replacing();
+    const index = await fetchSnapshot(node, log, senders, to);
+    if (index === null) return false;
+    await to.replacing(index);
     this.holder = await joinLog(node);
     return true;
   }
@@ -204,7 +209,7 @@ export class MemberOpening {
     // Only the keys in the file bind the log to the history in which the old log key is fenced.
     requirePeerKey(peerKeyIdOf(node.keeper.document), node.options);
     this.onGroup(replica);
-    const parts = { ...node.cluster, trust: this.trust };
+    const parts = { ...node.cluster, trust: this.trust, logSince: service.waiting?.logSince ?? 0 };
     const membership = new Membership(replica, cluster, parts, encryption, changed);
     this.closers.push(() => membership.stop());
     service.waiting = null;

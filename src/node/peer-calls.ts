@@ -11,6 +11,7 @@ import { registerWriterCall } from "../cluster/storage-registration.ts";
 import { changeUsersCall, leaveCall } from "../cluster/view.ts";
 import { rewriteCall } from "../key-management/erasure/node-steps.ts";
 import { erasureCalls } from "../key-management/erasure/operations.ts";
+import { gateCalls } from "../key-management/gate.ts";
 import { proofCall } from "../key-management/members.ts";
 import { KeyRequests } from "../key-management/requests.ts";
 import type { Replica } from "../replica/replica.ts";
@@ -25,6 +26,7 @@ const replicaCalls = [
   probeKeyringCall,
   proofCall,
   ...groupUserCalls,
+  ...gateCalls,
   ...keyCalls,
   ...erasureCalls,
 ];

@@ -435,7 +435,8 @@ export class Replica implements ReplicaParts {
   }
 
   /** Used by operations that remove old entries from the log. */
-  readonly logClearing: Pick<ClearingDeps, "follows" | "lengthen" | "release"> = {
+  readonly logClearing: Pick<ClearingDeps, "follows" | "lengthen" | "release" | "reportMs"> = {
+    reportMs: () => this.cluster?.failureTimeoutMs ?? 0,
     release: async () => this.backup?.releaseFiles(),
     follows: () => this.state.notLeader !== null,
     lengthen: () => {

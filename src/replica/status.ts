@@ -22,6 +22,7 @@ import type { StateView } from "./api/replica-state.ts";
 import type { ApplyLoop } from "./apply/apply-loop.ts";
 import type { DiskSpace } from "./flush/disk-space.ts";
 import type { Flusher } from "./flush/flusher.ts";
+import { hasPlaintextEntries } from "./keystate/key-usage.ts";
 import type { NodeContext } from "./node-context.ts";
 import type { Proposer } from "./propose/proposer.ts";
 
@@ -32,6 +33,7 @@ interface StatusSource {
     "build" | "keeper" | "primitives" | "keystore" | "kekSet" | "trust" | "version"
   >;
   readonly executor: { readonly waiting: boolean };
+  readonly storageKeys: { readonly mayWrite: boolean };
   readonly machine: StateMachine;
   readonly applier: ApplyLoop;
   readonly databases: Databases;
@@ -126,19 +128,29 @@ export const statusCall = definePeerCall(
 );
 
 /** The reason why the node cannot encrypt its data, or null if it can. */
-export function incapacityOf({ node, executor }: Pick<StatusSource, "node" | "executor">) {
+export function incapacityOf({ node, executor, storageKeys }: StatusSource) {
   if (node.kekSet.keks.length === 0) return "no KEK is configured";
+  if (!storageKeys.mayWrite) return "it has not registered as a writer yet";
   return executor.waiting ? "it is waiting for a KEK or for disk space" : null;
+}
+
+function plaintextIn(log: ClusterLog, { control, clusterRole }: StatusSource) {
+  // A node that has not joined knows nothing about this etcd.
+  if (control.bornEncrypted || clusterRole.joinsAt === 0) return null;
+  if (hasPlaintextEntries(control, log)) return "entries";
+  return clusterRole.logSince < control.logCutover ? "files" : null;
 }
 
 function roleOf(group: StatusSource, log: ClusterLog): ClusterStatus {
   const { node } = group;
   const { reach, migration } = group.clusterRole;
+  const plaintextInEtcd = plaintextIn(log, group);
   return {
     role: reach.isLeader ? "leader" : "follower",
     cutOff: reach.loss?.explain() ?? null,
     leader: log.leader?.nodeId ?? null,
     incapable: incapacityOf(group),
+    ...(plaintextInEtcd && { plaintextInEtcd }),
     ...(migration && { movedShare: migration.scannedShare }),
     kekIds: node.kekSet.keks.map(({ id }) => id),
     configuredKekIds: node.kekSet.configuredIds,

@@ -3,6 +3,7 @@
  * only after an event for which the documentation allows it.
  * @module
  */
+import type { Encryption } from "../../src/control/guards.ts";
 import { Destination } from "./backup/destination.ts";
 import { EtcdService } from "./etcd/service.ts";
 import { Lineage } from "./lineage.ts";
@@ -100,11 +101,14 @@ export class Cluster {
   lossMs = Number.NEGATIVE_INFINITY;
   /** False once the faults have ended. */
   isFaulty = true;
+  /** `--encryption` of the next starts. */
+  encryption: Encryption;
   onAlarm: (machine: Machine) => void = () => {};
 
   constructor(world: World, plan: Plan) {
     this.world = world;
     this.plan = plan;
+    this.encryption = plan.hasMigration ? "off" : "on";
     this.network = new Network(world);
     this.etcd = new EtcdService(world, this.network);
     this.etcd.quotaBytes = plan.quotaBytes;

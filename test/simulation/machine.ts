@@ -136,7 +136,13 @@ export class Machine {
     const ports = world.portsOf(process, () => this.skewMs);
     const id = this.hasOwnId ? {} : { nodeId: this.name };
     const founders = this.founders ?? machines.length;
-    const options = { ...smallOptions, ...plan.node, ...id, founders };
+    const options = {
+      ...smallOptions,
+      ...plan.node,
+      ...id,
+      founders,
+      encryption: cluster.encryption,
+    };
     const destination = cluster.destination?.clientOf(process, cluster.destination.original);
     process.node = await openNode(options, {
       ...ports,

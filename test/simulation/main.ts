@@ -4,7 +4,15 @@
  */
 import { randomInt } from "node:crypto";
 import { Command, InvalidArgumentError, Option } from "commander";
-import { hasBackupIn, hasHomesIn, hasPoisonIn, type Mode, modeOf, modes } from "./plan.ts";
+import {
+  hasBackupIn,
+  hasHomesIn,
+  hasMigrationIn,
+  hasPoisonIn,
+  type Mode,
+  modeOf,
+  modes,
+} from "./plan.ts";
 import { removeSafeguard, safeguards } from "./safeguards.ts";
 
 interface Options {
@@ -12,6 +20,7 @@ interface Options {
   readonly count?: number;
   readonly mode?: Mode;
   readonly backup?: true;
+  readonly migration?: true;
   readonly homes?: true;
   readonly scene?: string;
   readonly poison?: true;
@@ -33,6 +42,7 @@ const options = new Command("npm run simulate --")
   .addOption(new Option("--mode <name>", "run only the seeds of this mode").choices(modes))
   .option("--poison", "run only the seeds with poison entries")
   .option("--backup", "run only the seeds with a backup")
+  .option("--migration", "run only the seeds with a migration to encryption")
   .option("--homes", "run only the seeds with several etcds")
   .option(
     "--scene <name>",
@@ -81,6 +91,7 @@ console.log(`first seed ${seed}`);
 for (; total.runs < count && (total.findings === 0 || options.keepGoing); seed++) {
   if (modeOf(seed) !== (options.mode ?? modeOf(seed))) continue;
   if (options.backup && !hasBackupIn(seed)) continue;
+  if (options.migration && !hasMigrationIn(seed)) continue;
   if (options.poison && !hasPoisonIn(seed)) continue;
   const scene = played.at(total.runs % played.length) ?? null;
   if ((options.homes || scene !== null) && !hasHomesIn(seed)) continue;

@@ -25,6 +25,8 @@ export interface Plan {
   readonly hasBackup: boolean;
   readonly hasPoison: boolean;
   readonly hasSearch: boolean;
+  /** True if the cluster is founded without encryption, and then migrated. */
+  readonly hasMigration: boolean;
   readonly faultsMs: number;
   readonly quotaBytes: number;
   /** Size of the largest value. */
@@ -45,6 +47,9 @@ export const hasBackupIn = (seed: number): boolean => Math.floor(seed / 10) % 5 
 /** Every fifth block of ten seeds has several etcds. */
 export const hasHomesIn = (seed: number): boolean => Math.floor(seed / 10) % 5 === 3;
 
+/** Every fifth block of ten seeds has a migration to encryption. */
+export const hasMigrationIn = (seed: number): boolean => Math.floor(seed / 10) % 5 === 4;
+
 /** Poison hides other faults, so every third seed has none. */
 export const hasPoisonIn = (seed: number): boolean => seed % 3 !== 0 && !hasHomesIn(seed);
 
@@ -62,6 +67,7 @@ export function drawPlan(world: World, seed: number): Plan {
     sizes: hasSearchIn(seed) && seed % 2 === 0 ? [2, 2] : sizes.slice(0, hasBackup ? 1 : undefined),
     hasBackup,
     hasHomes,
+    hasMigration: hasMigrationIn(seed),
     hasQueues: seed % (2 * modes.length) >= modes.length && !hasHomes,
     hasPoison: hasPoisonIn(seed),
     hasSearch: hasSearchIn(seed),

@@ -8,6 +8,7 @@ import { backupActions } from "./backup/actions.ts";
 import { addGuests, checkBackups } from "./backup/checks.ts";
 import { Clients, secret } from "./clients.ts";
 import { Cluster } from "./cluster.ts";
+import { encrypt, migrateDuringFaults, restartWith } from "./encryption.ts";
 import { disasters, faults, riskyDisasters, spaceFaults } from "./faults.ts";
 import { endFaults, requireHealth, requireLoneSurvivor, requireSlowProgress } from "./heal.ts";
 import { homeActions } from "./homes/actions.ts";
@@ -121,7 +122,8 @@ async function script(cluster: Cluster, scene: string | null): Promise<void> {
   world.note(JSON.stringify(plan));
   for (const etcd of cluster.etcds)
     etcd.onRequest = (request) => {
-      if (request.includes(secret)) world.fail(new Finding("plaintext", "a request to etcd"));
+      if (cluster.encryption === "on" && request.includes(secret))
+        world.fail(new Finding("plaintext", "a request to etcd"));
     };
   for (const machine of cluster.machines) machine.levelMax = world.pick([1, 2, 2]);
   if (plan.hasHomes) await runWithHomes(cluster, clients, () => inject(cluster, clients), scene);
@@ -140,6 +142,11 @@ async function runWithOneEtcd(cluster: Cluster, clients: Clients[]): Promise<voi
   const search = plan.hasSearch ? new SearchClients(cluster) : null;
   await search?.create();
   if (plan.hasBackup) await inAll(addGuests);
+  if (plan.hasMigration) {
+    await restartWith(cluster, "migrate", clients);
+    // Nothing protects an unencrypted cluster from an attacker.
+    if (plan.mode === "hostile") await encrypt(cluster, clients);
+  }
   // Without any store, the loss of etcd is the loss of the database.
   for (const { process, node } of cluster.machines)
     if (process !== null && node !== null) await world.ask(process, () => node.checkpoint(), 5000);
@@ -148,6 +155,8 @@ async function runWithOneEtcd(cluster: Cluster, clients: Clients[]): Promise<voi
   );
   if (queues !== null) working.push(queues.work().catch((error) => world.fail(error)));
   if (search !== null) working.push(search.work().catch((error) => world.fail(error)));
+  for (const group of cluster.encryption === "migrate" ? groups : [])
+    working.push(migrateDuringFaults(group).catch((error) => world.fail(error)));
   const running = await inject(cluster, clients);
   cluster.isFaulty = false;
   await endFaults(cluster);
@@ -170,6 +179,7 @@ async function runWithOneEtcd(cluster: Cluster, clients: Clients[]): Promise<voi
     await inAll(requireHealth);
     await requireSlowProgress(groups[0], clients[0]);
   }
+  if (cluster.encryption === "migrate") await encrypt(cluster, clients);
   await inAll(async (group, own) => {
     await requireHealth(group, own);
     for (const machine of group.machines) machine.compareState();

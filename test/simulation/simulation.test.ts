@@ -31,6 +31,12 @@ test("simulation: more seeds find nothing, and a seed alone repeats its run exac
   expect(fingerprintIn(last)).toBe(fingerprintIn(all) ?? "a fingerprint");
 });
 
+test("simulation: migrations to encryption find nothing", { tags: "slow" }, async () => {
+  const count = sized(5, 200);
+  const output = await simulate("--seed", 1, "--count", count, "--migration");
+  expect(output).toContain(`${count} runs, 0 findings`);
+});
+
 const removed = sized(["alarm-member"], Object.keys(safeguards));
 
 test.each(removed)(

@@ -15,6 +15,7 @@ const goals: Readonly<Record<RiskName, string>> = {
   "kek-on-same-disk": "No KEK shares a disk with the data",
   "single-kek": "There is a spare KEK",
   "old-key": "No data key is older than a year",
+  "plaintext-in-etcd": "No migration has left plaintext in etcd",
   "no-password": "Clients must authenticate",
   "user-without-password": "Every other user has a password",
   "no-tls": "No unencrypted Redis port is on the network",
@@ -27,7 +28,7 @@ const goals: Readonly<Record<RiskName, string>> = {
   "no-drill": "A restore was tested in the last 90 days",
 };
 const needsBackup: readonly string[] = ["kek-with-backup", "backup-on-data-disk", "no-drill"];
-const needsKeys: readonly string[] = ["single-kek", "old-key"];
+const needsKeys: readonly string[] = ["single-kek", "old-key", "plaintext-in-etcd"];
 
 interface Verdict {
   readonly tone: Tone;

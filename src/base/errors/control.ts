@@ -39,6 +39,12 @@ export const controlErrors = {
     kept: "the data directory was not changed",
     todo: "start with --encryption migrate and finish it: docs/operations/plaintext-to-sealed.md",
   },
+  ENCRYPTION_NODE_DOWN: {
+    retryable: true,
+    what: "a node of the cluster is not running, so its data would stay unencrypted",
+    kept: "nothing was changed",
+    todo: "start the node, or wipe its disk and run `strongroom cluster remove NODE`",
+  },
   DIRECTORY_FSYNC_UNSUPPORTED: {
     retryable: false,
     what: "the filesystem cannot make directory entries durable",

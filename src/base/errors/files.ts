@@ -248,7 +248,7 @@ export const fileErrors = {
     retryable: false,
     what: "the store contains plaintext although all its data must be encrypted",
     kept: "nothing was changed, and the plaintext was not used",
-    todo: "restore the directory from a backup, because its files have been replaced",
+    todo: "restore the directory from a backup; on a cluster member, empty it and start the node",
   },
   STORE_RECORD_DAMAGED: {
     retryable: false,

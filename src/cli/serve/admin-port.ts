@@ -4,11 +4,9 @@
  * @module
  */
 
-import { resolve } from "node:path";
 import type { AuditLog } from "../../audit/log.ts";
 import { shareDescriptors } from "../../base/descriptors.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
-import { keyringFileFolder } from "../../control/keeper.ts";
 import { stateFolderOf, stateFolders, whereStateUsable } from "../../node/state-directory.ts";
 import { parseCertificates, usedCertificates } from "../../platform/net/expiry.ts";
 import type { QueueOperations } from "../../replica/api/queue-api.ts";
@@ -20,7 +18,6 @@ import { healthPages } from "../../servers/admin/health.ts";
 import { serveHealth } from "../../servers/admin/health-port.ts";
 import { type HttpServer, type HttpTls, listenerLimits } from "../../servers/admin/http-server.ts";
 import { metricsPage } from "../../servers/admin/metrics/page.ts";
-import { keyringFileProbe } from "../../servers/admin/preconditions.ts";
 import { parsePublicUrl } from "../../servers/admin/public-url.ts";
 import {
   identityOf,
@@ -135,7 +132,7 @@ interface AdminPortInput {
 }
 
 function servicesOf(
-  { disk, random }: CliContext,
+  { random }: CliContext,
   settings: Settings,
   auditLog: AuditLog | null,
   { backend, listens, commands, queues, risks, redis = () => null }: AttachedNode,
@@ -153,7 +150,7 @@ function servicesOf(
       directoryEndpoints: [...settings["directory-etcd"]],
       etcdRoot: settings["etcd-root"],
     },
-    probe: keyringFileProbe(disk, resolve(settings["data-dir"], keyringFileFolder)),
+    probe: () => backend.keys.probeKeyringFile(),
     pages: {
       ...healthPages(backend, listens),
       "/metrics": metricsPage(backend, commands, auditLog?.measures, risks),

@@ -9,6 +9,7 @@ import { isLoopback, parseBind } from "../../base/address.ts";
 import type { Disk } from "../../base/ports.ts";
 import { splitSpec } from "../../crypto/kek/spec.ts";
 import type { CertificateExpiry } from "../../platform/net/expiry.ts";
+import type { ClusterStatus } from "../../replica/api/api.ts";
 import type { BackupStatus } from "../../replica/api/backup-api.ts";
 import type { KeyringInfo } from "../../replica/api/key-api.ts";
 import type { Risk } from "../../servers/admin/doctor/risks.ts";
@@ -111,6 +112,7 @@ export interface RiskFacts {
   readonly certificates: readonly CertificateExpiry[];
   readonly keyring: Pick<KeyringInfo, "keys">;
   readonly backup: Pick<BackupStatus, "drillMs"> | undefined;
+  readonly plaintextInEtcd?: ClusterStatus["plaintextInEtcd"];
   /** Null until clients can connect. */
   readonly clients: {
     readonly users: Pick<UserDirectory, "default" | "all">;
@@ -146,6 +148,23 @@ function keyRisks({ keyring, nowMs }: RiskFacts): Found {
       level: "advisory",
       what: `replaced keys are more than a year old, but not retired (${replaced.join(", ")})`,
       todo: "run `strongroom keys rewrite ID` and `strongroom keys retire ID` for each of them",
+    },
+  ];
+}
+
+function migrationRisks({ plaintextInEtcd }: RiskFacts): Found {
+  return [
+    plaintextInEtcd === "entries" && {
+      name: "plaintext-in-etcd",
+      level: "serious",
+      what: "etcd still serves plaintext log entries from before the migration to encryption",
+      todo: "start all nodes, so that the leader can delete the entries",
+    },
+    plaintextInEtcd === "files" && {
+      name: "plaintext-in-etcd",
+      level: "serious",
+      what: "etcd's files and snapshots may hold plaintext from before the migration to encryption",
+      todo: "move the log to a new etcd, and wipe the old (docs/operations/plaintext-to-sealed.md)",
     },
   ];
 }
@@ -281,6 +300,7 @@ export function risksOf(settings: Settings, placement: readonly Risk[], facts: R
     ...certificateRisks(facts),
     ...backupRisks(facts),
     ...keyRisks(facts),
+    ...migrationRisks(facts),
   ].filter((one) => one !== false);
   return found.filter(({ name }) => !settings["accept-risk"].includes(name));
 }

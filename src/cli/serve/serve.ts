@@ -243,11 +243,13 @@ async function start<Node extends ServedNode>(
 }
 
 function riskFacts({ clock }: CliContext, node: ServedNode, redis: RedisServer | null): RiskFacts {
+  const { backup, cluster } = node.metrics().status;
   return {
     nowMs: clock.nowMs(),
     keyring: node.keys.keyring(),
     certificates: usedCertificates.list(),
-    backup: node.metrics().status.backup,
+    backup,
+    plaintextInEtcd: cluster?.plaintextInEtcd,
     clients: redis && { users: redis.users, parameter: (name) => redis.settings.get(name) },
   };
 }

@@ -87,6 +87,7 @@ function printScan(context: CliContext, scan: PlaintextScan): void {
       `FOUND text ${text} (${form}) in ${path} ${offset < 0 ? "(name)" : `at ${offset}`}`,
     );
   context.out(`searched ${scan.files} files: found ${scan.findings.length}`);
+  context.out(`not searched: ${scan.notSearched.join("; ")}`);
 }
 
 function printOpened(context: CliContext, result: VerifyResult): void {

@@ -6,7 +6,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import { StrongroomError } from "../../base/errors.ts";
-import { activeKey, type KeyringFileDocument } from "../../control/document.ts";
+import { activeKey, type KeyringFileDocument, migratedAt } from "../../control/document.ts";
 import { documentOf } from "../../control/keyring-file.ts";
 import { firstKeyIds } from "../../control/planning.ts";
 import { KeyRequests } from "../../key-management/requests.ts";
@@ -48,21 +48,28 @@ export async function rewindKeyringFile({ node, control, store, executor }: Repl
 
 /**
  * Adopts a newer document on a node whose state the log continues.
- * @returns `taken` if the node must reopen its keys; `retired` if the document lacks a key that the
- *   store needs, so that the node needs a snapshot.
+ * @returns `taken` if the node must reopen its keys; `behind` if the node needs a snapshot, because
+ *   the document lacks a key that the store needs, or forbids its plaintext.
  */
 export async function takeDocument(
   replica: Replica,
   shared: GroupDocument,
-): Promise<"taken" | "retired" | "unchanged"> {
+): Promise<"taken" | "behind" | "unchanged"> {
   const { node, control, store } = replica;
   const document = await shared.read();
   if (document === null || compareDocuments(document, node.keeper.document) <= 0)
     return "unchanged";
   const used = store.stats().keys.filter(({ records, bytes }) => records + bytes > 0);
   const needed = [control.active("storage")?.id ?? 0, ...used.map(({ keyId }) => keyId)];
-  if (needed.some((keyId) => document.keys.get(keyId)?.state === "retired")) return "retired";
+  if (needed.some((keyId) => document.keys.get(keyId)?.state === "retired")) return "behind";
   const isRecovered = document.generation > node.keeper.document.generation;
+  const own = node.keeper.document;
+  if (migratedAt(document) > 0 && own.storageCutover === 0) {
+    // The store does not open with this document. A node that has merely missed the storage cutover
+    // applies it from the log, so that it does not depend on a sender.
+    const hasPeerKey = activeKey(own, "peer") === activeKey(document, "peer");
+    return document.logCutover === 0 && hasPeerKey && !isRecovered ? "unchanged" : "behind";
+  }
   if (isRecovered && control.keyringIndex > 0) await rewindKeyringFile(replica);
   await shared.take(document);
   return "taken";

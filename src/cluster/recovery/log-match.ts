@@ -4,10 +4,12 @@
  * acknowledged writes. See docs/decisions/0104-recovery.md.
  * @module
  */
+
 import { assert } from "../../base/assert.ts";
 import type { LogIndex } from "../../base/brand.ts";
 import { equalBytes } from "../../base/bytes.ts";
 import { isStrongroomError } from "../../base/errors.ts";
+import { migratedAt } from "../../control/document.ts";
 import { entryHeaderIn, logDigestOf } from "../../formats/codec/log-entry.ts";
 import type { NodeContext } from "../../replica/node-context.ts";
 import type { Replica } from "../../replica/replica.ts";
@@ -16,17 +18,18 @@ import { areUnrelated, claimedDocument, peerKeyIdOf } from "../document.ts";
 
 /**
  * `continues`: the log contains the node's last entry or starts with the next one. `behind`: the
- * log starts later. `ahead`: the log ends earlier or is empty. `fork`: it has a different entry at
- * that index.
+ * node needs a snapshot, usually because the log starts later. `ahead`: the log ends earlier or is
+ * empty. `fork`: it has a different entry at that index.
  */
 export type LogMatch = "continues" | "behind" | "ahead" | "fork";
 
 /** Waits for as long as etcd is not responding. @throws LOG_CLOSED. */
-export async function matchLog({ log, machine, control }: Replica): Promise<LogMatch> {
+export async function matchLog({ log, machine, control, node }: Replica): Promise<LogMatch> {
   const { appliedIndex } = machine;
   if (log.last < Math.max(1, appliedIndex)) return "ahead";
   if (log.first > appliedIndex + 1) return "behind";
-  if (appliedIndex === 0) return "continues";
+  // The first entries of a migrated group are plaintext, which etcd could have forged.
+  if (appliedIndex === 0) return migratedAt(node.keeper.document) > 0 ? "behind" : "continues";
   const at = Math.max(appliedIndex, log.first) as LogIndex;
   try {
     for await (const { entry } of log.follow(at, at)) {

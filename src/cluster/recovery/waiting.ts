@@ -14,6 +14,7 @@ import type { LogIndex } from "../../base/brand.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { withTimeout } from "../../base/timeout.ts";
 import { TurnQueue } from "../../base/turn-queue.ts";
+import { migratedAt } from "../../control/document.ts";
 import { describePosition } from "../../control/positions.ts";
 import { askPositions } from "../../replica/api/ask-positions.ts";
 import type { ClusterParts } from "../../replica/api/peer-api.ts";
@@ -53,6 +54,8 @@ const stopPollMs = 50;
 export class Waiting {
   /** The id of the log closure for which this node has applied all available entries. */
   settledIn: string | null = null;
+  /** `LogCondition.since`, as last read. */
+  logSince = 0;
   private readonly replica: Replica;
   private readonly log: ClusterLog;
   private readonly parts: ClusterParts;
@@ -130,6 +133,7 @@ export class Waiting {
       this.logMatch = await matchLog(replica);
       const seen = await recovery.inspect();
       if (seen.isLost !== isLost) return null;
+      this.logSince = seen.since;
       // Entries from a closed log are applied only in memory, so if that log is gone, only the
       // store's state is valid.
       const isUnflushed = replica.machine.appliedIndex > replica.store.durable.appliedIndex;
@@ -144,7 +148,7 @@ export class Waiting {
       if (this.logMatch === "continues" && (!isLost || lineage === "recovered")) {
         const outcome = await takeDocument(replica, this.shared);
         if (outcome === "taken") return "reopen";
-        if (outcome === "retired") this.logMatch = "behind";
+        if (outcome === "behind") this.logMatch = "behind";
       }
       if (isLost && lineage === "same") await offerPeerKey(replica, root, seen.document);
       if (isLost) return await this.settle(seen, last);
@@ -197,7 +201,9 @@ export class Waiting {
     if (logMatch === "continues" && !prefersCopy) return "follow";
     const { position } = replica;
     const { peers } = replica.node;
-    const indexMin = Math.max(log.first - 1, copyFrom);
+    const own = replica.node.keeper.document;
+    const cutovers = [own, (await this.shared.read()) ?? own].map(migratedAt);
+    const indexMin = Math.max(log.first - 1, copyFrom, ...cutovers);
     const answers = (await askPositions(peers, liveOthers(log), [position])).flatMap(
       ({ member, report }) => {
         const isCurrent = report?.follows === true && report.position.index >= indexMin;

@@ -26,7 +26,7 @@ function ranked(log: ClusterLog, senders: readonly Member[]): Member[] {
 /**
  * Replaces the store, which must be closed. Tries each node in turn until one has sent its whole
  * state.
- * @returns false if none did, in which case the store is unchanged or empty.
+ * @returns its last entry; null if none did, in which case the store is unchanged or empty.
  * @throws NODE_STOPPING, and errors of this node's disk.
  */
 export async function fetchSnapshot(
@@ -34,13 +34,13 @@ export async function fetchSnapshot(
   log: ClusterLog,
   senders: readonly Member[],
   receiver: Receiver,
-): Promise<boolean> {
+): Promise<number | null> {
   const { scheduler, stopping, alarm } = system;
   for (const member of ranked(log, senders)) {
     try {
       const index = await fetchFrom(system, log, member, receiver);
       alarm("snapshot-received", `entry ${index} from node ${member.nodeId}`);
-      return true;
+      return index;
     } catch (error) {
       if (!isStrongroomError(error)) throw error;
       discardIncoming(receiver.disk, receiver.dataDir);
@@ -49,7 +49,7 @@ export async function fetchSnapshot(
     }
   }
   await scheduler.delay(failedPauseMs);
-  return false;
+  return null;
 }
 
 /** After a lost connection, the complete files are kept and only the rest are requested. */

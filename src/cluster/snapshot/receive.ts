@@ -23,8 +23,9 @@ export interface Receiver {
   readonly position: Position;
   /**
    * Called when the current store is discarded, before the first file of the new one is written.
+   * @param index - The last entry that the new store contains.
    */
-  readonly replacing: () => Promise<unknown>;
+  readonly replacing: (index: number) => Promise<unknown>;
 }
 
 const nameBytesMax = 64;
@@ -75,7 +76,7 @@ export async function receiveSnapshot(
       throw new StrongroomError("PEER_BEHIND", `its store is at entry ${header.index}`);
     opener = new SnapshotChunks(primitives, secret, first.value);
     markIncoming(disk, dataDir);
-    await receiver.replacing();
+    await receiver.replacing(header.index);
     clearStore(disk, dataDir, new Set(held.keys()));
     for (let isLast = false; !isLast; ) {
       const next = await chunks.next();

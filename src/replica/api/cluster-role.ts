@@ -17,6 +17,8 @@ export interface ClusterRole {
   readonly reach: LeaderReach;
   /** The last index of the shared log when this node began to follow it. */
   readonly joinsAt: number;
+  /** See `LogCondition.since`. */
+  readonly logSince: number;
   /** Lower limit for the time of new entries, in milliseconds since 1970. */
   readonly clockFloorMs: number;
   /** True if the leader refused to register this node, which must apply a key change first. */
@@ -35,6 +37,7 @@ export interface ClusterRole {
 export const noClusterRole: ClusterRole = {
   reach: { isLeader: false, loss: new StrongroomError("CLUSTER_NOT_JOINED") },
   joinsAt: 0,
+  logSince: 0,
   clockFloorMs: 0,
   knowsOldKey: false,
   migration: null,

@@ -183,6 +183,8 @@ export interface KeyOperations {
   history(): readonly KeyEvent[];
   /** Checks every KEK immediately. Reads and writes never depend on this. */
   probeKeks(): Promise<readonly KekInfo[]>;
+  /** Rejects if the directory of the keyring file is not writable. */
+  probeKeyringFile(): Promise<void>;
   /**
    * Accepts the KEK specs from a reloaded configuration. Only these KEKs can be added.
    * @throws KEK_NOT_CONFIGURED, KEK_SPEC_INVALID, KEK_PERMISSIONS, in which case nothing has

@@ -5,7 +5,9 @@
  * entries are counted as they are written, or as they are read at startup. See docs/operations.
  * @module
  */
+
 import type { Disk, Scheduler } from "../../base/ports.ts";
+import type { ControlState } from "../../control/state.ts";
 import type { GroupLog } from "../../storage/log/group-log.ts";
 import {
   listStoreFiles,
@@ -66,6 +68,15 @@ export function usageOfAll({ store, log }: UsageSource): ReadonlyMap<number, Key
 /** Usage of one key, from counters in memory. */
 export function usageOf(source: UsageSource, keyId: number): KeyUsageOf {
   return usageOfAll(source).get(keyId) ?? { ...none, keyId };
+}
+
+export function hasPlaintextSegments(source: UsageSource): boolean {
+  return usageOf(source, 0).storeSegments > 0;
+}
+
+/** True if the log has been encrypted, but still has entries from before its cutover. */
+export function hasPlaintextEntries(control: ControlState, log: { readonly first: number }) {
+  return !control.bornEncrypted && log.first < control.logCutover;
 }
 
 /** One kind of location that may hold data under a key. It has the same shape as `ProofCount`. */

@@ -22,10 +22,12 @@ export interface ClearingDeps {
   readonly lengthen: () => void;
   /** Releases the backup's log retention for the existing entries. */
   readonly release: () => Promise<void>;
+  /** The time within which other nodes report a flush to the shared log; 0 on a single node. */
+  readonly reportMs: () => number;
 }
 
 const attemptsMax = 100;
-const pauseMs = 10;
+const pauseMsMin = 10;
 
 /**
  * Deletes every existing log file, including recycled and free ones. Their entries are in the
@@ -44,7 +46,7 @@ export async function purgeLog(deps: ClearingDeps): Promise<void> {
     await flush();
     await log.truncate((store.durable.appliedIndex + 1) as typeof last);
     if (log.first > last && !log.holdsRetiredFiles) return;
-    await scheduler.delay(pauseMs);
+    await scheduler.delay(Math.max(pauseMsMin, deps.reportMs() / attemptsMax));
   }
   throw new StrongroomError("CLEARING_INCOMPLETE", `the log still begins at entry ${log.first}`);
 }

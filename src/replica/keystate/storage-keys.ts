@@ -12,22 +12,22 @@ import type { StorageKeys } from "../../storage/store/store.ts";
 export class StorageKeyProvider implements StorageKeys {
   /** Null while the store is being opened, during which nothing is written. */
   state: ControlState | null = null;
+  /**
+   * True if the store takes no plaintext even before the state has reached the storage cutover. Its
+   * manifest records the cutover before any commit does, and then forbids new plaintext segments.
+   */
+  refusesPlaintext: boolean;
   private readonly keystore: Keystore;
   private readonly group: number;
   private readonly node16: number;
-  private readonly bornEncrypted: boolean;
   /** The epoch of this incarnation under each storage key. */
   private readonly epochs = new Map<number, number>();
 
-  /**
-   * @param bornEncrypted - True if the store has never held plaintext, not even before the first
-   *   entry.
-   */
-  constructor(keystore: Keystore, group: number, node16: number, bornEncrypted: boolean) {
+  constructor(keystore: Keystore, group: number, node16: number, refusesPlaintext: boolean) {
     this.keystore = keystore;
     this.group = group;
     this.node16 = node16;
-    this.bornEncrypted = bornEncrypted;
+    this.refusesPlaintext = refusesPlaintext;
   }
 
   /** Records this incarnation's epoch under a key, once the registration was applied. */
@@ -42,7 +42,8 @@ export class StorageKeyProvider implements StorageKeys {
    */
   active(): { keyId: number; node16: number; epoch: number } {
     const { node16 } = this;
-    if (this.needed === 0 && !this.bornEncrypted) return { keyId: 0, node16, epoch: 1 };
+    const seals = this.refusesPlaintext || (this.state?.storageCutover ?? 0) > 0;
+    if (!seals) return { keyId: 0, node16, epoch: 1 };
     const keyId = this.usable;
     const epoch = keyId === null ? undefined : this.epochs.get(keyId);
     if (keyId === null || epoch === undefined)
@@ -50,10 +51,12 @@ export class StorageKeyProvider implements StorageKeys {
     return { keyId, node16, epoch };
   }
 
-  /** The key under which this node should be registered, or 0 while the store is unencrypted. */
+  /**
+   * The key under which this node should be registered, or 0 before the bootstrap. A node registers
+   * ahead of the storage cutover, because a flush may be running when it applies that entry.
+   */
   get needed(): number {
-    const key = this.state?.active("storage") ?? null;
-    return key === null || this.state?.storageCutover === 0 ? 0 : key.id;
+    return this.state?.active("storage")?.id ?? 0;
   }
 
   /** The newest key that is not fenced, and under which this node is registered. */
@@ -66,9 +69,9 @@ export class StorageKeyProvider implements StorageKeys {
     return open.at(-1) ?? null;
   }
 
-  /** False until this node may write encrypted segments, if encryption is required. */
+  /** False until this node is registered, unless the database has no keys. */
   get mayWrite(): boolean {
-    return this.needed === 0 ? !this.bornEncrypted : this.usable !== null;
+    return this.needed === 0 ? !this.refusesPlaintext : this.usable !== null;
   }
 
   isRegistered(keyId: number): boolean {

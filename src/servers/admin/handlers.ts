@@ -10,6 +10,11 @@ import type { HandlerContext, ServiceImpl } from "@connectrpc/connect";
 import { queueSubject } from "../../audit/event.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Random } from "../../base/ports.ts";
+import {
+  checkPreconditions,
+  type GateKind,
+  type KeyringFileProbe,
+} from "../../control/preconditions.ts";
 import type { BucketOptions } from "../../platform/objects/bucket-options.ts";
 import {
   type AdminService,
@@ -56,7 +61,6 @@ import { wireError } from "./errors.ts";
 import { failOver } from "./failover.ts";
 import { OtherGroups } from "./groups.ts";
 import { type MutationLimits, Mutations } from "./mutations.ts";
-import { checkPreconditions, type GateKind, type KeyringFileProbe } from "./preconditions.ts";
 import { isOperator, principalOf } from "./rights.ts";
 import { sampleSlots } from "./slot-sample.ts";
 import { measureSlots } from "./slot-sizes.ts";
@@ -162,7 +166,11 @@ class Changes {
       id = this.#mutations.idOf(request.requestId);
       const result = await this.#mutations.run(id, askedBy(request), async () => {
         const { backend, probe } = this.#deps;
-        if (kind !== "free") await checkPreconditions(backend.keys, probe, kind);
+        if (kind !== "free") {
+          const { kekConfigured } = backend.keys.capability();
+          const { bootstrapped } = backend.keys.keyring();
+          await checkPreconditions({ kekConfigured, bootstrapped }, probe, kind);
+        }
         return work(id);
       });
       const { appliedIndex, changed } = result;

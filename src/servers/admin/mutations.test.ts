@@ -7,12 +7,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { StrongroomError } from "../../base/errors.ts";
+import { checkPreconditions, keyringFileProbe } from "../../control/preconditions.ts";
 import { systemRandom } from "../../platform/crypto/random.ts";
 import { pause } from "../../platform/testing/wait.ts";
 import { type AdminClient, connectAdmin } from "./client.ts";
 import { Mutations, mutationLimits } from "./mutations.ts";
-import { checkPreconditions, keyringFileProbe } from "./preconditions.ts";
-import { NodeDouble } from "./testing/double.ts";
 import { disk, openTestPort, type TestPort } from "./testing/port.ts";
 
 const limits = { waitMsMax: 200, runningMax: 2, rememberedMax: 3 };
@@ -202,7 +201,7 @@ test("preconditions: the first keys need no keys; reading needs nothing", async 
 
 test("preconditions: the probe really writes to the disk", async () => {
   const directory = mkdtempSync(join(tmpdir(), "probe-"));
-  const node = new NodeDouble();
+  const node = { kekConfigured: true, bootstrapped: true };
   const pass = (at: string) => checkPreconditions(node, keyringFileProbe(disk, at), "keys");
   await pass(directory);
   expect(disk.list(directory)).toEqual([]);

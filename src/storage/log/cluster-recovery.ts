@@ -12,6 +12,11 @@ export interface LogCondition {
   /** Changes whenever the document is written; 0 if there is none. */
   readonly documentRevision: number;
   readonly hasEntries: boolean;
+  /**
+   * The entry with which a recovery began the log in this storage, which has never held earlier
+   * ones. 0 if the group was founded here, or if it is unknown. It is not authenticated.
+   */
+  readonly since: number;
   /** True if a process with the group's keys is running, or has not yet been declared dead. */
   readonly hasMembers: boolean;
   /** True if a node has reported a loss or the log is closed. No node can lead or append. */

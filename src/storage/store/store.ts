@@ -258,6 +258,8 @@ export interface Store {
 
 /** Keys for the store's files. If `active().keyId` is 0, new segments are unencrypted. */
 export interface StorageKeys {
+  /** False while `active` may throw, because the node is not registered. Default: true. */
+  readonly mayWrite?: boolean;
   active(): { readonly keyId: number; readonly node16: number; readonly epoch: number };
   /**
    * Returns the key that signs manifests (0 if there is none), and whether new segments are

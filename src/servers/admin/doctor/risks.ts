@@ -12,6 +12,7 @@ export const riskAreas = {
   "kek-on-same-disk": "encryption",
   "single-kek": "encryption",
   "old-key": "encryption",
+  "plaintext-in-etcd": "encryption",
   "no-password": "access",
   "user-without-password": "access",
   "no-tls": "access",

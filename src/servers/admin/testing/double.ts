@@ -265,6 +265,8 @@ export class NodeDouble implements AdminBackend, KeyOperations {
     ];
   }
 
+  async probeKeyringFile() {}
+
   async probeKeks() {
     return this.keyring().keks;
   }

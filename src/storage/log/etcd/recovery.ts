@@ -58,14 +58,16 @@ export class EtcdRecovery implements LogRecovery {
         { kind: "get", key: keys.lost },
         { kind: "get", ...keys.entries, limit: 1, keysOnly: true },
         { kind: "get", ...keys.livenessRecords, limit: 1, keysOnly: true },
+        { kind: "get", key: keys.since },
       ],
     });
-    const [document, lost, entry, liveness] = ranges.map(({ found }) => found.at(0));
+    const [document, lost, entry, liveness, since] = ranges.map(({ found }) => found.at(0));
     const text = lost?.value.toString("latin1") ?? "";
     return {
       document: document?.value ?? null,
       documentRevision: document?.modRevision ?? 0,
       hasEntries: entry !== undefined,
+      since: Number(since?.value.toString("latin1")) || 0,
       hasMembers: liveness !== undefined,
       isLost: lost !== undefined,
       lostRevision: lost?.modRevision ?? 0,
@@ -104,6 +106,8 @@ export class EtcdRecovery implements LogRecovery {
     const { keys } = this;
     const value = new EntryBuffers().valueOf(entry);
     const key = keys.entry(index);
+    const { hasEntries } = await this.inspect();
+    const since: Operation = { kind: "put", key: keys.since, value: Buffer.from(String(index)) };
     const { succeeded, ranges } = await this.transact({
       compare: [{ key: keys.lost, value: Buffer.from(closedMark + closure, "latin1") }],
       success: [
@@ -112,6 +116,7 @@ export class EtcdRecovery implements LogRecovery {
         // Delete first, or a watch would see the new entry close the gap before the old ones.
         { kind: "delete", ...keys.entriesFrom(index + 1) },
         { kind: "put", key, value },
+        ...(hasEntries ? [] : [since]),
         { kind: "put", key: keys.keyring, value: document },
         { kind: "delete", key: keys.lost },
         { kind: "delete", key: keys.moved },

@@ -25,6 +25,8 @@ interface Append {
 
 /** The storage that all nodes share: the part that etcd has in a real cluster. */
 export class SharedStorage {
+  /** See `LogCondition`. */
+  since = 0;
   document: Buffer | null = null;
   /** Numbers of the last offers of founders, by peer address. */
   readonly offers = new Map<string, number>();
@@ -133,8 +135,8 @@ class SharedRecovery implements LogRecovery {
     const { entries, members, lost: isLost, closure } = this.group;
     const hasEntries = entries.length > 0;
     const hasMembers = members.size > 0;
-    const { document } = this.storage;
-    return { document, documentRevision: 0, hasEntries, hasMembers, isLost, closure };
+    const { document, since } = this.storage;
+    return { document, since, documentRevision: 0, hasEntries, hasMembers, isLost, closure };
   }
 
   async reportLoss(seen: LogCondition, index: number): Promise<void> {
@@ -154,6 +156,7 @@ class SharedRecovery implements LogRecovery {
   async adopt({ closure, index, entry, document, keepsEarlier }: Adoption): Promise<boolean> {
     const { group } = this;
     if (group.closure !== closure) return false;
+    if (group.entries.length === 0) this.storage.since = index;
     if (!keepsEarlier) group.first = index;
     group.entries.splice(index - group.first, group.entries.length, Buffer.from(entry));
     this.storage.document = Buffer.from(document);

@@ -357,6 +357,11 @@ export class SegmentStore implements Store {
     return result;
   }
 
+  /** True once the manifest forbids new unencrypted segments. */
+  get hasCutOver(): boolean {
+    return this.manifestWriter.plaintextBelow !== 0;
+  }
+
   /**
    * Creates hard links to all files of the store in an empty directory, which is then a store with
    * exactly the returned commit.

@@ -81,6 +81,8 @@ export class GroupKeys {
   readonly keyring: Buffer;
   readonly leader: Buffer;
   readonly lost: Buffer;
+  /** See `LogCondition.since`. */
+  readonly since: Buffer;
   /** Exists after `cluster recover --old-home` has closed this log. */
   readonly moved: Buffer;
   /** Exists after `cluster remove-group` has closed this log. */
@@ -106,6 +108,7 @@ export class GroupKeys {
     this.founders = below(`${root}/founder/`);
     this.leader = Buffer.from(`${root}/leader`);
     this.lost = Buffer.from(`${root}/lost`);
+    this.since = Buffer.from(`${root}/since`);
     this.moved = Buffer.from(`${root}/moved`);
     this.removed = Buffer.from(`${root}/removed`);
     this.synced = below(`${root}/held/`);

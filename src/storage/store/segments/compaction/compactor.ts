@@ -142,7 +142,7 @@ export class Compactor {
   /** Runs the work that `pick` chooses. @returns False if there is none, or if it must wait. */
   private once(pick: () => Work): Promise<boolean> {
     const result = this.turn.then(async () => {
-      const work = this.stopped ? nothing : pick();
+      const work = this.stopped || this.input.keys.mayWrite === false ? nothing : pick();
       if (work.victims.length === 0) return false;
       if (this.awaitsDeletions(work) && !(await this.untilDeletionsFlushed())) return false;
       return this.perform(work);

@@ -1,17 +1,17 @@
 /**
- * Checks the preconditions of key changes. A change that could not be saved, or could not be opened
- * after a restart, is rejected before it is proposed. The error reports the first unmet condition.
+ * Checks the preconditions of key changes on one node. A change that could not be saved, or could
+ * not be opened after a restart, is rejected before it is proposed. `key-management/gate.ts` runs
+ * this check on the whole group.
  * @module
  */
-import { StrongroomError } from "../../base/errors.ts";
-import type { Disk } from "../../base/ports.ts";
-import type { KeyOperations } from "../../replica/api/key-api.ts";
+import { StrongroomError } from "../base/errors.ts";
+import type { Disk } from "../base/ports.ts";
 
 /**
  * With `keys`, the database must have keys. `first` marks a step of the migration to encryption,
- * which can run before there are keys.
+ * which can run before there are keys. `file` needs only a writable keyring file.
  */
-export type GateKind = "keys" | "first";
+export type GateKind = "keys" | "first" | "file";
 
 /** Rejects if the keyring file's directory is not writable. */
 export type KeyringFileProbe = () => Promise<void>;
@@ -42,13 +42,12 @@ export function keyringFileProbe(disk: Disk, directory: string): KeyringFileProb
  *   first condition that is not met, in this order.
  */
 export async function checkPreconditions(
-  operations: Pick<KeyOperations, "capability" | "keyring">,
+  node: { readonly kekConfigured: boolean; readonly bootstrapped: boolean },
   probe: KeyringFileProbe,
   kind: GateKind,
 ): Promise<void> {
-  if (!operations.capability().kekConfigured) throw new StrongroomError("ADMIN_GATE_KEK_MISSING");
-  if (kind === "keys" && !operations.keyring().bootstrapped)
-    throw new StrongroomError("ADMIN_GATE_ENCRYPTION_OFF");
+  if (kind !== "file" && !node.kekConfigured) throw new StrongroomError("ADMIN_GATE_KEK_MISSING");
+  if (kind === "keys" && !node.bootstrapped) throw new StrongroomError("ADMIN_GATE_ENCRYPTION_OFF");
   try {
     await probe();
   } catch (cause) {
