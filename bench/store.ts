@@ -40,7 +40,7 @@ function cpuMs(from: NodeJS.CpuUsage): number {
 }
 
 function indexRows(): StoreBenchRow[] {
-  const keys = random.bytes(indexKeys * 16);
+  const keys = random.public(indexKeys * 16);
   const index = new RecordIndex(false);
   const insert = time(() => {
     for (let i = 0; i < indexKeys; i++) index.place(keys, i * 16, 1, i, 100, 1, 2, 0, i);
@@ -77,7 +77,7 @@ function open(directory: string): SegmentStore {
 
 /** Half of the keys in every run are new, half of them exist already. */
 async function flushRows(store: SegmentStore, names: Buffer): Promise<StoreBenchRow[]> {
-  const body = random.bytes(recordBytes);
+  const body = random.public(recordBytes);
   let encodeMs = 0;
   let flushMs = 0;
   let flushCpuMs = 0;
@@ -119,7 +119,7 @@ function readRow(store: SegmentStore, names: Buffer, what: string): StoreBenchRo
 async function measure(): Promise<StoreBenchRow[]> {
   const folder = mkdtempSync(join(tmpdir(), "strongroom-bench-"));
   const directory = join(folder, "store");
-  const names = random.bytes((runs + 1) * runRecords * 16);
+  const names = random.public((runs + 1) * runRecords * 16);
   try {
     const rows = indexRows();
     let store = open(directory);

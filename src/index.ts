@@ -253,7 +253,7 @@ export class Strongroom extends Database {
    */
   async erase(...prefixes: (string | Uint8Array)[]): Promise<{ id: string; keys: number }> {
     const { erasure } = this.#node;
-    const id = systemRandom.bytes(16).toString("hex");
+    const id = systemRandom.public(16).toString("hex");
     const bytes = prefixes.map((one) => (typeof one === "string" ? Buffer.from(one) : one));
     // A read waits for the earlier writes.
     await this.execute("DBSIZE");

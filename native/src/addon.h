@@ -107,6 +107,8 @@ napi_value aead_seal_from(napi_env env, napi_callback_info info);
 napi_value aead_seal_many(napi_env env, napi_callback_info info);
 napi_value aead_open(napi_env env, napi_callback_info info);
 napi_value aead_open_many(napi_env env, napi_callback_info info);
+napi_value aead_derive_nonce(napi_env env, napi_callback_info info);
+napi_value aead_derive_nonces(napi_env env, napi_callback_info info);
 napi_value mac_new(napi_env env, napi_callback_info info);
 napi_value mac_sign(napi_env env, napi_callback_info info);
 napi_value mac_sign_many(napi_env env, napi_callback_info info);

@@ -6,10 +6,12 @@
  * @module
  */
 
-/** Each change in the behavior of an existing command, with the level that introduced it. */
+/** Each change to an existing command or format, with the level that introduced it. */
 const featureLevels = {
   /** A JSONPath condition tests all matches of a path, instead of treating several as none. */
   "json-condition-any-match": 2,
+  /** The nonces of a backup part depend on its content. */
+  "derived-part-nonces": 2,
 } as const;
 
 export type Feature = keyof typeof featureLevels;

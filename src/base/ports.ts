@@ -14,9 +14,22 @@ export interface Clock {
   sinceBootMs(): number;
 }
 
+/** Secrets that are shown to different parties, or outlive each other, need different purposes. */
+type SecretPurpose =
+  | "kek" | "kek-check" | `${"storage" | "log" | "index" | "peer" | "unencrypted-index"}-key`
+  | "backup-key" | "part-key" | "part-nonces" | "admin-token" | "read-token"
+  | `console-${"link" | "session" | "path" | "handle"}` | "access-key" | "password" | "hash-seed";
+
+/** Cryptographically secure random bytes, each time in a new, unshared buffer. */
 export interface Random {
-  /** Returns cryptographically secure random bytes in a new, unshared buffer. */
-  bytes(length: number): Buffer;
+  /**
+   * Bytes that anyone may see, such as salts and ids.
+   * @param inputs - May be secret. If their concatenations differ, so do the results, even if the
+   *   generator repeats itself.
+   */
+  public(length: number, ...inputs: readonly Uint8Array[]): Buffer;
+  /** Bytes that are unrelated to those of `public` and other purposes, even in that case. */
+  secret(length: number, purpose: SecretPurpose): Buffer;
 }
 
 export interface Scheduler {

@@ -26,7 +26,7 @@ function failure(path: string, cause: unknown): StrongroomError {
  * @throws KEYGEN_FAILED if `path` exists or cannot be written.
  */
 export function makeKeyFile(disk: Disk, random: Random, path: string): void {
-  const key = random.bytes(kekBytes);
+  const key = random.secret(kekBytes, "kek");
   try {
     const file = disk.open(path, { mode: "create" });
     try {

@@ -46,7 +46,7 @@ export function renderStatus(status: NodeStatus): string[] {
     ...(refused ? [["writes", `REFUSED: ${status.writesRefused}`]] : []),
     ["encryption", status.encryption ? "on" : "OFF: all data is written as plaintext"],
     ["durability", status.appendfsync ? everysecText : "each write is durable before its reply"],
-    ["cryptography", status.primitives === "native" ? "native addon" : "node:crypto"],
+    ["cryptography", cryptographyOf(status)],
     [
       "feature level",
       `${status.featureLevel}; this version supports up to ${status.featureLevelMax}`,
@@ -78,4 +78,9 @@ export function renderStatus(status: NodeStatus): string[] {
     .sort((a, b) => a.id - b.id)
     .map((key) => [key.id, key.purpose, key.state, key.records, renderBytes(key.bytes)]);
   return [...lines, "", ...renderTable([["key", "purpose", "state", "records", "size"], ...keys])];
+}
+
+function cryptographyOf({ primitives, fipsMode }: { primitives: string; fipsMode?: boolean }): string {
+  const name = primitives === "native" ? "native addon" : "node:crypto";
+  return fipsMode === true ? `${name}, with OpenSSL in FIPS mode` : name;
 }

@@ -76,7 +76,7 @@ export async function newDek(
   keks: readonly Kek[],
   random: Random,
 ): Promise<{ dek: RawDek; wrappedKeys: WrappedKey[] }> {
-  const dek: RawDek = { keyId, purpose, raw: random.bytes(dekBytes) };
+  const dek: RawDek = { keyId, purpose, raw: random.secret(dekBytes, `${purpose}-key`) };
   try {
     return { dek, wrappedKeys: await wrapDek(dek, cluster, keks) };
   } catch (error) {

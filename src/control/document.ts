@@ -73,7 +73,7 @@ export interface KeyringFileDocument {
 /** The generation of a new cluster. A single node has generation 0. */
 export const firstGeneration = 1;
 
-export const newHistoryId = (random: Random): string => random.bytes(16).toString("hex");
+export const newHistoryId = (random: Random): string => random.public(16).toString("hex");
 
 /** True if both ids are known and belong to different copies of a database. */
 export const historiesDiffer = (one: string, other: string): boolean =>

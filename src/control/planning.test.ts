@@ -23,6 +23,7 @@ import { nextStep } from "./start.ts";
 import { ControlState } from "./state.ts";
 import { add, Cluster, cluster, key, nodeA, wrappedKeysOf } from "./testing/cluster.ts";
 import { deps, TestKek, testRandom } from "./testing/world.ts";
+import { randomOf } from "../platform/testing/random.ts";
 
 const kek = new TestKek(3);
 
@@ -91,7 +92,7 @@ describe("rotation", () => {
     // A key that lacks the wrapped copy of a needed KEK is not used.
     expect(pendingRotation(world.state, "log", ["test:other"])).toBeNull();
     const plan = planActivation(world.state, documentOf(world.state, "node-a", () => 0)!, key(4), {
-      bytes: (length) => Buffer.alloc(length, 7),
+      ...randomOf((length) => Buffer.alloc(length, 7)),
     });
     expect(world.change(plan.activate).outcome.kind).toBe("accepted");
     expect(pendingRotation(world.state, "log")).toBeNull();

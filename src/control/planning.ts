@@ -68,7 +68,7 @@ export async function planFirstKeys(with_: {
   readonly keks: readonly Kek[];
   readonly nodeId: string;
 }): Promise<FirstKeys> {
-  const cluster = with_.random.bytes(16);
+  const cluster = with_.random.public(16);
   const keys = new Map<number, KeyringFileKey>();
   const deks: RawDek[] = [];
   try {
@@ -89,10 +89,10 @@ export async function planFirstKeys(with_: {
 export function planClearStart(random: Random, nodeId: string): KeyringFileDocument {
   const clear = {
     keyId: firstKeyIds.index as KeyId,
-    raw: random.bytes(32),
+    raw: random.secret(32, "unencrypted-index-key"),
     localEpoch: 0,
   };
-  return pendingDocument(nodeId, random.bytes(16), new Map(), clear);
+  return pendingDocument(nodeId, random.public(16), new Map(), clear);
 }
 
 function pendingDocument(
@@ -155,7 +155,7 @@ function planRegistration(
     throw new StrongroomError("NODE_ID_COLLISION", `slot ${node.node16}, key ${dek}`);
   const epoch = Math.max(known ?? 0, row?.lastSeen ?? 0) + 1;
   if (epoch > epochMax) throw new StrongroomError("EPOCH_EXHAUSTED", `key ${dek}`);
-  const salt = random.bytes(saltBytes);
+  const salt = random.public(saltBytes);
   return { dek, fullNodeId: node.fullNodeId, epoch: epoch as Epoch, salt };
 }
 

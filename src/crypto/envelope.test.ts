@@ -57,7 +57,7 @@ test("envelope: key id 0 and other key ids are refused as unknown", () => {
 });
 
 test("envelope: an exhausted counter writes no header, so no nonce is reused", () => {
-  const writer = new EnvelopeWriter(identity, 2n ** 64n - 1n);
+  const writer = new EnvelopeWriter(identity, 1);
   const buffer = Buffer.alloc(40);
   writer.write(buffer, 0, 0);
   for (let attempt = 0; attempt < 2; attempt++)
@@ -66,7 +66,7 @@ test("envelope: an exhausted counter writes no header, so no nonce is reused", (
 });
 
 test("envelope: a subkey seals no more than its limit, and stays exhausted", () => {
-  const writer = new EnvelopeWriter({ keyId: 1, node16: 1, epoch: 1 }, 1n, 2);
+  const writer = new EnvelopeWriter({ keyId: 1, node16: 1, epoch: 1 }, 2);
   const buffer = Buffer.alloc(64);
   writer.write(buffer, 0, 0);
   writer.write(buffer, 0, 0);

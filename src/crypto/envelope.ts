@@ -4,7 +4,7 @@
 //        0     1  version  0x01
 //        1     1  flag     bit 0: compressed with zstd before encryption; others are refused
 //        2     4  key_id   u32, never 0
-//        6    12  nonce    see nonce.ts
+//        6    12  nonce    see nonce.ts and batch-sealer.ts
 //       18     n  ciphertext
 //     18+n    16  tag
 /**
@@ -30,7 +30,7 @@ export const envelopeOverhead = envelopeTextAt + tagBytes;
 
 /**
  * Maximum number of envelopes sealed with one subkey. NIST SP 800-38D, section 8.3, limits a key
- * with random nonces to 2^32 invocations. Our nonces are counters, and every incarnation and
+ * with random nonces to 2^32 invocations. Our nonces are counted, and every incarnation and
  * segment has its own subkey, so half of that limit is never reached in practice.
  */
 export const envelopesMax = 2 ** 31;
@@ -41,31 +41,24 @@ export interface SealerIdentity extends Writer {
   readonly keyId: number;
 }
 
-/** Writes envelope headers, each with a new nonce. */
+/** Writes envelope headers, each with a new counter block. */
 export class EnvelopeWriter {
   readonly #keyId: number;
   readonly #nonces: NonceCounter;
-  #left: number;
 
-  /**
-   * @param first - First write count. Tests set it to reach the end of the range.
-   * @param max - Maximum number of envelopes.
-   */
-  constructor(identity: SealerIdentity, first = 1n, max = envelopesMax) {
+  /** @param max - Maximum number of envelopes. */
+  constructor(identity: SealerIdentity, max = envelopesMax) {
     assertInteger(identity.keyId, { min: 1, max: 0xffff_ffff });
     this.#keyId = identity.keyId;
-    this.#nonces = new NonceCounter(identity, first);
-    this.#left = max;
+    this.#nonces = new NonceCounter(identity, max);
   }
 
   /**
-   * Writes version, flag, key_id and a new nonce to `buffer[at, at + 18)`.
+   * Writes version, flag, key_id and a new counter block to `buffer[at, at + 18)`.
    * @throws CRYPTO_NONCES_EXHAUSTED, as do all later calls.
    */
   write(buffer: Uint8Array, at: number, flag: number): void {
     assert((flag & ~flagCompressed) === 0, "reserved flag bits");
-    if (this.#left === 0) throw new StrongroomError("CRYPTO_NONCES_EXHAUSTED");
-    this.#left--;
     this.#nonces.write(buffer, at + envelopeHeaderBytes);
     buffer[at] = envelopeVersion;
     buffer[at + 1] = flag;

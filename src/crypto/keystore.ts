@@ -123,7 +123,7 @@ export class Keystore {
 
   /**
    * Derives the subkey for one writer and context.
-   * @returns 32 bytes. The caller must zero them.
+   * @returns the keys of a `BatchSealer`. The caller must zero them.
    * @throws CRYPTO_KEY_UNKNOWN, CRYPTO_KEY_PURPOSE.
    */
   derive(place: SubkeyPlace): Buffer {

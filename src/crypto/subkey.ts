@@ -2,7 +2,7 @@
 // big-endian.
 //
 //   subkey  HKDF-SHA-256(DEK, salt 32, "strongroom/1/" | use | key_id u32 | group u16 |
-//                        node16 u16 | local_epoch u16, 32)
+//                        node16 u16 | local_epoch u16, 96): the subkey, then k1 and k2 for nonces
 //   MAC key HKDF-SHA-256(DEK, no salt, "strongroom/1/mac/" | kind | key_id u32, 32)
 /**
  * Derives subkeys. A DEK never encrypts data itself: each log session and store segment
@@ -13,13 +13,14 @@
 import { assert, assertInteger } from "../base/assert.ts";
 import type { Primitives } from "../platform/crypto/primitives.ts";
 import type { Writer } from "./nonce.ts";
+import { sealingKeysBytes } from "./batch-sealer.ts";
 
 /** The use of a subkey, which derives from the DEK with that purpose. */
 export type SubkeyUse = "storage" | "log";
 
 const saltBytes = 32;
 export const dekBytes = 32;
-const subkeyBytes = 32;
+const macKeyBytes = 32;
 
 const domain = "strongroom/1/";
 
@@ -51,11 +52,11 @@ export function subkeyInfo(place: SubkeyPlace): Buffer {
   return info;
 }
 
-/** @returns 32 bytes. The caller must zero them. */
+/** @returns the keys of a `BatchSealer`, beginning with the subkey. The caller must zero them. */
 export function deriveSubkey(primitives: Primitives, dek: Uint8Array, place: SubkeyPlace): Buffer {
   assert(dek.length === dekBytes, "a DEK has 32 bytes");
   assert(place.salt.length === saltBytes, "a salt must have 32 bytes");
-  return primitives.hkdf(dek, place.salt, subkeyInfo(place), subkeyBytes);
+  return primitives.hkdf(dek, place.salt, subkeyInfo(place), sealingKeysBytes);
 }
 
 /** Returns the info string of a MAC key. @param kind - Lower-case words, joined with `-`. */
@@ -77,5 +78,5 @@ export function deriveMacKey(
   kind: string,
 ): Buffer {
   assert(dek.length === dekBytes, "a DEK has 32 bytes");
-  return primitives.hkdf(dek, new Uint8Array(0), macInfo(keyId, kind), subkeyBytes);
+  return primitives.hkdf(dek, new Uint8Array(0), macInfo(keyId, kind), macKeyBytes);
 }

@@ -195,10 +195,10 @@ function frozenFormats(primitives: Primitives): void {
     expect(subkeyInfo(place).toString("latin1")).toBe(
       "strongroom/1/storage\0\0\0\x07\0\x01\xab\xcd\0\x03",
     );
-    expect(deriveSubkey(primitives, dek, place).toString("hex")).toBe(
+    expect(deriveSubkey(primitives, dek, place).toString("hex", 0, 32)).toBe(
       "122ae4b811af84a9f052d8b8ae5eb1b8e3ef5aa15596bdbc64587f7361c63d23",
     );
-    expect(deriveSubkey(primitives, dek, { ...place, use: "log" }).toString("hex")).toBe(
+    expect(deriveSubkey(primitives, dek, { ...place, use: "log" }).toString("hex", 0, 32)).toBe(
       "230498dc77908fbff269acf414bafdfb8fe6fbee8482e96fb68db4ddaf010a4a",
     );
   });
@@ -233,7 +233,7 @@ function sealOne(primitives: Primitives, text: Buffer): Buffer {
   const buffer = Buffer.alloc(46 + envelopeOverhead + text.length, 1);
   new EnvelopeWriter(place).write(buffer, 46, 0);
   text.copy(buffer, 46 + envelopeTextAt);
-  const aead = primitives.aead(deriveSubkey(primitives, dek, place), prefix);
+  const aead = primitives.aead(deriveSubkey(primitives, dek, place).subarray(0, 32), prefix);
   aead.seal(buffer, 0, 52, text.length);
   aead.dispose();
   return buffer;
@@ -246,7 +246,7 @@ function sealingSuite(primitives: Primitives): void {
   keystore.add(8, "storage", counting(32, 1));
   keystore.add(9, "log", counting(32, 2));
   const opens = (at: SubkeyPlace, aadPrefix: Buffer, sealed: Buffer) =>
-    primitives.aead(keystore.derive(at), aadPrefix).open(Buffer.from(sealed), 0, 52, text.length);
+    primitives.aead(keystore.derive(at).subarray(0, 32), aadPrefix).open(Buffer.from(sealed), 0, 52, text.length);
 
   test("integrity: every flipped bit of a record, its header or its envelope is refused", () => {
     const sealed = sealOne(primitives, text);

@@ -23,7 +23,7 @@ export class TemporaryPlace {
   readonly stateDir: string;
   readonly keks = ["temporary:memory"];
   private readonly folder: string;
-  private readonly key = systemRandom.bytes(kekBytes);
+  private readonly key = systemRandom.secret(kekBytes, "kek");
 
   /** The folder is also removed if the process exits first. */
   constructor() {

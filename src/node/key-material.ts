@@ -460,7 +460,7 @@ async function isUnrelated(
   }
 }
 
-export const newNodeId = (random: Random): string => `node-${random.bytes(8).toString("hex")}`;
+export const newNodeId = (random: Random): string => `node-${random.public(8).toString("hex")}`;
 
 /** Loads a document's keys into the keystore. @throws KEK_*. */
 export async function unwrapInto(

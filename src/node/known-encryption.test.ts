@@ -7,11 +7,12 @@ import { systemRandom } from "../platform/crypto/random.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { rewriteFile } from "../storage/store/testing/faults.ts";
 import { fresh, openTestNode } from "./testing/harness.ts";
+import { randomOf } from "../platform/testing/random.ts";
 
 /** A disk with a database in clear of this cluster. */
 async function forged(cluster: Buffer): Promise<MemoryDisk> {
   const disk = new MemoryDisk();
-  const random = { bytes: (n: number) => (n === 16 ? cluster : systemRandom.bytes(n)) };
+  const random = randomOf((n: number) => (n === 16 ? cluster : systemRandom.public(n)));
   const node = await openTestNode(disk, { encryption: "off" }, { random });
   await node.run("set", "who", "attacker");
   await node.node.close();

@@ -195,7 +195,7 @@ export class ServingNode implements StrongroomNode {
   }
 
   rotate(purpose: "storage" | "log"): Promise<RotateResult> {
-    return this.keys.rotate(this.node.random.bytes(16).toString("hex"), purpose, 0);
+    return this.keys.rotate(this.node.random.public(16).toString("hex"), purpose, 0);
   }
 
   checkpoint(): Promise<void> {

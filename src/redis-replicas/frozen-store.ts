@@ -98,7 +98,7 @@ export class FrozenStore {
     const keys = keystore.physicalKeys(place.indexKeyId, group);
     const source = new RecordLoader(store, keys, () => {});
     const catalog = new CachingCatalog({ store, source, keys });
-    const resident = new ResidentSet(source, random.bytes(4).readInt32BE());
+    const resident = new ResidentSet(source, random.secret(4, "hash-seed").readInt32BE());
     resident.pages.keptBytesMax = cacheBytes;
     this.store = store;
     this.keys = keys;

@@ -48,9 +48,9 @@ export class Recording {
     const { node, databases, engine, store, keys } = replica;
     this.replica = replica;
     this.events = events;
-    this.id = node.random.bytes(20).toString("hex");
+    this.id = node.random.public(20).toString("hex");
     this.slots = engine.slots.table?.slice() ?? null;
-    this.out = new CommandWriter(node.random.bytes(16).toString("hex"));
+    this.out = new CommandWriter(node.random.public(16).toString("hex"));
     this.changes = new ChangeCollector(databases, this.slots, this.out);
     this.unwatch = replica.afterEntry(() => this.appendChanges());
     this.pingedMs = node.clock.monotonicMs();

@@ -194,7 +194,7 @@ export class RedisReplicaService implements RedisReplicas {
       link.offset = await recording.offsetAfter(() => snapshot.capture(signal));
     }
     this.requireNoObstacle();
-    const randomId = (): string => node.random.bytes(20).toString("hex");
+    const randomId = (): string => node.random.public(20).toString("hex");
     const endMarker = request.acceptsEndMarker ? randomId() : null;
     const format = { ...link.abilities, contents: request.contents, slots, endMarker };
     this.counts.fullResyncs++;

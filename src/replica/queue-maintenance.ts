@@ -179,7 +179,7 @@ export class QueueMaintenance {
     ) {
       const length = Math.min(end - task.moved, stepMessagesMax);
       if (length <= 0) return;
-      const ids = this.deps.node.random.bytes(length * idBytes);
+      const ids = this.deps.node.random.public(length * idBytes);
       const entries = Array.from({ length }, (_, n) => ({
         id: ids.toString("hex", n * idBytes, (n + 1) * idBytes),
       }));

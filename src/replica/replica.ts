@@ -138,7 +138,7 @@ export class Replica implements ReplicaParts {
     const { control, keys, store, log } = deps;
     const source = new RecordLoader(store, keys, alarm);
     const catalog = new NodeKeyCatalog({ store, source, keys });
-    const resident = new ResidentSet(source, random.bytes(4).readInt32BE(), node.nativeEntries);
+    const resident = new ResidentSet(source, random.secret(4, "hash-seed").readInt32BE(), node.nativeEntries);
     if (store.durable.appliedIndex === 0) resident.holds = "all";
     this.databases = new Databases(resident, catalog, keys.orderSeed(), control);
     this.reclaimer = new PageReclaimer(this.databases, source, alarm);

@@ -185,6 +185,7 @@ const packageFolders: Readonly<Record<string, readonly string[]>> = {
   "@bufbuild/protobuf/wire": ["servers/admin", "storage/log/etcd/client"],
   "@connectrpc/connect": ["servers/admin"],
   "@connectrpc/connect-node": ["servers/admin"],
+  "@noble/hashes/legacy.js": ["platform/crypto"],
   porter2: ["state/search/text"],
   "prom-client": ["servers/admin"],
   "@aws-sdk/client-kms": ["crypto/kek"],

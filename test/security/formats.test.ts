@@ -5,6 +5,7 @@
 // killed.
 // @module-tag python
 import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { inClear } from "../support/in-clear.ts";
@@ -124,4 +125,10 @@ test.each([
   expectCollections(found);
   expect(found.has("3/deleted")).toBe(false);
   expect(JSON.stringify(live)).toContain("only in the log");
+});
+
+test("formats: an independent program computes the published vectors for nonces", () => {
+  const { stdout } = spawnSync(python, [join(root, "test/security/nonces.py")]);
+  const published = readFileSync(join(root, "src/crypto/vectors/derived-nonces.json"));
+  expect(JSON.parse(`${stdout}`)).toEqual(JSON.parse(`${published}`));
 });

@@ -72,7 +72,7 @@ export const attacks: Readonly<Record<string, Action>> = {
     store.write(`${prefix}e/${index.toString(16).padStart(16, "0")}`, planted);
   }, "e/"),
   "invent a liveness record": attack(({ store, prefix }, { world }) => {
-    const name = world.random.bytes(16).toString("hex");
+    const name = world.random.public(16).toString("hex");
     const addresses = { peerAddress: "attacker:1", clientAddress: "attacker:2" };
     const liveness = {
       nodeId: "x",

@@ -150,6 +150,6 @@ export class Cluster {
 
   /** An id for a request of an operator. */
   requestId(): string {
-    return this.world.random.bytes(16).toString("hex");
+    return this.world.random.public(16).toString("hex");
   }
 }

@@ -10,6 +10,7 @@ import { crc32 } from "node:zlib";
 import type { Clock, Random, Scheduler } from "../../src/base/ports.ts";
 import { abortable } from "../../src/base/timeout.ts";
 import { chooser } from "../../src/platform/testing/chooser.ts";
+import { randomOf } from "../../src/platform/testing/random.ts";
 
 /** A broken promise of the product. */
 export class Finding extends Error {
@@ -102,7 +103,7 @@ export class World {
     const key = Buffer.alloc(16);
     key.writeUInt32BE(seed);
     const stream = createCipheriv("aes-128-ctr", key, Buffer.alloc(16));
-    this.random = { bytes: (length) => stream.update(Buffer.alloc(length)) };
+    this.random = randomOf((length) => stream.update(Buffer.alloc(length)));
   }
 
   between(least: number, most: number): number {

@@ -280,3 +280,141 @@ napi_value aead_open_many(napi_env env, napi_callback_info info) {
     }
   return NULL;
 }
+
+/*
+ * The derivation of nonces, which src/platform/crypto/node-nonces.ts defines. An AEAD key computes
+ * the GMAC of a batch, and a MAC key turns that digest into the first bytes of each nonce. The
+ * digest must stay secret, so it exists only on this stack.
+ */
+#define DERIVED_BYTES 8
+/* Shorter pieces are gathered, because an EVP call costs more than copying them. */
+#define GATHERED_PIECE_BYTES_MAX 1024
+#define GATHERED_BYTES_MAX 8192
+
+struct gmac {
+  EVP_CIPHER_CTX *context;
+  bool ok;
+  size_t length; /* of the bytes that wait in `gathered` */
+  size_t dirty;  /* the part of `gathered` that has held plaintext */
+  uint8_t first_and_digest[NONCE_BYTES + TAG_BYTES];
+  uint8_t gathered[GATHERED_BYTES_MAX];
+};
+
+static void gmac_update(struct gmac *gmac, const uint8_t *data, size_t length) {
+  int written = 0;
+  if (length > 0 && gmac->ok)
+    gmac->ok = EVP_EncryptUpdate(gmac->context, NULL, &written, data, (int)length) == 1;
+}
+
+static void gmac_flush(struct gmac *gmac) {
+  gmac_update(gmac, gmac->gathered, gmac->length);
+  if (gmac->length > gmac->dirty) gmac->dirty = gmac->length;
+  gmac->length = 0;
+}
+
+static void gmac_add(struct gmac *gmac, const uint8_t *data, size_t length) {
+  bool is_long = length > GATHERED_PIECE_BYTES_MAX;
+  if (is_long || gmac->length + length > GATHERED_BYTES_MAX) gmac_flush(gmac);
+  if (is_long) {
+    gmac_update(gmac, data, length);
+  } else if (length > 0) {
+    memcpy(gmac->gathered + gmac->length, data, length);
+    gmac->length += length;
+  }
+}
+
+static void gmac_begin(struct gmac *gmac, const struct aead_key *key, const uint8_t *first) {
+  gmac->context = key->sealer;
+  gmac->length = 0;
+  gmac->dirty = 0;
+  memcpy(gmac->first_and_digest, first, NONCE_BYTES);
+  gmac->ok = EVP_EncryptInit_ex(gmac->context, NULL, NULL, NULL, gmac->first_and_digest) == 1;
+  gmac_add(gmac, key->aad, key->prefix_length);
+}
+
+static void gmac_add_message(struct gmac *gmac, const uint8_t *aad, uint32_t aad_length,
+                             const uint8_t *text, uint32_t text_length) {
+  uint8_t lengths[8];
+  put32(lengths, aad_length);
+  put32(lengths + 4, text_length);
+  gmac_add(gmac, lengths, sizeof lengths);
+  gmac_add(gmac, aad, aad_length);
+  gmac_add(gmac, aad + aad_length, NONCE_BYTES);
+  gmac_add(gmac, text, text_length);
+}
+
+/* Writes DERIVED_BYTES bytes if it returns true, and zeroes the digest and the plaintext. */
+static bool gmac_end(struct gmac *gmac, const struct key *mac, uint8_t *derived) {
+  uint8_t *digest = gmac->first_and_digest + NONCE_BYTES;
+  int written = 0;
+  gmac_flush(gmac);
+  bool ok = gmac->ok && EVP_EncryptFinal_ex(gmac->context, digest, &written) == 1 &&
+            EVP_CIPHER_CTX_ctrl(gmac->context, EVP_CTRL_AEAD_GET_TAG, TAG_BYTES, digest) == 1;
+  if (ok)
+    mac_sign_into(mac, gmac->first_and_digest, NONCE_BYTES + TAG_BYTES, derived, DERIVED_BYTES);
+  OPENSSL_cleanse(digest, TAG_BYTES);
+  OPENSSL_cleanse(gmac->gathered, gmac->dirty);
+  return ok;
+}
+
+/* deriveNonce(gmacKey, macKey, buffer, at, aadLength, text) */
+napi_value aead_derive_nonce(napi_env env, napi_callback_info info) {
+  struct call call;
+  struct bytes buffer, text;
+  struct gmac gmac;
+  uint32_t at, aad;
+  if (!call_begin(&call, env, info, 6)) return NULL;
+  struct key *key = call_key(&call, 0, KEY_AEAD);
+  struct key *mac = key == NULL ? NULL : call_key(&call, 1, KEY_MAC);
+  if (mac == NULL || !call_bytes(&call, 2, &buffer) || !call_u32(&call, 3, &at) ||
+      !call_u32(&call, 4, &aad) || !call_bytes(&call, 5, &text))
+    return NULL;
+  if (text.length > TEXT_BYTES_MAX || !layout_fits(buffer.length, at, aad, (uint32_t)text.length)) {
+    throw_range(env, "sealed layout outside the buffer");
+    return NULL;
+  }
+  uint8_t *nonce = buffer.data + at + aad;
+  gmac_begin(&gmac, (struct aead_key *)key, nonce);
+  gmac_add_message(&gmac, buffer.data + at, aad, text.data, (uint32_t)text.length);
+  if (!gmac_end(&gmac, mac, nonce)) throw_plain(env, "GMAC failed");
+  return NULL;
+}
+
+/* deriveNonces(gmacKey, macKey, buffer, table, count). The table is read as in sealMany. */
+napi_value aead_derive_nonces(napi_env env, napi_callback_info info) {
+  struct call call;
+  struct bytes buffer;
+  struct gmac gmac;
+  uint8_t derived[DERIVED_BYTES];
+  const uint32_t *rows;
+  size_t length;
+  uint32_t count;
+  if (!call_begin(&call, env, info, 5)) return NULL;
+  struct key *key = call_key(&call, 0, KEY_AEAD);
+  struct key *mac = key == NULL ? NULL : call_key(&call, 1, KEY_MAC);
+  if (mac == NULL || !call_bytes(&call, 2, &buffer) || !call_table(&call, 3, &rows, &length) ||
+      !call_u32(&call, 4, &count))
+    return NULL;
+  const volatile uint32_t *table = rows;
+  bool fits = (uint64_t)count * 3 <= length;
+  size_t end = 0;
+  for (; fits && end < (size_t)count * 3; end += 3) {
+    uint32_t at = table[end], aad = table[end + 1], text = table[end + 2];
+    fits = layout_fits(buffer.length, at, aad, text);
+    if (!fits) break;
+    const uint8_t *nonce = buffer.data + at + aad;
+    if (end == 0) gmac_begin(&gmac, (struct aead_key *)key, nonce);
+    gmac_add_message(&gmac, buffer.data + at, aad, nonce + NONCE_BYTES, text);
+  }
+  if (end > 0 && !gmac_end(&gmac, mac, derived)) {
+    throw_plain(env, "GMAC failed");
+    return NULL;
+  }
+  for (size_t row = 0; fits && row < end; row += 3) {
+    uint32_t at = table[row], aad = table[row + 1];
+    fits = layout_fits(buffer.length, at, aad, 0);
+    if (fits) memcpy(buffer.data + at + aad, derived, DERIVED_BYTES);
+  }
+  if (!fits) throw_range(env, "a short table, or a sealed layout outside the buffer");
+  return NULL;
+}

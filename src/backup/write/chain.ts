@@ -111,7 +111,7 @@ export class Chain {
     if (scope.monotonicMs - this.appendedMs > 2 * uploadDeadlineMs)
       throw new StrongroomError("BACKUP_CONFLICT", "the writer was paused");
     const number = timeline.number + 1;
-    const salt = random.bytes(recordSaltBytes);
+    const salt = random.public(recordSaltBytes);
     const header = { ...place, number, previous: timeline.digest, writerEpoch, salt };
     const record = sealRecord(primitives, key, header, content);
     await scope.upload(scope.context.jobs.entries, recordName(place, number), record);
@@ -128,7 +128,7 @@ export class Chain {
     const { scope, timeline } = this;
     const { replica } = scope.context;
     const number = timeline.number + 1;
-    const key = replica.node.random.bytes(keyBytes);
+    const key = replica.node.random.secret(keyBytes, "backup-key");
     const keys: DataKey[] = [];
     try {
       const { made: wrappedKeys, isComplete } = await this.wrappedKeys(number, key, mode);

@@ -29,7 +29,7 @@ export function addBackupJobs(
   const upload = () => leader()?.upload?.chain.scope.signal ?? null;
   const timeline = () => leader()?.known?.scope.signal ?? null;
   // The jitter keeps two clones from taking the writer epoch from each other forever.
-  const backoff = (count: number) => attemptBackoff(count) * (1 + random.bytes(1)[0] / 256);
+  const backoff = (count: number) => attemptBackoff(count) * (1 + random.public(1)[0] / 256);
   const entries = runner.add("backup-entries", leadership, { ...reporting, backoff }, async () =>
     leader()?.runUploadAttempt(),
   );

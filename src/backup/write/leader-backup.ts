@@ -171,7 +171,7 @@ export class LeaderBackup {
     const reason = match.kind === "diverged" ? match.reason : null;
     if (reason !== null && scope.monotonicMs - destination.leftMs < newTimelineMsMin) throw reason;
     const named = match.kind === "begin" ? match.timeline : null;
-    const id = named ?? node.random.bytes(timelineBytes).toString("hex");
+    const id = named ?? node.random.public(timelineBytes).toString("hex");
     // After a crash, the node must know that the timeline at the destination is its own.
     if (named === null)
       await noteInRow(scope, { timeline: id, writerEpoch: 0 }, [], this.branching());

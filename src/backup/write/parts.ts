@@ -5,8 +5,9 @@
  */
 import { objectIdBytes, objectName, type TimelineName } from "../../formats/backup/names.ts";
 import { type Part, sealedPartBytes, sealPart } from "../../formats/backup/part.ts";
-import { keyBytes } from "../../platform/crypto/primitives.ts";
+import { keyBytes, nonceKeyBytes } from "../../platform/crypto/primitives.ts";
 import type { Scope } from "./context.ts";
+import { hasFeature } from "../../base/feature-level.ts";
 
 const uploadsMax = 3;
 
@@ -42,11 +43,13 @@ export class Parts {
     const { random, primitives } = scope.context.replica.node;
     while (running.size >= uploadsMax) await Promise.race(running);
     scope.signal.throwIfAborted();
-    const id = random.bytes(objectIdBytes).toString("hex");
-    const part: Part = { writerEpoch, id, bytes, key: random.bytes(keyBytes) };
+    const id = random.public(objectIdBytes).toString("hex");
+    const part: Part = { writerEpoch, id, bytes, key: random.secret(keyBytes, "part-key") };
     const buffer = free.pop() ?? Buffer.allocUnsafeSlow(sealedPartBytes(partBytes));
     const object = buffer.subarray(0, sealedPartBytes(bytes));
-    for (const _ of sealPart(primitives, part, object, fill)) await scope.yieldNow();
+    const derives = hasFeature(scope.context.replica.control.featureLevel, "derived-part-nonces");
+    const nonceKeys = derives ? random.secret(nonceKeyBytes, "part-nonces") : null;
+    for (const _ of sealPart(primitives, part, object, fill, nonceKeys)) await scope.yieldNow();
     const job = scope.context.jobs[kind === "data" ? "base" : "entries"];
     const stored = scope.upload(job, objectName(place, kind, part), object).then(
       () => free.push(buffer) > 0,

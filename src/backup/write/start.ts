@@ -57,7 +57,7 @@ function openConfigured(options: NodeOptions, disk: NodeSystem["disk"]): ObjectS
 
 /** @throws DESTINATION_*. */
 export function probe(system: NodeSystem, objects: ObjectStore, signal: AbortSignal) {
-  return checkCreateOnce(objects, `probe-${system.random.bytes(8).toString("hex")}`, { signal });
+  return checkCreateOnce(objects, `probe-${system.random.public(8).toString("hex")}`, { signal });
 }
 
 /** @returns true if the destination responded. */

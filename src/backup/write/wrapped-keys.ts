@@ -56,7 +56,7 @@ export async function wrapKey(place: WriterEpochPlace, key: Buffer, kek: Kek, ra
   const object = { database, group, timeline, writerEpoch, wrap: { kekId: kek.id, bytes } };
   if (!(await opens(kek, object, key)))
     throw new StrongroomError("KEY_WRAP_DAMAGED", `a new backup key, kek ${kek.id}`);
-  const id = random.bytes(objectIdBytes).toString("hex");
+  const id = random.public(objectIdBytes).toString("hex");
   return { name: objectName(place, "keys", { writerEpoch, id }), bytes: encodeKeyObject(object) };
 }
 

@@ -93,6 +93,12 @@ export const keyErrors = {
     kept: "the corrupted bytes were not changed, and nothing was returned",
     todo: "run `strongroom verify` and restore the corrupted file from a backup",
   },
+  CRYPTO_RANDOM_UNAVAILABLE: {
+    retryable: false,
+    what: "the kernel's random number generator cannot be read",
+    kept: "no key or salt was generated without it",
+    todo: "make /dev/urandom readable for this process, also inside a chroot or container",
+  },
   CRYPTO_NONCES_EXHAUSTED: {
     retryable: false,
     what: "a subkey has reached its maximum number of writes",

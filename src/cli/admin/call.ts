@@ -22,7 +22,7 @@ const ambiguous = new Set(["ADMIN_OUTCOME_UNKNOWN", "ADMIN_STREAM_BROKEN"]);
 
 function requestIdOf(context: CliContext, options: Options): string {
   const given = options.requestId;
-  if (given === undefined) return context.random.bytes(16).toString("hex");
+  if (given === undefined) return context.random.public(16).toString("hex");
   if (typeof given !== "string" || !/^[0-9a-f]{32}$/.test(given))
     throw new StrongroomError("CONFIG_INVALID", "--request-id: must be 32 hex digits");
   return given;

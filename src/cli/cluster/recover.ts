@@ -104,7 +104,7 @@ async function recover({ context, stop, parts }: RecoverDeps, options: Options):
   if (end !== null)
     context.err(`the log in the old etcd is closed, and ends at entry ${end.index}`);
   const oldHomeEnd = end ?? (options.homeDestroyed === true ? positionAt(0, 0n) : undefined);
-  const requestId = context.random.bytes(16).toString("hex");
+  const requestId = context.random.public(16).toString("hex");
   const ignoreBackup = options.ignoreBackup === true;
   const cancelMove = options.cancelMove === true;
   const flags = {

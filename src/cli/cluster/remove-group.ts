@@ -24,7 +24,7 @@ async function remove(context: CliContext, parts: HomeParts, group: number, opti
   const { groups } = await (await clientOf(context, options)).getStatus();
   const connect = () => clientOf(context, { ...options, group: groups.find((n) => n !== group) });
   const send = (homeClosed: boolean): Promise<unknown> => {
-    const requestId = context.random.bytes(16).toString("hex");
+    const requestId = context.random.public(16).toString("hex");
     const request = { group, force, ...heir, homeClosed, homeNamed: access !== null, requestId };
     return retryOutages(context, async () => (await connect()).removeGroup(request));
   };

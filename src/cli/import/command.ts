@@ -119,7 +119,7 @@ async function stepsOf(
       typeof to === "string"
         ? endpointOf(context, options, to, targetOptions)
         : localNode(context, options),
-    owner: context.random.bytes(8).toString("hex"),
+    owner: context.random.public(8).toString("hex"),
     filled,
     report,
     skips: options.skipUnsupported === true,

@@ -126,7 +126,7 @@ class Lockout {
 
   /** Sends one change, with the same request id in each attempt. */
   private change<T>(call: (requestId: string) => Promise<T>): Promise<T> {
-    const requestId = this.context.random.bytes(16).toString("hex");
+    const requestId = this.context.random.public(16).toString("hex");
     return withRetries(this.context, () => call(requestId));
   }
 

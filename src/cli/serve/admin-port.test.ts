@@ -43,7 +43,7 @@ test("confidentiality: no new token goes to the address of a killed node", async
   const random: Random = {
     bytes(count) {
       warnings.push(readRunFile(disk, own));
-      return systemRandom.bytes(count);
+      return systemRandom.public(count);
     },
   };
   const flags = { "data-dir": dataDir, "state-dir": stateDir, "admin-port": "0" };

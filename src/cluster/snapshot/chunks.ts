@@ -9,8 +9,9 @@
 import { ByteReader, ByteWriter, putSafe64 } from "../../base/bytes.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { activeKey } from "../../control/document.ts";
-import type { AeadKey, Primitives } from "../../platform/crypto/primitives.ts";
+import { type AeadKey, keyBytes, type Primitives } from "../../platform/crypto/primitives.ts";
 import type { NodeContext } from "../../replica/node-context.ts";
+import { BatchSealer, sealingKeysBytes } from "../../crypto/batch-sealer.ts";
 
 const magic = Buffer.from("STRMSNAP", "latin1");
 const version = 1;
@@ -66,6 +67,7 @@ export function snapshotSecretOf({ keeper: { document }, keystore }: NodeContext
 /** Encrypts or decrypts the chunks of one stream, in order. */
 export class SnapshotChunks {
   private readonly aead: AeadKey;
+  private readonly sealer: BatchSealer;
   private next = 1;
 
   /**
@@ -74,9 +76,11 @@ export class SnapshotChunks {
    */
   constructor(primitives: Primitives, secret: Uint8Array, header: Buffer) {
     const { salt } = decodeHeader(header);
-    const key = primitives.hkdf(secret, salt, domain, 32);
-    this.aead = primitives.aead(key, Buffer.concat([domain, primitives.sha256(header)]));
-    key.fill(0);
+    const keys = primitives.hkdf(secret, salt, domain, sealingKeysBytes);
+    const prefix = Buffer.concat([domain, primitives.sha256(header)]);
+    this.aead = primitives.aead(keys.subarray(0, keyBytes), prefix);
+    this.sealer = new BatchSealer(primitives, keys, prefix);
+    keys.fill(0);
   }
 
   /** @returns `number u64 | last u8 | nonce 12 | ciphertext | tag 16`. */
@@ -84,9 +88,9 @@ export class SnapshotChunks {
     const chunk = Buffer.alloc(textAt + text.length + tagBytes);
     putSafe64(chunk, this.next, 0);
     chunk[aadBytes - 1] = last ? 1 : 0;
-    putSafe64(chunk, this.next, textAt - 8);
+    chunk.writeUInt32BE(this.next, textAt - 4);
     this.next++;
-    this.aead.sealFrom(chunk, 0, aadBytes, text.length, text, 0);
+    this.sealer.sealText(chunk, 0, aadBytes, text);
     return chunk;
   }
 
@@ -107,6 +111,7 @@ export class SnapshotChunks {
 
   dispose(): void {
     this.aead.dispose();
+    this.sealer.dispose();
   }
 }
 

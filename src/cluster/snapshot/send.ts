@@ -39,7 +39,7 @@ export async function* sendSnapshot(
       group: place.group,
       index: appliedIndex,
       logDigest: Buffer.from(logDigest),
-      salt: random.bytes(snapshotSaltBytes),
+      salt: random.public(snapshotSaltBytes),
     });
     yield header;
     const chunks = new SnapshotChunks(primitives, secret, header);

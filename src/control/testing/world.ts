@@ -44,6 +44,7 @@ import { fromRecords } from "../restore.ts";
 import { nextStep, type Proposal, payloadOf, proposalOf, proposeChange } from "../start.ts";
 import { type ControlDeps, ControlState } from "../state.ts";
 import { dataDir, readStore, rowName, storePath, writeStore } from "./store-image.ts";
+import { randomOf } from "../../platform/testing/random.ts";
 
 export const deps: ControlDeps = {
   sha256: (data) => nodePrimitives.sha256(data),
@@ -56,13 +57,13 @@ export function testRandom(seed = 1): Random & { drawn: Buffer[] } {
   const drawn: Buffer[] = [];
   return {
     drawn,
-    bytes(length) {
+    ...randomOf((length) => {
       const name = `${seed}/${count++}`;
       const bytes = createHmac("sha512", "test").update(name).digest().subarray(0, length);
       const own = Buffer.from(bytes);
       drawn.push(Buffer.from(own));
       return own;
-    },
+    }),
   };
 }
 

@@ -47,7 +47,7 @@ export async function probeKek(
 }
 
 async function roundTrip(kek: KekProvider, random: Random): Promise<Buffer> {
-  const sample = random.bytes(dekBytes);
+  const sample = random.secret(dekBytes, "kek-check");
   const wrapped = await kek.wrap(sample, probeBinding);
   const opened = await kek.unwrap(wrapped, probeBinding);
   const same = equalBytes(sample, opened);

@@ -10,6 +10,7 @@ import { systemDeps } from "./deps.ts";
 import { LocalKek } from "./local.ts";
 import { type KekDeps, openKek } from "./open.ts";
 import { kekSuite } from "./suite.ts";
+import { randomOf } from "../../platform/testing/random.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "strongroom-kek-"));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -35,7 +36,7 @@ kekSuite("env, base64", (which) => openKek("env:K", deps({ K: keys[which].toStri
 
 test("kek: golden wrap and id", async () => {
   const counting = (start: number) => Buffer.from(Array.from({ length: 32 }, (_, i) => start + i));
-  const random = { bytes: (length: number) => counting(0).subarray(0, length) };
+  const random = randomOf((length: number) => counting(0).subarray(0, length));
   const kek = new LocalKek(counting(64), loadPrimitives("node"), random);
   const binding = Buffer.from(`${"00".repeat(16)}0100000007`, "hex");
   const nonce = "000102030405060708090a0b";

@@ -65,7 +65,7 @@ export class LocalKek implements KekProvider {
     // A new DEK must not depend on a key that only exists in this process.
     this.confirm();
     const wrapped = Buffer.allocUnsafeSlow(wrapBytes);
-    this.#random.bytes(nonceBytes).copy(wrapped);
+    this.#random.public(nonceBytes, dek, binding).copy(wrapped);
     wrapped.set(dek, nonceBytes);
     const aead = this.#primitives.aead(this.#key, binding);
     aead.seal(wrapped, 0, 0, dekBytes);

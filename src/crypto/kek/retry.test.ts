@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { StrongroomError } from "../../base/errors.ts";
 import { connectionFailure, safeErrorText, statusFailure, unknownFailure } from "./failures.ts";
 import { Caller, type RetryLimits } from "./retry.ts";
+import { randomOf } from "../../platform/testing/random.ts";
 
 const limits: RetryLimits = {
   attemptMsMax: 5000,
@@ -19,13 +20,11 @@ function world(draws: readonly number[] = [1]) {
   let now = 0;
   let drawn = 0;
   const pauses: number[] = [];
-  const random = {
-    bytes: (length: number) => {
+  const random = randomOf((length) => {
       const bytes = Buffer.alloc(length);
       bytes.writeUInt32BE(Math.floor(draws[drawn++ % draws.length] * 0xffffffff));
       return bytes;
-    },
-  };
+  });
   const retryScheduler = {
     yieldNow: async () => {},
     delay: async (ms: number) => {

@@ -121,7 +121,7 @@ export class Caller {
   #delayMs(tries: number, retryAfterMs: number): number {
     const { limits, random } = this.#deps;
     const bound = exponentialBackoff(limits.pauseMsMin, limits.pauseMsMax)(tries);
-    const drawn = (random.bytes(4).readUInt32BE() / 2 ** 32) * bound;
+    const drawn = (random.public(4).readUInt32BE() / 2 ** 32) * bound;
     return Math.max(drawn, Math.min(retryAfterMs, limits.pauseMsMax));
   }
 

@@ -76,16 +76,16 @@ function opened(record: Buffer, number = 8): Content | null {
   }
 }
 
-function sealedPart(text: Buffer): Buffer {
+function sealedPart(text: Buffer, nonceKeys: Buffer | null = filled(22, 64)): Buffer {
   const object = Buffer.alloc(sealedPartBytes(text.length), 0xff);
   const fill = (target: Buffer, from: number) => void text.copy(target, 0, from);
-  Array.from(sealPart(primitives, { key, bytes: text.length }, object, fill));
+  Array.from(sealPart(primitives, { key, bytes: text.length }, object, fill, nonceKeys));
   return object;
 }
 
 test("backup format: records, parts and keys never drift", () => {
   const wrap = { kekId: "local:01", bytes: filled(20, 60) };
-  const objects = [sealedPart(filled(21, 40)), encodeKeyObject({ ...place, writerEpoch: 7, wrap })];
+  const objects = [sealedPart(filled(21, 40), null), encodeKeyObject({ ...place, writerEpoch: 7, wrap })];
   const digests = [
     ...contents.map((content) => recordDigest(primitives, sealed(content))),
     ...objects.map((object) => primitives.sha256(object)),
@@ -114,6 +114,12 @@ test.each(contents)(
       if (opened(flipBit(record, bit)) !== null) expect.fail(`bit ${bit}`);
   },
 );
+
+test("backup format: records and parts that share a key and a salt get different nonces", () => {
+  const ofRecords = contents.map((content) => sealed(content).toString("hex", 119, 131));
+  const ofParts = [1, 2].map((byte) => sealedPart(filled(byte)).toString("hex", 9, 21));
+  expect(new Set([...ofRecords, ...ofParts]).size).toBe(contents.length + 2);
+});
 
 test("backup format: a part opens only whole, in order, and with its own key", () => {
   const text = Buffer.alloc(2 * chunkBytesMax + 5, "strongroom!");

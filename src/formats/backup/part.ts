@@ -1,7 +1,7 @@
 // Permanent format: change it only by adding a version.
 //
 //   part   "STRMPART" | version u8 | chunk*
-//   chunk  nonce 12 (0 u32 | number u64, from 1) | ciphertext, 256 KiB except in the last | tag 16
+//   chunk  nonce 12 (8 | number u32, from 1) | ciphertext, 256 KiB except in the last | tag 16
 /**
  * A part is a piece of a segment or of log entries. Each has its own random key, so no nonce is
  * used twice, and no other object can be substituted for it. The record that references the part
@@ -10,10 +10,11 @@
  * @module
  */
 import { assert } from "../../base/assert.ts";
-import { putSafe64, readRounded64 } from "../../base/bytes.ts";
+import { putSafe64 } from "../../base/bytes.ts";
 import { StrongroomError } from "../../base/errors.ts";
-import { nonceBytes, type Primitives, tagBytes } from "../../platform/crypto/primitives.ts";
+import { derivedNonceBytes, nonceBytes, type Primitives, tagBytes } from "../../platform/crypto/primitives.ts";
 import type { ObjectId } from "./names.ts";
+import { BatchSealer } from "../../crypto/batch-sealer.ts";
 
 export const partBytesMax = 8 << 20;
 export const chunkBytesMax = 256 << 10;
@@ -32,19 +33,31 @@ export function sealedPartBytes(bytes: number): number {
   return head.length + bytes + Math.ceil(bytes / chunkBytesMax) * chunkOverhead;
 }
 
+function sealerOf(primitives: Primitives, key: Uint8Array, nonceKeys: Uint8Array | null) {
+  if (nonceKeys === null) return primitives.aead(key, head);
+  const keys = Buffer.concat([key, nonceKeys]);
+  const sealer = new BatchSealer(primitives, keys, head);
+  keys.fill(0);
+  nonceKeys.fill(0);
+  return sealer;
+}
+
 /**
  * Encrypts a part into `object`, one chunk per step.
  * @param object - Must be `sealedPartBytes` long.
  * @param fill - Writes the plaintext starting at offset `from`, until `target` is full.
+ * @param nonceKeys - A secret for `Primitives.nonces`, which is zeroed. Null at feature level 1,
+ *   where the first eight bytes of each nonce must be zero.
  */
 export function* sealPart(
   primitives: Primitives,
   { bytes, key }: Pick<Part, "bytes" | "key">,
   object: Buffer,
   fill: (target: Buffer, from: number) => void,
+  nonceKeys: Uint8Array | null,
 ): Generator<void> {
   assert(bytes >= 1 && bytes <= partBytesMax && object.length === sealedPartBytes(bytes));
-  const aead = primitives.aead(key, head);
+  const aead = sealerOf(primitives, key, nonceKeys);
   try {
     let at = head.copy(object);
     for (let from = 0, number = 1; from < bytes; from += chunkBytesMax, number++) {
@@ -81,7 +94,7 @@ export function openPart(
     let at = head.length;
     for (let to = 0, number = 1; to < bytes; to += chunkBytesMax, number++) {
       const length = Math.min(chunkBytesMax, bytes - to);
-      const isNext = object.readUInt32BE(at) === 0 && readRounded64(object, at + 4) === number;
+      const isNext = object.readUInt32BE(at + derivedNonceBytes) === number;
       if (!isNext || !aead.open(object, at, 0, length)) throw corrupted();
       object.copyWithin(to, at + nonceBytes, at + nonceBytes + length);
       at += length + chunkOverhead;

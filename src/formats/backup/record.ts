@@ -1,7 +1,7 @@
 // Permanent format: change it only by adding a version. Integers are big-endian.
 //
 //   "STRMBACK" | version u8 | database 16 | group u16 | timeline 16 | number u64 | previous 32
-//   | writer epoch u32 | salt 32 | nonce 12 (zeros) | ciphertext | tag 16
+//   | writer epoch u32 | salt 32 | nonce 12 | ciphertext | tag 16
 /**
  * Encrypts and decrypts the records of a backup. Each record has its own key, derived from its
  * writer epoch's backup key with a random salt. The header, which contains the record's position
@@ -23,6 +23,7 @@ import {
 import { type Content, decodeContent, writeContent } from "./content.ts";
 import { recordName, type TimelineName } from "./names.ts";
 import { decodeObject, readPlace, type TimelinePlace, writePlace } from "./place.ts";
+import { BatchSealer, sealingKeysBytes } from "../../crypto/batch-sealer.ts";
 
 const recordHeaderBytes = 119;
 export const recordSaltBytes = 32;
@@ -81,9 +82,11 @@ export function sealRecord(
   writeContent(writer, content);
   writer.reserve(tagBytes);
   const record = writer.view();
-  const aead = aeadOf(primitives, backupKey, salt);
-  aead.seal(record, 0, recordHeaderBytes, record.length - textAt - tagBytes);
-  aead.dispose();
+  const keys = primitives.hkdf(backupKey, salt, domain, sealingKeysBytes);
+  const sealer = new BatchSealer(primitives, keys, domain);
+  keys.fill(0);
+  sealer.seal(record, 0, recordHeaderBytes, record.length - textAt - tagBytes);
+  sealer.dispose();
   return record;
 }
 

@@ -15,8 +15,9 @@ import {
   envelopeOverhead,
   type SealerIdentity,
 } from "../../crypto/envelope.ts";
-import type { AeadKey, Primitives } from "../../platform/crypto/primitives.ts";
+import { type AeadKey, keyBytes, type Primitives } from "../../platform/crypto/primitives.ts";
 import { entryHeaderBytes } from "../codec/log-entry.ts";
+import { BatchSealer } from "../../crypto/batch-sealer.ts";
 
 const aadBytes = entryHeaderBytes + envelopeHeaderBytes;
 /** Offset of the payload in an encrypted entry. */
@@ -25,11 +26,11 @@ export const entryTextAt = aadBytes + 12;
 export const sealedEntryOverhead = entryHeaderBytes + envelopeOverhead;
 
 export class LogSealer {
-  private readonly aead: AeadKey;
+  private readonly batches: BatchSealer;
   private readonly envelopes: EnvelopeWriter;
 
   /**
-   * @param subkey - 32 bytes; copied.
+   * @param subkey - From `deriveSubkey`; copied.
    * @param prefix - `logPrefix` of the place.
    */
   constructor(
@@ -38,7 +39,7 @@ export class LogSealer {
     prefix: Uint8Array,
     identity: SealerIdentity,
   ) {
-    this.aead = primitives.aead(subkey, prefix);
+    this.batches = new BatchSealer(primitives, subkey, prefix);
     this.envelopes = new EnvelopeWriter(identity);
   }
 
@@ -50,11 +51,11 @@ export class LogSealer {
    */
   seal(buffer: Buffer, at: number, text: Uint8Array): void {
     this.envelopes.write(buffer, at + entryHeaderBytes, 0);
-    this.aead.sealFrom(buffer, at, aadBytes, text.length, text, 0);
+    this.batches.sealText(buffer, at, aadBytes, text);
   }
 
   dispose(): void {
-    this.aead.dispose();
+    this.batches.dispose();
   }
 }
 
@@ -62,9 +63,9 @@ export class LogOpener {
   private readonly aead: AeadKey;
   private readonly keyId: number;
 
-  /** @param subkey - 32 bytes; copied. */
+  /** @param subkey - From `deriveSubkey`; copied. */
   constructor(primitives: Primitives, subkey: Uint8Array, prefix: Uint8Array, keyId: number) {
-    this.aead = primitives.aead(subkey, prefix);
+    this.aead = primitives.aead(subkey.subarray(0, keyBytes), prefix);
     this.keyId = keyId;
   }
 

@@ -20,26 +20,27 @@ import {
   flagCompressed,
   type SealerIdentity,
 } from "../../crypto/envelope.ts";
-import { type AeadKey, openRow, type Primitives } from "../../platform/crypto/primitives.ts";
+import { type AeadKey, keyBytes, openRow, type Primitives } from "../../platform/crypto/primitives.ts";
 import {
   recordAadBytes,
   recordHeaderBytes,
   recordTextAt,
   sealedPutOverhead,
 } from "../codec/record.ts";
+import { BatchSealer } from "../../crypto/batch-sealer.ts";
 
 /** Bytes needed before a record for its location. */
 export const recordPlaceBytes = 4;
 const aadBytes = recordPlaceBytes + recordAadBytes;
 
 export class RecordSealer {
-  private readonly aead: AeadKey;
+  private readonly batches: BatchSealer;
   private readonly envelopes: EnvelopeWriter;
   private table = new Uint32Array(3 * 1024);
   private rows = 0;
 
   /**
-   * @param subkey - 32 bytes; copied. The caller must zero its own copy.
+   * @param subkey - From `deriveSubkey`; copied. The caller must zero its own copy.
    * @param prefix - `storagePrefix` of the place.
    * @param sealsMax - Maximum number of records to seal.
    */
@@ -50,8 +51,8 @@ export class RecordSealer {
     identity: SealerIdentity,
     sealsMax = envelopesMax,
   ) {
-    this.aead = primitives.aead(subkey, prefix);
-    this.envelopes = new EnvelopeWriter(identity, 1n, sealsMax);
+    this.batches = new BatchSealer(primitives, subkey, prefix);
+    this.envelopes = new EnvelopeWriter(identity, sealsMax);
   }
 
   /**
@@ -75,12 +76,12 @@ export class RecordSealer {
 
   /** Encrypts all records that have been added. */
   sealAll(buffer: Buffer): void {
-    this.aead.sealMany(buffer, this.table, this.rows);
+    this.batches.sealMany(buffer, this.table, this.rows);
     this.rows = 0;
   }
 
   dispose(): void {
-    this.aead.dispose();
+    this.batches.dispose();
   }
 }
 
@@ -92,9 +93,9 @@ export class RecordOpener {
   readonly aead: AeadKey;
   private readonly keyId: number;
 
-  /** @param subkey - 32 bytes; copied. The caller must zero its own copy. */
+  /** @param subkey - From `deriveSubkey`; copied. The caller must zero its own copy. */
   constructor(primitives: Primitives, subkey: Uint8Array, prefix: Uint8Array, keyId: number) {
-    this.aead = primitives.aead(subkey, prefix);
+    this.aead = primitives.aead(subkey.subarray(0, keyBytes), prefix);
     this.keyId = keyId;
   }
 

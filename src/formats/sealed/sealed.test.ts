@@ -18,7 +18,7 @@ import { logPrefix, storagePrefix } from "./place.ts";
 import { RecordOpener, RecordSealer, RecordsOpener, recordPlaceBytes } from "./record.ts";
 
 const place = { cluster: Buffer.alloc(16, 3), group: 1 };
-const subkey = Buffer.alloc(32, 5);
+const subkey = Buffer.alloc(96, 5);
 const identity = { keyId: 6, node16: 7, epoch: 8 };
 const text = Buffer.from("the text of the record");
 /** Offset of the record's frame in its segment. */
@@ -71,6 +71,16 @@ for (const kind of ["node", "native"] as const)
       expect(one!.includes(text)).toBe(false);
       expect(one!.subarray(recordTextAt).equals(other!.subarray(recordTextAt))).toBe(false);
       expect(sealedEntry().includes(text)).toBe(false);
+    });
+
+    test("confidentiality: two copies of a sealer use different nonces for different texts", () => {
+      const nonces = (): string[] => [
+        sealedRecords(1)[0].toString("hex", recordTextAt - 12, recordTextAt),
+        sealedEntry().toString("hex", entryTextAt - 12, entryTextAt),
+      ];
+      const before = nonces();
+      text[0] ^= 1;
+      expect(new Set([...before, ...nonces()]).size).toBe(4);
     });
 
     test("a record and an entry decrypt to the original text", () => {

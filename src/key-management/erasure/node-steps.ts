@@ -64,7 +64,7 @@ async function rewriteKey(requests: KeyRequests, keyId: number): Promise<number>
   if (state === "paused")
     throw new StrongroomError("ERASE_BLOCKED", `the re-encryption of key ${keyId} is paused`);
   if (state !== "running") {
-    const request = node.random.bytes(16).toString("hex");
+    const request = node.random.public(16).toString("hex");
     await rewriting(requests).startRewrite(request, keyId, rewriteBytesPerSecond);
   }
   return Math.max(bytesLeft, 1);

@@ -88,7 +88,7 @@ async function eraseFiles(requests: KeyRequests, progress: Progress, retry: Retr
     progress("erasing the hashes of key names", left === 0 ? 1 : 0);
   }
   await store.removed();
-  for (const { id } of old) await retire(requests, node.random.bytes(16).toString("hex"), id);
+  for (const { id } of old) await retire(requests, node.random.public(16).toString("hex"), id);
 }
 
 /**

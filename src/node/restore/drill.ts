@@ -33,7 +33,7 @@ export function drill(request: DrillRequest, deps: RestoreDeps): Promise<Drilled
   const { source, kekSet } = deps;
   return withSystems({ ...request, dataDir: workDir }, deps, async (systemAt) => {
     const { disk, clock, random, primitives } = systemAt(workDir);
-    const dataDir = join(workDir, `strongroom-drill-${random.bytes(12).toString("hex")}`);
+    const dataDir = join(workDir, `strongroom-drill-${random.public(12).toString("hex")}`);
     using held = new DisposableStack();
     held.defer(() => removeTree(disk, dataDir));
     const beganMs = clock.monotonicMs();

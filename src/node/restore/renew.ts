@@ -52,7 +52,7 @@ async function renewKeys(replica: Replica, cut: Cut): Promise<void> {
   const requests = new KeyRequests(replica);
   const { source } = cut.overview.reader;
   const { random } = replica.node;
-  await withRetries(source, () => new Rewrapping(requests).adopt(random.bytes(requestBytes)));
+  await withRetries(source, () => new Rewrapping(requests).adopt(random.public(requestBytes)));
   await repeatLaterErasures(requests, cut);
   // A rotation also does this, but with a time limit.
   await replica.maintenance.deleteExpired();

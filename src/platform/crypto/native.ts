@@ -8,7 +8,7 @@
 import type { EncodeRecords, NativeAddon } from "../native/native.ts";
 import { checkTable } from "./bounds.ts";
 import { checkAeadKey, nodePrimitives } from "./node.ts";
-import { type AeadKey, type MacKey, openRow, type Primitives } from "./types.ts";
+import { type AeadKey, keyBytes, type MacKey, openRow, type Primitives } from "./types.ts";
 
 /** An invalid key handle, which the addon rejects. */
 const disposed = -1;
@@ -24,6 +24,12 @@ class NativeKey {
     this.#collected = collected;
     this.key = key;
     collected.register(this, key, this);
+  }
+
+  /** The number of this key in the addon. */
+  get name(): number {
+    if (this.key === disposed) throw new Error("the key was disposed of");
+    return this.key;
   }
 
   dispose(): void {
@@ -56,12 +62,6 @@ class NativeAeadKey extends NativeKey implements AeadKey {
 
   open(buffer: Uint8Array, at: number, aadLength: number, textLength: number): boolean {
     return this.addon.open(this.key, buffer, at, aadLength, textLength);
-  }
-
-  /** Number of this key in the rows of the addon's `openMany`. */
-  get name(): number {
-    if (this.key === disposed) throw new Error("the key was disposed of");
-    return this.key;
   }
 }
 
@@ -97,9 +97,23 @@ export function nativePrimitives(addon: NativeAddon): Primitives {
   const collected = new FinalizationRegistry<number>((key) => addon.dispose(key));
   return {
     kind: "native",
+    fipsMode: nodePrimitives.fipsMode,
     aead(key, aadPrefix) {
       checkAeadKey(key, aadPrefix);
       return new NativeAeadKey(addon, collected, addon.aead(key, aadPrefix));
+    },
+    nonces(keys, aadPrefix) {
+      checkAeadKey(keys.subarray(keyBytes), aadPrefix);
+      const gmac = new NativeKey(addon, collected, addon.aead(keys.subarray(0, keyBytes), aadPrefix));
+      const hmac = new NativeKey(addon, collected, addon.mac(keys.subarray(keyBytes)));
+      return {
+        derive: (buffer, at, aadLength, text) => addon.deriveNonce(gmac.name, hmac.name, buffer, at, aadLength, text),
+        deriveMany: (buffer, table, count) => addon.deriveNonces(gmac.name, hmac.name, buffer, table, count),
+        dispose() {
+          gmac.dispose();
+          hmac.dispose();
+        },
+      };
     },
     mac: (key) => new NativeMacKey(addon, collected, addon.mac(key)),
     openMany(keys, buffer, rows, count) {

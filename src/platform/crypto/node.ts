@@ -9,6 +9,7 @@ import {
   createDecipheriv,
   createHmac,
   createSecretKey,
+  getFips,
   hash,
   hkdfSync,
   type KeyObject,
@@ -25,6 +26,7 @@ import {
   type Primitives,
   tagBytes,
 } from "./types.ts";
+import { NodeNonceKey } from "./node-nonces.ts";
 
 const options = { authTagLength: tagBytes };
 
@@ -180,9 +182,14 @@ export function checkAeadKey(key: Uint8Array, aadPrefix: Uint8Array): void {
 /** The native implementation uses these for HKDF-SHA-256 and SHA-256, too. */
 export const nodePrimitives: Primitives = {
   kind: "node",
+  fipsMode: getFips() === 1,
   aead(key, aadPrefix) {
     checkAeadKey(key, aadPrefix);
     return new NodeAeadKey(key, aadPrefix);
+  },
+  nonces(keys, aadPrefix) {
+    checkAeadKey(keys.subarray(keyBytes), aadPrefix);
+    return new NodeNonceKey(keys, aadPrefix);
   },
   mac(key) {
     checkBytes(key);

@@ -26,13 +26,16 @@ function nativeOrNull(): Primitives | null {
 }
 
 /**
- * Compares one encryption and one MAC from both implementations, because a miscompiled addon is
+ * Compares one nonce, encryption and MAC from both implementations, because a miscompiled addon is
  * worse than none.
  */
 function agrees(one: Primitives, other: Primitives): boolean {
   const [a, b] = [one, other].map((primitives) => {
     const buffer = Buffer.alloc(5 + 12 + 37 + 16 + 32, "strongroom");
     const aead = primitives.aead(buffer.subarray(0, 32), buffer.subarray(0, 3));
+    const nonces = primitives.nonces(buffer.subarray(0, 64), buffer.subarray(0, 3));
+    nonces.deriveMany(buffer, Uint32Array.of(0, 5, 37), 1);
+    nonces.dispose();
     aead.seal(buffer, 0, 5, 37);
     aead.dispose();
     const mac = primitives.mac(buffer.subarray(0, 70));

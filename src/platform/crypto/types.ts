@@ -13,6 +13,10 @@ export const nonceBytes = 12;
 export const tagBytes = 16;
 /** Size of an AES-256 key, and of every key derived with HKDF. */
 export const keyBytes = 32;
+/** Size of the GMAC key and the HMAC key of a `NonceKey` together. */
+export const nonceKeyBytes = 2 * keyBytes;
+/** The part of a nonce that a `NonceKey` replaces. */
+export const derivedNonceBytes = 8;
 /** Maximum size of the static prefix of the authenticated data. */
 export const aadPrefixBytesMax = 256;
 /** Output size of HMAC-SHA-256 and SHA-256. */
@@ -23,11 +27,18 @@ export const openRow = 5;
 
 export interface Primitives {
   readonly kind: "native" | "node";
+  /** True if OpenSSL takes its algorithms from a FIPS provider, as with `--force-fips`. */
+  readonly fipsMode: boolean;
   /**
    * @param key - 32 bytes. Copied, so the caller may zero its buffer immediately.
    * @param aadPrefix - Authenticated before the AAD of every call. Copied. At most 256 bytes.
    */
   aead(key: Uint8Array, aadPrefix: Uint8Array): AeadKey;
+  /**
+   * @param keys - `k1 32 | k2 32`, which are copied.
+   * @param aadPrefix - That of the `AeadKey` that will use the nonces.
+   */
+  nonces(keys: Uint8Array, aadPrefix: Uint8Array): NonceKey;
   /** @param key - A key of any length, which is copied. */
   mac(key: Uint8Array): MacKey;
   /**
@@ -73,6 +84,24 @@ export interface AeadKey {
   /** Decrypts in place. If the tag does not match, zeroes the text and returns false. */
   open(buffer: Uint8Array, at: number, aadLength: number, textLength: number): boolean;
   /** Zeroes and frees the key. Idempotent. */
+  dispose(): void;
+}
+
+/**
+ * Derives nonces from a batch of unencrypted `AeadKey` layouts, each of which has a counter block
+ * in the place of its nonce. With `first` as the counter block of the first layout:
+ *
+ *     digest = GMAC(k1, first, prefix | (aadLength u32 | textLength u32 | AAD | counter | text)*)
+ *     nonce  = HMAC-SHA-256(k2, first | digest)[0, 8) | counter[8, 12)
+ *
+ * Only the first eight bytes of each counter block are written. Throws the same errors as AeadKey.
+ */
+export interface NonceKey {
+  /** For a batch of one layout, whose text is not in the buffer yet. */
+  derive(buffer: Uint8Array, at: number, aadLength: number, text: Uint8Array): void;
+  /** For the batch of `AeadKey.sealMany`. */
+  deriveMany(buffer: Uint8Array, table: Uint32Array, count: number): void;
+  /** Zeroes and frees the keys. Idempotent. */
   dispose(): void;
 }
 

@@ -257,6 +257,9 @@ export interface NativeAddon extends NativeIo, NativeHeap, NativeSocketCalls, En
     source: Uint8Array,
     sourceAt: number,
   ): void;
+  /** See `NonceKey`. `gmac` is an AEAD key, and `hmac` a MAC key. */
+  deriveNonce(gmac: number, hmac: number, buffer: Uint8Array, at: number, aadLength: number, text: Uint8Array): void;
+  deriveNonces(gmac: number, hmac: number, buffer: Uint8Array, table: Uint32Array, count: number): void;
   sealMany(key: number, buffer: Uint8Array, table: Uint32Array, count: number): void;
   open(key: number, buffer: Uint8Array, at: number, aadLength: number, textLength: number): boolean;
   /** Each row is (key, at, aadLength, textLength, opened). Sets `opened` to 1 or 0. */
@@ -320,7 +323,7 @@ export interface NativeAddon extends NativeIo, NativeHeap, NativeSocketCalls, En
   pageOffset(bytes: Uint8Array): number;
 }
 
-const version = 21;
+const version = 22;
 
 /** "-musl" if this process uses the C library of Alpine Linux, which needs its own build. */
 function librarySuffix(): string {

@@ -12,7 +12,6 @@
  * harmless, because only new files are written, and deleting removes only a name.
  * @module
  */
-import { randomBytes } from "node:crypto";
 import type { Dirent } from "node:fs";
 import * as fs from "node:fs/promises";
 import { dirname } from "node:path";
@@ -29,6 +28,7 @@ import {
   type StoredObject,
   within,
 } from "./objects.ts";
+import { systemRandom } from "../crypto/random.ts";
 
 const incoming = ".incoming";
 const sweepEveryMs = 600_000;
@@ -293,7 +293,7 @@ export class DirectoryObjects implements ObjectStore {
   async #create({ root, held, signal }: Call & { root: Pinned }, name: string, bytes: Uint8Array) {
     const { folders, last } = split(name);
     const staging = await this.#incoming(held, root);
-    const temporary = staging.pathOf(randomBytes(12).toString("hex"));
+    const temporary = staging.pathOf(systemRandom.public(12).toString("hex"));
     try {
       {
         await using file = await fs.open(temporary, "wx", 0o600);

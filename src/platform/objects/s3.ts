@@ -5,7 +5,6 @@
  * ListObjectsV2, ListObjectVersions, DeleteObject.
  * @module
  */
-import { hash } from "node:crypto";
 import type { Readable } from "node:stream";
 import type { PutObjectRequest, S3Client } from "@aws-sdk/client-s3";
 import { StrongroomError } from "../../base/errors.ts";
@@ -23,6 +22,7 @@ import {
   type StoredObject,
   within,
 } from "./objects.ts";
+import { md5Of } from "../crypto/md5.ts";
 
 const attemptsMax = 8;
 const pageObjectsMax = 1000;
@@ -99,7 +99,7 @@ export class S3Objects implements ObjectStore {
 
   create(name: string, bytes: Uint8Array, options?: CallOptions): Promise<"created" | "exists"> {
     // A bucket with Object Lock requires a checksum.
-    const body = { Body: bytes, ContentMD5: hash("md5", bytes, "base64"), IfNoneMatch: "*" };
+    const body = { Body: bytes, ContentMD5: md5Of(bytes, "base64"), IfNoneMatch: "*" };
     const request = { ...this.#object(name), ...body, ...this.#at.encryption };
     return this.#call(
       this.#describe("PutObject", name),

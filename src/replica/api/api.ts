@@ -153,6 +153,8 @@ export interface NodeStatus {
   readonly active: Readonly<Record<KeyStatus["purpose"], number>>;
   readonly keys: readonly KeyStatus[];
   readonly primitives: "native" | "node";
+  /** See `Primitives.fipsMode`. */
+  readonly fipsMode?: boolean;
   /** Present if the node replies to writes before they are durable. */
   readonly appendfsync?: "everysec";
   /** The program version. It is empty in an embedded node, and the admin port omits it. */

@@ -5,7 +5,6 @@
  * @module
  */
 
-import { randomBytes } from "node:crypto";
 import type { DescMessage, DescMethod, Message, MessageShape } from "@bufbuild/protobuf";
 import { type CallOptions, ConnectError, createClient } from "@connectrpc/connect";
 import { StrongroomError } from "../../base/errors.ts";
@@ -26,6 +25,7 @@ import { type Plain, toMessage, toPlain } from "./convert.ts";
 import { errorFromWire } from "./errors.ts";
 import type { AdminTarget } from "./find.ts";
 import { transportTo } from "./transport.ts";
+import { systemRandom } from "../../platform/crypto/random.ts";
 
 export { type AdminTarget, findNode } from "./find.ts";
 
@@ -80,7 +80,7 @@ export type AdminClient = { readonly [Name in keyof Methods]: Call<Methods[Name]
 
 /** Generates a new request id. The caller must keep it until the result of the change is known. */
 function drawRequestId(): string {
-  return randomBytes(16).toString("hex");
+  return systemRandom.public(16).toString("hex");
 }
 
 /** True if the request may have reached the node, so that the change may have happened. */

@@ -416,7 +416,7 @@ function queueing(deps: HandlerDeps, changes: Changes): Queueing {
     },
     sendMessage: async (request, context) => {
       const { queue, body, group } = request;
-      const token = request.requestId || random.bytes(16).toString("hex");
+      const token = request.requestId || random.public(16).toString("hex");
       const { applied, value } = await changeQueue(request, context, () =>
         queues().send(askerOf(context), { queue, body, group, token }),
       );

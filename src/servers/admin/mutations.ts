@@ -49,7 +49,7 @@ export class Mutations {
 
   /** The id of a request, or a new one if it has none. */
   idOf(given: string): string {
-    if (given === "") return this.#random.bytes(idBytes).toString("hex");
+    if (given === "") return this.#random.public(idBytes).toString("hex");
     if (idPattern.test(given)) return given;
     throw new StrongroomError(
       "ADMIN_REQUEST_INVALID",

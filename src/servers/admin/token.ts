@@ -45,17 +45,17 @@ function readToken(path: string): string | null {
 }
 
 /**
- * Returns the token in a file, creating it if necessary. Only the holder of the folder's lock may
- * call it.
+ * Returns the read token in a file, creating it if necessary. Only the holder of the folder's lock
+ * may call it.
  * @throws ADMIN_TOKEN_UNSAFE.
  */
 export function keepToken(disk: Disk, random: Random, path: string): string {
-  return readToken(path) ?? drawToken(disk, random, path);
+  return readToken(path) ?? drawToken(disk, random, path, "read-token");
 }
 
 /** Writes a new token to a file. Only the holder of the folder's lock may call it. */
-export function drawToken(disk: Disk, random: Random, path: string): string {
-  const token = random.bytes(tokenBytes).toString("hex");
+export function drawToken(disk: Disk, random: Random, path: string, purpose: "admin-token" | "read-token" = "admin-token"): string {
+  const token = random.secret(tokenBytes, purpose).toString("hex");
   disk.replaceFile(path, Buffer.from(`${token}\n`));
   return token;
 }

@@ -4,11 +4,11 @@
  * Developer Guide, "Message metadata".)
  * @module
  */
-import { hash } from "node:crypto";
 import { invalid, SqsError } from "./errors.ts";
 import type { SqsRequest } from "./protocol/http.ts";
 import { blob, type Input, list, structure, text } from "./protocol/shapes.ts";
 import { notXml } from "./protocol/xml.ts";
+import { md5Of } from "../../platform/crypto/md5.ts";
 
 const valueMembers = {
   DataType: text,
@@ -88,7 +88,7 @@ export function attributesDigest(attributes: readonly Attribute[]): string | und
     Buffer.of(isBinary(one[1]) ? 2 : 1),
     ...counted(valueBytes(one)),
   ]);
-  return hash("md5", Buffer.concat(parts));
+  return md5Of(Buffer.concat(parts));
 }
 
 /** The attributes in the form used in replies, or undefined if there are none. */

@@ -28,7 +28,7 @@ export class Ids {
   /** 32 hex digits. */
   next(): string {
     if (this.at === this.pool.length) {
-      this.pool = this.random.bytes(256 * idBytes);
+      this.pool = this.random.public(256 * idBytes);
       this.at = 0;
     }
     this.at += idBytes;

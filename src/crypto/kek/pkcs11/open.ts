@@ -65,7 +65,7 @@ class Pkcs11Kms implements RemoteKms {
   }
 
   async wrap(dek: Uint8Array, binding: Uint8Array): Promise<Uint8Array> {
-    const iv = this.#deps.random.bytes(ivBytes);
+    const iv = this.#deps.random.public(ivBytes, dek, binding);
     const sealed = await this.#call({ operation: "encrypt", iv, aad: binding, input: dek });
     if (sealed.length !== wrapBytes - 1)
       throw new StrongroomError("KEK_UNSUITABLE", "the token uses an unsupported form of AES-GCM");
@@ -104,7 +104,7 @@ class Pkcs11Kms implements RemoteKms {
    */
   async #roundTrip(): Promise<void> {
     const binding = Buffer.alloc(1);
-    const iv = this.#deps.random.bytes(ivBytes);
+    const iv = this.#deps.random.public(ivBytes);
     const sample = Buffer.alloc(dekBytes);
     const sealed = await this.#call({ operation: "encrypt", iv, aad: binding, input: sample });
     const used = sealed.subarray(0, ivBytes);

@@ -103,7 +103,7 @@ export class BackupRig {
       const original = await reader.record(number);
       const [{ key }] = await reader.keysOf(original.header.writerEpoch);
       const { header, content } = change(original);
-      const salted = { ...header, salt: systemRandom.bytes(recordSaltBytes) };
+      const salted = { ...header, salt: systemRandom.public(recordSaltBytes) };
       const bytes = sealRecord(source.primitives, key as Buffer, salted, content);
       await this.objects.delete(recordName(name, number));
       await this.objects.create(recordName(name, number), bytes);

@@ -60,7 +60,7 @@ export class Sessions {
   }
 
   createToken(): string {
-    const token = this.#random.bytes(32).toString("hex");
+    const token = this.#random.secret(32, "console-link").toString("hex");
     this.#tokens.set(digest(token), this.#clock.sinceBootMs());
     for (const old of [...this.#tokens.keys()].slice(0, -sessionLimits.countMax))
       this.#tokens.delete(old);
@@ -97,8 +97,8 @@ export class Sessions {
 
   /** Starts a session. If the owner has too many, it replaces the oldest. */
   begin(isOperator: boolean, user: User | null): { session: Session; cookie: string } {
-    const cookie = this.#random.bytes(32).toString("hex");
-    const path = `/session/${this.#random.bytes(16).toString("hex")}/`;
+    const cookie = this.#random.secret(32, "console-session").toString("hex");
+    const path = `/session/${this.#random.secret(16, "console-path").toString("hex")}/`;
     const beganMs = this.#clock.sinceBootMs();
     const times = { beganMs, usedMs: beganMs };
     const session = { path, isOperator, cookieDigest: digest(cookie), ...times, login: null };

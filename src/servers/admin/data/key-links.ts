@@ -59,7 +59,7 @@ export class KeyLinks {
     this.#removeExpired();
     const own = [...this.#links].filter(([, link]) => link.owner === owner);
     const same = own.find(([, link]) => link.database === database && link.key.equals(key));
-    const token = same?.[0] ?? this.#random.bytes(16).toString("hex");
+    const token = same?.[0] ?? this.#random.secret(16, "console-handle").toString("hex");
     let bytes = key.length;
     for (const [newer, [old, link]] of own.reverse().entries()) {
       bytes += link.key.length;

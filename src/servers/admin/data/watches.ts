@@ -102,7 +102,7 @@ export class Watches {
     if (this.#all.size >= countMax || own.length >= ofUserMax)
       throw new StrongroomError("ADMIN_BUSY", "too many feeds are open");
     const connection = new CallConnection(server, user, actor.address, replyLimits);
-    const id = server.host.random.bytes(16).toString("hex");
+    const id = server.host.random.secret(16, "console-handle").toString("hex");
     const watch = { owner: user.name, command, connection, cancelExpiry() {} };
     this.#all.set(id, watch);
     this.#renew(server, id, watch);

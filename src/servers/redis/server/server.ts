@@ -186,7 +186,7 @@ export class RedisServer implements ConnectionServer {
     this.table = makeTable(options.commands, ownCommands, options.settings.renames);
     this.tracking = new ClientTracking(this);
     this.users = isSentinel ? sentinelUsers(this) : options.engine.users;
-    this.runId = options.host.random.bytes(20).toString("hex");
+    this.runId = options.host.random.public(20).toString("hex");
     this.startMs = this.nowMs = options.host.clock.nowMs();
     this.settings = makeSettings(this, options.settings);
     this.sample();

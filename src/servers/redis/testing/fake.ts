@@ -27,6 +27,7 @@ import type { Host } from "../host.ts";
 import { RedisServer } from "../server/server.ts";
 import { FakeSlots } from "./slots.ts";
 import { FakeUsers } from "./users.ts";
+import { randomOf } from "../../../platform/testing/random.ts";
 
 interface Pending {
   readonly client: Client;
@@ -271,7 +272,7 @@ class FakeHost implements Host {
     monotonicMs: () => this.ms,
     sinceBootMs: () => this.ms,
   };
-  readonly random = { bytes: (length: number) => Buffer.alloc(length, 7) };
+  readonly random = randomOf((length: number) => Buffer.alloc(length, 7));
 
   sha256(data: Uint8Array): Buffer {
     return createHash("sha256").update(data).digest();

@@ -22,6 +22,7 @@ import { uuidOf } from "../host.ts";
 import { type Input, integer, list, map, structure, text } from "../protocol/shapes.ts";
 import { type Attributes, messageBytesMax } from "../settings.ts";
 import { batchResult, checkBatch, onlyResult, runEntries } from "./batch.ts";
+import { md5Of } from "../../../platform/crypto/md5.ts";
 
 const members = {
   MessageBody: text,
@@ -78,7 +79,7 @@ function checkEntry(call: Call, isFifo: boolean, settings: Attributes, entry: En
   const attributes = checkMessageAttributes(entry.MessageAttributes);
   const trace = checkSystemAttributes(entry.MessageSystemAttributes);
   const token = isFifo ? given || hash("sha256", body) : undefined;
-  const md5 = hash("md5", body);
+  const md5 = md5Of(body);
   const kept = attributes.length === 0 ? undefined : attributes;
   const stored = trace ?? traceInHeaders(context.headers);
   const envelope = { md5, sender: caller.keyId, token, trace: stored, attributes: kept };

@@ -125,8 +125,8 @@ function accessKeyOperations({ engine, host }: Parts) {
   return {
     async createAccessKey(owner: string) {
       // Like AWS's: 20 and 40 characters, here with 80 and 240 random bits.
-      const id = `SRAK${Array.from(host.random.bytes(16), (byte) => base32[byte & 31]).join("")}`;
-      const bytes = host.random.bytes(30);
+      const id = `SRAK${Array.from(host.random.public(16), (byte) => base32[byte & 31]).join("")}`;
+      const bytes = host.random.secret(30, "access-key");
       const key = { id, secret: bytes.toString("base64"), createdMs: host.clock.nowMs() };
       bytes.fill(0);
       await users

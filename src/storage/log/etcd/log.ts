@@ -66,7 +66,7 @@ const cleanupsPerCheck = 5;
 
 /** Each kind of request has its own connection, so that none delays the renewals on `control`. */
 function openChannels({ servers, random, limits }: EtcdLogOptions) {
-  const first = random.bytes(1).readUInt8();
+  const first = random.public(1).readUInt8();
   const open = (timeoutMsMin = 0): EtcdChannel => new EtcdChannel(servers, first, timeoutMsMin);
   const openWithTimeout = (): EtcdChannel => open(limits.validMs / 2);
   return {

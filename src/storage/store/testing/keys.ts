@@ -40,7 +40,7 @@ export class TestKeys implements StorageKeys {
   derive(keyId: number, salt: Uint8Array, node16: number, epoch: number): Buffer {
     this.derived.push(`${keyId}:${Buffer.from(salt).toString("hex")}`);
     const info = Buffer.from(`storage|${keyId}|${node16}|${epoch}`);
-    return loadPrimitives("node").hkdf(this.dek(keyId), salt, info, 32);
+    return loadPrimitives("node").hkdf(this.dek(keyId), salt, info, 96);
   }
 
   macKey(keyId: number, kind: string): Buffer {

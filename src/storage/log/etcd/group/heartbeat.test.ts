@@ -7,6 +7,7 @@ import type { TransactionResult } from "../client/responses.ts";
 import { GroupKeys } from "../format/keys.ts";
 import { decodeLiveness } from "../format/liveness.ts";
 import { Heartbeat } from "./heartbeat.ts";
+import { randomOf } from "../../../../platform/testing/random.ts";
 
 const validMs = 2000;
 
@@ -37,7 +38,7 @@ function create(time: FakeTime): { heartbeat: Heartbeat; published: () => number
     channel: { transact } as unknown as EtcdChannel,
     keys: new GroupKeys("/test"),
     clock: time.clock,
-    random: { bytes: (length) => Buffer.alloc(length, ++ids) },
+    random: randomOf((length) => Buffer.alloc(length, ++ids)),
     self: { nodeId: "A", peerAddress: "", clientAddress: "" },
     livenessKeys: null,
     validMs,

@@ -168,7 +168,7 @@ export class Heartbeat {
     this.createRevision = 0;
     this.revision = 0;
     this.sent = never;
-    this.incarnation = this.deps.random.bytes(incarnationBytes).toString("hex");
+    this.incarnation = this.deps.random.public(incarnationBytes).toString("hex");
   }
 
   /**

@@ -142,7 +142,7 @@ export class EtcdLeader {
     const { view, heartbeat, random } = this.deps;
     if (this.trying || this.term !== 0) return false;
     this.trying = true;
-    this.jitterMs = (random.bytes(1).readUInt8() / 256) * jitterShareMax * this.deps.validMs;
+    this.jitterMs = (random.public(1).readUInt8() / 256) * jitterShareMax * this.deps.validMs;
     try {
       const { incarnation, revision } = view.leader;
       const won = incarnation === heartbeat.incarnation && revision !== this.endedTerm;

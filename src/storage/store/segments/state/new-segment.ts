@@ -38,7 +38,7 @@ export function newSegment(
     keyId: active.keyId,
     node16: active.node16,
     epoch: clear ? 0 : active.epoch,
-    salt: random.bytes(saltBytes),
+    salt: random.public(saltBytes),
     chainNumber: chain.number,
     chainMac: Buffer.from(chain.mac),
   };

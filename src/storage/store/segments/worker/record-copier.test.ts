@@ -55,7 +55,7 @@ function write(puts: number, under = 5): void {
     epoch: 1,
     header: Buffer.alloc(4096, 1),
     chainMac: Buffer.alloc(32, 4),
-    subkey: Buffer.alloc(32, 2),
+    subkey: Buffer.alloc(96, 2),
     macKey: Buffer.alloc(32, 3),
     sealsMax: 1 << 20,
   };

@@ -24,7 +24,7 @@ export const genpass = command({
     const bits = args.count === 0 ? 256 : args.long(0);
     if (bits < 1 || bits > bitsMax) throw new CommandError(badBits);
     const digits = Math.ceil(bits / 4);
-    const random = server.host.random.bytes(Math.ceil(digits / 2));
+    const random = server.host.random.secret(Math.ceil(digits / 2), "password");
     reply.bulkText(random.toString("hex").slice(0, digits));
   },
 });
