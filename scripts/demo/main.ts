@@ -20,7 +20,13 @@ import { initialData, mail, traffic } from "./shop.ts";
 const startMsMax = 120_000;
 const trafficEveryMs = 400;
 /** These come with any temporary setup. The console's checklist shows them as accepted. */
-const acceptedRisks = ["kek-on-same-disk", "backup-on-data-disk", "no-password", "no-drill"];
+const acceptedRisks = [
+  "kek-on-same-disk",
+  "backup-on-data-disk",
+  "state-on-data-disk",
+  "no-password",
+  "no-drill",
+];
 const program = join(import.meta.dirname, "../strongroom.sh");
 
 /** Hazard: the user's own settings could point the demo at a real backup, cluster or KEK. */

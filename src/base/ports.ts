@@ -16,9 +16,18 @@ export interface Clock {
 
 /** Secrets that are shown to different parties, or outlive each other, need different purposes. */
 type SecretPurpose =
-  | "kek" | "kek-check" | `${"storage" | "log" | "index" | "peer" | "unencrypted-index"}-key`
-  | "backup-key" | "part-key" | "part-nonces" | "admin-token" | "read-token"
-  | `console-${"link" | "session" | "path" | "handle"}` | "access-key" | "password" | "hash-seed";
+  | "kek"
+  | "kek-check"
+  | `${"storage" | "log" | "index" | "peer" | "unencrypted-index"}-key`
+  | "backup-key"
+  | "part-key"
+  | "part-nonces"
+  | "admin-token"
+  | "read-token"
+  | `console-${"link" | "session" | "path" | "handle"}`
+  | "access-key"
+  | "password"
+  | "hash-seed";
 
 /** Cryptographically secure random bytes, each time in a new, unshared buffer. */
 export interface Random {

@@ -1,6 +1,6 @@
 /**
- * `forget` accepts a data directory that was replaced or emptied on purpose, which the node would
- * otherwise refuse to start with. It changes only the state directory.
+ * `forget` accepts a data directory that was replaced, rolled back or emptied on purpose, which the
+ * node would otherwise refuse to start with. It changes only the state directory.
  * @module
  */
 import type { Command } from "commander";
@@ -12,7 +12,7 @@ import { settingsOf } from "./settings/read.ts";
 
 export function addForget(program: Command, context: CliContext): void {
   addPlaces(program.command("forget"))
-    .summary("accept a different database in a data directory")
+    .summary("accept a different database, or an older copy, in a data directory")
     .description(
       "Forgets which database the data directory contained. The next start accepts any " +
         "database there and remembers it. Use it after you restored or moved data on purpose. " +

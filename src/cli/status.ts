@@ -80,7 +80,13 @@ export function renderStatus(status: NodeStatus): string[] {
   return [...lines, "", ...renderTable([["key", "purpose", "state", "records", "size"], ...keys])];
 }
 
-function cryptographyOf({ primitives, fipsMode }: { primitives: string; fipsMode?: boolean }): string {
+function cryptographyOf({
+  primitives,
+  fipsMode,
+}: {
+  primitives: string;
+  fipsMode?: boolean;
+}): string {
   const name = primitives === "native" ? "native addon" : "node:crypto";
   return fipsMode === true ? `${name}, with OpenSSL in FIPS mode` : name;
 }

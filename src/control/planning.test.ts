@@ -4,6 +4,7 @@ import { describe, expect, test } from "vitest";
 import type { KeyId } from "../base/brand.ts";
 import { Keystore } from "../crypto/keystore.ts";
 import { nodePrimitives } from "../platform/crypto/node.ts";
+import { randomOf } from "../platform/testing/random.ts";
 import { moveToKeystore, unwrapAll, unwrapDek, wrapBinding, wrapDek, wrappedDeks } from "./deks.ts";
 import { planStart } from "./guards.ts";
 import { documentOf } from "./keyring-file.ts";
@@ -23,7 +24,6 @@ import { nextStep } from "./start.ts";
 import { ControlState } from "./state.ts";
 import { add, Cluster, cluster, key, nodeA, wrappedKeysOf } from "./testing/cluster.ts";
 import { deps, TestKek, testRandom } from "./testing/world.ts";
-import { randomOf } from "../platform/testing/random.ts";
 
 const kek = new TestKek(3);
 

@@ -79,7 +79,13 @@ export class SessionStarts {
   contains(appliedIndex: number, { index, session }: Position): boolean {
     if (index === 0) return true;
     if (index > appliedIndex) return false;
-    const start = [...this.rows.values()].flat().findLast((one) => one.index <= index);
-    return start !== undefined && positionAt(index, start.session).session === session;
+    return this.positionOf(index)?.session === session;
+  }
+
+  /** The position of an entry that has been applied, or null if it is older than the table. */
+  positionOf(index: number): Position | null {
+    const row = [...this.rows.values()].findLast(([first]) => first.index <= index);
+    const start = row?.findLast((one) => one.index <= index);
+    return start === undefined ? null : positionAt(index, start.session);
   }
 }

@@ -9,7 +9,13 @@
  * @module
  */
 import { assert } from "../base/assert.ts";
-import { type AeadKey, keyBytes, type NonceKey, nonceKeyBytes, type Primitives } from "../platform/crypto/primitives.ts";
+import {
+  type AeadKey,
+  keyBytes,
+  type NonceKey,
+  nonceKeyBytes,
+  type Primitives,
+} from "../platform/crypto/primitives.ts";
 
 /** The encryption key, followed by the keys of `Primitives.nonces`. Readers need only the first. */
 export const sealingKeysBytes = keyBytes + nonceKeyBytes;

@@ -49,5 +49,7 @@ test("nonce: identities out of range and counts beyond four bytes fail an assert
     expect(() => new NonceCounter(wrong, 2 ** 31)).toThrow(AssertionError);
   expect(() => new NonceCounter(writer, 0)).toThrow(AssertionError);
   expect(() => new NonceCounter(writer, 2 ** 32)).toThrow(AssertionError);
-  expect(() => new NonceCounter(writer, 2 ** 31).write(Buffer.alloc(12), 1)).toThrow(AssertionError);
+  expect(() => new NonceCounter(writer, 2 ** 31).write(Buffer.alloc(12), 1)).toThrow(
+    AssertionError,
+  );
 });

@@ -30,7 +30,9 @@ function seal(sealer: BatchSealer, batch: readonly Message[]): string[] {
   });
   const buffer = Buffer.concat(layouts);
   sealer.sealMany(buffer, Uint32Array.from(table), batch.length);
-  return batch.map(({ aad }, n) => buffer.toString("hex", table[3 * n] + aad.length, table[3 * n + 3]));
+  return batch.map(({ aad }, n) =>
+    buffer.toString("hex", table[3 * n] + aad.length, table[3 * n + 3]),
+  );
 }
 
 /** Encrypts alternating AADs and texts as the first batch of a new process. */
@@ -50,12 +52,16 @@ function noncesOf(primitives: Primitives, [prefix, ...parts]: readonly Buffer[])
 const zeros = (...lengths: number[]): Buffer[] => lengths.map((length) => Buffer.alloc(length));
 
 for (const kind of ["node", "native"] as const)
-  describe(`resumed twice, ${kind} primitives`, { tags: kind === "native" ? ["addon"] : [] }, () => {
+  describe(`resumed twice, ${kind} primitives`, {
+    tags: kind === "native" ? ["addon"] : [],
+  }, () => {
     const primitives = loadPrimitives(kind === "node" ? kind : undefined);
 
     test("batches that differ in any one byte, or in a length, share no nonce", () => {
       const parts = zeros(19, 56, 100, 0, 0, 56, 33);
-      const all = [parts, zeros(19, 55, 101, 0, 0, 56, 33), parts.slice(0, 5)].flatMap((one) => noncesOf(primitives, one));
+      const all = [parts, zeros(19, 55, 101, 0, 0, 56, 33), parts.slice(0, 5)].flatMap((one) =>
+        noncesOf(primitives, one),
+      );
       for (const part of parts)
         for (let at = 0; at < part.length; at++) {
           part[at] = 1;
@@ -72,7 +78,9 @@ for (const kind of ["node", "native"] as const)
 
     test("batches of any size get the nonces of the reference implementation", () => {
       for (const length of [1, 500, 1023, 1024, 1025, 8191, 8192, 70_000]) {
-        const parts = Array.from({ length: 41 }, (_, n) => Buffer.alloc(n % 2 || n === 0 ? 56 : length, `${n}xyz`));
+        const parts = Array.from({ length: 41 }, (_, n) =>
+          Buffer.alloc(n % 2 || n === 0 ? 56 : length, `${n}xyz`),
+        );
         expect(noncesOf(primitives, parts)).toEqual(noncesOf(loadPrimitives("node"), parts));
       }
     });
@@ -83,7 +91,11 @@ for (const kind of ["node", "native"] as const)
         const derived = primitives.hkdf(hex(ikm), hex(salt), hex(info), 96);
         const sealer = new BatchSealer(primitives, derived, hex(aad_prefix));
         const rows: Record<string, string>[] = messages;
-        const batch = rows.map((one) => ({ aad: hex(one.aad), counter: hex(one.counter), text: hex(one.text) }));
+        const batch = rows.map((one) => ({
+          aad: hex(one.aad),
+          counter: hex(one.counter),
+          text: hex(one.text),
+        }));
         const expected = rows.map(({ nonce, sealed }) => nonce + sealed);
         expect(seal(sealer, batch)).toEqual(expected);
         if (batch.length > 1) continue;
@@ -97,8 +109,15 @@ for (const kind of ["node", "native"] as const)
     test("a layout outside the buffer and a disposed key are refused without any change", () => {
       const nonces = primitives.nonces(keys.subarray(32), Buffer.alloc(0));
       const buffer = Buffer.alloc(60);
-      for (const row of [[33, 0, 0], [0, 33, 0], [0, 0, 33], [2 ** 32 - 1, 1, 0]])
-        expect(() => nonces.deriveMany(buffer, Uint32Array.of(0, 0, 0, ...row), 2)).toThrow(RangeError);
+      for (const row of [
+        [33, 0, 0],
+        [0, 33, 0],
+        [0, 0, 33],
+        [2 ** 32 - 1, 1, 0],
+      ])
+        expect(() => nonces.deriveMany(buffer, Uint32Array.of(0, 0, 0, ...row), 2)).toThrow(
+          RangeError,
+        );
       expect(() => nonces.deriveMany(buffer, Uint32Array.of(0, 0, 0), 2)).toThrow(RangeError);
       expect(() => nonces.derive(buffer, 1, 0, Buffer.alloc(32))).toThrow(RangeError);
       nonces.dispose();
@@ -123,10 +142,16 @@ test("resumed twice: a KEK wraps different keys and bindings with different nonc
 
 test("random: every source counts, a failing one is fatal, and long results do not repeat", () => {
   const draw = (first: number, second: number, moment: string): string => {
-    const generators = [first, second].map((byte) => (target: Buffer) => target.writeUInt8(byte) && target.fill(byte));
-    return randomFrom({ generators, moment: () => moment }).secret(16, "kek").toString("hex");
+    const generators = [first, second].map(
+      (byte) => (target: Buffer) => target.writeUInt8(byte) && target.fill(byte),
+    );
+    return randomFrom({ generators, moment: () => moment })
+      .secret(16, "kek")
+      .toString("hex");
   };
-  expect(new Set([draw(1, 1, "a"), draw(2, 1, "a"), draw(1, 2, "a"), draw(1, 1, "b")]).size).toBe(4);
+  expect(new Set([draw(1, 1, "a"), draw(2, 1, "a"), draw(1, 2, "a"), draw(1, 1, "b")]).size).toBe(
+    4,
+  );
   expect(() => draw(1, 256, "a")).toThrow(RangeError);
   const blocks = systemRandom.public(20_000).toString("hex").match(/.{32}/g);
   expect(new Set(blocks).size).toBe(1250);

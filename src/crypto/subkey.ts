@@ -12,8 +12,8 @@
  */
 import { assert, assertInteger } from "../base/assert.ts";
 import type { Primitives } from "../platform/crypto/primitives.ts";
-import type { Writer } from "./nonce.ts";
 import { sealingKeysBytes } from "./batch-sealer.ts";
+import type { Writer } from "./nonce.ts";
 
 /** The use of a subkey, which derives from the DEK with that purpose. */
 export type SubkeyUse = "storage" | "log";

@@ -246,7 +246,9 @@ function sealingSuite(primitives: Primitives): void {
   keystore.add(8, "storage", counting(32, 1));
   keystore.add(9, "log", counting(32, 2));
   const opens = (at: SubkeyPlace, aadPrefix: Buffer, sealed: Buffer) =>
-    primitives.aead(keystore.derive(at).subarray(0, 32), aadPrefix).open(Buffer.from(sealed), 0, 52, text.length);
+    primitives
+      .aead(keystore.derive(at).subarray(0, 32), aadPrefix)
+      .open(Buffer.from(sealed), 0, 52, text.length);
 
   test("integrity: every flipped bit of a record, its header or its envelope is refused", () => {
     const sealed = sealOne(primitives, text);

@@ -188,6 +188,7 @@ export class KeyRequests {
           changed = executor.accepted;
           if (changed) plan.accepted?.();
         });
+        await replica.notePosition(index);
         return { appliedIndex: before === 0 ? index : before, changed };
       } catch (error) {
         // The entry was a no-op, because an earlier failed entry took its place in the session.

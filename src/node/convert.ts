@@ -24,6 +24,8 @@ import { tidySnapshots } from "./open-member.ts";
 /** A locked data directory. Each call closes the group that the previous call opened. */
 export interface StoppedNode {
   readonly system: NodeSystem;
+  /** See `KnownData.forgetPosition`. */
+  forgetPosition(): void;
   /** Opens the group with the state of its store. */
   withStore(): Promise<Replica>;
   /** Opens the group like a single node, which replays the log and registers. */
@@ -68,6 +70,7 @@ export async function attach(stopped: StoppedNode): Promise<Position> {
     disk.unlink(`${keyringGroup(dataDir).log}/${manifestName}`);
     disk.syncDirectory(keyringGroup(dataDir).log);
   }
+  stopped.forgetPosition();
   tidyLog(stopped.system);
   return (await stopped.withStore()).position;
 }
@@ -89,6 +92,7 @@ export async function detach(stopped: StoppedNode): Promise<Position> {
     if (position.index === 0) throw new StrongroomError("DATA_DIR_EMPTY", "its store is empty");
     const { text } = engine.slots;
     if (text !== allSlots) throw new StrongroomError("DETACH_SEVERAL_GROUPS", `slots ${text}`);
+    stopped.forgetPosition();
     await rewindKeyringFile(member);
     tidySnapshots(stopped.system);
     createSegmentLog(disk, keyringGroup(dataDir).log, place, position.index + 1);

@@ -121,14 +121,14 @@ test("known: a data directory that was deleted is created again, with an alarm",
   expect(await read(disk)).toBe("DATA_DIR_EXCHANGED");
 });
 
-test("known: an old copy, a copy elsewhere and a moved directory are served", async () => {
+test("known: an old copy is served only at another path or with another state", async () => {
   const disk = new MemoryDisk();
   await write(disk, "old");
   copy(disk, "/data", "/saved");
   await write(disk, "new");
   remove(disk, "/data");
   copy(disk, "/saved", "/data");
-  expect(await read(disk)).toMatch("old");
+  expect(await read(disk)).toBe("DATA_DIR_ROLLED_BACK");
   expect(await read(disk, { dataDir: "/saved" })).toMatch("old");
   expect(await read(disk, { stateDir: "/elsewhere" })).toMatch("old");
 });

@@ -1,7 +1,8 @@
 /**
- * Records which cluster a data directory holds, in a place outside that directory. The files of
- * another database under the same KEK are all authentic, so nothing in the directory itself can
- * reveal that it was swapped or emptied. See "State directory" in docs/formats/files.md.
+ * Records which cluster a data directory holds, and how far a single node's log has come, in a
+ * place outside that directory. The files of an old copy, or of another database under the same
+ * KEK, are all authentic, so nothing in the directory itself can reveal that it was rolled back,
+ * swapped or emptied. See "State directory" in docs/formats/files.md.
  *
  * Hazard: a crash during the first start. The record therefore names the new cluster before the
  * first database file is written, and is marked `new` until that file is durable. Until then, an
@@ -13,6 +14,8 @@ import { join, resolve } from "node:path";
 import type { Alarm } from "../base/alarm.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Disk, FileLock } from "../base/ports.ts";
+import { TurnQueue } from "../base/turn-queue.ts";
+import { describePosition, type Position } from "../control/positions.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
 import { isUsed } from "../replica/api/data-directory.ts";
 import { defaultStateDir, stateFolderOf, whereStateUsable } from "./state-directory.ts";
@@ -41,11 +44,16 @@ interface KnownRecord {
   readonly new: boolean;
   /** True if the database has encryption keys. If so, the node refuses to open it without them. */
   readonly encrypted: boolean;
+  /** An entry that is durable in a single node's log or store. */
+  readonly position?: Position | undefined;
 }
 
 function recordFile(folder: string): string {
   return join(folder, "data.json");
 }
+
+const isPosition = ({ index, session }: Position): boolean =>
+  Number.isSafeInteger(index) && index > 0 && /^[0-9a-f]{16}$/.test(session);
 
 function readRecord(disk: Disk, folder: string): KnownRecord | null {
   const path = recordFile(folder);
@@ -55,11 +63,12 @@ function readRecord(disk: Disk, folder: string): KnownRecord | null {
   if (status.kind !== "file" || status.bytes > recordBytesMax) throw corrupted;
   try {
     const read = JSON.parse(disk.readFile(path).toString("utf8"));
-    const { version, cluster, nodeId, new: fresh, encrypted } = read;
+    const { version, cluster, nodeId, new: fresh, encrypted, position } = read;
     const flags = typeof fresh === "boolean" && typeof encrypted === "boolean";
-    const known = version === recordVersion && flags;
+    const known =
+      version === recordVersion && flags && (position === undefined || isPosition(position));
     if (known && typeof nodeId === "string" && /^[0-9a-f]{32}$/.test(cluster))
-      return { cluster, nodeId, new: fresh, encrypted };
+      return { cluster, nodeId, new: fresh, encrypted, position };
   } catch (error) {
     if (!(error instanceof SyntaxError || error instanceof TypeError)) throw error;
   }
@@ -101,6 +110,8 @@ export class KnownData {
   private readonly dataDir: string;
   private readonly folder: string;
   private readonly lock: FileLock;
+  private readonly turns = new TurnQueue();
+  private isReleased = false;
   private record: KnownRecord | null;
 
   private constructor(disk: Disk, stateDir: string, dataDir: string, realDataDir: string) {
@@ -134,7 +145,13 @@ export class KnownData {
   }
 
   release(): void {
+    this.isReleased = true;
     this.lock.release();
+  }
+
+  /** Like `release`, but first lets the calls of `notePosition` finish. */
+  close(): Promise<void> {
+    return this.turns.run(async () => this.release());
   }
 
   /** The node that first served the database, or null if none is recorded. */
@@ -184,8 +201,39 @@ export class KnownData {
   confirm(database: DatabaseIdentity): void {
     const { record, dataDir } = this;
     checkSame(record, dataDir, database);
-    const found = recordOf(database, false);
+    const found = { ...recordOf(database, false), position: record?.position };
     if (record === null || record.new || record.encrypted !== found.encrypted) this.write(found);
+  }
+
+  /**
+   * Compares a single node's history with the recorded position. Its index is not enough, because a
+   * copy that has run elsewhere can have a longer log.
+   * @throws DATA_DIR_ROLLED_BACK unless `isInHistory` accepts the position.
+   */
+  requirePosition(isInHistory: (position: Position) => boolean): void {
+    const position = this.record?.position;
+    if (position === undefined || isInHistory(position)) return;
+    throw new StrongroomError(
+      "DATA_DIR_ROLLED_BACK",
+      `${this.dataDir} lacks ${describePosition(position)}`,
+    );
+  }
+
+  /** See `NodeContext.notePosition`. @throws the disk's errors. */
+  notePosition(position: Position): Promise<void> {
+    return this.turns.run(async () => {
+      const { record } = this;
+      if (record === null || this.isReleased || position.index <= (record.position?.index ?? 0))
+        return;
+      const next = { ...record, position };
+      await this.disk.replaceFileAsync(recordFile(this.folder), this.encode(next));
+      this.record = next;
+    });
+  }
+
+  /** A cluster member has no position here, because a recovery may discard its last entries. */
+  forgetPosition(): void {
+    if (this.record?.position !== undefined) this.write({ ...this.record, position: undefined });
   }
 
   /**
@@ -208,11 +256,14 @@ export class KnownData {
     return join(this.folder, "progress");
   }
 
-  private write(record: KnownRecord): void {
+  private encode(record: KnownRecord): Buffer {
     const value = { version: recordVersion, directory: this.dataDir, ...record };
-    const text = `${JSON.stringify(value, null, 2)}\n`;
+    return Buffer.from(`${JSON.stringify(value, null, 2)}\n`);
+  }
+
+  private write(record: KnownRecord): void {
     whereStateUsable(this.stateDir, () =>
-      this.disk.replaceFile(recordFile(this.folder), Buffer.from(text)),
+      this.disk.replaceFile(recordFile(this.folder), this.encode(record)),
     );
     this.record = record;
   }

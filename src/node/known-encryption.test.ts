@@ -5,9 +5,9 @@ import { expect, test } from "vitest";
 import { readKeyringFile } from "../control/keeper.ts";
 import { systemRandom } from "../platform/crypto/random.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { randomOf } from "../platform/testing/random.ts";
 import { rewriteFile } from "../storage/store/testing/faults.ts";
 import { fresh, openTestNode } from "./testing/harness.ts";
-import { randomOf } from "../platform/testing/random.ts";
 
 /** A disk with a database in clear of this cluster. */
 async function forged(cluster: Buffer): Promise<MemoryDisk> {

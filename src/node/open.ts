@@ -48,7 +48,7 @@ import {
   openKeyMaterial,
   type Rebuild,
 } from "./key-material.ts";
-import { claimKnown } from "./known-database.ts";
+import { claimKnown, type KnownData } from "./known-database.ts";
 import { type OpenedGroup, openGroup } from "./open-group.ts";
 import { type Joined, MemberOpening, removeLeftovers } from "./open-member.ts";
 import { ServingNode, type StrongroomNode } from "./serving-node.ts";
@@ -108,6 +108,7 @@ class Opening {
   private readonly system: NodeSystem;
   private readonly closers: Close[];
   private trust: ClusterTrust | null = null;
+  private known: KnownData | null = null;
   private served = false;
   private backupAnswers = false;
   /** True once the node is closing, which cancels any open in progress. */
@@ -143,7 +144,8 @@ class Opening {
     const kekSet = await (awaitsRevoked ? waitForKek(opening, waiting) : opening());
     closers.push(() => kekSet.close());
     const known = claimKnown(disk, options, alarm);
-    closers.push(() => known.release());
+    this.known = known;
+    closers.push(() => known.close());
     const lock = lockDirectory(disk, options.dataDir);
     closers.push(() => (this.served ? lock.release() : lock.undo()));
     refuseUnfinished(disk, options.dataDir);
@@ -253,7 +255,11 @@ class Opening {
       const { trust } = this;
       trust?.use(material);
       const keys = { identity, kekSet, keystore, keeper, macs, trust, keyTurns: new TurnQueue() };
-      const group = await openGroup({ ...system, ...keys }, keyringGroup(options.dataDir));
+      const notePosition = trust === null ? this.known?.notePosition.bind(this.known) : undefined;
+      const group = await openGroup(
+        { ...system, ...keys, notePosition },
+        keyringGroup(options.dataDir),
+      );
       closers.push(() => group.close());
       // A member that reopens its group must not fail because its store has grown.
       if (!this.served) this.checkDeadline(group.replica.store.stats().bytes);
@@ -284,6 +290,7 @@ class Opening {
     };
     return {
       system: this.system,
+      forgetPosition: () => this.known?.forgetPosition(),
       withStore: async () => {
         const opened = await open();
         await this.restore(opened);
@@ -323,6 +330,7 @@ class Opening {
     const { log, control, store } = replica;
     await checkLogMatchesStore(log, store.durable, control.deps.sha256);
     checkLogLength(keeper.document, log.last);
+    this.known?.requirePosition(({ index }) => index <= log.last);
     await this.restore(opened);
     const { skipEntry = 0 } = this.system.options;
     // A later start would skip whichever entry gets this index.
@@ -331,6 +339,9 @@ class Opening {
     if (full) log.confirmLast();
     else await log.start();
     const whole = await replayLog(replica);
+    // A halted node has not reached the later entries, and is checked again after the skip.
+    const { appliedIndex } = replica.machine;
+    this.known?.requirePosition((known) => known.index > appliedIndex || replica.contains(known));
     await this.saveRebuilt(opened.material);
     if (!whole) return false;
     confirmReplayed(keeper.document, control, this.system.options.encryption);
@@ -350,7 +361,7 @@ class Opening {
     await log.start();
     await keeper.follow(control, document.nodeId);
     await register(group.replica, this.system.options.encryption);
-    if (log.isDurable !== false) await keeper.noteDurable(log.last);
+    if (log.isDurable !== false) await group.replica.noteDurable(log.last);
   }
 
   /** False if the replay itself has to write the keyring file. */

@@ -85,6 +85,8 @@ interface EngineDeps extends AdmissionDeps, ReadRunnerDeps {
   readonly expiry: ExpiryCycle;
   readonly memory: MemoryLimit;
   readonly settings: EngineSettings & RequestLimits & { readonly readMsMax: number };
+  /** See `Replica.notePosition`. */
+  readonly notePosition: () => Promise<void>;
   readonly initialSlots: InitialSlots;
   readonly primitives: Hasher;
   readonly status: () => NodeStatus;
@@ -163,7 +165,7 @@ export class GroupEngine implements Engine {
    */
   serve(former: GroupEngine | undefined): void {
     const { machine, proposer, observers, primitives } = this.deps;
-    const shared = new ReplicatedUsers(machine.databases.users, proposer);
+    const shared = new ReplicatedUsers(machine.databases.users, proposer, this.deps.notePosition);
     this.users = former?.users ?? new UserDirectory(shared, primitives);
     this.users.onChange = (name) => {
       for (const observer of observers.all) observer.userChanged?.(name);

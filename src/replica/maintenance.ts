@@ -99,7 +99,7 @@ export class Maintenance {
    * store and log.
    */
   private addProgressJob(): void {
-    const { jobs, state, store, node } = this.replica;
+    const { jobs, state, store } = this.replica;
     const options: JobOptions = {
       everyMs: noteIntervalMs,
       backoff: noteIntervalMs,
@@ -110,7 +110,7 @@ export class Maintenance {
     let runs = 0;
     jobs.whileServing("durable-index", options, async () => {
       // The first run only starts the interval, because startup has just written the file.
-      if (runs++ > 0) await node.keeper.noteDurable(store.durable.appliedIndex);
+      if (runs++ > 0) await this.replica.noteDurable(store.durable.appliedIndex);
     });
   }
 

@@ -13,6 +13,7 @@ import type { TurnQueue } from "../base/turn-queue.ts";
 import type { KeyringFileKeeper } from "../control/keeper.ts";
 import type { MacSource } from "../control/macs.ts";
 import type { NodeIdentity } from "../control/planning.ts";
+import type { Position } from "../control/positions.ts";
 import type { KekSet } from "../crypto/kek/kek-set.ts";
 import type { Keystore } from "../crypto/keystore.ts";
 import type { Primitives } from "../platform/crypto/primitives.ts";
@@ -95,4 +96,9 @@ export interface NodeContext extends NodeSystem {
   readonly trust: NodeTrust | null;
   /** Runs key operations one at a time, so that each sees the result of the previous one. */
   readonly keyTurns: TurnQueue;
+  /**
+   * Makes later starts refuse data that lacks this entry, which must already be durable. Absent in
+   * a cluster and during a restore.
+   */
+  readonly notePosition?: ((position: Position) => Promise<void>) | undefined;
 }

@@ -75,4 +75,6 @@ export interface ReplicaParts {
    * store.
    */
   readonly isBehindKeyring: boolean;
+  /** See `Replica.noteDurable`. */
+  noteDurable(index: number): Promise<void>;
 }

@@ -138,7 +138,11 @@ export class Replica implements ReplicaParts {
     const { control, keys, store, log } = deps;
     const source = new RecordLoader(store, keys, alarm);
     const catalog = new NodeKeyCatalog({ store, source, keys });
-    const resident = new ResidentSet(source, random.secret(4, "hash-seed").readInt32BE(), node.nativeEntries);
+    const resident = new ResidentSet(
+      source,
+      random.secret(4, "hash-seed").readInt32BE(),
+      node.nativeEntries,
+    );
     if (store.durable.appliedIndex === 0) resident.holds = "all";
     this.databases = new Databases(resident, catalog, keys.orderSeed(), control);
     this.reclaimer = new PageReclaimer(this.databases, source, alarm);
@@ -384,6 +388,7 @@ export class Replica implements ReplicaParts {
       watchdog: this.node.watchdog,
       defer: afterTick,
       settings,
+      notePosition: () => this.notePosition(),
       initialSlots: {
         first: this.node.cluster?.groups?.firstSlots ?? null,
         givenUp: this.node.keeper.document.givenUpSlots,
@@ -425,6 +430,31 @@ export class Replica implements ReplicaParts {
   /** True if this node has applied the entry at the position, and all entries before it. */
   contains(position: Position): boolean {
     return this.control.starts.contains(this.machine.appliedIndex, position);
+  }
+
+  /**
+   * Records a durable entry of a single node in its keyring file and its state directory, so that
+   * the next start can detect an older copy of the data.
+   */
+  async noteDurable(index: number): Promise<void> {
+    await this.notePosition(index);
+    await this.node.keeper.noteDurable(index);
+  }
+
+  /**
+   * Records an applied entry only in the state directory. Call before acknowledging a change to
+   * users or keys. A failure raises an alarm, because the change itself has succeeded.
+   */
+  async notePosition(index: number = this.machine.appliedIndex): Promise<void> {
+    const { notePosition, alarm } = this.node;
+    const position = this.control.starts.positionOf(index);
+    if (notePosition === undefined || position === null) return;
+    try {
+      if (index > this.store.durable.appliedIndex) await this.log.untilDurable?.();
+      await notePosition(position);
+    } catch (error) {
+      alarm("position-unrecorded", error as Error);
+    }
   }
 
   get writeRefusal(): Error | null {
@@ -487,6 +517,6 @@ export class Replica implements ReplicaParts {
     }
     // This also waits until the last flush is recorded. The data is intact even if that fails.
     const durableIndex = flushes ? this.store.durable.appliedIndex : 0;
-    if (wasServing) await this.node.keeper.noteDurable(durableIndex).catch(() => {});
+    if (wasServing) await this.noteDurable(durableIndex).catch(() => {});
   }
 }

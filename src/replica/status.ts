@@ -108,7 +108,7 @@ export function statusOf(group: StatusSource): NodeStatus {
     },
     keys,
     primitives: node.primitives.kind,
-    fipsMode: node.primitives.fipsMode,
+    ...(node.primitives.fipsMode && { fipsMode: true }),
     ...(log.untilDurable === undefined ? {} : { appendfsync: "everysec" as const }),
     version: node.version,
     featureLevel: control.featureLevel,

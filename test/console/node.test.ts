@@ -32,7 +32,13 @@ async function restart(flags: readonly string[]): Promise<void> {
   redis?.close();
   if (server.process !== null) await server.stop();
   server.flags = ["--kek", `file:${spare}`, "--log-file-bytes", "256kb", ...flags];
-  for (const risk of ["kek-on-same-disk", "backup-on-data-disk", "no-password", "no-drill"])
+  for (const risk of [
+    "kek-on-same-disk",
+    "backup-on-data-disk",
+    "state-on-data-disk",
+    "no-password",
+    "no-drill",
+  ])
     server.flags = [...server.flags, "--accept-risk", risk];
   await server.start();
   admin = connectAdmin(findNode(new NodeDisk(), stateDir, server.dataDir));

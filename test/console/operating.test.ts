@@ -20,7 +20,13 @@ const rowOf = ({ page }: DataPage, table: string, text: string) =>
   page.getByRole("table", { name: table }).getByRole("row").filter({ hasText: text }).innerText();
 
 beforeAll(async () => {
-  const accepted = ["no-backup", "single-kek", "kek-on-same-disk", "no-password"];
+  const accepted = [
+    "no-backup",
+    "single-kek",
+    "kek-on-same-disk",
+    "state-on-data-disk",
+    "no-password",
+  ];
   server.flags = accepted.flatMap((risk) => ["--accept-risk", risk]);
   await server.start();
   redis = new Redis({ port: server.port, retryStrategy: () => null });

@@ -79,6 +79,7 @@ test("rollback: an old copy works, twice, and no nonce repeats in any history", 
 
   for (const timeline of ["second", "third"]) {
     lines.putBack();
+    expect((await server.run("forget")).status).toBe(0);
     await server.start();
     expect(await get(server, "timeline")).toBe("before");
     await write(server, timeline);
@@ -108,5 +109,6 @@ test("rollback: a copy from after a SIGKILL also works", async () => {
     await write(server, timeline);
     await lines.kill();
     lines.putBack();
+    expect((await server.run("forget")).status).toBe(0);
   }
 });

@@ -23,6 +23,7 @@ const goals: Readonly<Record<RiskName, string>> = {
   "sentinel-without-tls": "No unencrypted sentinel port is on the network",
   "etcd-without-tls": "No etcd traffic crosses the network unencrypted",
   "no-audit-log": "The audit log is on",
+  "state-on-data-disk": "A rollback of the data disk would be noticed",
   "no-backup": "There is a backup",
   "backup-on-data-disk": "The backup is on another disk",
   "no-drill": "A restore was tested in the last 90 days",

@@ -3,11 +3,12 @@
  * use does not depend on the amount of data.
  * @module
  */
+
+import { hasFeature } from "../../base/feature-level.ts";
 import { objectIdBytes, objectName, type TimelineName } from "../../formats/backup/names.ts";
 import { type Part, sealedPartBytes, sealPart } from "../../formats/backup/part.ts";
 import { keyBytes, nonceKeyBytes } from "../../platform/crypto/primitives.ts";
 import type { Scope } from "./context.ts";
-import { hasFeature } from "../../base/feature-level.ts";
 
 const uploadsMax = 3;
 

@@ -78,6 +78,14 @@ export const controlErrors = {
       "whole directory, or, if it is a mount point, empty it and run `strongroom forget " +
       "--data-dir DIR`",
   },
+  DATA_DIR_ROLLED_BACK: {
+    retryable: false,
+    what: "the data directory is an older or diverged copy of the one that this node last used",
+    kept: "no data was changed or served, so deleted keys and users have not come back",
+    todo:
+      "put the newest data back; if you want this copy, run `strongroom forget --data-dir DIR`, " +
+      "start again, and repeat any later changes to users and keys",
+  },
   DATA_DIR_EXCHANGED: {
     retryable: false,
     what: "the data directory holds a different database than at the last start",

@@ -9,6 +9,7 @@ import { stateFolderOf } from "../../node/state-directory.ts";
 import { systemRandom } from "../../platform/crypto/random.ts";
 import { NodeDisk } from "../../platform/disk/disk.ts";
 import { systemClock } from "../../platform/process/clock.ts";
+import { randomOf } from "../../platform/testing/random.ts";
 import { findNode } from "../../servers/admin/find.ts";
 import { readRunFile, tokenFile, writeRunFile } from "../../servers/admin/run-file.ts";
 import { NodeDouble } from "../../servers/admin/testing/double.ts";
@@ -40,12 +41,10 @@ test("confidentiality: no new token goes to the address of a killed node", async
   for (const path of [dataDir, own, other]) disk.makeDirectory(path);
   for (const one of [own, other]) writeRunFile(disk, one, dataDir, { pid: 1, url: stale });
   const warnings: unknown[] = [];
-  const random: Random = {
-    bytes(count) {
-      warnings.push(readRunFile(disk, own));
-      return systemRandom.public(count);
-    },
-  };
+  const random: Random = randomOf((count) => {
+    warnings.push(readRunFile(disk, own));
+    return systemRandom.public(count);
+  });
   const flags = { "data-dir": dataDir, "state-dir": stateDir, "admin-port": "0" };
   const { settings } = resolveSettings({ flags, environment: {} });
   const out = (): void => {};

@@ -55,6 +55,8 @@ export const alarmMessages: Readonly<Record<string, string>> = {
   "observer-failed":
     "a reply, event or statistic was lost because of a bug; the data is not affected",
   "pages-lost": "the disk space of a deleted collection could not be freed",
+  "position-unrecorded":
+    "the state directory cannot be updated, so a rollback of the newest writes would go unnoticed",
   "progress-unrecorded":
     "the progress file cannot be written, so the node cannot drop a request that crashes it",
   "record-damaged": "a stored record is corrupted",

@@ -91,12 +91,25 @@ test("risks: a key file next to the data or the backup is found, even through a 
   writeFileSync(join(home, "backup/kek"), "");
   symlinkSync(join(home, "backup/kek"), join(home, "link"));
   const environment = { MOUNTED_FILE: join(home, "data/kek") };
-  const found = (kek: string, backup = "s3://bucket") => {
-    const settings: Partial<Settings> = { "data-dir": join(home, "data"), kek: [kek], backup };
+  const found = (kek: string, backup = "s3://bucket", more: Partial<Settings> = {}) => {
+    const settings: Partial<Settings> = {
+      "data-dir": join(home, "data"),
+      "state-dir": "/dev/state",
+      etcd: [],
+      kek: [kek],
+      backup,
+      ...more,
+    };
     return brief(placementRisks({ disk: new NodeDisk(), environment }, settings as Settings));
   };
   expect([found("env:KEK"), found("file:/dev/null")]).toEqual(["", ""]);
   expect(found(`file:${home}/data/..kek`)).toBe("kek-with-data critical");
+  const withState = (more: object) => found("env:KEK", undefined, { "state-dir": home, ...more });
+  expect([{}, { "backup-required": true }, { etcd: ["url"] }].map(withState)).toEqual([
+    "state-on-data-disk advisory",
+    "",
+    "",
+  ]);
   expect(found("env:MOUNTED")).toBe("kek-with-data critical");
   expect(found(`file:${home}/data-kek`)).toBe("kek-on-same-disk advisory");
   expect(found("env:KEK", `${home}/not/yet`)).toBe("backup-on-data-disk advisory");

@@ -56,6 +56,18 @@ function keyFileOf(spec: string, environment: CliContext["environment"]): string
   return scheme === "file" ? rest : undefined;
 }
 
+/** The other nodes of a cluster, or a backup that must respond, would reveal the rollback. */
+function rollbackRisk(settings: Settings, data: Place, state: Place): Risk | false {
+  if (settings.etcd.length > 0 || settings["backup-required"] || !shareDisk(state, data))
+    return false;
+  return {
+    name: "state-on-data-disk",
+    level: "advisory",
+    what: "the state directory is on the data disk, so an old snapshot of it would be accepted",
+    todo: "move --state-dir to another disk, or use a backup with --backup-required",
+  };
+}
+
 /** The risks that result from where the key files, the data and the backup are stored. */
 export function placementRisks(
   { disk, environment }: Pick<CliContext, "disk" | "environment">,
@@ -95,6 +107,7 @@ export function placementRisks(
       what: "a KEK file is on the same disk as the data or the backup, so a stolen disk has both",
       todo: "use a key service, or keep the file on another disk (docs/operations/keks.md)",
     },
+    rollbackRisk(settings, data, placeOf(disk, settings["state-dir"])),
     backup !== null &&
       shareDisk(backup, data) && {
         name: "backup-on-data-disk",

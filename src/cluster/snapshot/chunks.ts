@@ -9,9 +9,9 @@
 import { ByteReader, ByteWriter, putSafe64 } from "../../base/bytes.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { activeKey } from "../../control/document.ts";
+import { BatchSealer, sealingKeysBytes } from "../../crypto/batch-sealer.ts";
 import { type AeadKey, keyBytes, type Primitives } from "../../platform/crypto/primitives.ts";
 import type { NodeContext } from "../../replica/node-context.ts";
-import { BatchSealer, sealingKeysBytes } from "../../crypto/batch-sealer.ts";
 
 const magic = Buffer.from("STRMSNAP", "latin1");
 const version = 1;

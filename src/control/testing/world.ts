@@ -21,6 +21,7 @@ import {
 } from "../../formats/codec/log-entry.ts";
 import { nodePrimitives } from "../../platform/crypto/node.ts";
 import type { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import { randomOf } from "../../platform/testing/random.ts";
 import { type Admission, advance, classify, requireSameHistory } from "../admit.ts";
 import { applyControl } from "../apply.ts";
 import { bootstrapDeks, type Kek, moveToKeystore, unwrapAll, wrappedDeks } from "../deks.ts";
@@ -44,7 +45,6 @@ import { fromRecords } from "../restore.ts";
 import { nextStep, type Proposal, payloadOf, proposalOf, proposeChange } from "../start.ts";
 import { type ControlDeps, ControlState } from "../state.ts";
 import { dataDir, readStore, rowName, storePath, writeStore } from "./store-image.ts";
-import { randomOf } from "../../platform/testing/random.ts";
 
 export const deps: ControlDeps = {
   sha256: (data) => nodePrimitives.sha256(data),

@@ -6,11 +6,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { loadPrimitives } from "../../platform/crypto/primitives.ts";
+import { randomOf } from "../../platform/testing/random.ts";
 import { systemDeps } from "./deps.ts";
 import { LocalKek } from "./local.ts";
 import { type KekDeps, openKek } from "./open.ts";
 import { kekSuite } from "./suite.ts";
-import { randomOf } from "../../platform/testing/random.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "strongroom-kek-"));
 afterAll(() => rmSync(directory, { recursive: true }));

@@ -2,9 +2,9 @@
 // Method: use a clock that only advances during delays, so that every delay can be checked.
 import { expect, test } from "vitest";
 import { StrongroomError } from "../../base/errors.ts";
+import { randomOf } from "../../platform/testing/random.ts";
 import { connectionFailure, safeErrorText, statusFailure, unknownFailure } from "./failures.ts";
 import { Caller, type RetryLimits } from "./retry.ts";
-import { randomOf } from "../../platform/testing/random.ts";
 
 const limits: RetryLimits = {
   attemptMsMax: 5000,
@@ -21,9 +21,9 @@ function world(draws: readonly number[] = [1]) {
   let drawn = 0;
   const pauses: number[] = [];
   const random = randomOf((length) => {
-      const bytes = Buffer.alloc(length);
-      bytes.writeUInt32BE(Math.floor(draws[drawn++ % draws.length] * 0xffffffff));
-      return bytes;
+    const bytes = Buffer.alloc(length);
+    bytes.writeUInt32BE(Math.floor(draws[drawn++ % draws.length] * 0xffffffff));
+    return bytes;
   });
   const retryScheduler = {
     yieldNow: async () => {},

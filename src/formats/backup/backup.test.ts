@@ -85,16 +85,19 @@ function sealedPart(text: Buffer, nonceKeys: Buffer | null = filled(22, 64)): Bu
 
 test("backup format: records, parts and keys never drift", () => {
   const wrap = { kekId: "local:01", bytes: filled(20, 60) };
-  const objects = [sealedPart(filled(21, 40), null), encodeKeyObject({ ...place, writerEpoch: 7, wrap })];
+  const objects = [
+    sealedPart(filled(21, 40), null),
+    encodeKeyObject({ ...place, writerEpoch: 7, wrap }),
+  ];
   const digests = [
     ...contents.map((content) => recordDigest(primitives, sealed(content))),
     ...objects.map((object) => primitives.sha256(object)),
   ];
   expect(digests.map((digest) => digest.toString("hex", 0, 8))).toMatchInlineSnapshot(`
     [
-      "62940a84d846365f",
-      "4556703441ff8b79",
-      "2d6eab7fdeb3be72",
+      "eacc5c7af88a5581",
+      "a13c94f100916ed2",
+      "d7e3724ad0c431bf",
       "993a25dfc6a82533",
       "11f809d59e752afa",
     ]

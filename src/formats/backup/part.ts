@@ -12,9 +12,14 @@
 import { assert } from "../../base/assert.ts";
 import { putSafe64 } from "../../base/bytes.ts";
 import { StrongroomError } from "../../base/errors.ts";
-import { derivedNonceBytes, nonceBytes, type Primitives, tagBytes } from "../../platform/crypto/primitives.ts";
-import type { ObjectId } from "./names.ts";
 import { BatchSealer } from "../../crypto/batch-sealer.ts";
+import {
+  derivedNonceBytes,
+  nonceBytes,
+  type Primitives,
+  tagBytes,
+} from "../../platform/crypto/primitives.ts";
+import type { ObjectId } from "./names.ts";
 
 export const partBytesMax = 8 << 20;
 export const chunkBytesMax = 256 << 10;

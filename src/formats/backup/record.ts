@@ -12,6 +12,7 @@
 import { assert } from "../../base/assert.ts";
 import { ByteReader, ByteWriter } from "../../base/bytes.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import { BatchSealer, sealingKeysBytes } from "../../crypto/batch-sealer.ts";
 import {
   type AeadKey,
   hashBytes,
@@ -23,7 +24,6 @@ import {
 import { type Content, decodeContent, writeContent } from "./content.ts";
 import { recordName, type TimelineName } from "./names.ts";
 import { decodeObject, readPlace, type TimelinePlace, writePlace } from "./place.ts";
-import { BatchSealer, sealingKeysBytes } from "../../crypto/batch-sealer.ts";
 
 const recordHeaderBytes = 119;
 export const recordSaltBytes = 32;

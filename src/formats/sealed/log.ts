@@ -8,6 +8,7 @@
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
+import { BatchSealer } from "../../crypto/batch-sealer.ts";
 import {
   checkEnvelope,
   EnvelopeWriter,
@@ -17,7 +18,6 @@ import {
 } from "../../crypto/envelope.ts";
 import { type AeadKey, keyBytes, type Primitives } from "../../platform/crypto/primitives.ts";
 import { entryHeaderBytes } from "../codec/log-entry.ts";
-import { BatchSealer } from "../../crypto/batch-sealer.ts";
 
 const aadBytes = entryHeaderBytes + envelopeHeaderBytes;
 /** Offset of the payload in an encrypted entry. */

@@ -13,6 +13,7 @@
 
 import { putU32 } from "../../base/bytes.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import { BatchSealer } from "../../crypto/batch-sealer.ts";
 import {
   checkEnvelope,
   EnvelopeWriter,
@@ -20,14 +21,18 @@ import {
   flagCompressed,
   type SealerIdentity,
 } from "../../crypto/envelope.ts";
-import { type AeadKey, keyBytes, openRow, type Primitives } from "../../platform/crypto/primitives.ts";
+import {
+  type AeadKey,
+  keyBytes,
+  openRow,
+  type Primitives,
+} from "../../platform/crypto/primitives.ts";
 import {
   recordAadBytes,
   recordHeaderBytes,
   recordTextAt,
   sealedPutOverhead,
 } from "../codec/record.ts";
-import { BatchSealer } from "../../crypto/batch-sealer.ts";
 
 /** Bytes needed before a record for its location. */
 export const recordPlaceBytes = 4;

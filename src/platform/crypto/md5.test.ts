@@ -13,5 +13,7 @@ test("md5: it works while OpenSSL refuses it", { tags: "slow" }, () => {
     assert.throws(() => crypto.hash("md5", ""));
     console.log(md5Of("abc"), md5Of("é"), md5Of(Buffer.from("abc"), "base64"));`;
   const output = execFileSync(process.execPath, ["--input-type=module", "-e", program]);
-  expect(`${output}`).toBe(`900150983cd24fb0d6963f7d28e17f72 ${md5Of("é")} ${md5Of("abc", "base64")}\n`);
+  expect(`${output}`).toBe(
+    `900150983cd24fb0d6963f7d28e17f72 ${md5Of("é")} ${md5Of("abc", "base64")}\n`,
+  );
 });

@@ -104,11 +104,17 @@ export function nativePrimitives(addon: NativeAddon): Primitives {
     },
     nonces(keys, aadPrefix) {
       checkAeadKey(keys.subarray(keyBytes), aadPrefix);
-      const gmac = new NativeKey(addon, collected, addon.aead(keys.subarray(0, keyBytes), aadPrefix));
+      const gmac = new NativeKey(
+        addon,
+        collected,
+        addon.aead(keys.subarray(0, keyBytes), aadPrefix),
+      );
       const hmac = new NativeKey(addon, collected, addon.mac(keys.subarray(keyBytes)));
       return {
-        derive: (buffer, at, aadLength, text) => addon.deriveNonce(gmac.name, hmac.name, buffer, at, aadLength, text),
-        deriveMany: (buffer, table, count) => addon.deriveNonces(gmac.name, hmac.name, buffer, table, count),
+        derive: (buffer, at, aadLength, text) =>
+          addon.deriveNonce(gmac.name, hmac.name, buffer, at, aadLength, text),
+        deriveMany: (buffer, table, count) =>
+          addon.deriveNonces(gmac.name, hmac.name, buffer, table, count),
         dispose() {
           gmac.dispose();
           hmac.dispose();

@@ -15,6 +15,7 @@ import {
   type KeyObject,
 } from "node:crypto";
 import { checkBytes, checkLayout, checkRange, checkTable } from "./bounds.ts";
+import { NodeNonceKey } from "./node-nonces.ts";
 import {
   type AeadKey,
   aadPrefixBytesMax,
@@ -26,7 +27,6 @@ import {
   type Primitives,
   tagBytes,
 } from "./types.ts";
-import { NodeNonceKey } from "./node-nonces.ts";
 
 const options = { authTagLength: tagBytes };
 

@@ -258,8 +258,21 @@ export interface NativeAddon extends NativeIo, NativeHeap, NativeSocketCalls, En
     sourceAt: number,
   ): void;
   /** See `NonceKey`. `gmac` is an AEAD key, and `hmac` a MAC key. */
-  deriveNonce(gmac: number, hmac: number, buffer: Uint8Array, at: number, aadLength: number, text: Uint8Array): void;
-  deriveNonces(gmac: number, hmac: number, buffer: Uint8Array, table: Uint32Array, count: number): void;
+  deriveNonce(
+    gmac: number,
+    hmac: number,
+    buffer: Uint8Array,
+    at: number,
+    aadLength: number,
+    text: Uint8Array,
+  ): void;
+  deriveNonces(
+    gmac: number,
+    hmac: number,
+    buffer: Uint8Array,
+    table: Uint32Array,
+    count: number,
+  ): void;
   sealMany(key: number, buffer: Uint8Array, table: Uint32Array, count: number): void;
   open(key: number, buffer: Uint8Array, at: number, aadLength: number, textLength: number): boolean;
   /** Each row is (key, at, aadLength, textLength, opened). Sets `opened` to 1 or 0. */

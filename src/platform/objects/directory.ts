@@ -16,6 +16,7 @@ import type { Dirent } from "node:fs";
 import * as fs from "node:fs/promises";
 import { dirname } from "node:path";
 import { StrongroomError } from "../../base/errors.ts";
+import { systemRandom } from "../crypto/random.ts";
 import { Pinned, typeOf } from "../disk/pinned.ts";
 import {
   assertName,
@@ -28,7 +29,6 @@ import {
   type StoredObject,
   within,
 } from "./objects.ts";
-import { systemRandom } from "../crypto/random.ts";
 
 const incoming = ".incoming";
 const sweepEveryMs = 600_000;

@@ -8,6 +8,7 @@
 import type { Readable } from "node:stream";
 import type { PutObjectRequest, S3Client } from "@aws-sdk/client-s3";
 import { StrongroomError } from "../../base/errors.ts";
+import { md5Of } from "../crypto/md5.ts";
 import { type AgentOptions, httpAgent, httpsAgent } from "../net/agents.ts";
 import { proxyProblem } from "../net/proxy.ts";
 import { isUntrusted } from "../net/trust.ts";
@@ -22,7 +23,6 @@ import {
   type StoredObject,
   within,
 } from "./objects.ts";
-import { md5Of } from "../crypto/md5.ts";
 
 const attemptsMax = 8;
 const pageObjectsMax = 1000;

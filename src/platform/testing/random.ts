@@ -5,4 +5,7 @@
 import type { Random } from "../../base/ports.ts";
 
 /** Takes both public and secret bytes from `draw`. */
-export const randomOf = (draw: (length: number) => Buffer): Random => ({ public: draw, secret: draw });
+export const randomOf = (draw: (length: number) => Buffer): Random => ({
+  public: (length) => draw(length),
+  secret: (length) => draw(length),
+});

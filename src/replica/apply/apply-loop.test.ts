@@ -8,6 +8,7 @@ import { StrongroomError } from "../../base/errors.ts";
 import { planClearStart } from "../../control/planning.ts";
 import { Cluster, sessionOf } from "../../control/testing/cluster.ts";
 import { entryHeaderBytes, logDigestOf, writeEntryHeader } from "../../formats/codec/log-entry.ts";
+import { randomOf } from "../../platform/testing/random.ts";
 import { RespWriter } from "../../resp/writer.ts";
 import { Args } from "../../state/commands/args.ts";
 import { set } from "../../state/commands/strings/set.ts";
@@ -96,7 +97,7 @@ function member(shared: SharedLog, isShared = false) {
     log,
     isShared,
     replicaState: new StateHolder(),
-    keeper: { document: planClearStart({ bytes: Buffer.alloc }, "node") },
+    keeper: { document: planClearStart(randomOf(Buffer.alloc), "node") },
     machine,
     state,
     executor: { effectsPending: false, skipIn: () => null } as unknown as ApplyLoopDeps["executor"],

@@ -55,6 +55,7 @@ export const alarmEvents = [
   "log-truncate",
   "observer-failed",
   "pages-lost",
+  "position-unrecorded",
   "progress-unrecorded",
   "record-damaged",
   "recovery-needed",

@@ -13,8 +13,11 @@ import type { Proposer } from "../propose/proposer.ts";
 export class ReplicatedUsers implements SharedUsers {
   private readonly stored: StoredRows;
   private readonly proposer: Proposer;
+  private readonly changed: (() => Promise<void>) | undefined;
 
-  constructor(stored: StoredRows, proposer: Proposer) {
+  /** @param changed - Awaited before a change is reported as done. */
+  constructor(stored: StoredRows, proposer: Proposer, changed?: () => Promise<void>) {
+    this.changed = changed;
     this.stored = stored;
     this.proposer = proposer;
   }
@@ -27,7 +30,9 @@ export class ReplicatedUsers implements SharedUsers {
     this.stored.changed = changed;
   }
 
-  change(changes: readonly RowChange[]): Promise<boolean> {
-    return writeRows(this.proposer, userRules, changes);
+  async change(changes: readonly RowChange[]): Promise<boolean> {
+    const isChanged = await writeRows(this.proposer, userRules, changes);
+    if (isChanged) await this.changed?.();
+    return isChanged;
   }
 }

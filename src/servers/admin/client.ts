@@ -9,6 +9,7 @@ import type { DescMessage, DescMethod, Message, MessageShape } from "@bufbuild/p
 import { type CallOptions, ConnectError, createClient } from "@connectrpc/connect";
 import { StrongroomError } from "../../base/errors.ts";
 import type { VerifyProgress } from "../../key-management/verify-node.ts";
+import { systemRandom } from "../../platform/crypto/random.ts";
 import type * as proto from "../../proto/strongroom/admin/v1/admin_pb.ts";
 import { AdminService } from "../../proto/strongroom/admin/v1/admin_pb.ts";
 import { SessionService } from "../../proto/strongroom/admin/v1/session_pb.ts";
@@ -25,7 +26,6 @@ import { type Plain, toMessage, toPlain } from "./convert.ts";
 import { errorFromWire } from "./errors.ts";
 import type { AdminTarget } from "./find.ts";
 import { transportTo } from "./transport.ts";
-import { systemRandom } from "../../platform/crypto/random.ts";
 
 export { type AdminTarget, findNode } from "./find.ts";
 
@@ -163,6 +163,7 @@ function statusOf(message: Response<proto.GetStatusResponse>): AdminStatus {
     featureLevel: node.featureLevel,
     featureLevelMax: node.featureLevelMax,
     primitives: node.primitives as NodeStatus["primitives"],
+    ...(node.fipsMode && { fipsMode: true }),
     ...(failingJobs.length === 0 ? {} : { failingJobs }),
     ...(node.appendfsync === "everysec" ? { appendfsync: "everysec" as const } : {}),
     ...(node.backup === undefined ? {} : { backup: node.backup as BackupStatus }),

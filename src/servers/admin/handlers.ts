@@ -114,6 +114,7 @@ function statusMessage(status: NodeStatus): MessageInitShape<typeof NodeStatusSc
     ...same,
     haltReason: status.haltReason ?? "",
     writesRefused: status.writesRefused ?? "",
+    fipsMode: status.fipsMode === true,
     appendfsync: status.appendfsync ?? "",
     failingJobs: status.failingJobs ?? [],
     logFirst: log.first,

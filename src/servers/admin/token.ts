@@ -54,7 +54,12 @@ export function keepToken(disk: Disk, random: Random, path: string): string {
 }
 
 /** Writes a new token to a file. Only the holder of the folder's lock may call it. */
-export function drawToken(disk: Disk, random: Random, path: string, purpose: "admin-token" | "read-token" = "admin-token"): string {
+export function drawToken(
+  disk: Disk,
+  random: Random,
+  path: string,
+  purpose: "admin-token" | "read-token" = "admin-token",
+): string {
   const token = random.secret(tokenBytes, purpose).toString("hex");
   disk.replaceFile(path, Buffer.from(`${token}\n`));
   return token;

@@ -4,11 +4,12 @@
  * Developer Guide, "Message metadata".)
  * @module
  */
+
+import { md5Of } from "../../platform/crypto/md5.ts";
 import { invalid, SqsError } from "./errors.ts";
 import type { SqsRequest } from "./protocol/http.ts";
 import { blob, type Input, list, structure, text } from "./protocol/shapes.ts";
 import { notXml } from "./protocol/xml.ts";
-import { md5Of } from "../../platform/crypto/md5.ts";
 
 const valueMembers = {
   DataType: text,

@@ -75,6 +75,10 @@ const eventAlarms: Readonly<Record<string, readonly [Area, ...Row]>> = {
     ...(["encryption", true, "no KEK can unwrap the data keys, so the node will stop"] as const),
     "repair a KEK before --lock-without-kek expires",
   ],
+  "position-unrecorded": [
+    ...(["service", false, "the state directory cannot record the log's position"] as const),
+    "check its free space and permissions",
+  ],
   "record-damaged": [
     ...(["service", true, "a stored record is corrupted"] as const),
     "run `strongroom verify`, compare the data with a backup, and delete nothing",

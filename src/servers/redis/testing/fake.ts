@@ -5,6 +5,7 @@
  */
 
 import { createHash } from "node:crypto";
+import { randomOf } from "../../../platform/testing/random.ts";
 import { Observers } from "../../../replica/api/observers.ts";
 import { readError } from "../../../replica/prepare/admission.ts";
 import type { Reply } from "../../../resp/reply.ts";
@@ -27,7 +28,6 @@ import type { Host } from "../host.ts";
 import { RedisServer } from "../server/server.ts";
 import { FakeSlots } from "./slots.ts";
 import { FakeUsers } from "./users.ts";
-import { randomOf } from "../../../platform/testing/random.ts";
 
 interface Pending {
   readonly client: Client;

@@ -3,6 +3,7 @@
  * @module
  */
 import { hash } from "node:crypto";
+import { md5Of } from "../../../platform/crypto/md5.ts";
 import { isFifoName } from "../../../state/commands/queues/queue.ts";
 import { sendMessages } from "../../../state/commands/queues/send.ts";
 import { action, type Call } from "../call.ts";
@@ -22,7 +23,6 @@ import { uuidOf } from "../host.ts";
 import { type Input, integer, list, map, structure, text } from "../protocol/shapes.ts";
 import { type Attributes, messageBytesMax } from "../settings.ts";
 import { batchResult, checkBatch, onlyResult, runEntries } from "./batch.ts";
-import { md5Of } from "../../../platform/crypto/md5.ts";
 
 const members = {
   MessageBody: text,

@@ -89,7 +89,9 @@ export class EtcdRecovery implements LogRecovery {
     for (;;) {
       const { closure, documentRevision, lostRevision } = await this.inspect();
       if (closure !== null) return closure;
-      const value = Buffer.from(closedMark + this.ports.random.public(closureBytes).toString("hex"));
+      const value = Buffer.from(
+        closedMark + this.ports.random.public(closureBytes).toString("hex"),
+      );
       await this.transact({
         compare: [writtenAt(keys.keyring, documentRevision), writtenAt(keys.lost, lostRevision)],
         success: [

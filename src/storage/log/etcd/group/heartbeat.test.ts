@@ -1,13 +1,13 @@
 // Goal: a leader's time never goes back, and a suspended or late node serves no reads.
 // Method: clocks that the test advances, and a channel that records transactions.
 import { expect, test } from "vitest";
+import { randomOf } from "../../../../platform/testing/random.ts";
 import type { EtcdChannel } from "../client/channel.ts";
 import type { EtcdTransaction } from "../client/requests.ts";
 import type { TransactionResult } from "../client/responses.ts";
 import { GroupKeys } from "../format/keys.ts";
 import { decodeLiveness } from "../format/liveness.ts";
 import { Heartbeat } from "./heartbeat.ts";
-import { randomOf } from "../../../../platform/testing/random.ts";
 
 const validMs = 2000;
 
