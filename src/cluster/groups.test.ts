@@ -77,3 +77,13 @@ test("groups: no migration begins while the directory is unreachable", async () 
     "DIRECTORY_UNREACHABLE",
   );
 });
+
+test("groups: the last serving node of a group cannot be removed", async () => {
+  const cluster = new TestCluster();
+  const nodes = [await cluster.open("a")];
+  onTestFinished(() => closeAll(nodes));
+  await expect(nodes[0].node.cluster?.remove("a")).rejects.toThrow("CLUSTER_LAST_NODE");
+  nodes.push(await cluster.open("b"));
+  await inStep(nodes);
+  await nodes[0].node.cluster?.remove("a");
+});

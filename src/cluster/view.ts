@@ -198,6 +198,11 @@ export class MemberView implements ClusterMembership {
 
   async remove(nodeId: string): Promise<void> {
     const member = this.members.find((one) => one.alive && one.nodeId === nodeId);
+    const isRunning = nodeId === this.self.nodeId || member !== undefined;
+    // The operator is told to delete the data of a removed node.
+    const hasData = (one: Member): boolean => one.alive && one.waits !== true;
+    if (isRunning && !this.members.some((one) => one.nodeId !== nodeId && hasData(one)))
+      throw new StrongroomError("CLUSTER_LAST_NODE", nodeId);
     if (nodeId !== this.self.nodeId && member !== undefined)
       await this.peers.atNode(member, leaveCall);
     const { root } = this;

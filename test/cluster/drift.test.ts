@@ -127,6 +127,13 @@ test("drift: users that differ between groups are reported until they are copied
   expect((await groups[0].run("health")).output).not.toContain("differ");
 });
 
+test("drift: an erasure whose prefix may cut a number short needs a confirmation", async () => {
+  await send(groups[0], "SET {b}:42 kept");
+  const { output } = await groups[0].run("erase", "--prefix", "{b}:4");
+  expect(output).toContain("CONFIRMATION_MISSING");
+  expect(await send(groups[0], "GET {b}:42")).toBe("kept");
+});
+
 test("drift: a backup directory that a follower does not share is reported", async () => {
   const follower = await (await serverOf(0, ["--backup", temporaryFolder()])).start();
   await untilSays(() => groups[0].run("health"), /cannot continue the backup.*not shared/);

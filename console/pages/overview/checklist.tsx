@@ -26,9 +26,15 @@ const goals: Readonly<Record<RiskName, string>> = {
   "state-on-data-disk": "A rollback of the data disk would be noticed",
   "no-backup": "There is a backup",
   "backup-on-data-disk": "The backup is on another disk",
+  "backup-unchecked": "Each start compares the data with the backup",
   "no-drill": "A restore was tested in the last 90 days",
 };
-const needsBackup: readonly string[] = ["kek-with-backup", "backup-on-data-disk", "no-drill"];
+const needsBackup: readonly string[] = [
+  "kek-with-backup",
+  "backup-on-data-disk",
+  "backup-unchecked",
+  "no-drill",
+];
 const needsKeys: readonly string[] = ["single-kek", "old-key", "plaintext-in-etcd"];
 
 interface Verdict {

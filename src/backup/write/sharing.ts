@@ -45,7 +45,7 @@ async function check(replica: BackupReplica, objects: ObjectStore, signal: Abort
   if (backup === undefined || backup.head === "" || backup.problem !== "") return false;
   const name = recordName({ group, timeline: backup.timeline }, Number.parseInt(backup.head, 10));
   if ((await objects.get(name, { signal })) !== null) return true;
-  const detail = `${objects.url} lacks what node ${status?.nodeId} has written to ${backup.destination}`;
+  const detail = `${objects.url} lacks what node ${status?.nodeId} has written`;
   throw new StrongroomError("BACKUP_NOT_SHARED", detail);
 }
 

@@ -327,6 +327,14 @@ export const peerErrors = {
       "move all slots to one group with `strongroom cluster move`, and detach one of its nodes; " +
       "only group 0 has the queues",
   },
+  CLUSTER_LAST_NODE: {
+    retryable: false,
+    what: "no other node of the group is serving, so this one may have the only copy of the data",
+    kept: "the node keeps running, and remains a member",
+    todo:
+      "start another node or finish the recovery first; to shut the group down for good, stop " +
+      "the node with SIGTERM",
+  },
   SLOTS_MOVE_RUNNING: {
     retryable: true,
     what: "a slot migration is already in progress in this group",
@@ -373,7 +381,7 @@ export const peerErrors = {
   },
   RECOVERY_SLOTS_DIFFER: {
     retryable: false,
-    what: "the chosen data does not match the cluster's slots, usually because of a later migration",
+    what: "the chosen data does not match the cluster's slots, usually after a later migration",
     kept: "the log stays closed, and no group has lost any data or slots",
     todo:
       "recover from newer data, restore all groups to the same time, or continue without those " +

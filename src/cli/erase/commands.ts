@@ -29,7 +29,7 @@ export function addErase(program: Command, context: CliContext, stop: StopReques
     .option("--prefix-file <path>", "file with one prefix per line")
     .option("--now", "start a cycle immediately, then delete all older backups")
     .option("--wait", "start a cycle immediately, and wait for the certificate")
-    .option("--yes", "confirm --now: no earlier time can be restored, for any tenant")
+    .option("--yes", "confirm --now, or a prefix that ends in a digit")
     .option("--request-id <hex>", "retry a request whose response was lost")
     .addHelpText("after", examples)
     .action((options: Options) => erase(context, options, stop));

@@ -183,6 +183,12 @@ export async function erase(
   stop: StopRequest,
 ): Promise<void> {
   const prefixes = prefixesOf(context, options);
+  if (prefixes.some((prefix) => /\d$/.test(prefix.toString("latin1"))))
+    confirmed(
+      options,
+      "a prefix ends in a digit, so it also matches longer numbers, as `user:4` matches " +
+        "`user:42`; append your separator if you do not mean that",
+    );
   const now = options.now === true;
   if (now)
     confirmed(

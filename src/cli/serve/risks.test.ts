@@ -43,6 +43,10 @@ function risks(settings: Partial<Settings>, facts: Partial<RiskFacts> = {}): Ris
 
 const brief = (found: readonly Risk[]) => found.map(({ name, level }) => `${name} ${level}`).join();
 
+test("risks: the flag that skips the comparison with the backup does not stay on unnoticed", () => {
+  expect(brief(risks({ "backup-new-timeline": true }))).toBe("backup-unchecked serious");
+});
+
 test("risks: a missing password is critical only if other machines can use it", () => {
   const open = ["on nopass"];
   const cases: [Partial<Settings>, Partial<RiskFacts>, string][] = [

@@ -182,8 +182,14 @@ function migrationRisks({ plaintextInEtcd }: RiskFacts): Found {
   ];
 }
 
-function backupRisks({ backup, nowMs }: RiskFacts): Found {
+function backupRisks(settings: Settings, { backup, nowMs }: RiskFacts): Found {
   return [
+    settings["backup-new-timeline"] === true && {
+      name: "backup-unchecked",
+      level: "serious",
+      what: "--backup-new-timeline is set, so the next start would accept lost or outdated data",
+      todo: "remove the setting, which is meant for a single start, and restart the node",
+    },
     backup === undefined && {
       name: "no-backup",
       level: "advisory",
@@ -311,7 +317,7 @@ export function risksOf(settings: Settings, placement: readonly Risk[], facts: R
     ...passwordRisks(settings, facts),
     ...connectionRisks(settings),
     ...certificateRisks(facts),
-    ...backupRisks(facts),
+    ...backupRisks(settings, facts),
     ...keyRisks(facts),
     ...migrationRisks(facts),
   ].filter((one) => one !== false);

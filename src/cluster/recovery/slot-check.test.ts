@@ -33,7 +33,7 @@ test("slot check: slots that are about to arrive must not have reached a third g
   expect(() => check(rows, ["0-4", "10-19", "5-9"])).toThrow("which group 2 owns");
 });
 
-test("slot check: an unpublished handover and the claim of a removed group are no obstacles", () => {
+test("slot check: an unpublished handover and a removed group's claim are no obstacles", () => {
   expect(check({ owned: "0-4", out: "1 given 1 5-9" }, ["0-9", "10-19"])).toBe("none");
   expect(check({ owned: "0-19", "group:1": "ab 5001 removed" }, ["0-19", "10-19"])).toBe("none");
 });

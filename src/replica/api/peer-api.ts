@@ -82,7 +82,8 @@ export interface ClusterMembership extends ClusterView {
   stopped(): Promise<readonly KnownNode[]>;
   /**
    * Deregisters a node of this group whose data is gone or will be deleted. If it is another node
-   * that is still running, it is stopped first. @throws PEER_UNREACHABLE, CLUSTER_NODE_UNKNOWN.
+   * that is still running, it is stopped first.
+   * @throws PEER_UNREACHABLE, CLUSTER_NODE_UNKNOWN, CLUSTER_LAST_NODE.
    */
   remove(nodeId: string): Promise<void>;
   /** The slots of a group. @throws CLUSTER_NONE if there is only one group. */

@@ -106,7 +106,7 @@ export interface GroupDirectory {
   inspect(): Promise<DirectoryCondition>;
   /**
    * Publishes this group's slots while it has no leader.
-   * @param choose - Gets the claims of all groups that have not been removed, and returns the slots.
+   * @param choose - Gets the claims of all groups except removed ones, and returns the slots.
    * @returns false if a claim has changed in the meantime, in which case the caller must try again.
    */
   claimSlots(choose: (claims: readonly SlotClaim[]) => string): Promise<boolean>;

@@ -24,6 +24,7 @@ export const riskAreas = {
   "state-on-data-disk": "access",
   "no-backup": "backup",
   "backup-on-data-disk": "backup",
+  "backup-unchecked": "backup",
   "no-drill": "backup",
 } as const;
 
