@@ -12,6 +12,8 @@ const featureLevels = {
   "json-condition-any-match": 2,
   /** The nonces of a backup part depend on its content. */
   "derived-part-nonces": 2,
+  /** A JSONPath condition needs read permission in a script too. */
+  "json-condition-needs-read": 2,
 } as const;
 
 export type Feature = keyof typeof featureLevels;

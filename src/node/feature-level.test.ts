@@ -15,8 +15,13 @@ import {
 } from "../cluster/testing/nodes.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../platform/testing/memory-objects.ts";
+import { submit } from "../replica/api/call.ts";
 import type { Indexer } from "../replica/search/indexer.ts";
 import { SearchClient } from "../replica/search/testing/client.ts";
+import { RespWriter } from "../resp/writer.ts";
+import { Args } from "../state/commands/args.ts";
+import type { CommandSpec } from "../state/commands/command.ts";
+import { commandNamed } from "../state/commands/table.ts";
 import type { ClusterGroups } from "../storage/log/cluster-groups.ts";
 import { convertDirectory } from "./open.ts";
 import { atIndex, BackupRig, replicaOf, shipped } from "./restore/testing/rig.ts";
@@ -182,3 +187,22 @@ test.each([1, thisBuild.levelMax])(
     expect(groups.nodes.map(levelOf)).toEqual([level, level]);
   },
 );
+
+test("feature level: a script needs read permission for a condition from level 2 on", async () => {
+  const node = await openTestNode(new MemoryDisk(), {}, notRaised);
+  onTestFinished(() => node.node.close());
+  const { engine } = node.node;
+  await node.run("json.set", "team", "$", team);
+  await engine.users.set("writer", ["on", "%W~*", "+@all"]);
+  const args = Args.of("return redis.call('json.del', 'team', '$[?(@.id>9)]')", "0");
+  const search = async (): Promise<string> => {
+    const reply = new RespWriter();
+    await submit(reply, (client) =>
+      engine.write(client, commandNamed("eval") as CommandSpec, 0, args, "writer"),
+    );
+    return reply.take().toString();
+  };
+  expect(await search()).toBe(":0\r\n");
+  await raise(node);
+  expect(await search()).toContain("No permissions to access a key");
+});

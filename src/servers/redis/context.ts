@@ -78,6 +78,8 @@ export interface Session {
   monitor: boolean;
   /** What the client has stated with REPLCONF, or null if it has not used that command. */
   handshake: RedisHandshake | null;
+  /** The digest of the password with which the client has logged in, or null. */
+  passwordDigest: string | null;
   /** Set from SYNC or PSYNC on, unless the request is refused. */
   replica: RedisReplicaSession | null;
   /** Null if CLIENT TRACKING is off. */

@@ -112,6 +112,21 @@ test.for(["setuser copy -psync", "setuser copy resetkeys", "setuser copy off", "
   },
 );
 
+test("redis replica: the stream lasts exactly as long as the password of its login", async () => {
+  const { server, admin } = await open();
+  await admin.ask("acl setuser copy on >leaked >other %R~* +psync");
+  const [streaming, waiting] = [connect(server), connect(server)];
+  for (const { ask } of [streaming, waiting]) await ask("auth copy leaked");
+  expect(await streaming.ask("psync ? -1")).toMatch(/^\+FULLRESYNC/);
+  await admin.ask("acl setuser copy >new <other");
+  await admin.ask("set before 1");
+  await until(() => streaming.socket.text.includes("before"));
+  await admin.ask("acl setuser copy <leaked\r\nset after 1");
+  await until(() => streaming.socket.isClosed);
+  expect(streaming.socket.text).not.toContain("after");
+  expect(await waiting.ask("psync ? -1")).toContain("its password has been replaced");
+});
+
 test("redis replica: its commands get no replies, and a pause does not hold its ACK", async () => {
   const { server, admin } = await open();
   const { ask, send, socket } = connect(server);

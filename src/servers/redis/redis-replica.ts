@@ -32,6 +32,7 @@ export const newHandshake = (): RedisHandshake => ({
   contents: "all",
 });
 
+const passwordReplaced = "its password has been replaced";
 const forbidden = (detail: string): StrongroomError =>
   new StrongroomError("REDIS_REPLICA_FORBIDDEN", detail);
 
@@ -83,6 +84,7 @@ export class RedisReplicaConnection implements RedisReplicaSink {
     if (!transport.unix && transport.encrypted !== true && !isLoopbackEndpoint(address))
       throw forbidden("it does not use TLS");
     if (!this.isPermitted) throw forbidden("its user may not read all keys");
+    if (!this.hasPassword) throw forbidden(passwordReplaced);
     const host = transport.unix ? "unix" : (placeOf(address).from as string);
     session.replica = this;
     this.link = redisReplicas.open(
@@ -100,6 +102,13 @@ export class RedisReplicaConnection implements RedisReplicaSink {
   /** Called when the connection's user has been changed or deleted. */
   checkRights(): void {
     if (!this.isPermitted) this.link?.close(forbidden("its user has lost the required rights"));
+    else if (!this.hasPassword) this.link?.close(forbidden(passwordReplaced));
+  }
+
+  /** Other connections outlive their password, as in Redis, but this one receives all data. */
+  private get hasPassword(): boolean {
+    const { user, passwordDigest } = this.client.session;
+    return user.nopass || user.passwords.some((digest) => digest === passwordDigest);
   }
 
   acknowledge(offset: number): void {

@@ -5,7 +5,9 @@
  * way.
  * @module
  */
-import { type CommandAccess, reads, readsAndWrites } from "../acl/access.ts";
+
+import type { Features } from "../../base/feature-level.ts";
+import { CommandAccess, reads, readsAndWrites } from "../acl/access.ts";
 import { accessNamed, accessOf, deniedOptionText, scriptDenialText } from "../acl/refusal.ts";
 import type { Denial } from "../acl/selector.ts";
 import { ScriptSlots } from "../acl/slots.ts";
@@ -38,9 +40,12 @@ export class ScriptPermissions implements CallerPermissions {
   private readonly users = new Map<string, { readonly text: string; readonly user: User }>();
   private user: User | null = null;
   private log: DenialLog | null = null;
+  private readonly features: Features;
   private readonly slots: ScriptSlots;
 
-  constructor({ users, slots }: Record<"users" | "slots", Pick<TextRows, "all">>) {
+  constructor(keyspace: Record<"users" | "slots", Pick<TextRows, "all">> & Features) {
+    const { users, slots } = keyspace;
+    this.features = keyspace;
     this.rules = users;
     this.slots = new ScriptSlots(slots);
   }
@@ -65,11 +70,24 @@ export class ScriptPermissions implements CallerPermissions {
     return user;
   }
 
+  private accessFor(name: string, spec: CommandSpec | null, args: Args): CommandAccess {
+    if (spec === null) return accessNamed(name, args);
+    const { group, keys, keySpecs, keyFlags } = spec;
+    if (
+      group !== "json" ||
+      !keyFlags ||
+      !keySpecs ||
+      this.features.has("json-condition-needs-read")
+    )
+      return accessOf(spec);
+    return new CommandAccess(spec.name, true, { keys, keySpecs });
+  }
+
   refusal(name: string, spec: CommandSpec | null, args: Args, db: number): string | null {
     const { user } = this;
     const isFree = user === null || user.unrestricted;
     if (isFree && !this.slots.areDivided) return null;
-    const access = spec === null ? accessNamed(name, args) : accessOf(spec);
+    const access = this.accessFor(name, spec, args);
     if (isFree) return this.slots.refusal(access, args);
     const denial = user.denial(access, args, db);
     if (denial === null) {
@@ -101,7 +119,7 @@ export class ScriptPermissions implements CallerPermissions {
   allows(name: string, spec: CommandSpec | null, args: Args, db: number): boolean {
     const { user } = this;
     if (user === null || user.unrestricted) return true;
-    const access = spec === null ? accessNamed(name, args) : accessOf(spec);
+    const access = this.accessFor(name, spec, args);
     return user.denial(access, args, db) === null;
   }
 }

@@ -17,6 +17,7 @@ export function newSession(users: UserDirectory): Session {
     spansSlots: false,
     user: users.default,
     authenticated: users.isOpen,
+    passwordDigest: null,
     transaction: null,
     watches: [],
     localReads: false,

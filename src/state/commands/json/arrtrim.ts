@@ -7,7 +7,7 @@
  */
 import { Children, closeArray, countOf, openArray } from "../../json/text.ts";
 import { defineCommand } from "../command.ts";
-import { editsDocument, type Target } from "./documents.ts";
+import { editsDocument, type Target, writesUnlessQueried } from "./documents.ts";
 import { editMatches, replyWithLengths } from "./editing.ts";
 import { nearestPosition } from "./positions.ts";
 
@@ -22,7 +22,7 @@ export const arrtrim = defineCommand<Parsed>({
   code: 0x0e0f,
   arity: 5,
   flags: ["write"],
-  keySpecs: [{ flags: "RW delete" }],
+  ...writesUnlessQueried("delete"),
   since: "1.0.0",
   summary: "Shortens JSON arrays to a range of their elements",
   arguments: "key@0 path start:integer stop:integer",

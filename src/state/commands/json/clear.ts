@@ -9,7 +9,15 @@ import { outermost, rewrite } from "../../json/edits.ts";
 import { opens, type Range } from "../../json/text.ts";
 import { numberOf, startsNumber } from "../../json/values.ts";
 import { defineCommand } from "../command.ts";
-import { editsDocument, find, noDocument, save, type Target, targetOf } from "./documents.ts";
+import {
+  editsDocument,
+  find,
+  noDocument,
+  save,
+  type Target,
+  targetOf,
+  writesUnlessQueried,
+} from "./documents.ts";
 
 function hasContent(text: Buffer, value: Range): boolean {
   const first = text[value.start];
@@ -23,7 +31,7 @@ export const clear = defineCommand<Target>({
   code: 0x0e06,
   arity: -2,
   flags: ["write"],
-  keySpecs: [{ flags: "RW update" }],
+  ...writesUnlessQueried("update"),
   since: "2.0.0",
   summary: "Empties JSON arrays and objects, and resets numbers to zero",
   arguments: "key@0 path?",

@@ -13,7 +13,14 @@ import { wholeOf } from "../../json/text.ts";
 import type { Database } from "../../keyspace/api.ts";
 import { keyUnits } from "../../keyspace/budget.ts";
 import { defineCommand } from "../command.ts";
-import { editsDocument, paidPath, save, type Target, targetOf } from "./documents.ts";
+import {
+  editsDocument,
+  paidPath,
+  save,
+  type Target,
+  targetOf,
+  writesUnlessQueried,
+} from "./documents.ts";
 import { hasDocument } from "./setting.ts";
 
 /** `rest` is null if nothing remains of the document. */
@@ -36,7 +43,7 @@ const define = (name: string, code: number, summary: string) =>
     code,
     arity: -2,
     flags: ["write"],
-    keySpecs: [{ flags: "RW delete" }],
+    ...writesUnlessQueried("delete"),
     since: "1.0.0",
     summary,
     arguments: "key@0 path?",

@@ -117,6 +117,19 @@ export const editsDocument = {
   preload: { keys: preloadTarget },
 } as const;
 
+/**
+ * The permissions of a write that returns no values, and whose second argument is a path. With a
+ * condition in that path, its number of matches would let a client search for any value.
+ */
+export function writesUnlessQueried(how: "update" | "delete") {
+  const hasCondition = (args: Args): boolean =>
+    args.count > 1 && /\[ *\?/.test(args.beginning(1, pathBytesMax));
+  return {
+    keySpecs: [{ flags: `RW ${how}` }],
+    keyFlags: (args: Args): string => (hasCondition(args) ? `RW access ${how}` : `RW ${how}`),
+  };
+}
+
 export const noDocument = (): CommandError =>
   new CommandError("ERR could not perform this operation on a key that doesn't exist");
 

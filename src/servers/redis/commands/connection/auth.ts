@@ -30,6 +30,7 @@ export function authenticate(call: Call, name: string, username: string, passwor
     throw new CommandError(wrongPassword);
   }
   client.session.user = user;
+  client.session.passwordDigest = server.users.host.sha256(password).toString("hex");
   client.session.authenticated = true;
   client.refresh();
 }
