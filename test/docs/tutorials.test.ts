@@ -80,7 +80,7 @@ async function follow(markdown: string): Promise<void> {
   const page = markdown
     .replace(/\b(?:6380|700(\d))\b/g, (_, node = "0") => String(port + Number(node)))
     .replace("$ npm run cluster", `$& -- --port ${port}`);
-  const isCluster = page.includes("$ npm run cluster");
+  const isCluster = markdown.includes("7000");
   const env = {
     PATH: process.env.PATH,
     HOME: home,
@@ -108,6 +108,8 @@ test.each(["first-node", "backup", "keys"])("tutorials: the commands of %s work"
   follow(read(`docs/tutorials/${name}.md`)),
 );
 
-test("tutorials: the commands of cluster work", { tags: "etcd" }, () =>
-  follow(read("docs/tutorials/cluster.md")),
+test.each(["cluster", "encrypt-a-cluster"])(
+  "tutorials: the commands of %s work",
+  { tags: "etcd" },
+  (name) => follow(read(`docs/tutorials/${name}.md`)),
 );
