@@ -22,6 +22,7 @@ type SecretPurpose =
   | "backup-key"
   | "part-key"
   | "part-nonces"
+  | "scratch-key"
   | "admin-token"
   | "read-token"
   | `console-${"link" | "session" | "path" | "handle"}`

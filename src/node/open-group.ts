@@ -10,6 +10,7 @@ import { activeKey, bornEncrypted, migratedAt } from "../control/document.ts";
 import { explainStoreFailure, type Reconciliation, reconcile } from "../control/reconcile.ts";
 import { fromRecords } from "../control/restore.ts";
 import { controlRows } from "../control/row-text.ts";
+import { ScratchDisk } from "../platform/disk/scratch.ts";
 import { memoryBytes } from "../platform/process/memory.ts";
 import type { GroupPlace } from "../replica/api/data-directory.ts";
 import { fileSizesOf } from "../replica/flush/file-sizes.ts";
@@ -105,8 +106,9 @@ function openStore(
   const { document } = node.keeper;
   const { segmentBytes, idleBytes, outputBytes } = fileSizesOf(disk, options);
   const workers = options.worker !== false;
+  const scratch = disk instanceof ScratchDisk ? disk.place : null;
   const executors = workers
-    ? { executor: new WorkerExecutor(), compactExecutor: new WorkerExecutor() }
+    ? { executor: new WorkerExecutor(scratch), compactExecutor: new WorkerExecutor(scratch) }
     : {};
   try {
     return openSegmentStore({

@@ -1,9 +1,10 @@
 /**
  * Exports a backup as a single RDB file. Each group is restored into a directory next to the file,
- * where it is encrypted like any data directory, and is read from there. The file gets its final
+ * which is unreadable without the backup, and is read from there. The file gets its final
  * name only when it is complete. Search indexes go into a second file, as commands.
  * @module
  */
+
 import { dirname, resolve } from "node:path";
 import { deviate } from "../../backup/read/deviations.ts";
 import type { Cut } from "../../backup/read/plan.ts";
@@ -13,6 +14,8 @@ import { checkSignal } from "../../backup/read/source.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
 import { erasedLater } from "../../key-management/erasure/restored.ts";
+import { ScratchDisk } from "../../platform/disk/scratch.ts";
+import { folders } from "../../replica/api/data-directory.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
 import type { Dialect } from "../../state/commands/rdb/timed-hash.ts";
 import { IndexCatalog } from "../../state/search/schema/catalog.ts";
@@ -45,11 +48,29 @@ export function checkFile(disk: Disk, file: string): void {
     throw new StrongroomError("RESTORE_TARGET_NOT_EMPTY", `${file} exists`);
 }
 
+/**
+ * The disk for a group's temporary copy. Its key is derived from secrets that only the base backup
+ * has, so that a repeated export can use the downloads, but they do not outlive a pruned backup.
+ */
+async function scratchFor({ disk, random, primitives }: NodeSystem, cut: Cut, directory: string) {
+  const { content } = await cut.overview.reader.base(cut.base.record);
+  const partKeys = content.segments.flatMap(({ parts }) => parts.map(({ key }) => key));
+  const secret = Buffer.concat([Buffer.from("strongroom/1/export\0"), ...partKeys]);
+  const scratch = new ScratchDisk(disk, random, { directory, key: primitives.sha256(secret) });
+  secret.fill(0);
+  const downloads = `${directory}/${folders.downloaded}`;
+  for (const path of disk.list(downloads).map((name) => `${downloads}/${name}`))
+    if (disk.status(path)?.kind === "file" && !scratch.canRead(path)) disk.unlink(path);
+  return scratch;
+}
+
 /** @returns the group's search indexes. */
-function exportGroup(system: NodeSystem, cut: Cut, encoder: RdbEncoder, deps: RestoreDeps) {
+async function exportGroup(system: NodeSystem, cut: Cut, encoder: RdbEncoder, deps: RestoreDeps) {
   const { source, kekSet } = deps;
   const downloadsIn = dirname(system.options.dataDir);
-  return withReplayed({ system, kekSet, cut, downloadsIn }, async (replica) => {
+  using disk = await scratchFor(system, cut, downloadsIn);
+  const replay = { system: { ...system, disk }, kekSet, cut, downloadsIn };
+  return await withReplayed(replay, async (replica) => {
     await replica.flusher.flush();
     await replica.store.compactor.stop();
     if (replica.hasQueues)

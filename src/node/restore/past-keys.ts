@@ -1,9 +1,10 @@
 /**
  * Reads keys as they were at an earlier time, for a running node. It replays the backup of each
- * group that held them into a temporary folder of the data directory, which is encrypted like the
- * rest. See docs/decisions/0191-past-keys.md.
+ * group that held them into a temporary folder of the data directory, which only this process can
+ * read. See docs/decisions/0191-past-keys.md.
  * @module
  */
+
 import { bytesOfBase } from "../../backup/read/base-files.ts";
 import type { Target } from "../../backup/read/overview.ts";
 import { type Cut, planRestore } from "../../backup/read/plan.ts";
@@ -12,6 +13,7 @@ import { type BackupSource, checkSignal, timelinesAt } from "../../backup/read/s
 import { Timelines } from "../../backup/read/timeline.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { erasedLater } from "../../key-management/erasure/restored.ts";
+import { ScratchDisk } from "../../platform/disk/scratch.ts";
 import { folders } from "../../replica/api/data-directory.ts";
 import type { ErasureOperations } from "../../replica/api/erasure-api.ts";
 import type { NodeContext } from "../../replica/node-context.ts";
@@ -130,7 +132,8 @@ export async function readPastKeys(parts: PastParts, request: PastRequest, visit
   await using timelines = new Timelines(source);
   const dataDir = `${options.dataDir}/${folders.past}`;
   const cacheBytes = Math.min(options.cacheBytes, cacheBytesMax);
-  const deps = { disk, clock, random, scheduler, build, source, kekSet };
+  using scratch = ScratchDisk.ephemeral(disk, random, dataDir);
+  const deps = { disk: scratch, clock, random, scheduler, build, source, kekSet };
   try {
     for (const cut of await plan(timelines, parts, request)) {
       const holdsKey = request.keys.some((key) => cut.slots[slotOf(key)] === 1);

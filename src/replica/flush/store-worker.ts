@@ -3,11 +3,14 @@
  * subkeys of individual segments, never a DEK. WorkerExecutor starts it as a module of its own.
  * @module
  */
+
 import { readlinkSync } from "node:fs";
 import { constants, setPriority } from "node:os";
-import { parentPort } from "node:worker_threads";
+import { parentPort, workerData } from "node:worker_threads";
 import { loadPrimitives } from "../../platform/crypto/primitives.ts";
+import { systemRandom } from "../../platform/crypto/random.ts";
 import { NodeDisk } from "../../platform/disk/disk.ts";
+import { ScratchDisk } from "../../platform/disk/scratch.ts";
 import { type Job, type JobOutcome, StoreJobs } from "../../storage/store/segments/worker/jobs.ts";
 
 /**
@@ -26,7 +29,10 @@ function yieldToOthers(): void {
 // The same value as in bin/strongroom.ts.
 Buffer.poolSize = 8192;
 yieldToOthers();
-const writer = new StoreJobs(new NodeDisk(), loadPrimitives());
+const disk = workerData
+  ? new ScratchDisk(new NodeDisk(), systemRandom, workerData)
+  : new NodeDisk();
+const writer = new StoreJobs(disk, loadPrimitives());
 
 /** Buffers over 64 KiB, which are transferred to the main thread instead of copied. */
 function movable(outcome: JobOutcome): ArrayBuffer[] {

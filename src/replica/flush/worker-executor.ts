@@ -4,8 +4,10 @@
  * are durable, so every later job fails.
  * @module
  */
+
 import { extname } from "node:path";
 import { Worker } from "node:worker_threads";
+import type { ScratchPlace } from "../../platform/disk/scratch.ts";
 import type { Job, JobExecutor, JobOutcome } from "../../storage/store/segments/worker/jobs.ts";
 
 export class WorkerExecutor implements JobExecutor {
@@ -13,13 +15,15 @@ export class WorkerExecutor implements JobExecutor {
   private readonly waiting: ((outcome: JobOutcome) => void)[] = [];
   private dead: string | null = null;
 
-  constructor() {
+  /** @param scratch - Set if the store is a temporary copy. */
+  constructor(scratch: ScratchPlace | null = null) {
     // Source files end in .ts, whereas those in a bundle or a package end in .js.
     const file = new URL(`store-worker${extname(import.meta.url)}`, import.meta.url);
     // The worker does not need the process's flags or arguments.
     this.worker = new Worker(file, {
       execArgv: [],
       argv: [],
+      workerData: scratch,
       resourceLimits: { maxOldGenerationSizeMb: 256, maxYoungGenerationSizeMb: 3 },
     });
     this.worker.unref();

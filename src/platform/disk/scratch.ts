@@ -1,0 +1,250 @@
+/**
+ * A disk for a temporary copy of a database. Hazard: such a copy contains wrapped data keys, so if
+ * its process is killed, the KEK would open it long after an erasure or a retirement. Every file
+ * below one directory is therefore encrypted again, under a key that is not stored with it.
+ *
+ * A file is `salt (16) | key check (16) | contents`, with AES-256-CTR (NIST SP 800-38A) under a key
+ * derived from the salt. The contents carry their own authentication. See
+ * docs/decisions/0232-temporary-copies.md.
+ * @module
+ */
+import { createCipheriv, createHmac } from "node:crypto";
+import { resolve } from "node:path";
+import { assert } from "../../base/assert.ts";
+import type { Disk, DiskFile, FileStatus, OpenOptions, Random } from "../../base/ports.ts";
+import { readEach } from "./read-many.ts";
+
+const scratchKeyBytes = 32;
+const saltBytes = 16;
+const headerBytes = 32;
+const blockBytes = 16;
+
+/** What a worker thread needs in order to use the same files. */
+export interface ScratchPlace {
+  readonly directory: string;
+  readonly key: Uint8Array;
+}
+
+/** Encrypts or decrypts the bytes at a position of a file. */
+function crypt(key: Buffer, data: Uint8Array, position: number): Buffer {
+  const counter = Buffer.alloc(blockBytes);
+  counter.writeBigUInt64BE(BigInt(Math.floor(position / blockBytes)), 8);
+  const cipher = createCipheriv("aes-256-ctr", key, counter);
+  cipher.update(Buffer.alloc(position % blockBytes));
+  return cipher.update(data);
+}
+
+function headerOf(file: DiskFile): Buffer {
+  const header = Buffer.alloc(headerBytes);
+  file.read(header, 0);
+  return header;
+}
+
+class ScratchFile implements DiskFile {
+  readonly path: string;
+  readonly direct = false;
+  readonly fd = -1;
+  readonly #file: DiskFile;
+  readonly #key: Buffer;
+  /** The end of the writes so far, including those that are still running. */
+  #writtenBytes = 0;
+
+  constructor(file: DiskFile, key: Buffer) {
+    this.path = file.path;
+    this.#file = file;
+    this.#key = key;
+  }
+
+  read(target: Uint8Array, position: number): number {
+    const bytes = this.#file.read(target, headerBytes + position);
+    target.set(crypt(this.#key, target.subarray(0, bytes), position));
+    return bytes;
+  }
+
+  readCached(target: Uint8Array, position: number): boolean {
+    if (!this.#file.readCached(target, headerBytes + position)) return false;
+    target.set(crypt(this.#key, target, position));
+    return true;
+  }
+
+  loadAsync(position: number, length: number, done: (isWhole: boolean) => void): void {
+    this.#file.loadAsync(headerBytes + position, length, done);
+  }
+
+  warm(position: number, length: number): void {
+    this.#file.warm(headerBytes + position, length);
+  }
+
+  /** A hole would not decrypt to zeros. */
+  #fillUpTo(position: number): void {
+    const end = Math.max(this.#writtenBytes, this.size());
+    if (end < position) this.write(Buffer.alloc(position - end), end);
+  }
+
+  #prepare(data: Uint8Array, position: number): Buffer {
+    this.#fillUpTo(position);
+    this.#writtenBytes = Math.max(this.#writtenBytes, position + data.length);
+    return crypt(this.#key, data, position);
+  }
+
+  write(data: Uint8Array, position: number): void {
+    this.#file.write(this.#prepare(data, position), headerBytes + position);
+  }
+
+  writeAsync(data: Uint8Array, position: number, done: (error: Error | null) => void): void {
+    this.#file.writeAsync(this.#prepare(data, position), headerBytes + position, done);
+  }
+
+  sync(): void {
+    this.#file.sync();
+  }
+
+  syncAsync(done: (error: Error | null) => void): void {
+    this.#file.syncAsync(done);
+  }
+
+  truncate(bytes: number): void {
+    this.#fillUpTo(bytes);
+    this.#file.truncate(headerBytes + bytes);
+    this.#writtenBytes = bytes;
+  }
+
+  size(): number {
+    return Math.max(0, this.#file.size() - headerBytes);
+  }
+
+  close(): void {
+    this.#key.fill(0);
+    this.#file.close();
+  }
+}
+
+/** Paths outside the directory are treated as usual. */
+export class ScratchDisk implements Disk, Disposable {
+  readonly place: ScratchPlace;
+  readonly descriptorsMax: number;
+  readonly #disk: Disk;
+  readonly #random: Random;
+  #isDisposed = false;
+
+  /** Takes ownership of the key, and zeroes it on disposal. */
+  constructor(disk: Disk, random: Random, { directory, key }: ScratchPlace) {
+    this.place = { directory: resolve(directory), key };
+    this.descriptorsMax = disk.descriptorsMax;
+    this.#disk = disk;
+    this.#random = random;
+  }
+
+  /** A disk whose files nobody can read once it has been disposed of, or its process has ended. */
+  static ephemeral(disk: Disk, random: Random, directory: string): ScratchDisk {
+    return new ScratchDisk(disk, random, {
+      directory,
+      key: random.secret(scratchKeyBytes, "scratch-key"),
+    });
+  }
+
+  #covers(path: string): boolean {
+    return resolve(path).startsWith(`${this.place.directory}/`);
+  }
+
+  #derive(use: "file" | "check", header: Buffer): Buffer {
+    assert(!this.#isDisposed, "the scratch key has been zeroed");
+    const hmac = createHmac("sha256", this.place.key).update(`strongroom/1/scratch/${use}\0`);
+    return hmac.update(header.subarray(0, saltBytes)).digest();
+  }
+
+  #headerFor(salt: Buffer): Buffer {
+    return Buffer.concat([salt, this.#derive("check", salt)], headerBytes);
+  }
+
+  #newHeader(): Buffer {
+    return this.#headerFor(this.#random.public(saltBytes));
+  }
+
+  #cryptWhole(header: Buffer, data: Uint8Array): Buffer {
+    const key = this.#derive("file", header);
+    const result = crypt(key, data, 0);
+    key.fill(0);
+    return result;
+  }
+
+  #stored(path: string, data: Uint8Array): Uint8Array {
+    if (!this.#covers(path)) return data;
+    const header = this.#newHeader();
+    return Buffer.concat([header, this.#cryptWhole(header, data)]);
+  }
+
+  /** False for a file that was written under another key. */
+  canRead(path: string): boolean {
+    const file = this.#disk.open(path, { mode: "read" });
+    try {
+      const header = headerOf(file);
+      return header.equals(this.#headerFor(header.subarray(0, saltBytes)));
+    } finally {
+      file.close();
+    }
+  }
+
+  open(path: string, options: OpenOptions): DiskFile {
+    if (!this.#covers(path)) return this.#disk.open(path, options);
+    const file = this.#disk.open(path, { ...options, direct: false });
+    try {
+      if (options.mode !== "read" && file.size() === 0) file.write(this.#newHeader(), 0);
+      return new ScratchFile(file, this.#derive("file", headerOf(file)));
+    } catch (error) {
+      file.close();
+      throw error;
+    }
+  }
+
+  status(path: string): FileStatus | null {
+    const status = this.#disk.status(path);
+    if (status?.kind !== "file" || !this.#covers(path)) return status;
+    return { ...status, bytes: Math.max(0, status.bytes - headerBytes) };
+  }
+
+  readFile(path: string): Buffer {
+    const stored = this.#disk.readFile(path);
+    return this.#covers(path) ? this.#cryptWhole(stored, stored.subarray(headerBytes)) : stored;
+  }
+
+  replaceFile(path: string, data: Uint8Array): void {
+    this.#disk.replaceFile(path, this.#stored(path, data));
+  }
+
+  async replaceFileAsync(path: string, data: Uint8Array): Promise<void> {
+    await this.#disk.replaceFileAsync(path, this.#stored(path, data));
+  }
+
+  async appendAsync(path: string, data: Uint8Array): Promise<void> {
+    if (!this.#covers(path)) return this.#disk.appendAsync(path, data);
+    const file = this.open(path, { mode: this.status(path) === null ? "create" : "write" });
+    try {
+      file.write(data, file.size());
+    } finally {
+      file.close();
+    }
+  }
+
+  readonly readMany = readEach;
+  readonly map: Disk["map"] = () => null;
+  readonly list: Disk["list"] = (path) => this.#disk.list(path);
+  readonly realPath: Disk["realPath"] = (path) => this.#disk.realPath(path);
+  readonly makeDirectory: Disk["makeDirectory"] = (path) => this.#disk.makeDirectory(path);
+  readonly rename: Disk["rename"] = (from, to) => this.#disk.rename(from, to);
+  readonly unlink: Disk["unlink"] = (path) => this.#disk.unlink(path);
+  readonly removeDirectory: Disk["removeDirectory"] = (path) => this.#disk.removeDirectory(path);
+  readonly unlinkInPieces: Disk["unlinkInPieces"] = (path) => this.#disk.unlinkInPieces(path);
+  readonly link: Disk["link"] = (from, to) => this.#disk.link(from, to);
+  readonly syncDirectory: Disk["syncDirectory"] = (path) => this.#disk.syncDirectory(path);
+  readonly lock: Disk["lock"] = (path, mode) => this.#disk.lock(path, mode);
+  readonly alignedBuffer: Disk["alignedBuffer"] = (bytes) => this.#disk.alignedBuffer(bytes);
+  readonly releasePages: Disk["releasePages"] = (buffer) => this.#disk.releasePages(buffer);
+  readonly freeBytes: Disk["freeBytes"] = (path) => this.#disk.freeBytes(path);
+  readonly volumeBytes: Disk["volumeBytes"] = (path) => this.#disk.volumeBytes(path);
+
+  [Symbol.dispose](): void {
+    this.#isDisposed = true;
+    this.place.key.fill(0);
+  }
+}
