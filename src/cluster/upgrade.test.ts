@@ -45,6 +45,17 @@ test("upgrade: a new command needs the new level, and the level needs all nodes"
   await closeAll([leader]);
 });
 
+test("upgrade: a cluster without keys refuses it before anything is logged", async () => {
+  const cluster = new TestCluster();
+  const node = await cluster.open("a", { encryption: "off" }, { build: newBuild });
+  const { last } = cluster.group;
+  await expect(raise(node)).rejects.toThrow("UPGRADE_NEEDS_KEYS");
+  expect(cluster.group.last).toBe(last);
+  await node.node.keys.bootstrap(fresh());
+  expect(await raise(node)).toMatchObject({ changed: true });
+  await closeAll([node]);
+});
+
 test("upgrade: a replay gives each entry the level that it had", async () => {
   const calm = { flushIntervalMs: 3_600_000, flushBytes: 1 << 20 };
   const disk = new MemoryDisk();

@@ -11,7 +11,7 @@ import { doneBefore, type KeyRequests } from "./requests.ts";
 
 /**
  * Implements `KeyOperations.raiseLevel`.
- * @throws UPGRADE_REFUSED, CONTROL_FEATURE_BACKWARDS.
+ * @throws UPGRADE_REFUSED, UPGRADE_NEEDS_KEYS, CONTROL_FEATURE_BACKWARDS.
  */
 export function raiseLevel(
   requests: KeyRequests,
@@ -25,6 +25,8 @@ export function raiseLevel(
       return { appliedIndex: replica.machine.appliedIndex, changed: false };
     if (level < featureLevel)
       throw new StrongroomError("CONTROL_FEATURE_BACKWARDS", `the level is ${featureLevel}`);
+    // The entry would be ignored, and leave a gap in its session that halts every follower.
+    if (!replica.control.bootstrapped) throw new StrongroomError("UPGRADE_NEEDS_KEYS");
     await requireLevelAtMembers(replica, level);
     return requests.entry({
       stamp: requests.stamp(id),

@@ -352,6 +352,12 @@ export const controlErrors = {
     kept: "the command was not executed",
     todo: "run `strongroom upgrade` once all nodes are running the new version",
   },
+  UPGRADE_NEEDS_KEYS: {
+    retryable: false,
+    what: "an unencrypted database has no key to authenticate a change of its feature level",
+    kept: "the database keeps working at its current level",
+    todo: "encrypt it first (docs/operations/plaintext-to-sealed.md), then repeat the command",
+  },
   UPGRADE_REFUSED: {
     retryable: true,
     what: "some nodes have not confirmed that they support the new feature level",
