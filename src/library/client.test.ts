@@ -49,9 +49,11 @@ test("order: close follows the earlier calls", async () => {
 
 test("order: many transactions that only read can wait for one write", async () => {
   const { db, run } = await opened();
+  const before = process.threadCpuUsage();
   const written = run("SET k v");
   const reads = Array.from({ length: 20_000 }, () => db.transaction([["GET", "k"]]));
   await written;
   expect(new Set((await Promise.all(reads)).flat())).toEqual(new Set(["v"]));
+  expect(process.threadCpuUsage(before).user / 1000).toBeLessThan(5000);
   await db.close();
-}, 5000);
+});
