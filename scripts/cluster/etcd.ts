@@ -20,11 +20,29 @@ interface ListedMember {
   readonly peerURLs: readonly string[];
 }
 
+/** How the members are reached. */
+interface EtcdAccess {
+  readonly scheme: "http" | "https";
+  /** Calls etcd's JSON gateway. @returns null if the call fails. */
+  post(url: string, body: object): Promise<unknown>;
+}
+
+const openAccess: EtcdAccess = {
+  scheme: "http",
+  async post(url, body) {
+    const signal = AbortSignal.timeout(requestMsMax);
+    const request = { method: "POST", body: JSON.stringify(body), signal };
+    const response = await fetch(url, request).catch(() => null);
+    return response?.ok ? response.json() : null;
+  },
+};
+
 interface EtcdPlace {
   /** The prefix of the members' names. */
   readonly name?: string;
   /** The addresses of the members, if they do not share a machine. */
   readonly hosts?: readonly string[];
+  readonly access?: EtcdAccess;
 }
 
 export class EtcdMembers {
@@ -32,17 +50,23 @@ export class EtcdMembers {
   private readonly directory: string;
   private readonly ports: EtcdPorts;
   private readonly hosts: readonly string[];
+  private readonly access: EtcdAccess;
   /** The members are still starting for the first time. */
   private isNew: boolean;
 
   constructor(
     directory: string,
     ports: EtcdPorts,
-    { name = "etcd", hosts = ports.etcd.map(() => "127.0.0.1") }: EtcdPlace = {},
+    {
+      name = "etcd",
+      hosts = ports.etcd.map(() => "127.0.0.1"),
+      access = openAccess,
+    }: EtcdPlace = {},
   ) {
     this.directory = directory;
     this.ports = ports;
     this.hosts = hosts;
+    this.access = access;
     this.names = hosts.map((_, n) => `${name}-${n + 1}`);
     this.isNew = ports.etcd.every((_, n) => !this.hasData(n));
   }
@@ -58,11 +82,11 @@ export class EtcdMembers {
   }
 
   private clientUrl(n: number): string {
-    return `http://${this.hosts[n]}:${this.ports.etcd[n]}`;
+    return `${this.access.scheme}://${this.hosts[n]}:${this.ports.etcd[n]}`;
   }
 
   private peerUrl(n: number): string {
-    return `http://${this.hosts[n]}:${this.ports.etcdPeers[n]}`;
+    return `${this.access.scheme}://${this.hosts[n]}:${this.ports.etcdPeers[n]}`;
   }
 
   private dataDir(n: number): string {
@@ -119,7 +143,7 @@ export class EtcdMembers {
       if (old !== undefined && !old.name) return;
       if (old !== undefined) await this.ask(n + 1, "member/remove", { ID: old.ID });
       else if (list !== null) await this.ask(n + 1, "member/add", { peerURLs });
-      if (list === null) await delay(retryMs);
+      await delay(retryMs);
     }
   }
 
@@ -130,13 +154,8 @@ export class EtcdMembers {
   private async ask(first: number, call: string, body: object): Promise<unknown> {
     for (let n = 0; n < this.hosts.length; n++) {
       const member = this.clientUrl((first + n) % this.hosts.length);
-      const request = {
-        method: "POST",
-        body: JSON.stringify(body),
-        signal: AbortSignal.timeout(requestMsMax),
-      };
-      const response = await fetch(`${member}/v3/cluster/${call}`, request).catch(() => null);
-      if (response?.ok) return await response.json();
+      const answer = await this.access.post(`${member}/v3/cluster/${call}`, body);
+      if (answer !== null) return answer;
     }
     return null;
   }

@@ -22,6 +22,11 @@ export interface Service {
   command(): Promise<readonly string[]>;
 }
 
+export interface Started {
+  readonly child: ChildProcess;
+  readonly ended: Promise<void>;
+}
+
 interface Row {
   readonly kind: string;
   readonly name: string;
@@ -32,7 +37,7 @@ interface Row {
 
 export class Supervisor {
   private readonly directory: string;
-  private readonly running = new Map<Service, ChildProcess>();
+  private readonly running = new Map<Omit<Service, "command">, ChildProcess>();
   private stopping = false;
 
   /** @param directory - For `cluster.json` and the logs. */
@@ -80,14 +85,15 @@ export class Supervisor {
   /** Runs a service until `stop`. */
   async run(service: Service): Promise<void> {
     while (!this.stopping) {
-      const [program, ...args] = await service.command();
+      const argv = await service.command();
       if (this.stopping) return;
-      await this.once(service, program as string, args);
+      await this.once(service, argv).ended;
       if (!this.stopping) await delay(restartMs);
     }
   }
 
-  private async once(service: Service, program: string, args: readonly string[]): Promise<void> {
+  /** Starts a process for a service, and does not restart it. */
+  once(service: Omit<Service, "command">, [program, ...args]: readonly string[]): Started {
     const log = openSync(join(this.directory, `${service.name}.log`), "a");
     const child = spawn(program, args, { stdio: ["ignore", log, log] });
     closeSync(log);
@@ -99,8 +105,7 @@ export class Supervisor {
       this.running.set(service, child);
       this.list();
     }
-    await ended;
-    this.running.delete(service);
+    return { child, ended: ended.then(() => void this.running.delete(service)) };
   }
 
   /** Stops the nodes cleanly, then etcd. */

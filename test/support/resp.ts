@@ -5,6 +5,7 @@
  * @module
  */
 import { connect, type Socket } from "node:net";
+import { connect as connectTls } from "node:tls";
 
 /** An error reply of the server. */
 export class ServerError extends Error {
@@ -93,11 +94,15 @@ export class Client {
     socket.on("close", () => this.#end());
   }
 
-  static open(to: { port: number; host?: string } | { path: string }): Promise<Client> {
+  /** With `ca`, the connection uses TLS. */
+  static open(
+    to: { port: number; host?: string; ca?: string } | { path: string },
+  ): Promise<Client> {
     return new Promise((resolve, reject) => {
-      const socket = connect({ host: "127.0.0.1", ...to });
+      const options = { host: "127.0.0.1", ...to };
+      const socket: Socket = "ca" in to ? connectTls(options) : connect(options);
       socket.setNoDelay(true);
-      socket.once("connect", () => resolve(new Client(socket)));
+      socket.once("ca" in to ? "secureConnect" : "connect", () => resolve(new Client(socket)));
       socket.once("error", reject);
     });
   }

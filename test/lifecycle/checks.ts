@@ -1,0 +1,62 @@
+/**
+ * What must hold after every step of a walk.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { adminOf, type Cluster, type Node } from "./cluster.ts";
+import type { Operator } from "./operator.ts";
+import { marker } from "./site.ts";
+
+/** Searches the nodes' directories and logs, etcd's files and the backup. */
+export function filesWithPlaintext({ site }: Cluster): string[] {
+  const ofOperator = ["--exclude-dir=etc", "--exclude=operator.txt"];
+  const found = spawnSync("grep", ["-rlsF", ...ofOperator, marker, "."], { cwd: site.directory });
+  return found.stdout.toString().split("\n").filter(Boolean);
+}
+
+async function healthAt(node: Node) {
+  const { alarms, groups } = await adminOf(node).getHealth();
+  const lines = alarms.map(
+    (one) => `${one.isCritical ? "CRITICAL " : ""}${one.what}: ${one.todo} [${one.risk}]`,
+  );
+  return { alarms: lines.join("\n"), members: groups.flatMap(({ members }) => members) };
+}
+
+/** Waits until `health` reports a problem that the walk has caused. */
+export function requireAlarm({ site }: Cluster, node: Node, alarm: RegExp): Promise<void> {
+  return site.eventually(`health at ${node.name} reports ${alarm}`, async () =>
+    assert.match((await healthAt(node)).alarms, alarm),
+  );
+}
+
+function requireHealthy({ site, nodes }: Cluster, node: Node): Promise<void> {
+  return site.eventually(`health at ${node.name} reports no alarm`, async () => {
+    const { alarms, members } = await healthAt(node);
+    assert(alarms === "", alarms);
+    assert.deepEqual(
+      members.map(({ nodeId, state }) => `${nodeId} ${state}`).sort(),
+      nodes.map(({ id }) => `${id} serving`).sort(),
+    );
+  });
+}
+
+function requireCurrentPassword(cluster: Cluster, node: Node): Promise<void> {
+  return cluster.site.eventually(`${node.name} accepts only the current password`, () =>
+    cluster.session(node, async (client) => {
+      for (const user of ["default", "app"])
+        assert.match(
+          String(await client.send("AUTH", user, cluster.passwords[1] ?? "")),
+          /WRONGPASS/,
+        );
+    }),
+  );
+}
+
+export async function checkCluster({ cluster, writer, choices }: Operator): Promise<void> {
+  await writer.check();
+  await requireHealthy(cluster, choices.of(cluster.nodes));
+  await Promise.all(cluster.nodes.map((node) => requireCurrentPassword(cluster, node)));
+  const files = filesWithPlaintext(cluster);
+  assert(files.length === 0, `these files contain plaintext: ${files.join(", ")}`);
+}

@@ -1,0 +1,91 @@
+/**
+ * The ways in which a cluster can have come about. Each history ends with three encrypted nodes
+ * that run the current program, have a backup, and serve the writer.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { filesWithPlaintext, requireAlarm } from "./checks.ts";
+import type { Operator } from "./operator.ts";
+import { restore } from "./procedures/backup.ts";
+import type { Procedure } from "./procedures/index.ts";
+import { rotate } from "./procedures/keys.ts";
+import { firstRelease, recover, replaceNode, restartInTurn } from "./procedures/machines.ts";
+import { marker } from "./site.ts";
+
+async function found(operator: Operator, nodes = operator.cluster.addMissing(0)): Promise<void> {
+  const { cluster, writer } = operator;
+  await cluster.etcd.create();
+  await cluster.start(nodes);
+  const rules = ["on", `>${cluster.passwords[0]}`, `~${marker}:*`, "+@all", "-@dangerous"];
+  await cluster.send(await operator.pick(), "ACL", "SETUSER", "app", ...rules);
+  await writer.addTenant();
+  await writer.addTenant();
+  await writer.check();
+  writer.start();
+}
+
+/** docs/operations/plaintext-to-sealed.md. */
+async function migrated(operator: Operator): Promise<void> {
+  const { cluster } = operator;
+  cluster.encryption = "off";
+  await found(operator);
+  await requireAlarm(cluster, await operator.pick(), /CRITICAL .*unencrypted/);
+  cluster.encryption = "migrate";
+  await restartInTurn(cluster);
+  // The search for plaintext would prove nothing if it found none now.
+  for (const place of [/etcd-1\//, /node-1\//])
+    assert.match(filesWithPlaintext(cluster).join(), place);
+  await operator.change("encryption bootstrap");
+  await operator.change("encryption enable-storage");
+  for (const at of cluster.nodes) await operator.change("keys rewrite 0 --wait", { at });
+  await operator.change("encryption enable-log");
+  cluster.encryption = "on";
+  await restartInTurn(cluster);
+  // This is the only time at which a node can join through the etcd that had the plaintext.
+  await replaceNode(operator);
+  await requireAlarm(cluster, await operator.pick(), /plaintext-in-etcd/);
+  for (const node of cluster.nodes) await cluster.stop(node);
+  await cluster.etcd.destroy();
+  await cluster.etcd.create();
+  for (const node of cluster.nodes) cluster.launch(node);
+  await recover(operator);
+}
+
+/** docs/operations/attach-detach.md. */
+async function converted(operator: Operator): Promise<void> {
+  const { cluster, choices } = operator;
+  cluster.isSingleNode = true;
+  const at = cluster.add(0);
+  await found(operator, [at]);
+  await rotate(operator, "log");
+  await (choices.once(2) ? cluster.stop(at) : cluster.kill([at]));
+  cluster.isSingleNode = false;
+  await operator.change(`cluster attach --data-dir ${at.dataDir}`, { at, offline: true });
+  cluster.launch(at);
+  await recover(operator);
+  await cluster.start(cluster.addMissing(0));
+}
+
+async function restored(operator: Operator): Promise<void> {
+  await found(operator);
+  await rotate(operator, "storage");
+  await restore(operator);
+}
+
+/** The feature level stays at 1 until the walk chooses `upgrade`. */
+async function createdByFirstRelease(operator: Operator): Promise<void> {
+  const nodes = operator.cluster.addMissing(0);
+  const program = firstRelease();
+  for (const node of nodes) node.program = program;
+  await found(operator, nodes);
+  await rotate(operator, "storage");
+  await restartInTurn(operator.cluster);
+}
+
+export const histories: Readonly<Record<string, Procedure>> = {
+  encrypted: found,
+  migrated,
+  converted,
+  restored,
+  "rc.1": createdByFirstRelease,
+};

@@ -1,0 +1,65 @@
+// Goal: procedures work after each other, on a cluster that is set up as the guides prescribe.
+// Method: one short walk of `npm run test:lifecycle`, and tests of its planner and its record.
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { sized } from "../../src/platform/testing/sized.ts";
+import { Choices } from "../differential/random.ts";
+import { Process, root } from "../support/server.ts";
+import { Appends } from "./appends.ts";
+import { coveredBy, Planner, type Step } from "./plan.ts";
+
+const steps = [
+  "migrated:follower",
+  "renew-certificates",
+  "lose-etcd",
+  "balance",
+  "rotate-storage:interrupted",
+  "retire:node-down",
+  "restore",
+];
+const short = ["--seed", "1", "--steps", steps.join()];
+// A clone may lack the commit of the first release.
+const long = ["--walks", "4", "--histories", "encrypted,migrated,converted,restored"];
+
+test("lifecycle: no procedure loses a write, exposes plaintext or prevents the next one", {
+  tags: ["etcd", "openssl"],
+  timeout: sized(600_000, 3_600_000),
+}, async () => {
+  const main = ["sh", join(root, "scripts/run.sh"), join(import.meta.dirname, "main.ts")];
+  const walk = new Process(["env", "-u", "STRONGROOM_STATE_DIR", ...main, ...sized(short, long)]);
+  onTestFinished(async () => {
+    walk.signal("SIGTERM");
+    await walk.ended;
+  });
+  const { status, output } = await walk.ended;
+  expect(status, output).toBe(0);
+  expect(output).toContain("final checks");
+});
+
+test("lifecycle: the planner covers all 324 pairs and all histories within 20 walks", () => {
+  const planner = new Planner([..."ABCDE"], [..."abcdefghijklmnopqr"]);
+  const covered = new Set<string>();
+  for (let seed = 1; seed <= 20; seed++) {
+    const choices = new Choices(seed);
+    for (const walk: Step[] = []; walk.length <= 20; ) {
+      walk.push(planner.next(walk, covered, choices));
+      for (const combination of coveredBy(walk)) covered.add(combination);
+    }
+  }
+  expect(covered).toEqual(new Set(Object.values(planner.combinations).flat()));
+  expect(covered.size).toBe(18 * (18 + 5 + 4));
+});
+
+test("lifecycle: the record finds lost, doubled, refused and invented writes", () => {
+  const appends = new Appends();
+  appends.record("a", "acknowledged");
+  appends.record("r", "refused");
+  appends.record("u", "unknown");
+  const read = (values: string) => appends.compare(appends.required, [...values]);
+  expect(read("a")).toEqual([]);
+  expect(read("")).toEqual(["a is lost"]);
+  expect(read("aa")).toEqual(["a was applied twice"]);
+  expect(read("arx")).toEqual(["r exists, but was refused", "x exists, but was never sent"]);
+  expect(read("au")).toEqual([]);
+  expect(read("a")).toEqual(["u is lost"]);
+});

@@ -1,0 +1,67 @@
+/**
+ * The options of `npm run test:lifecycle`.
+ * @module
+ */
+import { randomInt } from "node:crypto";
+import { Command, InvalidArgumentError } from "commander";
+import { histories } from "./histories.ts";
+import { conditions, type Step } from "./plan.ts";
+import { procedures } from "./procedures/index.ts";
+
+interface Options {
+  readonly seed: number;
+  readonly walks: number;
+  readonly length: number;
+  readonly histories: readonly string[];
+  readonly procedures: readonly string[];
+  readonly steps?: readonly Step[];
+  readonly coverage?: string;
+}
+
+function count(text: string): number {
+  if (!/^\d{1,9}$/.test(text)) throw new InvalidArgumentError("It must be a whole number.");
+  return Number(text);
+}
+
+function oneOf<T extends string>(known: readonly T[], text: string): T {
+  if (known.includes(text as T)) return text as T;
+  throw new InvalidArgumentError(`'${text}' must be one of ${known.join(", ")}.`);
+}
+
+const namesIn = (table: object) => (text: string) =>
+  text.split(",").map((name) => oneOf(Object.keys(table), name));
+
+function stepsIn(text: string): Step[] {
+  return text.split(",").map((step, n) => {
+    const [name, condition = "leader"] = step.split(":");
+    const possible = conditions.filter((one) => n > 0 || one !== "node-down");
+    const names = Object.keys(n === 0 ? histories : procedures);
+    return { name: oneOf(names, name), condition: oneOf(possible, condition) };
+  });
+}
+
+const examples = `
+Examples:
+  $ npm run test:lifecycle -- --steps migrated,lock-out:follower,replace-node:interrupted
+  $ npm run test:lifecycle -- --coverage /tmp/covered --walks 30    # until everything is covered
+  $ npm run test:lifecycle -- --coverage /tmp/covered --walks 0     # list what is missing`;
+
+export const options = new Command("npm run test:lifecycle --")
+  .description(
+    "Creates a cluster with one of several histories, takes it through a random sequence of " +
+      "procedures, and checks it after each step. Exits with status 1 after a finding.",
+  )
+  .option("--seed <n>", "seed of the first walk", count, randomInt(1_000_000))
+  .option("--walks <n>", "maximum number of walks", count, 1)
+  .option("--length <n>", "number of procedures in a walk", count, 20)
+  .option("--histories <list>", "choose from these", namesIn(histories), Object.keys(histories))
+  .option("--procedures <list>", "choose from these", namesIn(procedures), Object.keys(procedures))
+  .option(
+    "--steps <list>",
+    `run exactly this history and these procedures, each as NAME[:${conditions.join("|")}]`,
+    stepsIn,
+  )
+  .option("--coverage <file>", "record of what has passed, which several runs can share")
+  .addHelpText("after", examples)
+  .parse()
+  .opts<Options>();

@@ -1,0 +1,54 @@
+/**
+ * Changes passwords and certificates, as users.md and etcd.md in docs/operations describe.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { connect } from "node:tls";
+import { requireAlarm } from "../checks.ts";
+import { clientPort } from "../cluster.ts";
+import type { Operator } from "../operator.ts";
+import { marker } from "../site.ts";
+
+/** Adds the new password, updates the clients and the setting, and removes the old password. */
+export async function changePassword(operator: Operator): Promise<void> {
+  const { cluster } = operator;
+  const password = `${marker}-password-${cluster.passwords.length}`;
+  const inAllGroups = async (...words: string[]): Promise<void> => {
+    for (const group of cluster.groups) await cluster.send(await operator.pick(group), ...words);
+  };
+  for (const user of ["default", "app"]) await inAllGroups("ACL", "SETUSER", user, `>${password}`);
+  cluster.passwords.unshift(password);
+  await operator.mayCrash(await operator.pick());
+  await inAllGroups("CONFIG", "SET", "requirepass", password);
+  await inAllGroups("ACL", "SETUSER", "app", "resetpass", `>${password}`);
+}
+
+/**
+ * Lets one certificate approach its expiry, and then replaces all of them without a restart. etcd
+ * refuses the old client certificates from then on.
+ */
+export async function renewCertificates(operator: Operator): Promise<void> {
+  const { cluster, choices } = operator;
+  const { authority, etcd } = cluster;
+  const serials = new Set([etcd.authority.serialOf("client")]);
+  const node = await operator.pick();
+  if (choices.once(2)) etcd.authority.issue("client", { days: 20 });
+  else authority.issue(node.name, { host: node.host, days: 20 });
+  serials.add(etcd.authority.serialOf("client"));
+  await cluster.reload();
+  await requireAlarm(cluster, await operator.pick(), /certificate-expiry/);
+  etcd.issueCertificates();
+  for (const { name, host } of cluster.nodes) authority.issue(name, { host });
+  await operator.mayCrash(node);
+  await cluster.start([node]);
+  await cluster.reload();
+  etcd.authority.revoke([...serials]);
+  for (const { name, host } of cluster.running) {
+    const socket = connect({ host, port: clientPort, ca: authority.read("ca.pem") });
+    await once(socket, "secureConnect");
+    const serial = socket.getPeerX509Certificate()?.serialNumber;
+    socket.destroy();
+    assert.equal(serial, authority.serialOf(name), `${name} still presents its old certificate`);
+  }
+}

@@ -1,0 +1,54 @@
+/**
+ * Adds, removes and balances groups, as docs/operations/cluster.md describes.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { requireAlarm } from "../checks.ts";
+import { adminOf, type Cluster } from "../cluster.ts";
+import type { Operator } from "../operator.ts";
+
+const slotCount = 16384;
+
+async function slotsOwnedBy(cluster: Cluster, group: number): Promise<number> {
+  const { groups } = await adminOf(await cluster.leaderOf(group)).getSlots();
+  const ranges = groups.find((one) => one.group === group)?.slots.matchAll(/(\d+)(?:-(\d+))?/g);
+  return [...(ranges ?? [])].reduce((sum, [, from, to = from]) => sum + +to - +from + 1, 0);
+}
+
+async function removeGroup(operator: Operator, group: number): Promise<void> {
+  const { cluster } = operator;
+  if ((await slotsOwnedBy(cluster, group)) > 0)
+    await operator.run(`cluster move --from ${group} --to 0 --count ${slotCount}`);
+  // The group deletes the keys of its former slots in the background.
+  const expected = { at: await operator.pick(0), notYet: /still (deleting|in progress)/ };
+  await operator.change(`cluster remove-group ${group}`, expected);
+  await cluster.destroy(cluster.nodes.filter((node) => node.group === group));
+}
+
+/** Adds a group without slots. To keep the cluster small, it replaces the one added before. */
+export async function addGroup(operator: Operator): Promise<void> {
+  const { cluster } = operator;
+  const last = Math.max(...cluster.groups);
+  const group = last + 1;
+  const founders = cluster.addMissing(group);
+  for (const node of founders) cluster.launch(node);
+  await operator.mayCrash(founders[0]);
+  await cluster.start(founders);
+  await requireAlarm(cluster, await operator.pick(), /sync-users/);
+  await operator.change("cluster sync-users --from 0");
+  if (last > 0) await removeGroup(operator, last);
+}
+
+/** If there would be nothing to do, it first adds a group or moves some slots. */
+export async function balance(operator: Operator): Promise<void> {
+  const { cluster, choices } = operator;
+  if (cluster.groups.length === 1) await addGroup(operator);
+  const [from, to] = choices.once(2) ? cluster.groups : cluster.groups.toReversed();
+  if ((await slotsOwnedBy(cluster, 0)) === slotCount / 2)
+    await operator.run(`cluster move --from ${from} --to ${to} --count ${slotCount / 4}`);
+  await operator.change("cluster balance");
+  await cluster.site.eventually("each group owns half of the slots", async () => {
+    for (const group of cluster.groups)
+      assert.equal(await slotsOwnedBy(cluster, group), slotCount / 2);
+  });
+}

@@ -1,0 +1,139 @@
+/**
+ * The procedures of rotate.md, keks.md and erasure.md in docs/operations.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
+import { openKek } from "../../../src/crypto/kek/open.ts";
+import type { KeyInfo, KeyringInfo } from "../../../src/replica/api/key-api.ts";
+import { adminOf, type Cluster, type Node } from "../cluster.ts";
+import type { Operator } from "../operator.ts";
+import { forOldTimelines } from "./backup.ts";
+
+const needsAll = /KEY_NODE_DOWN/;
+const keyringAt = async (node: Node) => (await adminOf(node).status()).keyring;
+
+/** Waits until the keyring of every running node in a group passes a test. */
+async function requireKeyrings(
+  cluster: Cluster,
+  group: number,
+  what: string,
+  holds: (keyring: KeyringInfo) => boolean,
+): Promise<void> {
+  for (const node of cluster.runningIn(group))
+    await cluster.site.eventually(`${what} at ${node.name}`, async () => {
+      const keyring = await keyringAt(node);
+      assert(holds(keyring), JSON.stringify(keyring.keys));
+    });
+}
+
+type Purpose = "storage" | "log" | "peer";
+
+/** Runs a command that must replace these keys in all groups. @returns its output. */
+async function replaceKeys(operator: Operator, purposes: readonly Purpose[], line: string) {
+  const { cluster } = operator;
+  const before = new Map<number, KeyringInfo>();
+  for (const group of cluster.groups)
+    before.set(group, await keyringAt(await cluster.leaderOf(group)));
+  const printed = await operator.change(line, { notYet: /LOCKOUT_REFUSED.*is not responding/ });
+  for (const [group, old] of before)
+    await requireKeyrings(cluster, group, `a new ${purposes} key is active`, ({ active }) =>
+      purposes.every((purpose) => active[purpose] > old.active[purpose]),
+    );
+  return printed;
+}
+
+export async function rotate(operator: Operator, purpose: Purpose): Promise<void> {
+  await replaceKeys(operator, [purpose], `keys rotate ${purpose}`);
+}
+
+/** A key that is neither active nor retired. If there is none, a rotation produces one. */
+async function oldKey(operator: Operator, group: number, purpose: Purpose): Promise<number> {
+  const { keys, active } = await keyringAt(await operator.cluster.leaderOf(group));
+  const isOld = ({ state }: KeyInfo) => state === "decrypt-only" || state === "fenced";
+  const old = keys.filter((key) => key.purpose === purpose && isOld(key));
+  if (old.length > 0) return operator.choices.of(old).id;
+  await operator.run(`keys rotate ${purpose} --group ${group}`);
+  return active[purpose];
+}
+
+export async function rewrite(operator: Operator): Promise<void> {
+  const group = operator.choices.of(operator.cluster.groups);
+  const id = await oldKey(operator, group, "storage");
+  await operator.change(`keys rewrite ${id} --wait --group ${group}`);
+  await requireKeyrings(operator.cluster, group, `key ${id} has no records`, ({ keys }) =>
+    keys.some((key) => key.id === id && key.records === 0),
+  );
+}
+
+export async function retire(operator: Operator): Promise<void> {
+  const group = operator.choices.of(operator.cluster.groups);
+  for (const purpose of ["log", "storage"] as const) {
+    const id = await oldKey(operator, group, purpose);
+    if (purpose === "storage") await operator.run(`keys rewrite ${id} --wait --group ${group}`);
+    // `--wait` waits for only one node's rewrite.
+    const notYet = /KEY_IN_USE|CLEARING_INCOMPLETE/;
+    await operator.change(`keys retire ${id} --yes --group ${group}`, { needsAll, notYet });
+    await requireKeyrings(operator.cluster, group, `key ${id} is retired`, ({ keys }) =>
+      keys.some((key) => key.id === id && key.state === "retired"),
+    );
+  }
+}
+
+async function idOf(spec: string): Promise<string> {
+  const kek = await openKek(spec);
+  kek.close();
+  return kek.id;
+}
+
+/** Replaces the older of the two KEKs, and destroys it. */
+export async function changeKek(operator: Operator): Promise<void> {
+  const { cluster } = operator;
+  const [old] = cluster.keks;
+  const id = await idOf(old);
+  const fresh = cluster.createKek();
+  cluster.keks.push(fresh);
+  await cluster.reload();
+  await forOldTimelines(operator, (timeline) => `backup rewrap ${timeline}`);
+  const lines = operator.choices.once(2)
+    ? [`--replace ${id} --by ${fresh} --yes`]
+    : [`--add ${fresh}`, `--remove ${id} --yes`];
+  for (const line of lines)
+    await operator.change(`keys rewrap ${line}`, { needsAll, notYet: /CLEARING_INCOMPLETE/ });
+  cluster.keks.shift();
+  await cluster.reload();
+  rmSync(old.slice("file:".length));
+  const ids = (await Promise.all(cluster.keks.map(idOf))).sort().join();
+  for (const group of cluster.groups)
+    await requireKeyrings(cluster, group, `exactly ${ids} wrap the keys`, ({ keys }) =>
+      keys.every(({ kekIds }) => kekIds.length === 0 || kekIds.toSorted().join() === ids),
+    );
+}
+
+export async function lockOut(operator: Operator): Promise<void> {
+  const { cluster } = operator;
+  const leaked = await idOf(cluster.keks[0]);
+  const down = cluster.stopped;
+  await changeKek(operator);
+  // The removal of a KEK needs every node, but the lockout does not.
+  for (const node of down) await cluster.stop(node);
+  const line = `keys lockout --leaked ${leaked} --json`;
+  const { tokens } = JSON.parse(await replaceKeys(operator, ["storage", "log", "peer"], line));
+  for (const { group, token } of tokens)
+    for (const node of cluster.nodes)
+      if (node.group === group && (node.token !== undefined || down.includes(node)))
+        node.token = token;
+}
+
+export async function erase(operator: Operator): Promise<void> {
+  const { cluster, writer } = operator;
+  await writer.addTenant();
+  // The first tenant stays for the whole walk.
+  const [prefix] = writer.tenants.splice(1, 1);
+  writer.erased.push(prefix);
+  await forOldTimelines(operator, (timeline) => `backup delete ${timeline} --yes`);
+  const line = `erase --prefix ${prefix} --now --yes --wait --json`;
+  const { id, state } = JSON.parse(await operator.change(line, { needsAll }));
+  assert.equal(state, "erased");
+  await operator.run(`erase certificate ${id} --out ${cluster.site.path(`${id}.json`)}`);
+}

@@ -1,0 +1,112 @@
+/**
+ * The procedures of cluster.md, etcd.md, recovery.md and upgrade.md in docs/operations that replace
+ * or restart processes.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
+import { program } from "../../support/program.ts";
+import { requireAlarm } from "../checks.ts";
+import { adminOf, type Cluster } from "../cluster.ts";
+import type { Operator } from "../operator.ts";
+
+/** The path of the program of 1.0.0-rc.1. */
+export function firstRelease(): string {
+  const script = join(import.meta.dirname, "../../../scripts/first-release.sh");
+  return String(execFileSync("sh", [script], { stdio: ["ignore", "pipe", "inherit"] })).trim();
+}
+
+export async function joinNode(operator: Operator, group: number): Promise<void> {
+  const { cluster } = operator;
+  const token = await operator.run(`cluster token --group ${group}`);
+  const node = cluster.add(group);
+  node.token = token.trim();
+  cluster.launch(node);
+  await operator.mayCrash(node);
+  await cluster.start([node]);
+}
+
+export async function replaceNode(operator: Operator): Promise<void> {
+  const { cluster, choices } = operator;
+  const groups = cluster.groups.filter((group) => cluster.runningIn(group).length > 1);
+  const lost = await operator.pick(choices.of(groups));
+  await cluster.destroy([lost]);
+  await cluster.leaderOf(lost.group);
+  await joinNode(operator, lost.group);
+  await requireAlarm(cluster, await operator.pick(), new RegExp(`cluster remove ${lost.id}`));
+  await operator.change(`cluster remove ${lost.id}`, { alreadyDone: /CLUSTER_NODE_UNKNOWN/ });
+}
+
+export async function replaceEtcdMember(operator: Operator): Promise<void> {
+  const { etcd } = operator.cluster;
+  await etcd.destroy([operator.choices.of(etcd.services)]);
+  await operator.mayCrash(await operator.pick());
+  await etcd.start();
+}
+
+/** Continues the log of each group in an empty etcd, with the nodes that are running. */
+export async function recover(operator: Operator): Promise<void> {
+  const { cluster, choices } = operator;
+  for (const node of cluster.running) await cluster.untilState(node, "waiting");
+  await requireAlarm(cluster, choices.of(cluster.running), /CRITICAL/);
+  for (const group of choices.once(2) ? cluster.groups : cluster.groups.toReversed()) {
+    const nodes = cluster.runningIn(group);
+    await operator.change(`cluster recover --nodes ${nodes.length}`, { at: choices.of(nodes) });
+  }
+  await cluster.start(cluster.running);
+}
+
+export async function loseEtcd(operator: Operator): Promise<void> {
+  await operator.cluster.etcd.destroy();
+  await operator.cluster.etcd.create();
+  await recover(operator);
+}
+
+/** Restarts the running nodes of each group with the current program, the leader last. */
+export async function restartInTurn(cluster: Cluster): Promise<void> {
+  const restarts = cluster.groups.map(async (group) => {
+    const leader = await cluster.leaderOf(group);
+    for (const node of [...cluster.runningIn(group).filter((one) => one !== leader), leader]) {
+      await cluster.stop(node);
+      node.program = program;
+      await cluster.start([node]);
+    }
+  });
+  await Promise.all(restarts);
+}
+
+/**
+ * While the database is at level 1, one node first returns to the first release, which must cope
+ * with all that has happened. At the newest level, this is the upgrade to a patch release.
+ */
+export async function upgrade(operator: Operator): Promise<void> {
+  const { cluster, writer } = operator;
+  const old = await operator.pick();
+  if ((await adminOf(old).status()).node.featureLevel === 1) {
+    await cluster.stop(old);
+    old.program = firstRelease();
+    await cluster.start([old]);
+    await writer.check();
+    await operator.requireRefusal("upgrade", await operator.pick(), /UPGRADE_REFUSED/);
+  }
+  await restartInTurn(cluster);
+  await operator.change("upgrade", { needsAll: /UPGRADE_REFUSED/ });
+  for (const node of cluster.running)
+    await cluster.site.eventually(`${node.name} is at the newest level`, async () => {
+      const { featureLevel, featureLevelMax } = (await adminOf(node).status()).node;
+      assert.equal(featureLevel, featureLevelMax);
+    });
+}
+
+/** Stops the nodes cleanly or kills them, and restarts etcd as well. */
+export async function restartAll(operator: Operator): Promise<void> {
+  const { cluster, choices } = operator;
+  const nodes = cluster.running;
+  if (choices.once(2)) await Promise.all(nodes.map((node) => cluster.stop(node)));
+  await Promise.all([cluster.kill(nodes), cluster.etcd.kill()]);
+  await cluster.etcd.start();
+  for (const node of nodes) cluster.launch(node);
+  await operator.mayCrash(choices.of(nodes));
+  await cluster.start(nodes);
+}

@@ -1,0 +1,102 @@
+/**
+ * The folder, the addresses and the processes of one walk. Each machine has its own address on the
+ * loopback. Nothing is restarted automatically, because an unexpected exit is a finding.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { appendFileSync, mkdirSync, mkdtempSync, readFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { type Service, type Started, Supervisor } from "../../scripts/cluster/supervisor.ts";
+
+/** All keys, values and passwords contain this text. */
+export const marker = "plaintext-4111";
+/** A busy machine needs a minute to start all processes. */
+export const waitMsMax = 90_000;
+
+export class Site {
+  readonly directory = mkdtempSync(join(tmpdir(), "strongroom-lifecycle-"));
+  private readonly supervisor = new Supervisor(this.directory);
+  private readonly running = new Map<string, Started>();
+  private readonly aborter = new AbortController();
+  /** Aborted when a process has exited by itself, or the walk is over. */
+  readonly signal = this.aborter.signal;
+
+  constructor() {
+    for (const name of ["etc", "state", "backup"]) mkdirSync(this.path(name), { mode: 0o700 });
+  }
+
+  path(...names: string[]): string {
+    return join(this.directory, ...names);
+  }
+
+  /** The process id keeps concurrent walks apart. @param machine - From 1 to 254. */
+  address(machine: number): string {
+    return `127.${1 + ((process.pid >> 8) % 254)}.${process.pid % 256}.${machine}`;
+  }
+
+  /** Adds an entry to the record of what the operator has done. */
+  note(text: string): void {
+    appendFileSync(this.path("operator.txt"), `${new Date().toISOString()} ${text}\n`);
+  }
+
+  logOf(name: string): string {
+    return readFileSync(this.path(`${name}.log`), "utf8");
+  }
+
+  isRunning(name: string): boolean {
+    return this.running.has(name);
+  }
+
+  start(service: Omit<Service, "command">, argv: readonly string[]): void {
+    this.signal.throwIfAborted();
+    const { name } = service;
+    this.note(`start ${name}`);
+    const started = this.supervisor.once(service, argv);
+    this.running.set(name, started);
+    void started.ended.then(() => {
+      if (this.running.get(name) !== started) return;
+      this.aborter.abort(new Error(`${name} has exited:\n${this.logOf(name).slice(-1500)}`));
+    });
+  }
+
+  reload(name: string): void {
+    this.note(`SIGHUP ${name}`);
+    this.running.get(name)?.child.kill("SIGHUP");
+  }
+
+  /** @returns the exit status, or null if a signal has ended the process. */
+  async stop(name: string, signal: "SIGTERM" | "SIGKILL"): Promise<number | null> {
+    const started = this.running.get(name);
+    if (started === undefined) return 0;
+    this.note(`${signal} ${name}`);
+    this.running.delete(name);
+    started.child.kill(signal);
+    const late = setTimeout(() => started.child.kill("SIGKILL"), waitMsMax);
+    await started.ended;
+    clearTimeout(late);
+    return started.child.exitCode;
+  }
+
+  /** Repeats a check until it no longer throws. */
+  async eventually<T>(what: string, check: () => T | Promise<T>): Promise<T> {
+    const beginMs = performance.now();
+    for (;;) {
+      this.signal.throwIfAborted();
+      try {
+        return await check();
+      } catch (error) {
+        const waitedMs = performance.now() - beginMs;
+        assert(waitedMs < waitMsMax, `expected that ${what}, but: ${(error as Error).message}`);
+        if (waitedMs > 5000) this.note(`waiting until ${what}: ${(error as Error).message}`);
+        await delay(Math.min(200 + waitedMs / 10, 2000));
+      }
+    }
+  }
+
+  async close(): Promise<void> {
+    this.aborter.abort(new Error("the walk has ended"));
+    await Promise.all([...this.running.keys()].map((name) => this.stop(name, "SIGKILL")));
+  }
+}
