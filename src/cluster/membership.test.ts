@@ -398,6 +398,18 @@ test("membership: clients do not wait for a log that does not answer", async () 
   await node.node.close();
 });
 
+test("membership: a retirement names a stopped node before it purges the log", async () => {
+  const cluster = new TestCluster();
+  const nodes = await started(cluster, "a", "b");
+  await nodes.pop()?.node.close();
+  // etcd's log keeps every entry that only one store has.
+  cluster.group.truncates = false;
+  const { node } = await leaderOf(nodes);
+  await node.rotate("log");
+  await expect(node.keys.retire(fresh(), 2)).rejects.toThrow(/KEY_NODE_DOWN.*node b/);
+  await closeAll(nodes);
+});
+
 test("membership: a node that was off while its key was retired gets a new store", {
   tags: "slow",
 }, async () => {

@@ -14,7 +14,7 @@ import type { Applied, RequestId } from "../replica/api/key-api.ts";
 import { evidenceOf } from "../replica/keystate/key-usage.ts";
 import { type ClearingDeps, purgeLog, purgeWrappedKeys } from "../replica/keystate/purge.ts";
 import type { KeyFiles } from "./key-files.ts";
-import { flushMembers, requireUnusedByMembers } from "./members.ts";
+import { flushMembers, requireAllRunning, requireUnusedByMembers } from "./members.ts";
 import { doneBefore, type KeyRequests } from "./requests.ts";
 
 /** The timeout is long, because the operation copies old segments and empties the log. */
@@ -81,6 +81,8 @@ async function prepare(requests: KeyRequests, request: Buffer, row: KeyRow): Pro
   const { replica } = requests;
   if (row.activated === 0 && row.state === "decrypt-only")
     throw new StrongroomError("KEY_IN_USE", `key ${row.id} belongs to a rotation in progress`);
+  // The purge would delete the entries that a stopped node needs, or wait in vain for its store.
+  await requireAllRunning(replica);
   await replica.flusher.flush();
   if (row.purpose === "log") await purgeLog(clearing(replica));
   await requireNothingLeft(replica, row.id);

@@ -392,6 +392,8 @@ export const controlErrors = {
     retryable: true,
     what: "some files containing obsolete data could not be deleted",
     kept: "all current data is intact",
-    todo: "repeat the command; if it fails again, check the log for corrupted files or a full disk",
+    todo:
+      "repeat the command; if it fails again, start any stopped nodes, and check the log for " +
+      "corrupted files or a full disk",
   },
 } as const satisfies Record<string, ErrorRow>;
