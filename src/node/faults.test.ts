@@ -241,7 +241,7 @@ test("faults: SCAN finds every key while a flush finishes and entries are reused
 test("faults: a rotation waits for disk space for the keyring file, a stop does not", async () => {
   const disk = new MemoryDisk();
   const node = await openTestNode(disk);
-  const keyringFile = (path: string): boolean => path.includes("/encryption/");
+  const keyringFile = (path: string): boolean => path.includes("/encryption/keys.json");
   disk.fail("create", "ENOSPC", 2, keyringFile);
   await node.node.rotate("storage");
   expect(node.alarms.filter((alarm) => alarm.startsWith("disk-full")).length).toBe(2);

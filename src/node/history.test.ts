@@ -13,6 +13,7 @@ import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { openSegmentLog, type SegmentLog } from "../storage/log/segments/open.ts";
 import { appendOne } from "../storage/log/suite.ts";
 import { entriesOf } from "../storage/log/testing/segments.ts";
+import { stateFolderOf } from "./state-directory.ts";
 import { openTestNode } from "./testing/harness.ts";
 
 /**
@@ -122,6 +123,8 @@ test("integrity: a log that begins with copied wrapped keys is refused", async (
     const changed = await withLog(disk, [forged, ...(keepsKeyringFile ? entries.slice(1) : [])]);
     for (const name of changed.list("/data/store")) changed.unlink(`/data/store/${name}`);
     if (!keepsKeyringFile) changed.unlink("/data/encryption/keys.json");
+    // So does the state directory, which would hide the forgery behind another error.
+    changed.unlink(`${stateFolderOf("/state", "/data")}/data.json`);
     expect(await valueIn(changed)).toMatch(/^(LOG_ENTRY_FORGED|STORE_\w+)$/);
   }
 });

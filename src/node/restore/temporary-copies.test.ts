@@ -19,15 +19,15 @@ async function started() {
   await shipped(node);
   await node.run("set", "k", "v");
   await shipped(node);
-  disk.makeDirectory("/work");
+  disk.makeDirectory("/space");
   const commands = {
     drill: () =>
       rig.planned({}, (cuts, deps) =>
-        drill({ ...smallOptions, cuts, workDir: "/work" }, { ...deps, disk }),
+        drill({ ...smallOptions, cuts, workDir: "/space" }, { ...deps, disk }),
       ),
     export: () =>
       rig.planned({}, (cuts, deps) => {
-        const request = { ...smallOptions, cuts, file: "/work/out", dialect: "redis" } as const;
+        const request = { ...smallOptions, cuts, file: "/space/out", dialect: "redis" } as const;
         return exportRdb(request, { ...deps, disk });
       }),
     get: () =>
@@ -72,15 +72,15 @@ test("temporary copies: a drill removes those of killed drills only", async () =
   const { disk, commands } = await started();
   const [killed, running] = ["a", "b"].map((digit) => `strongroom-drill-${digit.repeat(24)}`);
   for (const name of [killed, running, "strongroom-drill-notes"])
-    disk.makeDirectory(`/work/${name}/store`);
-  disk.lock(`/work/.${running}.lock`);
+    disk.makeDirectory(`/space/${name}/store`);
+  disk.lock(`/space/.${running}.lock`);
   await commands.drill();
-  expect(disk.list("/work")).toEqual([`.${running}.lock`, running, "strongroom-drill-notes"]);
+  expect(disk.list("/space")).toEqual([`.${running}.lock`, running, "strongroom-drill-notes"]);
 });
 
 test("temporary copies: an export downloads again what it cannot decrypt", async () => {
   const { disk, objects, commands } = await started();
-  const work = "/work/out.restoring";
+  const work = "/space/out.restoring";
   objects.fault = () => (disk.status(`${work}/group-0/store/MANIFEST`) === null ? null : "down");
   await expect(commands.export()).rejects.toThrow("RESTORE_SUSPENDED");
   objects.fault = () => null;

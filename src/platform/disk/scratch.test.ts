@@ -6,13 +6,13 @@ import { ScratchDisk } from "./scratch.ts";
 import { diskSuite } from "./suite.ts";
 
 function scratchOn(inner: MemoryDisk): ScratchDisk {
-  inner.makeDirectory("/work");
-  return ScratchDisk.ephemeral(inner, systemRandom, "/work");
+  inner.makeDirectory("/space");
+  return ScratchDisk.ephemeral(inner, systemRandom, "/space");
 }
 
 diskSuite("scratch", () => ({
   disk: scratchOn(new MemoryDisk()),
-  directory: "/work",
+  directory: "/space",
   cleanUp() {},
 }));
 
@@ -20,10 +20,10 @@ test("scratch: each file has its own key stream, which another key cannot reprod
   const inner = new MemoryDisk();
   const disk = scratchOn(inner);
   const text = Buffer.from("a wrapped data key, and more than one block");
-  disk.replaceFile("/work/a", text);
-  await disk.replaceFileAsync("/work/b", text);
-  await disk.appendAsync("/work/c", text.subarray(0, 21));
-  await disk.appendAsync("/work/c", text.subarray(21));
+  disk.replaceFile("/space/a", text);
+  await disk.replaceFileAsync("/space/b", text);
+  await disk.appendAsync("/space/c", text.subarray(0, 21));
+  await disk.appendAsync("/space/c", text.subarray(21));
   const other = scratchOn(inner);
   const bodies = new Set([text.toString("hex")]);
   for (const [path, stored] of inner.contents()) {

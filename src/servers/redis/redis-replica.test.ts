@@ -115,7 +115,8 @@ test.for(["setuser copy -psync", "setuser copy resetkeys", "setuser copy off", "
 test("redis replica: the stream lasts exactly as long as the password of its login", async () => {
   const { server, admin } = await open();
   await admin.ask("acl setuser copy on >leaked >other %R~* +psync");
-  const [streaming, waiting] = [connect(server), connect(server)];
+  const streaming = connect(server);
+  const waiting = connect(server);
   for (const { ask } of [streaming, waiting]) await ask("auth copy leaked");
   expect(await streaming.ask("psync ? -1")).toMatch(/^\+FULLRESYNC/);
   await admin.ask("acl setuser copy >new <other");

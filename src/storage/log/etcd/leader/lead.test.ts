@@ -64,7 +64,7 @@ test("lead: a candidate that loses does not take the winner's limit for its cloc
     keys: new GroupKeys("/test"),
     view,
     heartbeat: { incarnation: "a", exists: {}, raiseClock, prepare: () => ({}) },
-    random: { bytes: Buffer.alloc },
+    random: { public: Buffer.alloc },
     validMs: 2000,
   } as unknown as LeadershipDeps);
   expect(await leadership.takeOver({ index: 0, revision: 0 })).toBe(false);
