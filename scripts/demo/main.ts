@@ -24,6 +24,7 @@ const acceptedRisks = [
   "kek-on-same-disk",
   "backup-on-data-disk",
   "state-on-data-disk",
+  "swap",
   "no-password",
   "no-drill",
 ];

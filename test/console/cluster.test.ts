@@ -47,7 +47,7 @@ beforeAll(async () => {
     };
     const all = { ...settings, group, founders, "peer-port": await freePort() };
     const flags = Object.entries(all).flatMap(([name, value]) => [`--${name}`, String(value)]);
-    const risks = ["kek-on-same-disk", "backup-on-data-disk", "no-password", "no-drill"];
+    const risks = ["kek-on-same-disk", "backup-on-data-disk", "no-password", "no-drill", "swap"];
     for (const risk of [...risks, "single-kek"]) flags.push("--accept-risk", risk);
     return new Server({ kek, flags }).start();
   };

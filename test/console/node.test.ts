@@ -36,6 +36,7 @@ async function restart(flags: readonly string[]): Promise<void> {
     "kek-on-same-disk",
     "backup-on-data-disk",
     "state-on-data-disk",
+    "swap",
     "no-password",
     "no-drill",
   ])

@@ -25,6 +25,7 @@ beforeAll(async () => {
     "single-kek",
     "kek-on-same-disk",
     "state-on-data-disk",
+    "swap",
     "no-password",
   ];
   server.flags = accepted.flatMap((risk) => ["--accept-risk", risk]);

@@ -37,6 +37,7 @@ function risks(settings: Partial<Settings>, facts: Partial<RiskFacts> = {}): Ris
   return risksOf({ ...local, ...settings } as Settings, [], {
     ...safe,
     certificates: [],
+    maySwapInPlaintext: false,
     ...facts,
   });
 }
@@ -68,6 +69,7 @@ test("risks: a missing password is critical only if other machines can use it", 
 test("risks: connections, keys and backups are reported, unless they are accepted", () => {
   const old = { createdMs: nowMs - 366 * dayMs };
   const cases: [Partial<Settings>, Partial<RiskFacts>, string][] = [
+    [{}, { maySwapInPlaintext: true }, "swap serious"],
     [{ bind: ["-::*"] }, {}, "no-tls serious"],
     [{ bind: ["-::*"], "accept-risk": ["no-tls"] }, {}, ""],
     [{ ...network, "sqs-port": 9324 }, {}, "sqs-without-tls serious"],

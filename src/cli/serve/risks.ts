@@ -122,6 +122,7 @@ export function placementRisks(
 /** The parts of a node's state that can change while it runs. */
 export interface RiskFacts {
   readonly nowMs: number;
+  readonly maySwapInPlaintext: boolean;
   readonly certificates: readonly CertificateExpiry[];
   readonly keyring: Pick<KeyringInfo, "keys">;
   readonly backup: Pick<BackupStatus, "drillMs"> | undefined;
@@ -178,6 +179,17 @@ function migrationRisks({ plaintextInEtcd }: RiskFacts): Found {
       level: "serious",
       what: "etcd's files and snapshots may hold plaintext from before the migration to encryption",
       todo: "move the log to a new etcd, and wipe the old (docs/operations/plaintext-to-sealed.md)",
+    },
+  ];
+}
+
+function memoryRisks({ maySwapInPlaintext }: RiskFacts): Found {
+  return [
+    maySwapInPlaintext && {
+      name: "swap",
+      level: "serious",
+      what: "the node's memory, with its keys and values, can be swapped to an unencrypted disk",
+      todo: "set MemorySwapMax=0, or encrypt or disable swap (docs/operations/risks.md)",
     },
   ];
 }
@@ -317,6 +329,7 @@ export function risksOf(settings: Settings, placement: readonly Risk[], facts: R
     ...passwordRisks(settings, facts),
     ...connectionRisks(settings),
     ...certificateRisks(facts),
+    ...memoryRisks(facts),
     ...backupRisks(settings, facts),
     ...keyRisks(facts),
     ...migrationRisks(facts),

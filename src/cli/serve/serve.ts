@@ -15,6 +15,7 @@ import { pathError } from "../../platform/disk/path-errors.ts";
 import { usedCertificates } from "../../platform/net/expiry.ts";
 import { memoryBytes } from "../../platform/process/memory.ts";
 import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
+import { maySwapInPlaintext } from "../../platform/process/swap.ts";
 import { holdsData } from "../../replica/api/data-directory.ts";
 import type { QueueOperations } from "../../replica/api/queue-api.ts";
 import type { CommandMetrics } from "../../replica/metrics.ts";
@@ -242,11 +243,16 @@ async function start<Node extends ServedNode>(
   return banner({ context, version, settings, dataDir, port: opened.port, created, ...now });
 }
 
-function riskFacts({ clock }: CliContext, node: ServedNode, redis: RedisServer | null): RiskFacts {
+function riskFacts(
+  { clock, disk }: CliContext,
+  node: ServedNode,
+  redis: RedisServer | null,
+): RiskFacts {
   const { backup, cluster } = node.metrics().status;
   return {
     nowMs: clock.nowMs(),
     keyring: node.keys.keyring(),
+    maySwapInPlaintext: maySwapInPlaintext(disk),
     certificates: usedCertificates.list(),
     backup,
     plaintextInEtcd: cluster?.plaintextInEtcd,

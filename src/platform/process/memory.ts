@@ -18,7 +18,8 @@ const limitFiles = {
   cgroup2: ["memory.max", "memory.high"],
 } as const;
 
-function textOf(disk: Files, path: string): string {
+/** Empty if the kernel does not provide the file. */
+export function textOf(disk: Files, path: string): string {
   try {
     return disk.readFile(path).toString("latin1");
   } catch {
@@ -57,14 +58,17 @@ function groupIn(disk: Files, kind: Mount["kind"]): string {
 }
 
 /** The lowest limit of the process's cgroup and its ancestors, or Infinity if there is none. */
-export function memoryLimit(disk: Files): number {
+export function memoryLimit(
+  disk: Files,
+  files: Readonly<Record<Mount["kind"], readonly string[]>> = limitFiles,
+): number {
   let limit = Number.POSITIVE_INFINITY;
   for (const { kind, root, directory } of mountsOf(disk)) {
     const group = groupIn(disk, kind);
     // In a container the mount shows only part of the hierarchy.
     const below = root === "/" ? group : group.startsWith(root) ? group.slice(root.length) : "";
     for (let at = join(directory, below); at.startsWith(directory); at = dirname(at)) {
-      for (const file of limitFiles[kind]) {
+      for (const file of files[kind]) {
         const text = textOf(disk, join(at, file)).trim();
         if (/^\d+$/.test(text)) limit = Math.min(limit, Number(text));
       }
