@@ -130,13 +130,21 @@ export class LeaderBackup {
   private async watch({ scope, timeline }: Chain): Promise<void> {
     const { objects } = this.context;
     const newestWriterEpoch = (): number => timeline.bases.at(-1)?.writerEpoch ?? 1;
+    let quietUntil = 0;
     for (let checks = 1; ; checks++) {
+      // The uploads report an outage, but a policy can refuse only the reads.
+      const failed = (error: unknown): number => {
+        if (isStrongroomError(error, "DESTINATION_REFUSED") && checks >= quietUntil) {
+          quietUntil = checks + checksPerNote;
+          this.context.replica.node.alarm("backup-unreadable", error, error.explain());
+        }
+        return 0;
+      };
       await scope.delay(checkMs);
       if (checks % checksPerNote === 0) this.note("head");
       const name = recordName(timeline.place, newestWriterEpoch());
-      // A failing destination is already reported by the uploads.
-      const floor = await this.firstWriterEpoch(scope, timeline.place).catch(() => 0);
-      const found = await objects.get(name, scope).catch(() => true);
+      const floor = await this.firstWriterEpoch(scope, timeline.place).catch(failed);
+      const found = await objects.get(name, scope).catch(failed);
       const isGone = found === null && name === recordName(timeline.place, newestWriterEpoch());
       if (isGone || floor > newestWriterEpoch())
         throw new StrongroomError("BACKUP_OBJECT_MISSING", name);

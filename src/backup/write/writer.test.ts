@@ -350,3 +350,16 @@ test("backup: reading a base back detects any corrupted object that it needs", a
     object[object.length - 1] ^= 1;
   }
 });
+
+test("backup: a destination that accepts uploads but refuses reads is reported", async () => {
+  const destination = new MemoryObjects();
+  const { clock, pass } = movableClock();
+  const node = await openWithBackup(new MemoryDisk(), destination, {}, { clock });
+  await caughtUp(node);
+  destination.fault = (call) => (call === "get" ? "refused" : null);
+  await until(() => {
+    pass(10_000);
+    return eventsOf(node).includes("backup-unreadable");
+  });
+  expect(eventsOf(node)).not.toContain("backup-damaged");
+});

@@ -13,6 +13,7 @@ export const alarmMessages: Readonly<Record<string, string>> = {
   "backup-missing": "the database had a backup, but this node was started without one",
   "backup-new-timeline": "the backup does not match this data; the node is starting a new timeline",
   "backup-not-shared": "this node cannot read the backup that another node is writing",
+  "backup-unreadable": "the backup destination refuses reads, so lost objects would go unnoticed",
   clearing: "removed keys could not be purged from old files; the next start will retry",
   clock: "the system clock is too far from the last commit; writes are refused",
   "command-blocked": "a command has crashed the node repeatedly, and is now blocked for its user",
@@ -70,6 +71,7 @@ export const alarmMessages: Readonly<Record<string, string>> = {
   resync:
     "the node is reloading its data, or copying it from another node, to get past a failed entry",
   "rewrite-damaged": "a key rewrite is paused because of corrupted segments",
+  "rewrite-failed": "a rewrite cannot remove the last files of its key; the node will retry",
   "rotation-failed": "a key rotation failed",
   "search-index-discarded": "a search index was discarded on this node, and its queries now fail",
   "search-indexing-failed": "documents cannot be read for a search index; the node will retry",

@@ -17,6 +17,8 @@ import type { PendingRequest } from "./request-log.ts";
 const bytesPerSecondMax = 2 ** 40;
 /** The time window over which the speed is averaged. */
 const windowMs = 5000;
+/** A shutdown can cause a single failure. One that lasts is reported every five minutes. */
+const failedTicks = { reported: 10, repeated: 3000 } as const;
 
 interface RewritesDeps extends ClearingDeps {
   readonly state: ControlState;
@@ -45,6 +47,7 @@ export class RewriteJobs {
   private readonly deps: RewritesDeps;
   private readonly rows = new Map<number, RewriteRow>();
   private finishing = false;
+  private failures = 0;
   private readonly samples = new Map<number, Sample[]>();
   private readonly changed = new Set<number>();
   private serving = false;
@@ -161,7 +164,7 @@ export class RewriteJobs {
     this.samples.set(row.keyId, samples);
     samples.push({ ms, bytes: row.bytesTotal - left.bytesLeft });
     while (samples.length > 2 && ms - samples[0].ms > windowMs) samples.shift();
-    if (left.segmentsLeft === 0) this.finish(row).catch(() => {});
+    if (left.segmentsLeft === 0) void this.finish(row);
     else if (left.segmentsLeft === left.corrupted) {
       this.deps.alarm(
         "rewrite-damaged",
@@ -186,6 +189,10 @@ export class RewriteJobs {
       if (row.state !== "running" || this.rows.get(row.keyId) !== row) return;
       if (files.every(({ keyId }) => keyId !== row.keyId)) this.end(row, "done");
       else await store.rotate();
+      this.failures = 0;
+    } catch (error) {
+      if (++this.failures % failedTicks.repeated === failedTicks.reported)
+        this.deps.alarm("rewrite-failed", error as Error);
     } finally {
       // After a failure, the next tick retries.
       this.finishing = false;

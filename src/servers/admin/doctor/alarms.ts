@@ -64,6 +64,12 @@ const verifyBackup =
 const eventAlarms: Readonly<Record<string, readonly [Area, ...Row]>> = {
   "backup-damaged": ["backup", true, "the backup has a missing or corrupted object", verifyBackup],
   "backup-new-timeline": ["backup", false, "the backup has started a new timeline", verifyBackup],
+  "backup-unreadable": [
+    "backup",
+    false,
+    "the backup destination refuses reads",
+    "allow the node to list and read its objects",
+  ],
   "entry-dropped": [
     "service",
     false,
@@ -87,6 +93,7 @@ const eventAlarms: Readonly<Record<string, readonly [Area, ...Row]>> = {
     ...(["service", false, "documents cannot be read for a search index"] as const),
     "read the node's log, check the disk, and run `strongroom verify`",
   ],
+  "rewrite-failed": ["encryption", false, "a rewrite cannot finish", "read the node's log"],
   "rotation-failed": ["encryption", false, "a key rotation failed", "read the node's log"],
 };
 

@@ -1,7 +1,12 @@
 // Goal: the health of a cluster includes the alarms and risks of the nodes that were not asked.
 // Method: two nodes in memory, of which only the leader has a critical risk and a full disk.
+
 import { expect, onTestFinished, test, vi } from "vitest";
+import { movableClock, replicaOf } from "../../../backup/write/testing/rig.ts";
+import { StrongroomError } from "../../../base/errors.ts";
 import { closeAll, TestCluster } from "../../../cluster/testing/nodes.ts";
+import { openTestNode } from "../../../node/testing/harness.ts";
+import { MemoryDisk } from "../../../platform/testing/memory-disk.ts";
 import { until } from "../../../platform/testing/wait.ts";
 import { Overview } from "./overview.ts";
 import type { Risk } from "./risks.ts";
@@ -31,4 +36,19 @@ test("overview: a node reports the alarms and risks of the other nodes in its gr
     { risk: "kek-with-data", isCritical: true, what: "node a: a KEK" },
     { risk: "single-kek", isCritical: false, what: "one KEK" },
   ]);
+});
+
+test("overview: a job without an alarm of its own is reported after a minute", async () => {
+  const { clock, pass } = movableClock();
+  const opened = await openTestNode(new MemoryDisk(), {}, { clock });
+  const overview = new Overview(opened.node, () => null);
+  onTestFinished(() => overview.close());
+  onTestFinished(() => opened.node.close());
+  const fail = () => Promise.reject(new StrongroomError("PEER_UNREACHABLE"));
+  const job = replicaOf(opened).jobs.whileServing("errand", {}, fail);
+  await until(() => job.failures > 0);
+  const report = async () => (await overview.health(null)).alarms.map(({ what }) => what).join();
+  expect(await report()).not.toContain("errand");
+  pass(60_000);
+  expect(await report()).toContain("the background job errand keeps failing");
 });
