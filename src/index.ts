@@ -318,7 +318,12 @@ function refuseShutdown(): never {
 
 function openAudit(options: Placed): Promise<AuditLog | null> {
   const { dataDir, stateDir = defaultStateDir(), auditLog: file } = options;
-  const world = { disk: new NodeDisk(), clock: systemClock, scheduler: systemScheduler };
+  const world = {
+    disk: new NodeDisk(),
+    clock: systemClock,
+    random: systemRandom,
+    scheduler: systemScheduler,
+  };
   const failed = (error: Error): void =>
     process.emitWarning(`the audit log cannot be written: ${codeOf(error)}`);
   return openAuditLog({ ...world, failed }, { dataDir, stateDir, file });
@@ -364,7 +369,9 @@ async function openPlaced(options: Placed, temporary: TemporaryPlace | null): Pr
     );
     const { nodeId, clusterId } = node.status();
     if (auditLog !== null) auditLog.nodeId = nodeId;
+    auditLog?.signWith(node.auditKeys());
     audit.note({ ...event, detail: { cluster: clusterId } });
+    await auditLog?.confirmRun();
     const session = new LibraryClient(node, audit, caller);
     for (const [name, value] of parametersOf(options)) session.server.configure(name, value);
     return new Strongroom(node, session, auditLog, locked, temporary);

@@ -1,6 +1,6 @@
 /**
  * The hash chain of the audit log. Each line ends with the hash of the line before it and with its
- * own hash, so a changed, removed, inserted or moved line is detected. See docs/operations/audit.md
+ * own hash, so a changed, removed, inserted or moved line is detected. See docs/formats/audit.md
  * for the format.
  * @module
  */
@@ -30,7 +30,7 @@ const hashField = /,"hash":"([0-9a-f]{64})"\}$/;
 /** Maximum length of a line. */
 const tailBytes = 1 << 16;
 
-const sha256 = (text: string): string => createHash("sha256").update(text).digest("hex");
+export const sha256 = (text: string): string => createHash("sha256").update(text).digest("hex");
 
 /** Returns null unless the line is complete and its hash matches its text. */
 export function parseLine(line: string): ChainedLine | null {
@@ -42,6 +42,12 @@ export function parseLine(line: string): ChainedLine | null {
     return null;
   }
 }
+
+/** Matches nothing else, so that no field can hide among those that are not signed. */
+const chainFields = /,"prev":"\w*"(,"also":\{"hash":"\w*","time":"[\w:.+-]*"\})?,"hash":"\w*"\}$/;
+
+/** The text of a line before `AuditChain.link`. */
+export const withoutChain = (line: string): string => line.replace(chainFields, "}");
 
 /** The file that records the newest line, so that truncation of the log is detected. */
 const headPathOf = (path: string): string => `${path}.head`;

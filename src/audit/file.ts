@@ -4,8 +4,11 @@
  * bound are lost and counted. Several nodes can write to the same file.
  * @module
  */
+
+import { dirname } from "node:path";
 import type { Disk, Scheduler } from "../base/ports.ts";
 import { AuditChain } from "./chain.ts";
+import { codeOf } from "./event.ts";
 
 /** Maximum size of a file before it is renamed. */
 export const fileBytesMax = 16 * 2 ** 20;
@@ -132,6 +135,28 @@ export class AuditFile {
       disk.rename(path, `${path}.1`);
     } finally {
       lock.remove();
+    }
+  }
+
+  /** @returns true once all lines so far are durable, or false if they cannot be written now. */
+  async sync(): Promise<boolean> {
+    const { disk, path } = this.options;
+    await this.writing;
+    if (this.failing) return false;
+    try {
+      const file = disk.open(path, { mode: "read" });
+      try {
+        file.sync();
+      } finally {
+        file.close();
+      }
+      disk.syncDirectory(dirname(path));
+      return true;
+    } catch (error) {
+      // A node that may only append has to rely on the kernel's own writeback.
+      if (codeOf(error) === "EACCES") return true;
+      this.options.failed(error as Error, path);
+      return false;
     }
   }
 

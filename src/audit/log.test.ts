@@ -4,6 +4,7 @@
 
 import { expect, test } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
+import { systemRandom } from "../platform/crypto/random.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { until } from "../platform/testing/wait.ts";
 import { type AuditEvent, codeIn, placeOf } from "./event.ts";
@@ -31,6 +32,7 @@ class World {
   readonly options = {
     disk: this.disk,
     clock: this.clock,
+    random: systemRandom,
     scheduler: this.scheduler,
     path,
     failed: (error: Error) => this.failures.push((error as NodeJS.ErrnoException).code ?? ""),
@@ -61,7 +63,8 @@ test("audit log: a line has event, source and result; repeats are written at clo
   expect(lines).toHaveLength(singleMax + 2);
   const time = "2023-11-14T22:13:20.000Z";
   const failed = { event: "login", what: "auth", result: "failed", code: "WRONGPASS", from: "::1" };
-  const chain = { prev: expect.any(String), hash: expect.any(String) };
+  const run = { run: lines[0].run, seq: expect.any(Number), own: expect.any(String) };
+  const chain = { ...run, prev: expect.any(String), hash: expect.any(String) };
   expect(lines[0]).toEqual({ time, node: "n1", ...failed, port: 0, ...chain });
   expect(lines.at(-2)).toMatchObject({ result: "ok", who: "token", request: "ab" });
   const since = "2023-11-14T22:13:20.005Z";

@@ -3,15 +3,18 @@
  * background, so that no client waits for it.
  * @module
  */
-import type { Clock, Disk, Scheduler } from "../base/ports.ts";
+
+import type { Clock, Disk, Random, Scheduler } from "../base/ports.ts";
 import type { Audit, AuditEvent } from "./event.ts";
 import { AuditFile } from "./file.ts";
 import { type AuditPage, readAuditPage } from "./pages.ts";
 import { type Repeated, Repeats, windowMs } from "./repeats.ts";
+import { type AuditKeys, AuditRun } from "./run.ts";
 
 export interface AuditLogOptions {
   readonly disk: Disk;
   readonly clock: Clock;
+  readonly random: Random;
   readonly scheduler: Scheduler;
   readonly path: string;
   /** Called once when writes start to fail. */
@@ -24,6 +27,8 @@ export interface AuditMetrics {
   readonly failing: boolean;
 }
 
+const runIdBytes = 16;
+
 const iso = (ms: number): string => new Date(ms).toISOString();
 
 export class AuditLog implements Audit {
@@ -34,6 +39,8 @@ export class AuditLog implements Audit {
   private readonly clock: Clock;
   private readonly scheduler: Scheduler;
   private readonly file: AuditFile;
+  private readonly run: AuditRun;
+  private confirming: Promise<void> | null = null;
   private readonly repeats = new Repeats();
   /** True if a call to `reportRepeats` is scheduled. */
   private awaited = false;
@@ -43,6 +50,25 @@ export class AuditLog implements Audit {
     this.clock = options.clock;
     this.scheduler = options.scheduler;
     this.file = new AuditFile(options);
+    const id = options.random.public(runIdBytes).toString("hex");
+    this.run = new AuditRun(id, (error) =>
+      options.failed(error, (error as NodeJS.ErrnoException).path ?? options.path),
+    );
+  }
+
+  /** Signs the lines from now on, or from when the database has keys. */
+  signWith(keys: AuditKeys): void {
+    this.run.keys = keys;
+  }
+
+  /** Resolves after an attempt to ensure that the next run will name this one. */
+  async confirmRun(): Promise<void> {
+    if (!this.run.isSigned || this.run.isConfirmed) return;
+    this.confirming ??= this.file.sync().then((isDurable) => {
+      if (isDurable) this.run.confirm();
+      this.confirming = null;
+    });
+    await this.confirming;
   }
 
   /** @throws if the file cannot be created or written. */
@@ -58,7 +84,7 @@ export class AuditLog implements Audit {
     const monotonicMs = this.clock.monotonicMs();
     const nowMs = this.clock.nowMs();
     this.reportRepeats(monotonicMs);
-    if (this.repeats.admits(event, monotonicMs, nowMs)) this.file.add(this.line(event, nowMs));
+    if (this.repeats.admits(event, monotonicMs, nowMs)) this.write(event, nowMs);
     else this.reportLater();
   }
 
@@ -77,17 +103,17 @@ export class AuditLog implements Audit {
 
   private reportRepeats(monotonicMs: number): void {
     for (const { event, count, sinceMs, untilMs } of this.repeats.due(monotonicMs))
-      this.file.add(this.line(event, untilMs, { since: iso(sinceMs), count }));
+      this.write(event, untilMs, { since: iso(sinceMs), count });
   }
 
-  private line(
+  private write(
     { event, what, code, ...rest }: AuditEvent,
     timeMs: number,
     repeated: { readonly since: string; readonly count: Repeated["count"] } | null = null,
-  ): string {
+  ): void {
     const result = code === undefined ? { result: "ok" } : { result: "failed", code };
     const node = this.nodeId === "" ? {} : { node: this.nodeId };
-    return JSON.stringify({
+    const line = this.run.line({
       time: iso(timeMs),
       ...node,
       event,
@@ -96,11 +122,16 @@ export class AuditLog implements Audit {
       ...rest,
       ...repeated,
     });
+    this.file.add(line);
+    void this.confirmRun();
   }
 
-  /** Writes all pending events, including the counted ones. */
+  /** Writes all pending events, including the counted ones, and the last line of the run. */
   async close(): Promise<void> {
     this.reportRepeats(Number.POSITIVE_INFINITY);
+    if (this.run.isSigned) this.write({ event: "node", what: "end" }, this.clock.nowMs());
+    this.run.close();
     await this.file.close();
+    await this.confirming;
   }
 }

@@ -1,6 +1,8 @@
 // Goal: every change of the audit log's lines shows, and honest logs pass: across restarts, with
 // several writers, and after a rotation.
+
 import { expect, test } from "vitest";
+import { systemRandom } from "../platform/crypto/random.ts";
 import { systemScheduler as scheduler } from "../platform/process/scheduler.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { until } from "../platform/testing/wait.ts";
@@ -22,7 +24,14 @@ class World {
   writer(): () => Promise<void> {
     const now = (): number => this.ms++;
     const clock = { nowMs: now, monotonicMs: now, sinceBootMs: now };
-    const log = new AuditLog({ disk: this.disk, clock, scheduler, path, failed: () => {} });
+    const log = new AuditLog({
+      disk: this.disk,
+      clock,
+      random: systemRandom,
+      scheduler,
+      path,
+      failed: () => {},
+    });
     return async () => {
       const { written } = log.measures;
       log.note({ event: "admin", what: `call ${this.ms}` });

@@ -1,9 +1,11 @@
 /**
  * Verifies the hash chain of audit log files. An attacker who can write the files can compute a
- * whole new chain, which only a hash stored elsewhere can reveal.
+ * whole new chain, which only the signatures or a hash stored elsewhere can reveal.
  * @module
  */
+
 import { type ChainedLine, type Link, parseLine } from "./chain.ts";
+import { RunVerifier, type SignatureRules } from "./verify-runs.ts";
 
 export interface AuditText {
   readonly name: string;
@@ -17,6 +19,8 @@ interface AuditExpectations {
   readonly hashes: readonly string[];
   /** True if the log may begin before the first file, because files were rotated. */
   readonly hasOlder: boolean;
+  /** If absent, only the chain is verified. */
+  readonly signatures?: SignatureRules | undefined;
 }
 
 export interface AuditReport {
@@ -26,6 +30,9 @@ export interface AuditReport {
   readonly last: Link | null;
   /** One sentence per finding. Empty if the chain is intact. */
   readonly problems: readonly string[];
+  /** What the signatures do not prove. The log is intact only if this is empty too. */
+  readonly unproven: readonly string[];
+  readonly signaturesChecked: boolean;
   /** One sentence for each end of the log at which removed lines would go undetected. */
   readonly unchecked: readonly string[];
 }
@@ -36,6 +43,7 @@ const linkOf = (line: Link | null): Link | null => line && { hash: line.hash, ti
 export function verifyAudit(files: Iterable<AuditText>, expected: AuditExpectations): AuditReport {
   const seen = new Set<string>();
   const problems: string[] = [];
+  const runs = expected.signatures && new RunVerifier(expected.signatures);
   let first: ChainedLine | null = null;
   let last: ChainedLine | null = null;
   const isMissing = ({ hash, time }: Link): boolean =>
@@ -56,9 +64,12 @@ export function verifyAudit(files: Iterable<AuditText>, expected: AuditExpectati
       first ??= line;
       const problem = line === null ? "the line was changed, or is incomplete" : problemOf(line);
       if (problem !== null) problems.push(`${name}:${n + 1}: ${problem}`);
-      if (line !== null) seen.add(line.hash);
-      last = line ?? last;
+      if (line === null) continue;
+      seen.add(line.hash);
+      runs?.add(raw, `${name}:${n + 1}`);
+      last = line;
     }
+  runs?.finish();
   if (expected.head !== null && isMissing(expected.head))
     problems.push(`the last lines are missing: the node wrote one at ${expected.head.time}`);
   for (const hash of expected.hashes)
@@ -71,5 +82,13 @@ export function verifyAudit(files: Iterable<AuditText>, expected: AuditExpectati
       ? ["the head file is missing, so the last lines may be missing too"]
       : []),
   ];
-  return { lines: seen.size, first: linkOf(first), last: linkOf(last), problems, unchecked };
+  return {
+    lines: seen.size,
+    first: linkOf(first),
+    last: linkOf(last),
+    problems: problems.concat(runs?.problems ?? []),
+    unproven: runs?.unproven ?? [],
+    unchecked: unchecked.concat(runs?.unchecked ?? []),
+    signaturesChecked: runs !== undefined,
+  };
 }

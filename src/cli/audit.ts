@@ -1,7 +1,9 @@
 /**
- * `audit verify` checks the hash chain of the audit log. It needs neither a node nor a KEK.
+ * `audit verify` checks the hash chain and the signatures of the audit log. It needs neither a node
+ * nor a KEK.
  * @module
  */
+
 import { basename, dirname } from "node:path";
 import { gunzipSync } from "node:zlib";
 import type { Command } from "commander";
@@ -10,8 +12,10 @@ import { auditPathOf } from "../audit/place.ts";
 import { type AuditReport, type AuditText, verifyAudit } from "../audit/verify.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Disk } from "../base/ports.ts";
+import { isSigned } from "../crypto/signature.ts";
 import { addPlaces } from "./admin/target.ts";
 import type { CliContext } from "./context.ts";
+import { publicKeysOf } from "./erase/certificate.ts";
 import { settingsOf } from "./settings/read.ts";
 
 /** The suffix of a rotated file: `.1`, `.2.gz`, `-20261225`. */
@@ -44,18 +48,29 @@ function* read(disk: Disk, names: readonly string[]): Generator<AuditText> {
   }
 }
 
-function render({ lines, first, last, problems, unchecked }: AuditReport): string[] {
+function render(report: AuditReport): string[] {
+  const { lines, first, last, problems, unproven, unchecked, signaturesChecked } = report;
   const period = first === null ? "" : ` from ${first.time} to ${last?.time}`;
+  if (problems.length === 0 && unproven.length > 0)
+    return [
+      ...unproven.slice(0, problemsShownMax),
+      `UNPROVEN: ${unproven.length} findings in ${lines} lines${period}`,
+      "Failed starts, unencrypted databases and version 1.0.0-rc.1 write unsigned lines, and a " +
+        "restore or a new peer key changes the public key. A forgery would look the same, so " +
+        "compare these lines with your copy on another machine. The data is not affected.",
+    ];
+  const unsigned = "not checked: the signatures. Without --public-key, a rewritten log passes too";
   if (problems.length === 0)
     return [
       `INTACT: ${lines} lines${period}`,
+      ...(signaturesChecked ? [] : [unsigned]),
       ...unchecked.map((text) => `not checked: ${text}`),
       ...(last === null ? [] : [`last hash: ${last.hash}`]),
       "Store this hash on another machine, and pass it to the next check with --expect.",
     ];
   return [
-    ...problems.slice(0, problemsShownMax),
-    `BROKEN: ${problems.length} problems; ${lines} intact lines${period}`,
+    ...[...problems, ...unproven].slice(0, problemsShownMax),
+    `BROKEN: ${problems.length} problems in ${lines} lines${period}`,
     "A power failure or a full disk can corrupt individual lines. Otherwise the log has been " +
       "tampered with: compare it with your copy on another machine. The data is not affected.",
   ];
@@ -68,8 +83,9 @@ export function addAudit(program: Command, context: CliContext, report: (well: b
   addPlaces(audit.command("verify"))
     .summary("check that no line in the audit log was changed, added or removed")
     .description(
-      "Verifies the hash chain of the audit log and its rotated files. Exits with status 3 if " +
-        "the chain is broken. The node may be running.",
+      "Verifies the hash chain of the audit log and its rotated files, and with --public-key " +
+        "also the signatures. Exits with status 3 unless the log is intact. The node may be " +
+        "running.",
     )
     .argument("[file]", "the audit log (default: from --audit-log or --state-dir)")
     .option("--audit-log <path>", "the audit log, as for serve")
@@ -77,6 +93,7 @@ export function addAudit(program: Command, context: CliContext, report: (well: b
       "--expect <hash...>",
       "the last hash from an earlier check, which must still be present",
     )
+    .option("--public-key <key...>", "the audit keys from `status`, or files that list them")
     .option("--partial", "accept that older lines are missing")
     .option("--json", "print JSON")
     .addHelpText("after", "\nExample:\n  $ strongroom audit verify --state-dir /var/lib/strongroom")
@@ -88,10 +105,17 @@ export function addAudit(program: Command, context: CliContext, report: (well: b
       const older = rotatedFiles(disk, path);
       const names = older.length > 0 && disk.status(path) === null ? older : [...older, path];
       const hashes = (options.expect as string[] | undefined) ?? [];
-      const hasOlder = older.length > 0 || options.partial === true;
-      const result = verifyAudit(read(disk, names), { head, hashes, hasOlder });
+      const isPartial = options.partial === true;
+      const hasOlder = older.length > 0 || isPartial;
+      const given = options.publicKey as string[] | undefined;
+      const signatures = given && {
+        publicKeys: publicKeysOf(context, given, "status"),
+        isSigned,
+        isPartial,
+      };
+      const result = verifyAudit(read(disk, names), { head, hashes, hasOlder, signatures });
       const lines = options.json === true ? [JSON.stringify(result, null, 2)] : render(result);
       for (const line of lines) context.out(line);
-      report(result.problems.length === 0);
+      report(result.problems.length === 0 && result.unproven.length === 0);
     });
 }

@@ -69,6 +69,7 @@ export function renderStatus(status: NodeStatus): string[] {
       "active keys",
       `storage ${active.storage}, log ${active.log}, index ${active.index}`,
     ]);
+  if (status.auditKey !== undefined) facts.push(["audit key", status.auditKey]);
   if (status.backup !== undefined) facts.push(...backupFacts(status.backup));
   for (const { name, problem } of status.failingJobs ?? [])
     facts.push([`job ${name}`, `FAILING: ${problem}`]);

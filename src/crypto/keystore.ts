@@ -7,11 +7,13 @@
  * means "unencrypted" and must never encrypt.
  * @module
  */
+
 import { assert, assertInteger } from "../base/assert.ts";
 import type { KeyId } from "../base/brand.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Primitives } from "../platform/crypto/primitives.ts";
 import { PhysicalKeys } from "./physical-keys.ts";
+import { Signer } from "./signature.ts";
 import {
   dekBytes,
   deriveMacKey,
@@ -25,6 +27,7 @@ export type KeyPurpose = "storage" | "log" | "index" | "peer";
 interface Held {
   readonly purpose: KeyPurpose;
   readonly raw: Buffer;
+  auditSigner?: Signer;
 }
 
 const purposeOfUse: Readonly<Record<SubkeyUse, KeyPurpose>> = {
@@ -138,6 +141,14 @@ export class Keystore {
    */
   macKey(keyId: number, kind: string): Buffer {
     return deriveMacKey(this.#primitives, this.#raw(keyId, null), keyId, kind);
+  }
+
+  /** The audit log's signing key under a peer key. Null if the keystore lacks that key. */
+  auditSigner(keyId: number): Signer | null {
+    const held = this.#keys.get(keyId);
+    if (held?.purpose !== "peer") return null;
+    held.auditSigner ??= new Signer(this.macKey(keyId, "audit"));
+    return held.auditSigner;
   }
 
   /** Creates the physical keys of a group from an index DEK. @throws The errors of `derive`. */

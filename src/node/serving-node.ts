@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { AuditKeys } from "../audit/run.ts";
 import type { BackupSource } from "../backup/read/source.ts";
 import { StrongroomError } from "../base/errors.ts";
 import { type RetryPolicy, retry } from "../base/retry.ts";
@@ -24,6 +25,7 @@ import { metricsOf, type NodeMetrics } from "../replica/metrics.ts";
 import type { NodeContext } from "../replica/node-context.ts";
 import type { Replica } from "../replica/replica.ts";
 import { statusOf } from "../replica/status.ts";
+import { auditKeysOf } from "./audit-keys.ts";
 import { type Close, closeAll } from "./checks.ts";
 import type { Joined, MemberOpening } from "./open-member.ts";
 import { serveReplicaCalls } from "./peer-calls.ts";
@@ -45,6 +47,7 @@ export interface StrongroomNode {
   readonly keys: KeyOperations;
   readonly erasure: ErasureOperations;
   status(): NodeStatus;
+  auditKeys(): AuditKeys;
   rotate(purpose: "storage" | "log"): Promise<RotateResult>;
   checkpoint(): Promise<void>;
   /**
@@ -236,6 +239,10 @@ export class ServingNode implements StrongroomNode {
 
   verify(bytesPerSecond: number): AsyncIterable<VerifyProgress> {
     return verifyNode(this.replica, bytesPerSecond);
+  }
+
+  auditKeys(): AuditKeys {
+    return auditKeysOf(() => this.replica);
   }
 
   metrics(): NodeMetrics {

@@ -83,6 +83,7 @@ export function statusOf(group: StatusSource): NodeStatus {
   const state = stateOf(group.state);
   const erasure = group.erasures?.summary ?? null;
   const redisReplicas = group.redisReplicas?.status() ?? null;
+  const auditKey = node.keystore.auditSigner(control.active("peer")?.id ?? 0)?.publicKey;
   const failingJobs = group.jobs.failing;
   return {
     nodeId: document.nodeId,
@@ -113,6 +114,7 @@ export function statusOf(group: StatusSource): NodeStatus {
     version: node.version,
     featureLevel: control.featureLevel,
     featureLevelMax: node.build.levelMax,
+    ...(auditKey === undefined ? {} : { auditKey }),
     ...(failingJobs.length === 0 ? {} : { failingJobs }),
     ...(redisReplicas === null ? {} : { redisReplicas }),
     ...(group.search.isRebuilding ? { rebuildsSearch: true } : {}),

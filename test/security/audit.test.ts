@@ -9,6 +9,7 @@ import {
   readdirSync,
   readFileSync,
   renameSync,
+  rmSync,
   statSync,
   symlinkSync,
   writeFileSync,
@@ -142,11 +143,12 @@ test("audit: each event is recorded once, with source and result, no user data",
     "command monitor ok",
     "command shutdown ok",
     "node stop ok",
+    "node end ok",
   ]);
   const [start, ...others] = lines;
   const { version } = manifest;
   expect(start).toMatchObject({ detail: { version, cluster: expect.any(String) } });
-  others.pop();
+  others.splice(-2);
   const source = { from: "127.0.0.1", port: expect.any(Number), node: start?.node };
   for (const line of others) expect(line).toMatchObject(source);
   expect(lines.find(({ request }) => request === "ab".repeat(16))).toMatchObject({ who: "token" });
@@ -193,7 +195,12 @@ test("audit: successful logins are recorded with --audit-logins", async () => {
   const client = await server.client();
   client.close();
   await server.stop();
-  expect(linesOf(path).map(brief)).toEqual(["node start ok", "login auth ok", "node stop ok"]);
+  expect(linesOf(path).map(brief)).toEqual([
+    "node start ok",
+    "login auth ok",
+    "node stop ok",
+    "node end ok",
+  ]);
 });
 
 test("audit: a renamed file is created again; a failed start is recorded", async () => {
@@ -206,7 +213,7 @@ test("audit: a renamed file is created again; a failed start is recorded", async
   client.close();
   await server.stop();
   expect(linesOf(`${path}.old`).map(brief)).toEqual(["node start ok"]);
-  expect(linesOf(path).map(brief)).toEqual(["command flushall ok", "node stop ok"]);
+  expect(linesOf(path).map(brief)).toEqual(["command flushall ok", "node stop ok", "node end ok"]);
   server.spec = "env:NOT_SET";
   expect((await server.refused()).status).toBe(1);
   expect(linesOf(path).map(brief).at(-1)).toBe("node start KEK_MISSING");
@@ -247,8 +254,9 @@ test("audit: the library records the events of its process", async () => {
     "keys rotate ok",
     "node start DATA_DIR_IN_USE",
     "node stop ok",
+    "node end ok",
   ]);
-  for (const line of lines)
+  for (const line of lines.slice(0, -1))
     expect(line).toMatchObject({ who: `process ${process.pid}`, from: "library" });
   expect(lines[2]).toMatchObject({ detail: { db: 3 } });
   expect(lines[3]).toMatchObject({ detail: { keyId, purpose: "log" } });
@@ -285,5 +293,34 @@ test("audit: commands of scripts are recorded, and verify finds a changed line",
   expect(await verify()).toMatchObject({
     status: 3,
     output: expect.stringMatching(/:2: .*changed/),
+  });
+});
+
+test("audit: signatures verify across a kill, a new peer key and a restore", async () => {
+  const backup = ["--backup", temporaryFolder()];
+  const { server, path } = audited({ flags: backup });
+  const keys = new Set<string>();
+  const keepKey = async () => keys.add(String((await server.status()).auditKey));
+  const verify = (given = [...keys]) =>
+    runProgram(["audit", "verify", path, "--public-key", given.join()]);
+  await server.start();
+  await keepKey();
+  await server.kill();
+  await server.start();
+  expect(await server.run("keys", "rotate", "peer")).toMatchObject({ status: 0 });
+  await keepKey();
+  await server.stop();
+  rmSync(server.dataDir, { recursive: true });
+  expect(await server.run("backup", "restore", ...backup)).toMatchObject({ status: 0 });
+  await server.start();
+  await keepKey();
+  await server.stop();
+  expect(keys.size).toBe(3);
+  const { status, output } = await verify();
+  expect([status, output]).toEqual([0, expect.stringMatching(/^INTACT/)]);
+  expect(output.match(/the end of its run is unknown/g)).toHaveLength(1);
+  expect(await verify([...keys].slice(1))).toMatchObject({
+    status: 3,
+    output: expect.stringContaining("UNPROVEN"),
   });
 });

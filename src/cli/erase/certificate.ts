@@ -61,9 +61,16 @@ export async function saveCertificate(
 }
 
 /** Each value is a comma-separated list of keys, or a file that contains such a list. */
-function publicKeysOf(context: CliContext, values: readonly string[]): string[] {
+export function publicKeysOf(
+  context: CliContext,
+  values: readonly string[],
+  shownBy = "erase status",
+): string[] {
   const texts = values.map((one) =>
-    context.disk.status(one) === null ? one : readText(context, one, "--public-key"),
+    // A list of four keys is too long for a file name.
+    /^[0-9a-f]{64}(,|$)/i.test(one) || context.disk.status(one) === null
+      ? one
+      : readText(context, one, "--public-key"),
   );
   const keys = texts.flatMap((text) =>
     text
@@ -74,7 +81,7 @@ function publicKeysOf(context: CliContext, values: readonly string[]): string[] 
   if (keys.every(isPublicKey)) return keys;
   throw new StrongroomError(
     "CONFIG_INVALID",
-    "--public-key: must be 64 hex digits, as shown by `erase status`",
+    `--public-key: must be 64 hex digits, as shown by \`${shownBy}\``,
   );
 }
 

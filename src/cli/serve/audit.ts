@@ -17,7 +17,7 @@ import type { StopReason } from "./stop.ts";
  * @throws AUDIT_LOG_UNUSABLE, STATE_DIR_UNUSABLE.
  */
 export async function openAudit(
-  { disk, clock }: CliContext,
+  { disk, clock, random }: CliContext,
   settings: Settings,
   logger: Logger,
 ): Promise<AuditLog | null> {
@@ -29,7 +29,7 @@ export async function openAudit(
     );
   };
   const log = await openAuditLog(
-    { disk, clock, scheduler: systemScheduler, failed },
+    { disk, clock, random, scheduler: systemScheduler, failed },
     {
       dataDir: settings["data-dir"],
       stateDir: settings["state-dir"],

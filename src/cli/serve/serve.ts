@@ -8,6 +8,7 @@
 import { resolve } from "node:path";
 import { type Audit, noAudit } from "../../audit/event.ts";
 import type { AuditLog } from "../../audit/log.ts";
+import type { AuditKeys } from "../../audit/run.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { withTimeout } from "../../base/timeout.ts";
 import { closeToGroup } from "../../platform/disk/group-volume.ts";
@@ -39,6 +40,7 @@ import type { StopReason, StopRequest } from "./stop.ts";
 export interface ServedNode extends AdminBackend {
   /** Resolves once a cluster member has stopped waiting. */
   readonly joined?: Promise<void>;
+  auditKeys?(): AuditKeys;
   /** Flushes and closes everything. */
   close(): Promise<void>;
 }
@@ -203,8 +205,10 @@ async function start<Node extends ServedNode>(
     logger.warn("encryption is not fully enabled: some or all data is written as plaintext");
   if (created) logger.info({ dataDir }, "created a new, empty database");
   if (auditLog !== null) auditLog.nodeId = status.nodeId;
+  if (node.auditKeys !== undefined) auditLog?.signWith(node.auditKeys());
   // Record the start before a client or an operator can send a request.
   noteStart(audit, request.version, status);
+  await auditLog?.confirmRun();
   let listening: Listening | null = null;
   const commands = () => listening?.measures?.() ?? null;
   const listens = () => listening !== null;

@@ -170,6 +170,8 @@ export interface NodeStatus {
   readonly backup?: BackupStatus;
   /** Absent with `--redis-replicas off`. */
   readonly redisReplicas?: RedisReplicasStatus;
+  /** The public key for `audit verify`, as 64 hex digits. Absent without encryption. */
+  readonly auditKey?: string;
   /** Background jobs that keep failing, each with its last error. Absent if there are none. */
   readonly failingJobs?: readonly FailingJob[];
   /**

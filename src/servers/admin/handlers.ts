@@ -116,6 +116,7 @@ function statusMessage(status: NodeStatus): MessageInitShape<typeof NodeStatusSc
     writesRefused: status.writesRefused ?? "",
     fipsMode: status.fipsMode === true,
     appendfsync: status.appendfsync ?? "",
+    auditKey: status.auditKey ?? "",
     failingJobs: status.failingJobs ?? [],
     logFirst: log.first,
     logLast: log.last,
