@@ -144,7 +144,7 @@ test("S3: the AWS profile applies unless a variable or a setting overrides it", 
     region: "own",
     endpoint: "https://s3.test",
     usesPathStyle: false,
-    connection: { ca: Buffer.from(tls.cert) },
+    connection: { readCa: expect.toSatisfy((read) => read() === tls.cert) },
   });
   const byPath = parse({ AWS_PROFILE: "corp" }, { backupAddressing: "path" });
   expect(byPath).toMatchObject({ usesPathStyle: true });

@@ -4,11 +4,14 @@
 // Method: run the Azure SDK over TLS against a local server that implements the documented REST API
 // and simulates failures; compare the layout with golden bytes.
 // @module-tag openssl
+
+import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { usedCertificates } from "../../../platform/net/expiry.ts";
 import { makeCertificate, type TestCertificate } from "../../../platform/testing/certificate.ts";
 import { systemDeps } from "../deps.ts";
 import type { Environment } from "../env.ts";
@@ -255,4 +258,34 @@ test("azure spec: errors name the problem without repeating the text", () => {
     expect(parse, bad).toThrow(coded("KEK_SPEC_INVALID"));
     expect(parse, bad).not.toThrow(/hunter2/);
   }
+});
+
+test("azure: a renewed login certificate is used at once", { tags: "slow" }, async () => {
+  const server = await serve();
+  const path = join(folder, "login.pem");
+  const renew = (): string => {
+    const words = "req -x509 -newkey rsa:2048 -nodes -keyout - -subj /CN=login".split(" ");
+    const pem = execFileSync("openssl", words, { stdio: "pipe" }).toString();
+    writeFileSync(path, pem, { mode: 0o600 });
+    return pem;
+  };
+  const environment = {
+    ...credentials(server),
+    AZURE_CLIENT_SECRET: undefined,
+    AZURE_CLIENT_CERTIFICATE_PATH: path,
+  };
+  // The SDK reads the environment of the process.
+  for (const [name, value] of Object.entries(environment)) vi.stubEnv(name, value);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  renew();
+  const kek = await open(server.specOf(server.createKey()), environment);
+  await expect(kek.wrap(dek(), binding)).rejects.toThrow(coded("KEK_DENIED"));
+  server.clientKey = renew();
+  await kek.wrap(dek(), binding);
+  expect(
+    usedCertificates
+      .list()
+      .map(({ name }) => name)
+      .join(),
+  ).toContain("Entra ID");
 });

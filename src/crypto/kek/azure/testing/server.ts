@@ -6,7 +6,7 @@
  * certificate to FOLDER.
  * @module
  */
-import { randomBytes } from "node:crypto";
+import { constants, randomBytes, verify } from "node:crypto";
 import { mkdtempSync } from "node:fs";
 import { makeCertificate, type TestCertificate } from "../../../../platform/testing/certificate.ts";
 import { type Answer, type Asked, type FaultAnswers, KmsServer } from "../../testing/server.ts";
@@ -33,6 +33,8 @@ export class AzureKeyServer extends KmsServer {
   /** The resource in the challenge, for which tokens are valid. */
   resource: string;
   readonly token = randomBytes(24).toString("hex");
+  /** The principal's certificate, if it has one (RFC 7523). */
+  clientKey: string | null = null;
   readonly #vaultUrl: string;
   readonly #caFile: string;
 
@@ -92,6 +94,18 @@ export class AzureKeyServer extends KmsServer {
     return { ...done, body: { kid, ...(done.body as Readonly<Record<string, unknown>>) } };
   }
 
+  #isAsserted(given: URLSearchParams): boolean {
+    const [head, claims, signature] = given.get("client_assertion")?.split(".") ?? [];
+    if (this.clientKey === null || signature === undefined) return false;
+    const key = { key: this.clientKey, padding: constants.RSA_PKCS1_PSS_PADDING };
+    return verify(
+      "sha256",
+      Buffer.from(`${head}.${claims}`),
+      key,
+      Buffer.from(signature, "base64url"),
+    );
+  }
+
   /** OpenID Connect discovery and the grant of client credentials (RFC 6749, section 4.4). */
   #authority(path: string, text: string): Answer {
     const base = `${this.origin}/${principal.tenant}`;
@@ -104,7 +118,7 @@ export class AzureKeyServer extends KmsServer {
     const given = new URLSearchParams(text);
     const known =
       given.get("client_id") === principal.client &&
-      given.get("client_secret") === principal.secret &&
+      (given.get("client_secret") === principal.secret || this.#isAsserted(given)) &&
       (given.get("scope") ?? "").startsWith(`${this.resource}/.default`);
     if (!known)
       return { status: 401, body: { error: "invalid_client", error_description: "AADSTS7000215" } };
