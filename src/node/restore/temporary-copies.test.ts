@@ -56,7 +56,7 @@ test.each(["drill", "export", "get"] as const)(
     const step = disk.step.bind(disk);
     vi.spyOn(disk, "step").mockImplementation((...args) => {
       for (const [path, bytes] of disk.contents()) {
-        if (!/^\/(copy|data\/past)\//.test(path)) continue;
+        if (!/^\/(space|data\/past)\//.test(path)) continue;
         seen.add(path);
         if (bytes.includes(clusterId) || bytes.includes(clusterId, 0, "hex")) readable.add(path);
       }
