@@ -9,7 +9,7 @@ import { options } from "./options.ts";
 import { coveredBy, Planner } from "./plan.ts";
 import { textOf, Walk } from "./walk.ts";
 
-const planner = new Planner(options.histories, options.procedures);
+const planner = new Planner(options.histories, options.procedures, options.conditions);
 const covered = new Set<string>();
 let current: Walk | undefined;
 

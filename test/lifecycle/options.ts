@@ -3,9 +3,9 @@
  * @module
  */
 import { randomInt } from "node:crypto";
-import { Command, InvalidArgumentError } from "commander";
+import { Command, InvalidArgumentError, Option } from "commander";
 import { histories } from "./histories.ts";
-import { conditions, type Step } from "./plan.ts";
+import { type Condition, conditions, type Step } from "./plan.ts";
 import { procedures } from "./procedures/index.ts";
 
 interface Options {
@@ -14,6 +14,7 @@ interface Options {
   readonly length: number;
   readonly histories: readonly string[];
   readonly procedures: readonly string[];
+  readonly conditions: readonly Condition[];
   readonly steps?: readonly Step[];
   readonly coverage?: string;
 }
@@ -28,8 +29,11 @@ function oneOf<T extends string>(known: readonly T[], text: string): T {
   throw new InvalidArgumentError(`'${text}' must be one of ${known.join(", ")}.`);
 }
 
-const namesIn = (table: object) => (text: string) =>
-  text.split(",").map((name) => oneOf(Object.keys(table), name));
+function selection(flag: string, known: readonly string[]): Option {
+  return new Option(`--${flag} <list>`, "choose only from these")
+    .default(known, known.join(", "))
+    .argParser((text) => text.split(",").map((name) => oneOf(known, name)));
+}
 
 function stepsIn(text: string): Step[] {
   return text.split(",").map((step, n) => {
@@ -54,11 +58,12 @@ export const options = new Command("npm run test:lifecycle --")
   .option("--seed <n>", "seed of the first walk", count, randomInt(1_000_000))
   .option("--walks <n>", "maximum number of walks", count, 1)
   .option("--length <n>", "number of procedures in a walk", count, 20)
-  .option("--histories <list>", "choose from these", namesIn(histories), Object.keys(histories))
-  .option("--procedures <list>", "choose from these", namesIn(procedures), Object.keys(procedures))
+  .addOption(selection("histories", Object.keys(histories)))
+  .addOption(selection("procedures", Object.keys(procedures)))
+  .addOption(selection("conditions", conditions))
   .option(
     "--steps <list>",
-    `run exactly this history and these procedures, each as NAME[:${conditions.join("|")}]`,
+    "run exactly this history and these procedures, as NAME[:CONDITION]",
     stepsIn,
   )
   .option("--coverage <file>", "record of what has passed, which several runs can share")

@@ -34,8 +34,10 @@ function best<T>(choices: Choices, items: readonly T[], scoreOf: (item: T) => nu
 export class Planner {
   private readonly histories: readonly string[];
   private readonly procedures: readonly string[];
+  private readonly conditions: readonly Condition[];
 
-  constructor(histories: readonly string[], procedures: readonly string[]) {
+  constructor(histories: readonly string[], procedures: readonly string[], allowed: readonly Condition[] = conditions) {
+    this.conditions = allowed;
     this.histories = histories;
     this.procedures = procedures;
   }
@@ -47,7 +49,7 @@ export class Planner {
     return {
       "procedures after histories": product(this.histories, inHistory),
       "ordered pairs": product(this.procedures, after),
-      "procedures under conditions": product(conditions, under),
+      "procedures under conditions": product(this.conditions, under),
     };
   }
 
@@ -63,10 +65,11 @@ export class Planner {
       missing(this.procedures.map((name) => combine(first, name))) / this.procedures.length;
     if (steps.length === 0) {
       const name = best(choices, this.histories, (one) => Math.ceil(missingShare(inHistory, one)));
-      return { name, condition: choices.of(conditions.filter((one) => one !== "node-down")) };
+      const condition = choices.of(this.conditions);
+      return { name, condition: condition === "node-down" ? "follower" : condition };
     }
     const all = this.procedures.flatMap((name) =>
-      conditions.map((condition) => ({ name, condition })),
+      this.conditions.map((condition) => ({ name, condition })),
     );
     // Of two equally useful steps, the better one leaves more new pairs for the step after it.
     const scoreOf = (step: Step) =>
