@@ -36,7 +36,11 @@ export class Planner {
   private readonly procedures: readonly string[];
   private readonly conditions: readonly Condition[];
 
-  constructor(histories: readonly string[], procedures: readonly string[], allowed: readonly Condition[] = conditions) {
+  constructor(
+    histories: readonly string[],
+    procedures: readonly string[],
+    allowed: readonly Condition[] = conditions,
+  ) {
     this.conditions = allowed;
     this.histories = histories;
     this.procedures = procedures;

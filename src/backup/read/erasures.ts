@@ -58,6 +58,21 @@ async function coveredBy(timelines: Timelines, all: TimelineName[], ids: readonl
   return covered;
 }
 
+/**
+ * The erasures that a timeline has inherited through restores. It does not list those that were
+ * already certified, whereas its ancestor lists them until it takes another base backup.
+ */
+async function inheritedBy(timelines: Timelines, own: Overview): Promise<Uint8Array[]> {
+  const origin = (await authorOfHead(own))?.origin;
+  if (origin?.kind !== "restore") return [];
+  const parent = await readOther(timelines, { ...own.reader.name, timeline: origin.timeline });
+  if (parent === null || parent instanceof StrongroomError) return [];
+  const { base } = parent;
+  // The restore read a later record than this list, so it cannot have missed these erasures.
+  const seen = base !== null && base.lastIndex < origin.index ? base.erasures : [];
+  return [...seen, ...(await inheritedBy(timelines, parent))];
+}
+
 async function undecided(other: Overview, erasures: readonly Uint8Array[]) {
   const named = erasures.slice(0, namedMax).map((listed) => {
     const { id, requestedMs } = readListed(listed).order;
@@ -95,7 +110,7 @@ export async function erasuresFor(
       "a restore always reapplies the erasures of its own timeline",
     );
   const erasures = [...(own.base?.erasures ?? [])];
-  const known = new Set(erasures.map(idOf));
+  const known = new Set([...erasures, ...(await inheritedBy(timelines, own))].map(idOf));
   for (const name of all) {
     if (name.group !== group || name.timeline === timeline || ignored.has(name.timeline)) continue;
     const other = await readOther(timelines, name);

@@ -5,6 +5,7 @@ import { listTimelines } from "../../backup/read/summary.ts";
 import { closeAll, recover, TestCluster, untilWaiting } from "../../cluster/testing/nodes.ts";
 import {
   erase,
+  eraseNow,
   shiftedClock,
   untilBlocked,
   untilState,
@@ -56,6 +57,26 @@ test("copies: the operator decides about an erasure of another timeline", {
   expect(await keys([other], [])).toBe(":0\r\n");
   await expect(keys([other], [other])).rejects.toThrow("CONFIG_INVALID");
   await expect(keys([], [own, other])).rejects.toThrow("CONFIG_INVALID");
+});
+
+test("copies: an erasure from before a restore needs no decision, but a later one does", {
+  tags: "slow",
+}, async () => {
+  const rig = new BackupRig(new MemoryObjects());
+  const original = closing(await rig.open(new MemoryDisk()));
+  await original.run("set", "customer:1", "old");
+  await untilState(original, await eraseNow(original, "customer:"), "erased");
+  await original.run("set", "customer:1", "new");
+  let newest = original;
+  for (let restores = 0; restores < 3; restores++) {
+    await shipped(newest);
+    newest = closing(await rig.open(await rig.restore({ timelines: [timelineOf(newest)] })));
+    expect(await newest.run("get", "customer:1")).toBe("$3\r\nnew\r\n");
+  }
+  await shipped(newest);
+  const later = await erase(original, "customer:");
+  await untilState(original, later, "expiring");
+  await expect(rig.restore({ timelines: [timelineOf(newest)] })).rejects.toThrow(later);
 });
 
 test("copies: a timeline that cannot be read may have erasures", { tags: "slow" }, async () => {
