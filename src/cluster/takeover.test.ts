@@ -13,8 +13,8 @@ import { closeAll, hashOf, inStep, leaderOf, TestCluster } from "./testing/nodes
 
 const names = ["a", "b", "c"];
 const lists = 5;
-/** Offset of the nonce in an encrypted entry, after its header and the envelope's header. */
-const nonceAt = 53 + 6;
+/** Offset of the nonce's counter in an encrypted entry. It must be unique by itself. */
+const countAt = 53 + 6 + 8;
 
 const pause = (turns: number): Promise<void> =>
   new Promise((resolve) => {
@@ -31,7 +31,7 @@ for (const seed of sized([1], [1, 2]))
     cluster.group.attempted = (entry) => {
       const header = entryHeaderIn(entry);
       if (header === null || header.keyId === 0) return;
-      const nonce = entry.subarray(nonceAt, nonceAt + 12).toString("hex");
+      const nonce = entry.subarray(countAt, countAt + 4).toString("hex");
       const name = `${header.session} ${nonce}`;
       expect(nonces.has(name)).toBe(false);
       nonces.add(name);

@@ -4,15 +4,15 @@
 
 import { expect, test } from "vitest";
 import { envelopesMax } from "../crypto/envelope.ts";
-import { readEntryHeader } from "../formats/codec/log-entry.ts";
+import { entryHeaderBytes, readEntryHeader } from "../formats/codec/log-entry.ts";
 import { openTestNode, type TestNode } from "../node/testing/harness.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { pause } from "../platform/testing/wait.ts";
 import type { LogSession } from "../replica/propose/log-session.ts";
 import { logOf } from "./testing/halting.ts";
 
-const entryEnvelopeAt = 21;
-const nonceAt = entryEnvelopeAt + 6;
+/** Offset of the nonce's counter, which must be unique by itself. */
+const countAt = entryHeaderBytes + 6 + 8;
 const calm = { flushIntervalMs: 3_600_000, flushBytes: 1 << 20, logFileBytes: 16 << 20 };
 
 const sessionOf = ({ node: { engine } }: TestNode): LogSession =>
@@ -31,7 +31,7 @@ async function sealedIn(disk: MemoryDisk): Promise<Map<bigint, number>> {
     if (keyId === 0) continue;
     sealed++;
     sessions.set(session, (sessions.get(session) ?? 0) + 1);
-    nonces.add(`${keyId}|${session}|${entry.toString("hex", nonceAt, nonceAt + 12)}`);
+    nonces.add(`${keyId}|${session}|${entry.toString("hex", countAt, countAt + 4)}`);
   }
   await log.close();
   expect(nonces.size).toBe(sealed);

@@ -16,6 +16,7 @@ import {
   readHeaderBlock,
 } from "../../src/formats/files/header.ts";
 import { FrameScanner } from "../../src/formats/files/scanner.ts";
+import { derivedNonceBytes } from "../../src/platform/crypto/primitives.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
 
 const disk = new NodeDisk();
@@ -27,7 +28,7 @@ const recordEnvelopeAt = 46;
 
 const nonceInEnvelope = 6;
 
-/** `use | key id | salt or session | nonce` → digest of the ciphertext. */
+/** `use | key id | salt or session | write count` → digest of the ciphertext. */
 export type Ledger = Map<string, string>;
 
 interface LedgerResult {
@@ -50,7 +51,8 @@ class Reading {
   }
 
   add(subkey: string, nonce: Buffer, sealed: Buffer): void {
-    const pair = `${subkey}|${nonce.toString("hex")}`;
+    // The counter must be unique by itself. The derived bytes would hide a repeated one.
+    const pair = `${subkey}|${nonce.toString("hex", derivedNonceBytes)}`;
     const digest = createHash("sha256").update(sealed).digest("base64");
     const before = this.ledger.get(pair);
     if (before !== undefined && before !== digest) this.repeated.push(pair);

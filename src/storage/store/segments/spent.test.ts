@@ -11,7 +11,7 @@ import { openTestStore, storeDirectory } from "../testing/world.ts";
 
 const names = Array.from({ length: 10 }, (_, n) => `k${n}`);
 
-/** Records the nonces per subkey, and the locations. */
+/** Records the locations, and per subkey the counters of the nonces, which alone must differ. */
 function watching(nonces: Map<string, string[]>, locations: string[]): Primitives {
   const base = loadPrimitives("node");
   return {
@@ -25,7 +25,7 @@ function watching(nonces: Map<string, string[]>, locations: string[]): Primitive
       aead.sealMany = (buffer, table, count) => {
         for (let row = 0; row < count; row++) {
           const at = table[row * 3] + table[row * 3 + 1];
-          used.push(Buffer.from(buffer.subarray(at, at + 12)).toString("hex"));
+          used.push(Buffer.from(buffer.subarray(at + 8, at + 12)).toString("hex"));
           const location = buffer.subarray(table[row * 3], table[row * 3] + 4);
           locations.push(`${subkey} ${Buffer.from(location).toString("hex")}`);
         }
