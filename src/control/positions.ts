@@ -15,6 +15,15 @@ export interface Position {
   readonly session: string;
 }
 
+/**
+ * A position in a single node's log. That log may contain entries without effect, which are not
+ * authenticated, so anyone could extend an old copy to the same index in the same session.
+ */
+export interface KnownPosition extends Position {
+  /** The digest of the log up to that entry, in hexadecimal. */
+  readonly digest: string;
+}
+
 /** The first entry of a session. */
 export interface SessionStart {
   readonly index: number;

@@ -3,6 +3,7 @@
 // Method: build a log with three incarnations and a corrupted entry in the first. Skip that entry,
 // then remove later entries from the stopped node's log.
 import { expect, test } from "vitest";
+import { stateFolderOf } from "../node/state-directory.ts";
 import { fresh, openTestNode } from "../node/testing/harness.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { appendOne } from "../storage/log/suite.ts";
@@ -23,6 +24,8 @@ async function live(disk: MemoryDisk): Promise<MemoryDisk> {
 
 async function withLog(disk: MemoryDisk, entries: readonly Buffer[]): Promise<MemoryDisk> {
   const changed = disk.fork({ kind: "kept" });
+  // The log must reveal the attack without the recorded position.
+  changed.unlink(`${stateFolderOf("/state", "/data")}/data.json`);
   for (const name of changed.list("/data/log")) changed.unlink(`/data/log/${name}`);
   const log = logOf(changed);
   for (const entry of entries) expect((await appendOne(log, entry)).error).toBeNull();

@@ -7,7 +7,9 @@
 import type { LogIndex } from "../base/brand.ts";
 import { equalBytes } from "../base/bytes.ts";
 import { type ErrorCode, isStrongroomError, StrongroomError } from "../base/errors.ts";
+import { describePosition, type KnownPosition } from "../control/positions.ts";
 import { controlTables } from "../control/records.ts";
+import type { ControlState } from "../control/state.ts";
 import { logDigestOf } from "../formats/codec/log-entry.ts";
 import { isDefect } from "../replica/apply/defect.ts";
 import type { LocalRow, LocalRows } from "../replica/keystate/local-records.ts";
@@ -96,6 +98,26 @@ export async function checkLogMatchesStore(
   for await (const { entry } of log.follow(appliedIndex, appliedIndex))
     if (!equalBytes(logDigestOf(entry, sha256), durable.logDigest))
       throw new StrongroomError("NODE_LOG_FOREIGN", `at entry ${appliedIndex}`);
+}
+
+/**
+ * Checks that a single node's history contains the position from its state directory. This must
+ * precede the replay, which could move forged entries without effect into the authenticated store.
+ * @param state - The store's control state, at `storedIndex`.
+ * @throws DATA_DIR_ROLLED_BACK.
+ */
+export async function checkPosition(
+  known: KnownPosition | undefined,
+  log: LogEntries,
+  state: ControlState,
+  storedIndex: number,
+): Promise<void> {
+  if (known === undefined || state.starts.contains(storedIndex, known)) return;
+  const index = known.index as LogIndex;
+  if (index > storedIndex && index <= log.last)
+    for await (const { entry } of log.follow(index, index))
+      if (logDigestOf(entry, state.deps.sha256).toString("hex") === known.digest) return;
+  throw new StrongroomError("DATA_DIR_ROLLED_BACK", `it lacks ${describePosition(known)}`);
 }
 
 /**

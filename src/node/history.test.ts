@@ -6,7 +6,12 @@ import { expect, test } from "vitest";
 import type { GroupId } from "../base/brand.ts";
 import { readKeyringFile } from "../control/keeper.ts";
 import { bootstrapIn, controlOpcodes, encodeBootstrap, stampOf } from "../formats/codec/control.ts";
-import { entryHeaderBytes, logDigestOf } from "../formats/codec/log-entry.ts";
+import {
+  entryHeaderBytes,
+  logDigestOf,
+  readEntryHeader,
+  writeEntryHeader,
+} from "../formats/codec/log-entry.ts";
 import { loadPrimitives } from "../platform/crypto/primitives.ts";
 import { systemScheduler } from "../platform/process/scheduler.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
@@ -40,9 +45,17 @@ async function live(disk: MemoryDisk): Promise<MemoryDisk> {
   return killed;
 }
 
-/** The same disk with a log of only these entries. */
-async function withLog(disk: MemoryDisk, entries: readonly Buffer[]): Promise<MemoryDisk> {
+/**
+ * The same disk with a log of only these entries.
+ * @param keepsState - If false, the log must reveal the attack without the recorded position.
+ */
+async function withLog(
+  disk: MemoryDisk,
+  entries: readonly Buffer[],
+  keepsState = false,
+): Promise<MemoryDisk> {
   const changed = disk.fork({ kind: "kept" });
+  if (!keepsState) changed.unlink(`${stateFolderOf("/state", "/data")}/data.json`);
   for (const name of changed.list("/data/log")) changed.unlink(`/data/log/${name}`);
   const log = logOf(changed);
   for (const entry of entries) expect((await appendOne(log, entry)).error).toBeNull();
@@ -123,8 +136,22 @@ test("integrity: a log that begins with copied wrapped keys is refused", async (
     const changed = await withLog(disk, [forged, ...(keepsKeyringFile ? entries.slice(1) : [])]);
     for (const name of changed.list("/data/store")) changed.unlink(`/data/store/${name}`);
     if (!keepsKeyringFile) changed.unlink("/data/encryption/keys.json");
-    // So does the state directory, which would hide the forgery behind another error.
-    changed.unlink(`${stateFolderOf("/state", "/data")}/data.json`);
     expect(await valueIn(changed)).toMatch(/^(LOG_ENTRY_FORGED|STORE_\w+)$/);
   }
+});
+
+test("integrity: an entry without effect cannot stand in for the deletion of a user", async () => {
+  const disk = new MemoryDisk();
+  const { node } = await openTestNode(disk, late);
+  await node.engine.users.set("former", ["on"]);
+  await node.engine.users.delete(["former"]);
+  const killed = disk.fork({ kind: "kept" });
+  await node.close();
+  const entries = entriesOf(logOf(killed));
+  expect(await valueIn(await withLog(killed, entries, true))).toBe("");
+  // An entry that is out of sequence is ignored without being decrypted.
+  const deletion = entries[entries.length - 1];
+  writeEntryHeader(deletion, 0, { ...readEntryHeader(deletion), seq: 1000 });
+  const forged = await withLog(killed, entries, true);
+  for (const _ of [1, 2]) expect(await valueIn(forged)).toBe("DATA_DIR_ROLLED_BACK");
 });

@@ -15,7 +15,7 @@ import type { Alarm } from "../base/alarm.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Disk, FileLock } from "../base/ports.ts";
 import { TurnQueue } from "../base/turn-queue.ts";
-import { describePosition, type Position } from "../control/positions.ts";
+import type { KnownPosition } from "../control/positions.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
 import { isUsed } from "../replica/api/data-directory.ts";
 import { defaultStateDir, stateFolderOf, whereStateUsable } from "./state-directory.ts";
@@ -45,14 +45,14 @@ interface KnownRecord {
   /** True if the database has encryption keys. If so, the node refuses to open it without them. */
   readonly encrypted: boolean;
   /** An entry that is durable in a single node's log or store. */
-  readonly position?: Position | undefined;
+  readonly position?: KnownPosition | undefined;
 }
 
 function recordFile(folder: string): string {
   return join(folder, "data.json");
 }
 
-const isPosition = ({ index, session }: Position): boolean =>
+const isPosition = ({ index, session }: KnownPosition): boolean =>
   Number.isSafeInteger(index) && index > 0 && /^[0-9a-f]{16}$/.test(session);
 
 function readRecord(disk: Disk, folder: string): KnownRecord | null {
@@ -87,19 +87,18 @@ function checkSame(record: KnownRecord | null, dataDir: string, database: Checke
 
 /**
  * Checks the cluster id for read-only commands, without recording or locking anything.
+ * @returns the recorded position, for `checkPosition`.
  * @throws DATA_DIR_EXCHANGED, STATE_DIR_UNUSABLE.
  */
 export function checkKnown(
   disk: Disk,
   { stateDir, dataDir }: { readonly stateDir: string; readonly dataDir: string },
   database: CheckedDatabase,
-): void {
+): KnownPosition | undefined {
   const folder = stateFolderOf(stateDir, dataDir);
-  checkSame(
-    whereStateUsable(stateDir, () => readRecord(disk, folder)),
-    dataDir,
-    database,
-  );
+  const record = whereStateUsable(stateDir, () => readRecord(disk, folder));
+  checkSame(record, dataDir, database);
+  return record?.position;
 }
 
 /** The record for one data directory. A node keeps it locked while it uses the directory. */
@@ -205,22 +204,13 @@ export class KnownData {
     if (record === null || record.new || record.encrypted !== found.encrypted) this.write(found);
   }
 
-  /**
-   * Compares a single node's history with the recorded position. Its index is not enough, because a
-   * copy that has run elsewhere can have a longer log.
-   * @throws DATA_DIR_ROLLED_BACK unless `isInHistory` accepts the position.
-   */
-  requirePosition(isInHistory: (position: Position) => boolean): void {
-    const position = this.record?.position;
-    if (position === undefined || isInHistory(position)) return;
-    throw new StrongroomError(
-      "DATA_DIR_ROLLED_BACK",
-      `${this.dataDir} lacks ${describePosition(position)}`,
-    );
+  /** See `checkPosition`. */
+  get position(): KnownPosition | undefined {
+    return this.record?.position;
   }
 
   /** See `NodeContext.notePosition`. @throws the disk's errors. */
-  notePosition(position: Position): Promise<void> {
+  notePosition(position: KnownPosition): Promise<void> {
     return this.turns.run(async () => {
       const { record } = this;
       if (record === null || this.isReleased || position.index <= (record.position?.index ?? 0))

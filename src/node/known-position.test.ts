@@ -1,11 +1,14 @@
 // Goal: a single node refuses an old copy of its data directory beside a newer state directory, and
 // no crash makes it refuse its own data.
 import { expect, test } from "vitest";
+import { loadPrimitives } from "../platform/crypto/primitives.ts";
+import { systemRandom } from "../platform/crypto/random.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { rewriteFile } from "../storage/store/testing/faults.ts";
 import { KnownData } from "./known-database.ts";
 import { stateFolderOf } from "./state-directory.ts";
-import { openTestNode, type TestNode } from "./testing/harness.ts";
+import { openTestNode, smallOptions, type TestNode } from "./testing/harness.ts";
+import { verifyDirectory } from "./verify/directory.ts";
 
 const recordPath = `${stateFolderOf("/state", "/data")}/data.json`;
 const everysec = { appendfsync: "everysec" } as const;
@@ -14,6 +17,14 @@ const afterPowerLoss = (disk: MemoryDisk): MemoryDisk => disk.fork({ kind: "drop
 function withStateOf(current: MemoryDisk, data: MemoryDisk): MemoryDisk {
   rewriteFile(data, recordPath, afterPowerLoss(current).readFile(recordPath));
   return data;
+}
+
+async function problemsOf(disk: MemoryDisk): Promise<string> {
+  // Opening the KEK of the test nodes removes it from the environment.
+  process.env.STRONGROOM_TEST_KEK = "07".repeat(32);
+  const deps = { disk, random: systemRandom, primitives: loadPrimitives(), stateDir: "/state" };
+  const { corruption } = await verifyDirectory(deps, "/data", smallOptions.keks);
+  return corruption.map(({ problem }) => problem).join();
 }
 
 const changes: Record<string, (node: TestNode) => Promise<unknown>> = {
@@ -29,7 +40,9 @@ for (const [name, change] of Object.entries(changes))
     await running.node.engine.users.set("former", ["on"]);
     const old = afterPowerLoss(disk);
     await change(running);
-    await expect(openTestNode(withStateOf(disk, old))).rejects.toThrow("DATA_DIR_ROLLED_BACK");
+    expect(await problemsOf(afterPowerLoss(disk))).toBe("");
+    expect(await problemsOf(withStateOf(disk, old))).toContain("DATA_DIR_ROLLED_BACK");
+    await expect(openTestNode(old)).rejects.toThrow("DATA_DIR_ROLLED_BACK");
     const known = KnownData.claim(old, "/state", "/data");
     known.forget();
     known.release();

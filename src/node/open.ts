@@ -35,6 +35,7 @@ import { resumeAtStore } from "../replica/resume.ts";
 import {
   type Close,
   checkLogMatchesStore,
+  checkPosition,
   closeAll,
   keyringFileRebuildReason,
   replayLog,
@@ -330,7 +331,7 @@ class Opening {
     const { log, control, store } = replica;
     await checkLogMatchesStore(log, store.durable, control.deps.sha256);
     checkLogLength(keeper.document, log.last);
-    this.known?.requirePosition(({ index }) => index <= log.last);
+    await checkPosition(this.known?.position, log, control, store.durable.appliedIndex);
     await this.restore(opened);
     const { skipEntry = 0 } = this.system.options;
     // A later start would skip whichever entry gets this index.
@@ -339,9 +340,6 @@ class Opening {
     if (full) log.confirmLast();
     else await log.start();
     const whole = await replayLog(replica);
-    // A halted node has not reached the later entries, and is checked again after the skip.
-    const { appliedIndex } = replica.machine;
-    this.known?.requirePosition((known) => known.index > appliedIndex || replica.contains(known));
     await this.saveRebuilt(opened.material);
     if (!whole) return false;
     confirmReplayed(keeper.document, control, this.system.options.encryption);

@@ -13,7 +13,7 @@ import type { TurnQueue } from "../base/turn-queue.ts";
 import type { KeyringFileKeeper } from "../control/keeper.ts";
 import type { MacSource } from "../control/macs.ts";
 import type { NodeIdentity } from "../control/planning.ts";
-import type { Position } from "../control/positions.ts";
+import type { KnownPosition } from "../control/positions.ts";
 import type { KekSet } from "../crypto/kek/kek-set.ts";
 import type { Keystore } from "../crypto/keystore.ts";
 import type { Primitives } from "../platform/crypto/primitives.ts";
@@ -100,5 +100,5 @@ export interface NodeContext extends NodeSystem {
    * Makes later starts refuse data that lacks this entry, which must already be durable. Absent in
    * a cluster and during a restore.
    */
-  readonly notePosition?: ((position: Position) => Promise<void>) | undefined;
+  readonly notePosition?: ((position: KnownPosition) => Promise<void>) | undefined;
 }

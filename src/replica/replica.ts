@@ -442,16 +442,24 @@ export class Replica implements ReplicaParts {
   }
 
   /**
-   * Records an applied entry only in the state directory. Call before acknowledging a change to
-   * users or keys. A failure raises an alarm, because the change itself has succeeded.
+   * Records an applied entry, or a later one, only in the state directory. Call before
+   * acknowledging a change to users or keys. A failure raises an alarm, because the change itself
+   * has succeeded.
    */
   async notePosition(index: number = this.machine.appliedIndex): Promise<void> {
     const { notePosition, alarm } = this.node;
-    const position = this.control.starts.positionOf(index);
-    if (notePosition === undefined || position === null) return;
+    if (notePosition === undefined || index === 0) return;
+    // Only these two digests are known. After a halt, the one in memory may be incomplete.
+    const { durable } = this.store;
+    const isStored = index <= durable.appliedIndex || this.state.haltedBy !== null;
+    const { appliedIndex } = isStored ? durable : this.machine;
+    const { logDigest } = isStored ? durable : this.control;
+    const position = this.control.starts.positionOf(appliedIndex);
+    if (position === null) return;
+    const digest = Buffer.from(logDigest).toString("hex");
     try {
-      if (index > this.store.durable.appliedIndex) await this.log.untilDurable?.();
-      await notePosition(position);
+      if (!isStored) await this.log.untilDurable?.();
+      await notePosition({ ...position, digest });
     } catch (error) {
       alarm("position-unrecorded", error as Error);
     }

@@ -10,6 +10,7 @@ import type { Kek } from "../../control/deks.ts";
 import { bornEncrypted } from "../../control/document.ts";
 import type { Encryption } from "../../control/guards.ts";
 import { readKeyringFile } from "../../control/keeper.ts";
+import type { KnownPosition } from "../../control/positions.ts";
 import { openKeks } from "../../crypto/kek/kek-set.ts";
 import type { Keystore } from "../../crypto/keystore.ts";
 import type { Primitives } from "../../platform/crypto/primitives.ts";
@@ -56,24 +57,24 @@ class DirectoryCheck {
   async run(): Promise<void> {
     const foundation = await this.found();
     try {
-      this.judgePlace(foundation);
-      await this.check(foundation);
+      await this.check(foundation, this.judgePlace(foundation));
     } finally {
       foundation.keystore.close();
     }
     this.findings.count("keys", foundation.document.keys.size);
   }
 
-  /** Checks that this is the same database as at the last start. */
-  private judgePlace({ document }: KeyMaterial): void {
+  /** Checks that this is the same database as at the last start, and returns its position. */
+  private judgePlace({ document }: KeyMaterial): KnownPosition | undefined {
     const { dataDir, findings } = this;
     const { disk, stateDir } = this.deps;
-    if (stateDir === "") return;
+    if (stateDir === "") return undefined;
     try {
-      checkKnown(disk, { stateDir, dataDir }, document);
+      return checkKnown(disk, { stateDir, dataDir }, document);
     } catch (error) {
       if (!isStrongroomError(error, "DATA_DIR_EXCHANGED")) throw error;
       findings.addWhole(error);
+      return undefined;
     }
   }
 
@@ -136,7 +137,7 @@ class DirectoryCheck {
     };
   }
 
-  private async check(foundation: KeyMaterial): Promise<void> {
+  private async check(foundation: KeyMaterial, position: KnownPosition | undefined): Promise<void> {
     const { keks, findings } = this;
     const { disk, primitives } = this.deps;
     const { document, keystore, macs } = foundation;
@@ -153,7 +154,7 @@ class DirectoryCheck {
     const ofMember = isMember(disk, this.dataDir, document);
     const reached = recovered?.durable.appliedIndex ?? 0;
     if (ofMember) findings.count("member of a cluster: its store ends at log entry", reached);
-    const shared = { disk, primitives, foundation, survey, isMember: ofMember };
+    const shared = { disk, primitives, foundation, survey, position, isMember: ofMember };
     if (recovered !== null) await verifyHistory({ ...shared, group, keks, recovered }, findings);
     const log = { disk, primitives, directory, place, keystore, macs, incarnations, survey };
     verifyLog(log, findings);

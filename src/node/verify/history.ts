@@ -23,6 +23,7 @@ import {
 } from "../../control/deks.ts";
 import { verifierOf } from "../../control/macs.ts";
 import type { ControlEntry } from "../../control/outcome.ts";
+import type { KnownPosition } from "../../control/positions.ts";
 import { checkLogLength, confirmReplayed, reconcile } from "../../control/reconcile.ts";
 import { fromRecords } from "../../control/restore.ts";
 import { controlRows } from "../../control/row-text.ts";
@@ -41,7 +42,7 @@ import type { LogEntry } from "../../storage/log/log.ts";
 import { readEntries } from "../../storage/log/segments/reader.ts";
 import type { RecoveredLog } from "../../storage/log/segments/recover.ts";
 import type { Recovered } from "../../storage/store/segments/recovery/recover.ts";
-import { checkLogMatchesStore } from "../checks.ts";
+import { checkLogMatchesStore, checkPosition } from "../checks.ts";
 import type { KeyMaterial } from "../key-material.ts";
 import type { Findings } from "./findings.ts";
 
@@ -58,6 +59,8 @@ interface HistoryInput {
    * store.
    */
   readonly isMember: boolean;
+  /** From the state directory. */
+  readonly position: KnownPosition | undefined;
 }
 
 class HistoryCheck {
@@ -96,6 +99,7 @@ class HistoryCheck {
     const log = { first, last, follow: (from: number, to: number) => this.read(from, to) };
     await checkLogMatchesStore(log, recovered.durable, sha256);
     checkLogLength(document, last);
+    await checkPosition(this.input.position, log, state, recovered.durable.appliedIndex);
     state.logDigest = recovered.durable.logDigest;
     await this.replay(recovered.durable.appliedIndex + 1);
     confirmReplayed(document, state, encryption);
