@@ -9,6 +9,8 @@ import type { UserDifference } from "../replica/api/peer-api.ts";
 import { definePeerCall } from "../replica/api/peer-call.ts";
 import type { Peers } from "../replica/api/peers.ts";
 import type { Replica } from "../replica/replica.ts";
+import { defaultName } from "../state/acl/directory.ts";
+import { User } from "../state/acl/user.ts";
 import { CommandError } from "../state/keyspace/errors.ts";
 import type { ClusterGroups } from "../storage/log/cluster-groups.ts";
 import { differences, usersPart } from "./slots/environment.ts";
@@ -79,12 +81,19 @@ function differencesOf(group: number, found: Rules, wanted: Rules): UserDifferen
   const [before, after] = [found, wanted].map((rules) => new Map(rules));
   const names = [...new Set([...before.keys(), ...after.keys()])].sort();
   const changeOf = (user: string): UserDifference["change"] => {
-    if (user === "default" || before.has(user) === after.has(user)) return "changed";
+    if (user === defaultName || before.has(user) === after.has(user)) return "changed";
     return after.has(user) ? "added" : "deleted";
   };
   return names
     .filter((user) => before.get(user) !== after.get(user))
     .map((user) => ({ group, user, change: changeOf(user) }));
+}
+
+function admitsAnyone(users: Rules): boolean {
+  const rules = new Map(users).get(defaultName);
+  if (rules === undefined) return true;
+  const user = User.parse(defaultName, rules);
+  return user?.enabled === true && user.nopass;
 }
 
 /** See `ClusterMembership.syncUsers`. */
@@ -102,11 +111,15 @@ export async function syncUsers(
   // A group that is down must not keep a deleted user alive in the others.
   for (const { group } of all.filter((one) => one.group !== source)) {
     try {
-      const found = differencesOf(group, await peers.atGroup(group, readCall), wanted);
+      const present = await peers.atGroup(group, readCall);
+      // A new group has no users, and is easily named as the source by mistake.
+      if (!isDryRun && admitsAnyone(wanted) && !admitsAnyone(present))
+        throw new StrongroomError("USERS_SOURCE_OPEN", `from group ${source} to group ${group}`);
+      const found = differencesOf(group, present, wanted);
       if (found.length > 0 && !isDryRun) await peers.atGroup(group, replaceCall, wanted);
       changes.push(...found);
     } catch (error) {
-      if (!isStrongroomError(error) || isDryRun) throw error;
+      if (!isStrongroomError(error) || isDryRun || error.code === "USERS_SOURCE_OPEN") throw error;
       failures.push(`group ${group}: ${error.message}`);
     }
   }

@@ -1,8 +1,12 @@
 // Goal: a cluster with several groups records the first slots of each group in its log, and every
 // node of the group knows them, also after a restart.
 
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
+import { smallOptions } from "../node/testing/harness.ts";
+import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { until } from "../platform/testing/wait.ts";
+import { joiningPath } from "../replica/api/data-directory.ts";
 import type { AdminBackend } from "../servers/admin/backend.ts";
 import { beginMigration } from "../servers/admin/slots.ts";
 import type { ClusterGroups } from "../storage/log/cluster-groups.ts";
@@ -86,4 +90,34 @@ test("groups: the last serving node of a group cannot be removed", async () => {
   nodes.push(await cluster.open("b"));
   await inStep(nodes);
   await nodes[0].node.cluster?.remove("a");
+});
+
+test("groups: copying the users of a new group does not remove the password", async () => {
+  const { nodes } = await new TestGroups().open();
+  onTestFinished(() => closeAll(nodes));
+  const [{ cluster, engine }, added] = nodes.map(({ node }) => node);
+  await engine.users.set("default", [">secret"]);
+  await expect(cluster?.syncUsers(1, false)).rejects.toThrow("USERS_SOURCE_OPEN");
+  await cluster?.syncUsers(0, false);
+  expect([engine.users.isOpen, added.engine.users.isOpen]).toEqual([false, false]);
+});
+
+test("groups: a node that is killed while it marks itself as joining starts again", async () => {
+  const cluster = new TestCluster();
+  const nodes = [await cluster.open("a")];
+  onTestFinished(() => closeAll(nodes));
+  await until(() => /applied_index": [1-9]/.test(String(cluster.storage.document)));
+  const marker = joiningPath(smallOptions.dataDir);
+  const disk = new MemoryDisk();
+  const open = disk.open.bind(disk);
+  vi.spyOn(disk, "open").mockImplementation((path, options) => {
+    const file = open(path, options);
+    if (!path.startsWith(marker)) return file;
+    cluster.disks.set("b", disk.fork({ kind: "kept" }));
+    throw new Error("killed");
+  });
+  cluster.disks.set("b", disk);
+  await expect(cluster.open("b")).rejects.toThrow("killed");
+  nodes.push(await cluster.open("b"));
+  expect(cluster.disks.get("b")?.status(marker)).not.toBeNull();
 });

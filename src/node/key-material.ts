@@ -43,9 +43,9 @@ import type { NodeOptions } from "../replica/api/api.ts";
 import {
   folders,
   foreignNames,
-  joiningPath,
   keyringGroup,
   knownNames,
+  markJoining,
   markUsed,
 } from "../replica/api/data-directory.ts";
 import type { ClusterParts } from "../replica/api/peer-api.ts";
@@ -329,8 +329,7 @@ async function joinKeyring(
   await unwrapInto(keystore, document, deps);
   // A founder that is restarted before the group has had a leader finds the document too.
   const isEarly = found === null || document.appliedIndex === 0;
-  if (!isEarly || document.generation > firstGeneration)
-    deps.disk.replaceFile(joiningPath(options.dataDir), Buffer.alloc(0));
+  if (!isEarly || document.generation > firstGeneration) markJoining(deps.disk, options.dataDir);
   return withoutEpochs(document, nodeId);
 }
 

@@ -49,6 +49,12 @@ export async function closeLogs(cluster: Cluster, only: Group | null): Promise<b
   return isClosed;
 }
 
+/** A group without a leader cannot withdraw migrated slots, so the operator does. */
+function withdrawClaims({ groups, etcd }: Cluster): void {
+  for (const { number, leaders } of groups)
+    if (leaders.length === 0) etcd.store.write(`${etcdRoot}/slots/${number}`, null);
+}
+
 /** `cluster recover`, for as long as `goesOn` holds. @returns its last phase. */
 export async function recover(
   machine: Machine,
@@ -62,6 +68,8 @@ export async function recover(
     try {
       return await view?.recover(request);
     } catch (error) {
+      if (isStrongroomError(error, "RECOVERY_SLOTS_DIFFER") && !cluster.isFaulty)
+        withdrawClaims(cluster);
       if (!isStrongroomError(error, "RECOVERY_BACKUP_AHEAD") || cluster.destination === null)
         throw error;
       if (cluster.lossMs < 0 && !machine.group.mayFork)

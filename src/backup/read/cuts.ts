@@ -29,7 +29,8 @@ function targetFollows(all: StepsByGroup, source: number, { outgoing }: SlotStat
   const target = stateAt(all, outgoing.target);
   if (target === undefined) return true;
   const { number = 0, state = "" } = target.incoming(source) ?? {};
-  const enough = outgoing.state === "given" ? ["complete", "taken"] : ["taken"];
+  // A target that was recovered from older data declines the slots, which is just as final.
+  const enough = ["taken", "dropped", ...(outgoing.state === "given" ? ["complete"] : [])];
   return number > outgoing.number || (number === outgoing.number && enough.includes(state));
 }
 

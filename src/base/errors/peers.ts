@@ -384,8 +384,8 @@ export const peerErrors = {
     what: "the chosen data does not match the cluster's slots, usually after a later migration",
     kept: "the log stays closed, and no group has lost any data or slots",
     todo:
-      "recover from newer data, restore all groups to the same time, or continue without those " +
-      "slots by adding --give-up-slots; see docs/operations/recovery.md",
+      "recover from newer data, or restore all groups to the same time; --give-up-slots deletes " +
+      "this group's keys in those slots, so read docs/operations/recovery.md before you use it",
   },
   USERS_DIFFER: {
     retryable: false,
@@ -400,6 +400,12 @@ export const peerErrors = {
     what: "a group could not take over the users",
     kept: "every group has either all of its old users or all of the new ones",
     todo: "make sure that the group accepts writes and runs this version, and repeat the command",
+  },
+  USERS_SOURCE_OPEN: {
+    retryable: false,
+    what: "copying these users would let anyone into a group that requires a login",
+    kept: "every group that requires a login has kept its users",
+    todo: "check --from; if you do want no password, first remove it in each group yourself",
   },
   JOIN_GROUP_OPEN: {
     retryable: false,

@@ -93,6 +93,13 @@ export function markIncoming(disk: Disk, dataDir: string): void {
 
 export const joiningPath = (dataDir: string): string => `${dataDir}/${folders.joining}`;
 
+/** Uses no temporary file, which after a crash would make the new directory look foreign. */
+export function markJoining(disk: Disk, dataDir: string): void {
+  const path = joiningPath(dataDir);
+  if (disk.status(path) === null) disk.open(path, { mode: "create" }).close();
+  disk.syncDirectory(dataDir);
+}
+
 /** fsck(8) creates this directory at the root of a volume. */
 export const ofVolumes = "lost+found";
 

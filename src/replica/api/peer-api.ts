@@ -97,7 +97,7 @@ export interface ClusterMembership extends ClusterView {
   usersProblem(): Promise<string>;
   /**
    * Gives all groups the ACL users of one.
-   * @throws ADMIN_REQUEST_INVALID, USERS_NOT_COPIED, and the errors of `SlotCalls`.
+   * @throws ADMIN_REQUEST_INVALID, USERS_*, and the errors of `SlotCalls`.
    */
   syncUsers(source: number, isDryRun: boolean): Promise<UserDifference[]>;
   /**

@@ -149,6 +149,9 @@ export function catchUpWith({ group, state }: Party, other: Party): RowChange[] 
   const isOpen = known?.state === "receiving" || known?.state === "complete";
   if ((known?.number ?? 0) >= number + Number(isOpen)) return [];
   const taken = { number, state: "taken", slots: parseSlots("none"), parts: 0 } as const;
-  const copies = isOpen ? [state.setLeftover(union(state.leftover, known.slots))] : [];
-  return [state.setIncoming(other.group, taken), ...copies];
+  const noted = state.setIncoming(other.group, taken);
+  if (!isOpen) return [noted];
+  // Some of these slots may have arrived from a third group since the recovery.
+  const copies = difference(known.slots, state.owned);
+  return [noted, state.setLeftover(union(state.leftover, copies))];
 }
