@@ -25,6 +25,8 @@ test("slot check: data from before a handover continues only without the named s
 test("slot check: data from before the group received slots is refused", () => {
   expect(() => check({ owned: "0-4" }, ["0-9", "10-19"])).toThrow("lacks this group's slots 5-9");
   expect(check({ owned: "0-4" }, ["0-9", "10-19"], "5-9")).toBe("none");
+  const justBefore = { owned: "0-4", "in:1": "1 complete 5-9 3" };
+  expect(() => check(justBefore, ["0-9", "10-19"])).toThrow("lacks this group's slots 5-9");
 });
 
 test("slot check: slots that are about to arrive must not have reached a third group", () => {

@@ -31,7 +31,7 @@ function missingSlots(own: number, state: SlotState, claims: readonly SlotClaim[
   // Another group may be returning to the same earlier time.
   if (last === undefined || others.some(({ awaitsRecovery }) => awaitsRecovery)) return unionOf([]);
   const given = state.outgoing?.state === "given" ? [state.outgoing.slots] : [];
-  const placed = [prospectiveSlots(state, own), ...given, ...others.map(({ slots }) => slots)];
+  const placed = [state.owned, ...given, ...others.map(({ slots }) => slots)];
   return difference(last.slots, unionOf(placed));
 }
 

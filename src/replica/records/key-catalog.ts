@@ -20,6 +20,8 @@ import { countKeys, EntriesByPhysical, eachName, hasPhysical, isAlive } from "./
 
 /** Maximum number of attempts that RANDOMKEY makes to find an unexpired key, as in Redis. */
 const randomAttempts = 100;
+/** The average number of keys that the store passes to draw one. */
+const keysPerDraw = 4.5;
 
 /** The cost of reading a key's record, of one scan step, and of one index slot. */
 const nameUnits = 150;
@@ -268,7 +270,8 @@ export class NodeKeyCatalog implements KeyCatalog {
     // With few keys, each attempt searches much of the index.
     const attempts = Math.min(randomAttempts, this.deps.store.count(keyspace) * 4);
     for (let attempt = 0; attempt < attempts; attempt++) {
-      this.charge(nameUnits + (this.indexRecords / this.deps.store.count(keyspace)) * slotUnits);
+      const searchedShare = Math.min(1, keysPerDraw / this.deps.store.count(keyspace));
+      this.charge(nameUnits + this.indexRecords * searchedShare * slotUnits);
       const draw = this.data.random(2 ** 32) / 2 ** 32;
       const physical = this.deps.store.random(keyspace, draw);
       if (physical === null) return null;

@@ -96,12 +96,18 @@ function scan(
   return 0n;
 }
 
+/** The number of neighbouring roots among which `randomRoot` chooses. */
+const randomRootChoices = 8;
+
 /**
- * Returns a live root of the keyspace near the random position `draw` in [0, 1).
+ * Returns one of the live roots of the keyspace after the random position `draw` in [0, 1). If it
+ * always took the first, a key right behind another one would hardly ever be chosen.
  * @returns A view that is valid until the next scan, or null if the keyspace is empty.
  */
 export function randomRoot(index: RecordIndex, keyspace: number, draw: number): Buffer | null {
-  if (index.keyspaceCounts.live(keyspace) === 0) return null;
+  const live = index.keyspaceCounts.live(keyspace);
+  if (live === 0) return null;
+  let skips = Math.floor(draw * 2 ** 32) % Math.min(live, randomRootChoices);
   const start = Math.floor(draw * shardCount);
   const within = draw * shardCount - start;
   const stride = index.shards.stride;
@@ -109,7 +115,11 @@ export function randomRoot(index: RecordIndex, keyspace: number, draw: number): 
     const words = index.shards.words[(start + step) % shardCount];
     let at = step === 0 ? Math.floor((within * words.length) / stride) * stride : 0;
     for (; at < words.length; at += stride)
-      if (words[at + wordKeyspace] === keyspace && isLiveRoot(words[at + wordFlags]))
+      if (
+        words[at + wordKeyspace] === keyspace &&
+        isLiveRoot(words[at + wordFlags]) &&
+        skips-- === 0
+      )
         return keyOf(words, at);
   }
   return null;
