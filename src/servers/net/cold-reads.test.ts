@@ -73,6 +73,8 @@ async function started(filled = data, clock = systemClock) {
   const { call } = connect();
   await call(...filled);
   const cool = async (): Promise<MemoryPageCache> => {
+    // A compaction could move a record between its fetch and its use, which costs a blocking read.
+    await replicaOf(opened).store.compactor.stop();
     await node.engine.evictAll();
     disk.pageCache = new MemoryPageCache();
     return disk.pageCache;
