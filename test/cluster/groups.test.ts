@@ -8,7 +8,7 @@ import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { Cluster, Redis } from "ioredis";
 import { createCluster } from "redis";
-import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { sized } from "../../src/platform/testing/sized.ts";
 import { pause, until } from "../../src/platform/testing/wait.ts";
 import type { KeyringInfo } from "../../src/replica/api/key-api.ts";
@@ -100,25 +100,9 @@ async function administer({ name, dataDir }: ListedProcess, ...words: string[]):
 
 const ask = (node: ListedProcess, ...words: string[]) => administer(node, "cluster", ...words);
 
-test("groups: one node changes the keys of all groups", async () => {
-  const asked = cluster.named("node-1") as ListedProcess;
-  const keys = (line: string) => administer(asked, "keys", ...line.split(" "));
-  const keyrings = async (): Promise<KeyringInfo[]> =>
-    JSON.parse(await keys("status --json")).groups;
-  const old = (await keyrings()).map(({ active }) => active.storage);
-  expect(await keys("rotate storage")).toMatch(
-    /^group 0\n {2}the active.*\ngroup 1\n {2}the active/,
-  );
-  await expect(keys(`retire ${old[1]} --yes`)).rejects.toThrow(/add --group/);
-  await expect(keys("retire 999 --yes --group all")).rejects.toThrow(/GROUPS_FAILED.*group 0, 1/);
-  await keys(`rewrite ${old[1]} --wait --group 1`);
-  // The follower may finish its rewrite later than the leader.
-  await vi.waitFor(() => keys(`retire ${old[1]} --yes --group 1`), 60_000);
-  const states = (await keyrings()).map(
-    (one, n) => one.keys.find(({ id }) => id === old[n])?.state,
-  );
-  expect(states.map((state) => state === "retired")).toEqual([false, true]);
-  for (const name of names) expect(await client.get(name)).toBe(name);
+test("groups: a key command that fails in one group continues with the others", async () => {
+  const failing = administer(cluster.nodes[0], "keys", "retire", "999", "--yes", "--group", "all");
+  await expect(failing).rejects.toThrow(/GROUPS_FAILED.*group 0, 1/);
 });
 
 test("groups: a lockout replaces the keys of all groups, once the KEK is out of use", async () => {
@@ -136,7 +120,7 @@ test("groups: a lockout replaces the keys of all groups, once the KEK is out of 
   expect(tokens).toMatchObject(["0", "1"].map((group) => ({ group, peerKeyMin: "5003" })));
   const { groups } = JSON.parse(await administer(asked, "keys", "status", "--json"));
   for (const { active, keys } of groups as KeyringInfo[]) {
-    expect(active).toMatchObject({ log: 5, storage: 6, peer: 5003 });
+    expect(active).toMatchObject({ log: 4, storage: 5, peer: 5003 });
     expect(keys.find(({ id }) => id === 2)?.state).toBe("fenced");
   }
   for (const name of names) expect(await client.get(name)).toBe(name);

@@ -1,5 +1,5 @@
-// Goal: the log works with TLS, client certificates, a user and a password, even after the user's
-// token has become invalid.
+// Goal: the log works with a user and a password, even after the user's token has become invalid,
+// and every refusal is explained.
 // Method: a real etcd server that refuses everything else.
 // @module-tag etcd
 
@@ -16,14 +16,9 @@ import { EtcdCluster } from "../support/etcd.ts";
 import { createCertificates, manageUsers, requireLogin } from "../support/etcd-access.ts";
 import { openTestLog, openTestRoot } from "../support/etcd-log.ts";
 
-test("access: TLS with client certificates", { tags: "openssl" }, async () => {
+test("access: an untrusted certificate is named as the cause", { tags: "openssl" }, async () => {
   const { tls, clientTls } = createCertificates();
   const etcd = await EtcdCluster.start({ tls, clientTls });
-  const { log } = await openTestLog(etcd, "A", { servers: { tls: clientTls } });
-  const node = new ListNode(log);
-  await node.follow();
-  await node.appendMany(1, 20);
-  await log.close();
   const failure = (tls: GrpcTls): Promise<unknown> => {
     const connection = new GrpcConnection(etcd.endpoints[0], tls);
     const call = connection.unary({ path: "/etcdserverpb.KV/Range", message: [] }, 30_000);

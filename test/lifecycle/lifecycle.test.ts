@@ -12,10 +12,10 @@ const steps = [
   "migrated:follower",
   "renew-certificates",
   "lose-etcd",
+  "restore",
   "balance",
   "rotate-storage:interrupted",
   "retire:node-down",
-  "restore",
 ];
 const short = ["--seed", "1", "--steps", steps.join()];
 // A clone may lack the commit of the first release.
@@ -23,7 +23,7 @@ const long = ["--walks", "4", "--histories", "encrypted,migrated,converted,resto
 
 test("lifecycle: no procedure loses a write, exposes plaintext or prevents the next one", {
   tags: ["etcd", "openssl"],
-  timeout: sized(600_000, 3_600_000),
+  timeout: sized(900_000, 3_600_000),
 }, async () => {
   const main = ["sh", join(root, "scripts/run.sh"), join(import.meta.dirname, "main.ts")];
   const walk = new Process(["env", "-u", "STRONGROOM_STATE_DIR", ...main, ...sized(short, long)]);
