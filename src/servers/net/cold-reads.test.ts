@@ -73,8 +73,6 @@ async function started(filled = data, clock = systemClock) {
   const { call } = connect();
   await call(...filled);
   const cool = async (): Promise<MemoryPageCache> => {
-    // A compaction could move a record between its fetch and its use, which costs a blocking read.
-    await replicaOf(opened).store.compactor.stop();
     await node.engine.evictAll();
     disk.pageCache = new MemoryPageCache();
     return disk.pageCache;
@@ -269,6 +267,8 @@ test("cold reads: expiry, eviction and the removal of pages fetch their records"
   const timed = each(20, (n) => `hsetex t${n} ex 100 fields 1 f v`);
   const { call, cool, node, replica } = await started([...data, ...expiring, ...timed], clock);
   const { databases } = replica;
+  // A compaction could move a record between its fetch and its use, which costs a blocking read.
+  await replica.store.compactor.stop();
   const cache = await cool();
   await call("del long z");
   aheadMs = 102_000;
