@@ -17,6 +17,7 @@ afterEach(async () => {
 /** Flushes only on request. */
 const calm = { flushBytes: 1 << 20, flushIntervalMs: 1e9 };
 
+/** The time of a node also follows the monotonic clock, so keys need lives that outlast a test. */
 class HandClock implements Clock {
   ms = 1_700_000_000_000;
   nowMs = (): number => this.ms;
@@ -47,9 +48,9 @@ test("watch: a replay does not run a transaction that was refused", async () => 
   const node = await open(disk, clock);
   const { engine } = node.node;
   const resumeExpiry = engine.attach({ pausesExpiry: true });
-  await node.run("set", "lock", "holder", "px", "1000");
+  await node.run("set", "lock", "holder", "px", "1000000");
   await node.node.checkpoint();
-  clock.ms += 2000;
+  clock.ms += 2_000_000;
   await node.run("set", "other", "1");
   await node.node.checkpoint();
   // The compactor drops the expired key, but the key is still in memory.
@@ -66,21 +67,23 @@ test("watch: a replay does not run a transaction that was refused", async () => 
   expect(await again.run("get", "lock")).toBe("$-1\r\n");
 });
 
-test.each(["set lock other px 50", "psetex lock 50 other", "copy model lock", "rename model lock"])(
-  "watch: an absent key that %s created and that then expired aborts EXEC",
-  async (command) => {
-    const clock = new HandClock();
-    const node = await open(new MemoryDisk(), clock);
-    const { engine } = node.node;
-    engine.attach({ pausesExpiry: true });
-    await node.run("set", "model", "1", "px", "50");
-    const token = engine.watch(0, Buffer.from("lock"));
-    const [name = "", ...args] = command.split(" ");
-    await node.run(name, ...args);
-    clock.ms += 60;
-    expect(await setIf(node, "lock", token)).toBe("*-1\r\n");
-  },
-);
+test.each([
+  "set lock other px 5000000",
+  "psetex lock 5000000 other",
+  "copy model lock",
+  "rename model lock",
+])("watch: an absent key that %s created and that then expired aborts EXEC", async (command) => {
+  const clock = new HandClock();
+  const node = await open(new MemoryDisk(), clock);
+  const { engine } = node.node;
+  engine.attach({ pausesExpiry: true });
+  await node.run("set", "model", "1", "px", "5000000");
+  const token = engine.watch(0, Buffer.from("lock"));
+  const [name = "", ...args] = command.split(" ");
+  await node.run(name, ...args);
+  clock.ms += 6_000_000;
+  expect(await setIf(node, "lock", token)).toBe("*-1\r\n");
+});
 
 test("watch: an absent key that was created, got an expiry and expired aborts EXEC", async () => {
   const clock = new HandClock();
@@ -89,15 +92,15 @@ test("watch: an absent key that was created, got an expiry and expired aborts EX
   engine.attach({ pausesExpiry: true });
   const token = engine.watch(0, Buffer.from("lock"));
   await node.run("set", "lock", "1");
-  await node.run("pexpire", "lock", "50");
-  clock.ms += 60;
+  await node.run("pexpire", "lock", "5000000");
+  clock.ms += 6_000_000;
   expect(await setIf(node, "lock", token)).toBe("*-1\r\n");
 });
 
 test("watch: an untouched absent key lets the transaction run", async () => {
   const clock = new HandClock();
   const node = await open(new MemoryDisk(), clock);
-  await node.run("set", "x", "1", "px", "50");
+  await node.run("set", "x", "1", "px", "5000000");
   const token = node.node.engine.watch(0, Buffer.from("lock"));
   await node.run("set", "y", "1");
   expect(await setIf(node, "lock", token)).toBe("*1\r\n+OK\r\n");
