@@ -34,3 +34,55 @@ test("scratch: each file has its own key stream, which another key cannot reprod
   }
   expect(bodies.size).toBe(4);
 });
+
+test("scratch: no key stream is used twice, after an overwrite, a truncation or a lost write", () => {
+  const inner = new MemoryDisk();
+  const disk = scratchOn(inner);
+  const zeros = Buffer.alloc(32);
+  const streams = new Set<string>();
+  let file = disk.open("/space/a", { mode: "create" });
+  const writeZeros = (): void => {
+    file.write(zeros, 100);
+    streams.add(inner.readFile("/space/a").subarray(-zeros.length).toString("hex"));
+  };
+  writeZeros();
+  writeZeros();
+  file.truncate(100);
+  const beforeWrite = inner.readFile("/space/a");
+  writeZeros();
+  file.close();
+  inner.replaceFile("/space/a", beforeWrite);
+  file = disk.open("/space/a", { mode: "write" });
+  writeZeros();
+  expect(streams.size).toBe(4);
+});
+
+test("scratch: an append leaves alone the bytes that another thread may be reading", () => {
+  const inner = new MemoryDisk();
+  const file = scratchOn(inner).open("/space/a", { mode: "create" });
+  file.write(Buffer.alloc(5000), 0);
+  const before = inner.readFile("/space/a");
+  file.write(Buffer.alloc(5000), 5000);
+  expect(inner.readFile("/space/a").subarray(0, before.length)).toEqual(before);
+});
+
+test("scratch: writes and truncations around sector boundaries act as on a plain file", async () => {
+  const disk = scratchOn(new MemoryDisk());
+  const files = ["/space/a", "/plain"].map((path) => disk.open(path, { mode: "create" }));
+  const edges = [0, 1, 4079, 4080, 4081, 8160, 9000];
+  const pairs = edges.flatMap((position) => edges.slice(1).map((bytes) => [position, bytes]));
+  for (const size of edges)
+    for (const [position, bytes] of pairs) {
+      const data = systemRandom.public(bytes);
+      const seen: string[] = [];
+      for (const file of files) {
+        file.truncate(size);
+        const write = (at: number) => new Promise((done) => file.writeAsync(data, at, done));
+        expect(await Promise.all([position, position + bytes].map(write))).toEqual([null, null]);
+        const part = Buffer.alloc(bytes);
+        const sizes = [file.read(part, size), file.size(), disk.status(file.path)?.bytes];
+        seen.push(`${sizes} ${part.toString("hex")} ${disk.readFile(file.path).toString("hex")}`);
+      }
+      expect(seen[0] === seen[1], `${size} ${position} ${bytes}`).toBe(true);
+    }
+});

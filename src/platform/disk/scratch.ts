@@ -3,21 +3,19 @@
  * its process is killed, the KEK would open it long after an erasure or a retirement. Every file
  * below one directory is therefore encrypted again, under a key that is not stored with it.
  *
- * A file is `salt (16) | key check (16) | contents`, with AES-256-CTR (NIST SP 800-38A) under a key
- * derived from the salt. The contents carry their own authentication. See
- * docs/decisions/0232-temporary-copies.md.
+ * The header of a file is `salt (16) | key check (32) | zeros`, and the key of the file is derived
+ * from the salt. See docs/decisions/0232-temporary-copies.md.
  * @module
  */
-import { createCipheriv, createHmac } from "node:crypto";
+import { createHmac } from "node:crypto";
 import { resolve } from "node:path";
 import { assert } from "../../base/assert.ts";
 import type { Disk, DiskFile, FileStatus, OpenOptions, Random } from "../../base/ports.ts";
 import { readEach } from "./read-many.ts";
+import { contentBytes, fromSectors, headerBytes, ScratchFile, toSectors } from "./scratch-file.ts";
 
 const scratchKeyBytes = 32;
 const saltBytes = 16;
-const headerBytes = 32;
-const blockBytes = 16;
 
 /** What a worker thread needs in order to use the same files. */
 export interface ScratchPlace {
@@ -25,98 +23,10 @@ export interface ScratchPlace {
   readonly key: Uint8Array;
 }
 
-/** Encrypts or decrypts the bytes at a position of a file. */
-function crypt(key: Buffer, data: Uint8Array, position: number): Buffer {
-  const counter = Buffer.alloc(blockBytes);
-  counter.writeBigUInt64BE(BigInt(Math.floor(position / blockBytes)), 8);
-  const cipher = createCipheriv("aes-256-ctr", key, counter);
-  cipher.update(Buffer.alloc(position % blockBytes));
-  return cipher.update(data);
-}
-
 function headerOf(file: DiskFile): Buffer {
   const header = Buffer.alloc(headerBytes);
   file.read(header, 0);
   return header;
-}
-
-class ScratchFile implements DiskFile {
-  readonly path: string;
-  readonly direct = false;
-  readonly fd = -1;
-  readonly #file: DiskFile;
-  readonly #key: Buffer;
-  /** The end of the writes so far, including those that are still running. */
-  #writtenBytes = 0;
-
-  constructor(file: DiskFile, key: Buffer) {
-    this.path = file.path;
-    this.#file = file;
-    this.#key = key;
-  }
-
-  read(target: Uint8Array, position: number): number {
-    const bytes = this.#file.read(target, headerBytes + position);
-    target.set(crypt(this.#key, target.subarray(0, bytes), position));
-    return bytes;
-  }
-
-  readCached(target: Uint8Array, position: number): boolean {
-    if (!this.#file.readCached(target, headerBytes + position)) return false;
-    target.set(crypt(this.#key, target, position));
-    return true;
-  }
-
-  loadAsync(position: number, length: number, done: (isWhole: boolean) => void): void {
-    this.#file.loadAsync(headerBytes + position, length, done);
-  }
-
-  warm(position: number, length: number): void {
-    this.#file.warm(headerBytes + position, length);
-  }
-
-  /** A hole would not decrypt to zeros. */
-  #fillUpTo(position: number): void {
-    const end = Math.max(this.#writtenBytes, this.size());
-    if (end < position) this.write(Buffer.alloc(position - end), end);
-  }
-
-  #prepare(data: Uint8Array, position: number): Buffer {
-    this.#fillUpTo(position);
-    this.#writtenBytes = Math.max(this.#writtenBytes, position + data.length);
-    return crypt(this.#key, data, position);
-  }
-
-  write(data: Uint8Array, position: number): void {
-    this.#file.write(this.#prepare(data, position), headerBytes + position);
-  }
-
-  writeAsync(data: Uint8Array, position: number, done: (error: Error | null) => void): void {
-    this.#file.writeAsync(this.#prepare(data, position), headerBytes + position, done);
-  }
-
-  sync(): void {
-    this.#file.sync();
-  }
-
-  syncAsync(done: (error: Error | null) => void): void {
-    this.#file.syncAsync(done);
-  }
-
-  truncate(bytes: number): void {
-    this.#fillUpTo(bytes);
-    this.#file.truncate(headerBytes + bytes);
-    this.#writtenBytes = bytes;
-  }
-
-  size(): number {
-    return Math.max(0, this.#file.size() - headerBytes);
-  }
-
-  close(): void {
-    this.#key.fill(0);
-    this.#file.close();
-  }
 }
 
 /** Paths outside the directory are treated as usual. */
@@ -161,9 +71,9 @@ export class ScratchDisk implements Disk, Disposable {
     return this.#headerFor(this.#random.public(saltBytes));
   }
 
-  #cryptWhole(header: Buffer, data: Uint8Array): Buffer {
+  #withKey(header: Buffer, use: (key: Buffer) => Buffer): Buffer {
     const key = this.#derive("file", header);
-    const result = crypt(key, data, 0);
+    const result = use(key);
     key.fill(0);
     return result;
   }
@@ -171,7 +81,8 @@ export class ScratchDisk implements Disk, Disposable {
   #stored(path: string, data: Uint8Array): Uint8Array {
     if (!this.#covers(path)) return data;
     const header = this.#newHeader();
-    return Buffer.concat([header, this.#cryptWhole(header, data)]);
+    const sectors = this.#withKey(header, (key) => toSectors(key, this.#random, data));
+    return Buffer.concat([header, sectors]);
   }
 
   /** False for a file that was written under another key. */
@@ -190,7 +101,7 @@ export class ScratchDisk implements Disk, Disposable {
     const file = this.#disk.open(path, { ...options, direct: false });
     try {
       if (options.mode !== "read" && file.size() === 0) file.write(this.#newHeader(), 0);
-      return new ScratchFile(file, this.#derive("file", headerOf(file)));
+      return new ScratchFile(file, this.#derive("file", headerOf(file)), this.#random);
     } catch (error) {
       file.close();
       throw error;
@@ -200,12 +111,13 @@ export class ScratchDisk implements Disk, Disposable {
   status(path: string): FileStatus | null {
     const status = this.#disk.status(path);
     if (status?.kind !== "file" || !this.#covers(path)) return status;
-    return { ...status, bytes: Math.max(0, status.bytes - headerBytes) };
+    return { ...status, bytes: contentBytes(status.bytes) };
   }
 
   readFile(path: string): Buffer {
     const stored = this.#disk.readFile(path);
-    return this.#covers(path) ? this.#cryptWhole(stored, stored.subarray(headerBytes)) : stored;
+    if (!this.#covers(path)) return stored;
+    return this.#withKey(stored, (key) => fromSectors(key, stored.subarray(headerBytes)));
   }
 
   replaceFile(path: string, data: Uint8Array): void {
