@@ -35,7 +35,7 @@ test("scratch: each file has its own key stream, which another key cannot reprod
   expect(bodies.size).toBe(4);
 });
 
-test("scratch: no key stream is used twice, after an overwrite, a truncation or a lost write", () => {
+test("scratch: no overwrite, truncation or lost write makes a key stream repeat", () => {
   const inner = new MemoryDisk();
   const disk = scratchOn(inner);
   const zeros = Buffer.alloc(32);
@@ -66,7 +66,7 @@ test("scratch: an append leaves alone the bytes that another thread may be readi
   expect(inner.readFile("/space/a").subarray(0, before.length)).toEqual(before);
 });
 
-test("scratch: writes and truncations around sector boundaries act as on a plain file", async () => {
+test("scratch: changes around sector boundaries act as on a plain file", async () => {
   const disk = scratchOn(new MemoryDisk());
   const files = ["/space/a", "/plain"].map((path) => disk.open(path, { mode: "create" }));
   const edges = [0, 1, 4079, 4080, 4081, 8160, 9000];
