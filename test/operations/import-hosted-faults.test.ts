@@ -69,8 +69,7 @@ test("hosted import: without a feed or statistics, a writer is noticed", async (
     `${noTracking} ${noStatistics} -psubscribe -pexpiretime`,
   );
   await source.run("SET timed 1 EX 9000");
-  const timer = setInterval(() => source.run("INCR a"), 20);
-  closers.push(() => clearInterval(timer));
+  const timer = source.repeat("INCR a", 20);
   expect(await ends(1, source.url, "--flush", "--finish")).toContain("IMPORT_SOURCE_CHANGES");
   clearInterval(timer);
   await ends(0, source.url, "--finish", "--compare");
@@ -145,8 +144,7 @@ test("hosted import: a source that has lost its data does not empty the target",
 
 test("hosted import: a writer of commands that Strongroom lacks is noticed", async () => {
   const source = await startHosted("redis8");
-  const timer = setInterval(() => source.run("ARSET array 0 x"), 20);
-  closers.push(() => clearInterval(timer));
+  source.repeat("ARSET array 0 x", 20);
   const output = await ends(1, source.url, "--flush", "--finish", "--skip-unsupported");
   expect(output).toContain("IMPORT_SOURCE_CHANGES");
 });
@@ -154,8 +152,7 @@ test("hosted import: a writer of commands that Strongroom lacks is noticed", asy
 test("hosted import: a writer that was noticed cannot hide in its own pauses", async () => {
   const source = await startHosted("redis8");
   await source.run("SET a 1");
-  let timer = setInterval(() => source.run("INCR a"), 20);
-  closers.push(() => clearInterval(timer));
+  const timer = source.repeat("INCR a", 20);
   const child = importer(source.url, "--flush", "--finish");
   await until(() => child.output.includes("checking that the writes have stopped"));
   // Each check of the counters opens a connection. After three more, the cut-over has seen a write.
@@ -164,15 +161,14 @@ test("hosted import: a writer that was noticed cannot hide in its own pauses", a
   const before = await connections();
   await expect.poll(connections).toBeGreaterThan(before + 2);
   clearInterval(timer);
-  timer = setInterval(() => source.run("INCR a"), 3000);
+  source.repeat("INCR a", 3000);
   expect((await child.ended).output).toContain("IMPORT_SOURCE_CHANGES");
 });
 
 test("hosted import: the request of a --finish that was killed lapses", async () => {
   const source = await startHosted("redis8");
   const first = await following(source.url, "--flush");
-  const timer = setInterval(() => source.run("INCR a"), 20);
-  closers.push(() => clearInterval(timer));
+  const timer = source.repeat("INCR a", 20);
   const record = () => say(target, "GET strongroom:import");
   const finisher = importer(source.url, "--finish");
   await expect.poll(record).toContain('"finisher":');

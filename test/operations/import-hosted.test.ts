@@ -9,7 +9,6 @@ import { expect, test } from "vitest";
 import { sized } from "../../src/platform/testing/sized.ts";
 import { until } from "../../src/platform/testing/wait.ts";
 import {
-  closers,
   ends,
   following,
   library,
@@ -82,8 +81,7 @@ test("hosted import: a writer prevents the cut-over, and the import keeps follow
   await source.run(...stream("jobs"));
   const first = await following(source.url, "--flush");
   // No feed reports this command.
-  const timer = setInterval(() => source.run("XCLAIM jobs g c 0 1-1"), 20);
-  closers.push(() => clearInterval(timer));
+  const timer = source.repeat("XCLAIM jobs g c 0 1-1", 20);
   expect(await ends(1, source.url, "--finish")).toContain("IMPORT_SOURCE_CHANGES");
   clearInterval(timer);
   expect(first.alive).toBe(true);

@@ -220,6 +220,18 @@ test("acl: a client that deletes its own user gets the reply, and is then closed
   await server.stop();
 });
 
+test("acl: a client whose ACL LOAD deletes its user gets the reply too", async () => {
+  const file = join(temporaryFolder(), "users.acl");
+  writeFileSync(file, "user default off\nuser ann on >pw ~* +@all\n");
+  const server = await new Server({ flags: ["--aclfile", file] }).start();
+  await until(() => server.process?.output.includes("is ready") === true);
+  writeFileSync(file, "user default off\nuser bob on >pw ~* +@all\n");
+  const socket = connect(server.port, "127.0.0.1");
+  socket.write("AUTH ann pw\r\nACL LOAD\r\n");
+  expect(await text(socket)).toBe("+OK\r\n+OK\r\n");
+  await server.stop();
+});
+
 test("acl: after a kill, a start without requirepass needs the newest password", async () => {
   const environment: Record<string, string> = {};
   const server = await new Server({ environment }).start();

@@ -41,7 +41,19 @@ export async function startSource(peer: Peer, ...flags: string[]) {
   const client = await RawClient.open(running.port);
   closers.push(running.stop, () => client.close());
   const run = (...lines: string[]) => Promise.all(lines.map((line) => say(client, line)));
-  return { ...running, folder, client, run, url: `redis://127.0.0.1:${running.port}` };
+  /** Sends a command periodically. Its last reply arrives before the connection is closed. */
+  const repeat = (line: string, everyMs: number): NodeJS.Timeout => {
+    let lastReply: Promise<unknown> | undefined;
+    const timer = setInterval(() => {
+      lastReply = run(line);
+    }, everyMs);
+    closers.push(() => {
+      clearInterval(timer);
+      return lastReply;
+    });
+    return timer;
+  };
+  return { ...running, folder, client, run, repeat, url: `redis://127.0.0.1:${running.port}` };
 }
 
 export type Source = Awaited<ReturnType<typeof startSource>>;

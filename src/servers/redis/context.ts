@@ -176,6 +176,8 @@ export interface ClientConnection {
   readonly ending: boolean;
   /** Closes the connection immediately. */
   kill(): void;
+  /** Like `kill`, but a running ACL command, which may be the cause, still gets its reply. */
+  revoke(): void;
 }
 
 /** Statistics for one command for INFO commandstats. */

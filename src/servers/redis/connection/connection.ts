@@ -94,6 +94,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   readonly relayed: boolean;
   readonly transport: Transport;
   readonly totals = { commands: 0, reads: 0, inputBytes: 0, outputBytes: 0 };
+  private isRevoked = false;
   private parsing = false;
   private readingPaused = false;
   /** In the server's list of connections to flush at the end of the tick. */
@@ -413,6 +414,13 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   kill(): void {
     this.transport.destroy();
     this.gone();
+  }
+
+  revoke(): void {
+    this.isRevoked = true;
+    if (this.wait.kind === "promise" && this.lastCommand.startsWith("acl|")) return;
+    this.flush();
+    this.kill();
   }
 
   /** Parses and runs commands until one of them pauses the parser. */
@@ -749,6 +757,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     this.wait.enter(mayWaitForever ? "unbounded-promise" : "promise");
     const done = () => {
       this.wait.enter("settled");
+      if (this.isRevoked) this.closeAfterReplies();
       this.server.resumeAtTickEnd(this);
       this.wake();
     };

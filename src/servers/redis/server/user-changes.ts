@@ -25,7 +25,7 @@ export function applyUserChange(server: ConnectionServer, name: string): void {
     } else if (name !== defaultName) continue;
     client.refresh();
   }
-  if (ended.length > 0) server.host.later(0, () => ended.forEach((client) => void client.kill()));
+  if (ended.length > 0) server.host.later(0, () => ended.forEach((client) => void client.revoke()));
 }
 
 function allowsSubscriptions(user: User, session: Session): boolean {
