@@ -78,7 +78,8 @@ export function addUsersCheck({ jobs }: Replica, groups: ClusterGroups, sideOf: 
 }
 
 function differencesOf(group: number, found: Rules, wanted: Rules): UserDifference[] {
-  const [before, after] = [found, wanted].map((rules) => new Map(rules));
+  const before = new Map(found);
+  const after = new Map(wanted);
   const names = [...new Set([...before.keys(), ...after.keys()])].sort();
   const changeOf = (user: string): UserDifference["change"] => {
     if (user === defaultName || before.has(user) === after.has(user)) return "changed";

@@ -75,7 +75,7 @@ export class Planner {
     const all = this.procedures.flatMap((name) =>
       this.conditions.map((condition) => ({ name, condition })),
     );
-    // Of two equally useful steps, the better one leaves more new pairs for the step after it.
+    // Break ties in favour of the step that has the most untested successors.
     const scoreOf = (step: Step) =>
       missing(coveredBy([...steps, step])) / (deferred.includes(step.name) ? 8 : 1) +
       missingShare(after, step.name) / 2;

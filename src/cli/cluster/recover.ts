@@ -107,13 +107,16 @@ async function recover({ context, stop, parts }: RecoverDeps, options: Options):
   const requestId = context.random.public(16).toString("hex");
   const ignoreBackup = options.ignoreBackup === true;
   const cancelMove = options.cancelMove === true;
-  const flags = {
+  const request = {
+    requestId,
+    nodes,
+    from,
+    oldHomeEnd,
     ignoreBackup,
     replaceGroup,
     cancelMove,
     giveUpSlots: String(options.giveUpSlots ?? ""),
   };
-  const request = { requestId, nodes, from, oldHomeEnd, ...flags };
   stop.catchSignals();
   for (let shown = ""; stop.reason === null; await delay(pauseMs)) {
     const step: unknown = await client.recoverLog(request);

@@ -36,8 +36,11 @@ function storedRange(position: number, length: number): [number, number] {
 /** Encrypts contents into sectors. Their counters are random, unless `first` gives the first. */
 export function toSectors(key: Buffer, random: Random, data: Uint8Array, first?: Buffer): Buffer {
   const parts: Buffer[] = [];
+  const counters = random.public(Math.ceil(data.length / payloadBytes) * counterBytes);
+  first?.copy(counters);
   for (let at = 0; at < data.length; at += payloadBytes) {
-    const counter = at === 0 && first !== undefined ? first : random.public(counterBytes);
+    const counterAt = (at / payloadBytes) * counterBytes;
+    const counter = counters.subarray(counterAt, counterAt + counterBytes);
     const cipher = createCipheriv("aes-256-ctr", key, counter);
     parts.push(counter, cipher.update(data.subarray(at, at + payloadBytes)));
   }
@@ -101,8 +104,8 @@ export class ScratchFile implements DiskFile {
     this.#file.warm(...storedRange(position, length));
   }
 
-  /** Returns the sectors that a write changes, and their position. A hole is written as zeros. */
-  #prepare(data: Uint8Array, position: number): [Buffer, number] {
+  /** Rewrites every sector that the data touches. A hole is written as zeros. */
+  write(data: Uint8Array, position: number): void {
     const size = this.size();
     const dataEnd = position + data.length;
     const changedFrom = Math.min(position, size);
@@ -116,11 +119,7 @@ export class ScratchFile implements DiskFile {
     const stored = toSectors(this.#key, this.#random, contents, tail?.counter);
     const last = stored.length - (stored.length % sectorBytes);
     this.#tail = { end, counter: Buffer.from(stored.subarray(last, last + counterBytes)) };
-    return [stored, storedBytes(start)];
-  }
-
-  write(data: Uint8Array, position: number): void {
-    this.#file.write(...this.#prepare(data, position));
+    this.#file.write(stored, storedBytes(start));
   }
 
   /** Writes at once, because concurrent writes and reads could share a sector. */

@@ -243,8 +243,16 @@ export async function recoverLog(
   const oldHomeEnd = end && { index: Number(end.index), session: end.session };
   const { replaceGroup: replacesGroup, cancelMove: cancelsMove } = given;
   const givesUpSlots = formatSlots(requestedSlots(given.giveUpSlots || "none"));
-  const flags = { ignoresBackup, replacesGroup, cancelsMove, givesUpSlots };
-  const request = { id, nodes, from, oldHomeEnd, ...flags };
+  const request = {
+    id,
+    nodes,
+    from,
+    oldHomeEnd,
+    ignoresBackup,
+    replacesGroup,
+    cancelsMove,
+    givesUpSlots,
+  };
   const { isNew, ...progress } = await clusterOf(backend).recover(request);
   // The audit log records the responses that have this field.
   const applied = { appliedIndex: 0, changed: progress.phase !== "intact", requestId: id };

@@ -82,7 +82,9 @@ const eventAlarms: Readonly<Record<string, readonly [Area, ...Row]>> = {
     "repair a KEK before --lock-without-kek expires",
   ],
   "position-unrecorded": [
-    ...(["service", false, "the state directory cannot record the log's position"] as const),
+    "service",
+    false,
+    "the state directory cannot record the log's position",
     "check its free space and permissions",
   ],
   "record-damaged": [
