@@ -23,6 +23,18 @@ export const searchErrors = {
     kept: "this command changed nothing, and deletes and queries without a cursor still work",
     todo: "delete documents, drop an index, close cursors, or raise `search-bytes-max`",
   },
+  SEARCH_CATALOG_FULL: {
+    retryable: false,
+    what: "the index definitions would exceed their share of `search-bytes-max`",
+    kept: "nothing was changed, and the existing indexes still work",
+    todo: "drop an index, use fewer fields, or raise `search-bytes-max` if it is below 1 GiB",
+  },
+  SEARCH_TOO_COMPLEX: {
+    retryable: false,
+    what: "the query, aggregation or index definition needs more than 16 MiB to be compiled",
+    kept: "nothing was changed, and the documents are safe",
+    todo: "use fewer or shorter clauses, expressions and JSON paths",
+  },
   SEARCH_OVERLOADED: {
     retryable: true,
     what: "the node receives more vector queries than it can answer",

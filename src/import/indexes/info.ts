@@ -4,6 +4,7 @@
  * https://redis.io/docs/latest/commands/ft.info/ and https://valkey.io/commands/ft.info/
  * @module
  */
+
 import { allFeatures } from "../../base/feature-level.ts";
 import type { Value } from "../../resp/values.ts";
 import { Args } from "../../state/commands/args.ts";
@@ -11,6 +12,7 @@ import { ftCreate } from "../../state/commands/search/create.ts";
 import { createWords } from "../../state/commands/search/create-words.ts";
 import { Budget } from "../../state/keyspace/budget.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
+import { bytesOfDefinition, requireCompilable } from "../../state/search/schema/compiled-memory.ts";
 import {
   type FieldDefinition,
   fieldFlags,
@@ -127,6 +129,7 @@ function describedBy(info: Properties): IndexDefinition {
 export function commandFromInfo(name: string, info: Value): string[] {
   const [, ...words] = createWords(name, describedBy(propertiesOf(info)));
   const { definition } = ftCreate.parse(Args.from(bytesOf(words))).parsed;
+  requireCompilable(bytesOfDefinition(definition));
   // Compiling the definition validates its paths and its filter.
   new Schema(definition, new Budget(), allFeatures);
   return createWords(name, definition);

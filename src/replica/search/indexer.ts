@@ -5,6 +5,7 @@
  * accepts only the keyspace of database 0. See docs/decisions/0172-search-indexes.md.
  * @module
  */
+
 import { isDeepStrictEqual } from "node:util";
 import type { Alarm } from "../../base/alarm.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
@@ -15,6 +16,7 @@ import { keyBytesMax, SearchIndex } from "../../state/search/index/search-index.
 import { IndexCatalog } from "../../state/search/schema/catalog.ts";
 import { Schema } from "../../state/search/schema/schema.ts";
 import type { VectorKernels } from "../../state/search/vectors/kernels.ts";
+import { DefinitionMemory } from "./definition-memory.ts";
 import { type DeferredKeys, LocalIndex, noteUnits, passLength } from "./local-index.ts";
 import { indexToCompact, indexToDiscard, isNearLimit } from "./memory-policy.ts";
 import { PrefixTable } from "./prefix-table.ts";
@@ -51,6 +53,7 @@ export class Indexer implements ChangeObserver {
   /** The time that the last call of `advance` saw. */
   advancedAtMs = 0;
   readonly documents: StoredDocuments;
+  readonly definitionMemory: DefinitionMemory;
   all: readonly LocalIndex[] = [];
   prefixes = new PrefixTable<LocalIndex>([], () => []);
   /** See `isNearLimit`. */
@@ -73,6 +76,7 @@ export class Indexer implements ChangeObserver {
   constructor(deps: IndexerDeps) {
     this.deps = deps;
     this.documents = new StoredDocuments(deps);
+    this.definitionMemory = new DefinitionMemory(deps.databases.indexes, deps.settings);
   }
 
   changed(keyspace: number, buffer: Buffer, start: number, end: number): void {
@@ -145,7 +149,9 @@ export class Indexer implements ChangeObserver {
     const hasDropped = this.mustReadDefinitions && this.readDefinitions();
     const mayFit = hasDropped || isAllStale || seen.bytesMax !== settings.searchBytesMax;
     for (const local of this.all) {
-      if (isAllStale || local.isStale || (mayFit && local.index === null)) this.restart(local);
+      const fits = mayFit && this.definitionMemory.fits(local.name);
+      const isInvalid = isAllStale || local.isStale || (mayFit && !fits);
+      if (local.index === null ? fits : isInvalid) this.restart(local);
       const isErased = seen.erasures !== databases.erasures.version;
       local.cursors.closeExpired(isErased ? Infinity : databases.nowMs);
     }
@@ -165,19 +171,15 @@ export class Indexer implements ChangeObserver {
     this.all = catalog.names.map((name) => {
       const text = catalog.textOf(name) as string;
       const known = former.find((local) => local.name === name);
-      if (known?.text === text && this.seen.level === control.featureLevel) return known;
-      const schema = new Schema(catalog.definitionOf(name), this.budget, databases);
-      // A new feature level affects only the indexes whose paths it gives another meaning.
-      if (known?.text === text && isDeepStrictEqual(known.schema.locations, schema.locations))
-        return known;
+      if (known?.text === text && !this.hasNewMeaning(known)) return known;
       const isNew = known?.isNew ?? this.seen.version >= 0;
-      return this.restart(new LocalIndex(name, text, schema, isNew));
+      return this.restart(new LocalIndex(name, text, catalog.definitionOf(name), isNew));
     });
     this.seen.version = indexes.version;
     this.seen.level = control.featureLevel;
     const dropped = former.filter((local) => !this.all.includes(local));
     if (dropped.length > 0 || this.all.length > former.length) {
-      const prefixesOf = ({ schema }: LocalIndex) => schema.definition.prefixes;
+      const prefixesOf = ({ definition }: LocalIndex) => definition.prefixes;
       this.prefixes = new PrefixTable(this.all, prefixesOf);
       this.budget.charge(this.all.flatMap(prefixesOf).length * prefixUnits);
     }
@@ -188,11 +190,39 @@ export class Indexer implements ChangeObserver {
     return dropped.length > 0;
   }
 
+  /** A new feature level affects only the indexes whose paths it gives another meaning. */
+  private hasNewMeaning({ index, definition }: LocalIndex): boolean {
+    const { databases } = this.deps;
+    if (index === null || this.seen.level === databases.control.featureLevel) return false;
+    const { locations } = new Schema(definition, this.budget, databases);
+    return !isDeepStrictEqual(index.schema.locations, locations);
+  }
+
   private restart(local: LocalIndex): LocalIndex {
     const { databases, kernels } = this.deps;
-    local.restart(new SearchIndex(local.schema, databases.resident.entries.secret, kernels));
-    this.budget.charge(local.schema.fields.length * fieldUnits);
+    if (!this.definitionMemory.fits(local.name)) {
+      this.discard(local);
+      return local;
+    }
+    const schema = local.index?.schema ?? new Schema(local.definition, this.budget, databases);
+    const index = new SearchIndex(schema, databases.resident.entries.secret, kernels);
+    index.memory.approve = () => {
+      this.discardExcess();
+      if (local.index !== index) throw new StrongroomError("SEARCH_INDEX_DISCARDED");
+    };
+    local.restart(index);
+    this.budget.charge(schema.fields.length * fieldUnits);
     return local;
+  }
+
+  private discard(local: LocalIndex): void {
+    local.discard();
+    this.deps.alarm("search-index-discarded", new StrongroomError("SEARCH_INDEX_DISCARDED"));
+  }
+
+  private discardExcess(): void {
+    const next = () => indexToDiscard(this.all, this.deps.settings.searchBytesMax);
+    for (let local = next(); local !== null; local = next()) this.discard(local);
   }
 
   /** Frees all indexes, when the replica stops. */
@@ -255,6 +285,7 @@ export class Indexer implements ChangeObserver {
       while (local.backlogLength > 0 && budget.used < end)
         budget.charge(index.indexNext(documents));
     } catch (error) {
+      if (isStrongroomError(error, "SEARCH_INDEX_DISCARDED")) return;
       if (isStrongroomError(error)) throw error;
       // The index may have been changed halfway, for example because an allocation has failed.
       local.discard();
@@ -278,13 +309,10 @@ export class Indexer implements ChangeObserver {
 
   /** Enforces the memory limit, and decides which writes are refused or delayed. */
   private review(): void {
-    const { settings, clock, alarm } = this.deps;
+    const { settings, clock } = this.deps;
     const { all } = this;
     const { searchBytesMax: bytesMax } = settings;
-    for (let local = indexToDiscard(all, bytesMax); local; local = indexToDiscard(all, bytesMax)) {
-      local.discard();
-      alarm("search-index-discarded", new StrongroomError("SEARCH_INDEX_DISCARDED"));
-    }
+    this.discardExcess();
     const fragmented = indexToCompact(all, bytesMax);
     if (fragmented !== null) this.restart(fragmented);
     this.isFull = isNearLimit(all, bytesMax);

@@ -2,11 +2,12 @@
  * The state of one index on this node: being built, current, behind, or discarded.
  * @module
  */
+import { noteGarbage } from "../../base/garbage.ts";
 import { Queue } from "../../base/queue.ts";
 import { slotIn } from "../../state/commands/slot.ts";
 import { Cursors } from "../../state/search/aggregation/cursors.ts";
 import { keyBytesMax, type SearchIndex } from "../../state/search/index/search-index.ts";
-import type { Schema } from "../../state/search/schema/schema.ts";
+import type { IndexDefinition } from "../../state/search/schema/definition.ts";
 
 /** The cursors of a pass over the database run from 0 to this number. */
 export const passLength = 2 ** 32;
@@ -30,7 +31,7 @@ export class LocalIndex {
   readonly name: string;
   /** The stored definition. */
   readonly text: string;
-  readonly schema: Schema;
+  readonly definition: IndexDefinition;
   readonly cursors = new Cursors();
   uses = 0;
   /** Null after `discard`, and before the first `restart`. */
@@ -49,10 +50,10 @@ export class LocalIndex {
   /** The number of keys that have been taken from the first of `deferred`. */
   private takenKeys = 0;
 
-  constructor(name: string, text: string, schema: Schema, isNew: boolean) {
+  constructor(name: string, text: string, definition: IndexDefinition, isNew: boolean) {
     this.name = name;
     this.text = text;
-    this.schema = schema;
+    this.definition = definition;
     this.isNew = isNew;
   }
 
@@ -92,6 +93,7 @@ export class LocalIndex {
   }
 
   discard(): void {
+    noteGarbage(this.bytes);
     this.index = null;
     this.unscanned = passLength;
     this.isBuilt = this.isStale = false;
@@ -134,8 +136,8 @@ export class LocalIndex {
       this.index.documents.enqueueKey(buffer, start, end, slotIn(buffer, start, end));
       this.isStale = this.backlogLength > backlogMax;
     } catch {
-      // An allocation has failed.
-      this.isStale = true;
+      // An allocation has failed, or the memory limit has discarded the index and raised an alarm.
+      this.isStale = this.index !== null;
     }
   }
 }

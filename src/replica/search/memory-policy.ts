@@ -50,13 +50,19 @@ export function indexToDiscard(indexes: Indexes, bytesMax: number): LocalIndex |
   const building = bySize.filter(
     (local) => !local.isBuilt && local.bytes > bytesMax * culpritShare,
   );
-  const versionOf = ({ schema }: LocalIndex): number => schema.definition.version ?? 0;
+  const versionOf = ({ definition }: LocalIndex): number => definition.version ?? 0;
   return building.sort((one, other) => versionOf(other) - versionOf(one))[0] ?? bySize[0];
 }
 
+const unusedIn = ({ bytes, usedBytes }: LocalIndex): number => bytes - usedBytes;
+
 /** An index whose rebuild would free much memory that is needed, or null if there is none. */
 export function indexToCompact(indexes: Indexes, bytesMax: number): LocalIndex | null {
-  if (sum(indexes, ({ bytes }) => bytes) <= bytesMax) return null;
+  const allocated = sum(indexes, ({ bytes }) => bytes);
+  if (allocated <= bytesMax) return null;
+  // Hazard: the unused memory of many small indexes adds up.
+  if (allocated > bytesMax * (1 + unusedShareMax) + unusedBytesMin)
+    return indexes.reduce((one, other) => (unusedIn(other) > unusedIn(one) ? other : one));
   return (
     indexes.find(({ bytes, usedBytes, isBuilt }) => {
       return isBuilt && bytes - usedBytes > Math.max(bytes * unusedShareMax, unusedBytesMin);

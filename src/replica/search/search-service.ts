@@ -4,6 +4,7 @@
  * cannot absorb.
  * @module
  */
+
 import { StrongroomError } from "../../base/errors.ts";
 import type { Job, JobOptions, JobRun } from "../../base/job.ts";
 import type { Clock, Scheduler } from "../../base/ports.ts";
@@ -20,6 +21,7 @@ import {
   type SearchContext,
   type SearchSettings,
 } from "../../state/search/api.ts";
+import type { SearchIndex } from "../../state/search/index/search-index.ts";
 import { IndexView } from "../../state/search/query/index-view.ts";
 import { ScanPending } from "../../state/search/query/vector-search.ts";
 import type { SearchMetrics } from "../api/api.ts";
@@ -142,12 +144,13 @@ export class SearchService implements SearchContext {
     // A transaction could otherwise alternate SWAPDB and queries without reaching any limit.
     this.deps.databases.budget.pay(this.indexer.synchronize());
     const local = this.localNamed(name) as LocalIndex;
-    const { schema, cursors, uses } = local;
+    const { definition, cursors, uses } = local;
     return {
       name,
-      schema,
+      definition,
       cursors,
       uses,
+      schema: () => this.indexOf(local).schema,
       open: () => this.open(local),
       status: () => this.status(local),
     };
@@ -168,12 +171,19 @@ export class SearchService implements SearchContext {
     return !local.hasWork(databases.nowMs);
   }
 
+  /** @throws CommandError if the index was discarded. */
+  private indexOf({ name, index }: LocalIndex): SearchIndex {
+    if (index !== null) return index;
+    this.indexer.definitionMemory.requireCompilable(name);
+    throw errorReply("ERR", "SEARCH_INDEX_DISCARDED");
+  }
+
   private open(local: LocalIndex): IndexView {
     if (!this.catchUp(local)) throw new IndexNotReady(local.name);
-    if (local.index === null) throw errorReply("ERR", "SEARCH_INDEX_DISCARDED");
+    const index = this.indexOf(local);
     const scans = this.wait === undefined ? null : this.scans.scansOf(this.wait);
     if (!scans?.length) local.uses++;
-    return new IndexView(local.index, this.indexer.documents, scans);
+    return new IndexView(index, this.indexer.documents, scans);
   }
 
   private status(local: LocalIndex): IndexStatus {
@@ -233,7 +243,7 @@ export class SearchService implements SearchContext {
    * Starts the work that a change of the definitions needs outside this group's log: asking the
    * other groups, or deleting documents. The arguments are those of `Engine.write`.
    * @returns true if the client has got its reply, or must wait and then repeat its command.
-   * @throws CommandError if that work has failed.
+   * @throws CommandError if that work has failed, or if the definition does not fit.
    */
   takesChange(
     client: Client,
@@ -243,8 +253,10 @@ export class SearchService implements SearchContext {
     user: string | null,
     wait?: DiskWait,
   ): boolean {
-    if (client.isCoordinated === true) return false;
-    if (this.groups.takesChange(client, spec, db, args, wait)) return true;
+    const { isCoordinated = false } = client;
+    if (!isCoordinated && this.groups.takesChange(client, spec, db, args, wait)) return true;
+    this.indexer.definitionMemory.admit([{ spec, args }]);
+    if (isCoordinated) return false;
     return deletesDocuments(spec, args) && !this.hasDeleted(client, args, user, wait);
   }
 
@@ -264,7 +276,17 @@ export class SearchService implements SearchContext {
       throw new CommandError(
         `${transactionRefused}FT.DROPINDEX DD is not allowed in a transaction`,
       );
+    if (requests.some(({ spec }) => spec?.changesIndexes)) this.admitDefinitions(requests);
     return !this.restrictsWrites || this.admitsKeys(requests, wait, transactionRefused);
+  }
+
+  private admitDefinitions(transaction: readonly Request[]): void {
+    try {
+      this.indexer.definitionMemory.admit(transaction);
+    } catch (error) {
+      if (!(error instanceof CommandError)) throw error;
+      throw new CommandError(transactionRefused + error.message);
+    }
   }
 
   /** @param prefix - Precedes the error if an index has no room. */

@@ -334,6 +334,12 @@ export class Budget {
     noteGarbage(bytes);
   }
 
+  /** Like `hold`, for memory that is garbage before the next call. @throws OverBudget */
+  holdBriefly(bytes: number): void {
+    this.hold(bytes);
+    this.held -= bytes;
+  }
+
   /** False for the budget that counts the work outside of all requests. */
   get hasLimits(): boolean {
     return this.changedMax !== Number.POSITIVE_INFINITY;

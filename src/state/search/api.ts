@@ -4,12 +4,14 @@
  * must not depend on it.
  * @module
  */
+
 import { StrongroomError } from "../../base/errors.ts";
 import { CommandError } from "../keyspace/errors.ts";
 import type { HashSecret } from "../keyspace/pages/hash.ts";
 import type { Cursors } from "./aggregation/cursors.ts";
 import type { SearchIndex } from "./index/search-index.ts";
 import type { IndexView } from "./query/index-view.ts";
+import type { IndexDefinition } from "./schema/definition.ts";
 import type { Schema } from "./schema/schema.ts";
 
 /**
@@ -35,10 +37,12 @@ export interface IndexStatus {
 /** One index on this node. */
 export interface IndexHandle {
   readonly name: string;
-  readonly schema: Schema;
+  readonly definition: IndexDefinition;
   readonly cursors: Cursors;
   /** The number of queries since this node created the index. */
   readonly uses: number;
+  /** @throws CommandError if the index was discarded. */
+  schema(): Schema;
   /**
    * Brings the index up to date for a query.
    * @throws IndexNotReady; CommandError if the index was discarded.

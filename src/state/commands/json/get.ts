@@ -10,7 +10,7 @@
 
 import { TextBuilder } from "../../json/builder.ts";
 import { type Layout, writeLaidOut } from "../../json/layout.ts";
-import type { JsonPath } from "../../json/path.ts";
+import { compilePath, type JsonPath } from "../../json/path.ts";
 import { select } from "../../json/select.ts";
 import {
   closeArray,
@@ -76,10 +76,13 @@ function resultOf(text: Buffer, path: JsonPath, isLegacy: boolean, budget: Budge
   return text.subarray(matches[0].start, matches[0].end);
 }
 
+/**
+ * Hazard: a compiled path can be a hundred times as large as its text. So the paths are first only
+ * validated, and each is compiled again when it is used.
+ */
 function objectOf(text: Buffer, names: readonly Buffer[], db: Database): Buffer {
   const { budget } = db;
-  const paths = names.map((name) => paidPath(name, db));
-  const isLegacy = paths.every((path) => path.isLegacy);
+  const isLegacy = names.filter((name) => !paidPath(name, db).isLegacy).length === 0;
   const seen = new DistinctBytes();
   const out = new TextBuilder(budget, 256, stringBytesMax);
   for (const [n, name] of names.entries()) {
@@ -88,7 +91,7 @@ function objectOf(text: Buffer, names: readonly Buffer[], db: Database): Buffer 
     out.byte(n === 0 ? openObject : comma);
     out.add(quoted(name));
     out.byte(colon);
-    out.add(resultOf(text, paths[n], isLegacy, budget));
+    out.add(resultOf(text, compilePath(name, db), isLegacy, budget));
   }
   out.byte(closeObject);
   return out.finish();

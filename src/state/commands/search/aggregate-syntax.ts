@@ -2,10 +2,18 @@
  * Parses the options and the steps of FT.AGGREGATE.
  * @module
  */
+
 import { CommandError } from "../../keyspace/errors.ts";
 import { type CursorOptions, cursorIdleMsMax } from "../../search/aggregation/cursors.ts";
 import { propertyName } from "../../search/aggregation/reducers.ts";
-import type { GroupStep, ReduceClause, SortStep, Step } from "../../search/aggregation/steps.ts";
+import {
+  bytesOfStep,
+  type GroupStep,
+  type ReduceClause,
+  type SortStep,
+  type Step,
+} from "../../search/aggregation/steps.ts";
+import { CompiledMemory } from "../../search/schema/compiled-memory.ts";
 import { searchLimits } from "../../search/schema/definition.ts";
 import { type ArgumentReader, badArguments } from "./arguments.ts";
 import { QueryRequest, refusedOptions } from "./query-request.ts";
@@ -66,6 +74,8 @@ export function parseCursorOptions(reader: ArgumentReader): Partial<CursorOption
 export class AggregateOptions {
   readonly request: QueryRequest;
   readonly steps: Step[] = [];
+  /** What the steps take once they are compiled. */
+  readonly memory = new CompiledMemory();
   addsScores = false;
   /** Null without WITHCURSOR. */
   cursor: CursorOptions | null = null;
@@ -89,6 +99,7 @@ export class AggregateOptions {
   private addStep(step: Step): void {
     const { steps } = this;
     if (steps.length === stepsMax) throw new CommandError(`ERR more than ${stepsMax} steps`);
+    this.memory.add(bytesOfStep(step));
     // Redis merges an adjacent LIMIT and SORTBY into one step, which sorts first.
     const precedesLimit = step.kind === "sort" && steps.at(-1)?.kind === "limit";
     steps.splice(precedesLimit ? -1 : steps.length, 0, step);

@@ -18,7 +18,6 @@ import {
 } from "../../search/aggregation/group-share.ts";
 import { type Page, Pipeline } from "../../search/aggregation/pipeline.ts";
 import { LocalRows } from "../../search/aggregation/row-source.ts";
-import { compiledBytesOf } from "../../search/aggregation/steps.ts";
 import type { IndexHandle } from "../../search/api.ts";
 import { isList, toText, type Value } from "../../search/expressions/values.ts";
 import type { PartWriter } from "../../search/query/parts.ts";
@@ -31,6 +30,8 @@ import { replyWithResults, replyWithRow } from "./query-request.ts";
 
 /** The id of a cursor is a multiple of this for its group, plus a random number. */
 const idsPerGroup = 2 ** 32;
+/** The heap memory of a cursor without steps and rows. */
+const cursorBytes = 4096;
 
 function writeValue(reply: Reply, value: Value): void {
   if (value === null) reply.nil();
@@ -55,7 +56,9 @@ function writePage(reply: Reply, { total, rows }: Pick<Page, "total" | "rows">):
 }
 
 function pipelineOptions(call: SearchCall, { request, steps, addsScores }: AggregateOptions) {
-  const random = (bound: number): number => call.context.keyspace.random(bound);
+  // A cursor keeps this function, so it must not refer to the call and its connection's buffers.
+  const { keyspace } = call.context;
+  const random = (bound: number): number => keyspace.random(bound);
   const allMatches = request.dialectIn(call) === 3;
   return { steps, parameters: request.parameters, addsScores, allMatches, random };
 }
@@ -84,7 +87,7 @@ function writeFetched(call: SearchCall, index: string, out: PartWriter): boolean
 
 function answer(
   call: SearchCall,
-  { request: { index, timeoutMs }, cursor, steps }: AggregateOptions,
+  { request: { index, timeoutMs }, cursor, memory }: AggregateOptions,
   { handle, pipeline }: { handle: IndexHandle; pipeline: Pipeline },
   reply: Reply,
 ): void {
@@ -100,7 +103,7 @@ function answer(
     return;
   }
   // The cursor is opened last, because a read that fails or waits for the disk leaves no trace.
-  const bytes = pipeline.bytes + compiledBytesOf(steps) + call.argumentBytes;
+  const bytes = cursorBytes + pipeline.bytes + memory.bytes + call.argumentBytes;
   call.search.requireCursorMemory(bytes);
   page.commit();
   const state = { pipeline, owner: call.userName, timeoutMs, bytes };
@@ -146,7 +149,7 @@ export const ftAggregate = defineSearchCommand({
     const handle = request.handleIn(call);
     const { secret } = call.search.groups;
     const { keyspace } = call.context;
-    const source = { schema: handle.schema, secret, allMatches: options.allMatches, keyspace };
+    const source = { schema: handle.schema(), secret, allMatches: options.allMatches, keyspace };
     const build = (): Pipeline => new Pipeline(new GatheredRows(parts, source), options);
     answer(call, parsed, { handle, pipeline: call.withinTimeout(request.timeoutMs, build) }, reply);
   },

@@ -32,6 +32,7 @@ import { ArgumentReader } from "./arguments.ts";
 
 /** A unit of work takes about 5 ns. */
 const unitsPerMs = 200_000;
+const argumentOverheadBytes = 64;
 
 export const unknownIndex = (): CommandError => new CommandError("Unknown index name");
 
@@ -68,9 +69,9 @@ export class SearchCall {
     return this.context.inner?.permissions.userName ?? null;
   }
 
-  /** The total length of the arguments. */
+  /** The memory of the arguments once they have been parsed. */
   get argumentBytes(): number {
-    let bytes = 0;
+    let bytes = this.args.count * argumentOverheadBytes;
     for (let n = 0; n < this.args.count; n++) bytes += this.args.length(n);
     return bytes;
   }
@@ -144,7 +145,7 @@ export class SearchCall {
     const name = this.catalog.resolve(nameOrAlias);
     if (name === undefined) throw missing();
     const handle = this.search.handleOf(name);
-    this.requireAccess(name, handle.schema.definition);
+    this.requireAccess(name, handle.definition);
     return handle;
   }
 

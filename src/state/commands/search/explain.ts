@@ -24,7 +24,7 @@ function defineExplain(
     parse: (reader) => new SearchOptions(reader).request,
     indexOf: ({ index }) => index,
     list(call, request) {
-      const { schema } = request.handleIn(call);
+      const schema = request.handleIn(call).schema();
       const { budget } = call.context.keyspace;
       const explain = (): string[] => explainQuery(request.compile(call, schema), schema, budget);
       return [...call.withinTimeout(request.timeoutMs, explain), ""];

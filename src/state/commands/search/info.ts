@@ -133,7 +133,7 @@ function describeErrors({ counts, lastFailure, isDiscarded }: IndexStatistics): 
 }
 
 function describe(handle: IndexHandle, statistics: IndexStatistics, resp3: boolean): Section {
-  const { definition } = handle.schema;
+  const { definition } = handle;
   const { counts } = statistics;
   return {
     index_name: handle.name,

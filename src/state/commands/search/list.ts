@@ -16,7 +16,7 @@ export const ftList = defineListCommand({
   indexOf: () => null,
   list(call) {
     const isVisible = (name: string): boolean =>
-      call.userName === null || call.mayAccess(call.search.handleOf(name).schema.definition);
+      call.userName === null || call.mayAccess(call.search.handleOf(name).definition);
     return call.catalog.names.filter(isVisible);
   },
   // The user's rules may differ between groups.

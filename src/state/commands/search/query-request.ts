@@ -2,6 +2,7 @@
  * The options and the reply format that FT.SEARCH, FT.AGGREGATE and FT.EXPLAIN have in common.
  * @module
  */
+
 import type { Reply } from "../../../resp/reply.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import type { IndexHandle } from "../../search/api.ts";
@@ -13,6 +14,7 @@ import {
   type QueryNode,
   withProximity,
 } from "../../search/query/syntax-tree.ts";
+import { CompiledMemory } from "../../search/schema/compiled-memory.ts";
 import { searchLimits } from "../../search/schema/definition.ts";
 import type { Schema } from "../../search/schema/schema.ts";
 import { quote, unsupported } from "../../search/text/scanner.ts";
@@ -112,6 +114,7 @@ export class QueryRequest {
       isVerbatim,
       keepsStopWords,
       inFields,
+      memory: new CompiledMemory(),
     };
     const { filter, knn } = parseQuery(this.text, schema, options, budget);
     const isNear = isOrdered || slop < Infinity;

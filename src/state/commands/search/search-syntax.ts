@@ -2,8 +2,10 @@
  * Parses the options of FT.SEARCH.
  * @module
  */
-import type { Projection } from "../../search/aggregation/steps.ts";
+
+import { bytesOfStep, type Projection } from "../../search/aggregation/steps.ts";
 import type { SortOrder } from "../../search/query/results.ts";
+import { requireCompilable } from "../../search/schema/compiled-memory.ts";
 import type { ArgumentReader } from "./arguments.ts";
 import { QueryRequest, refusedOptions } from "./query-request.ts";
 
@@ -22,6 +24,7 @@ export class SearchOptions {
     this.request = new QueryRequest(reader);
     while (reader.hasMore) if (!this.request.parseOption(reader)) this.parseOption(reader);
     if (this.returned?.length === 0) this.flags.add("NOCONTENT");
+    requireCompilable(bytesOfStep({ kind: "load", projections: this.returned ?? "all" }));
   }
 
   private parseOption(reader: ArgumentReader): void {

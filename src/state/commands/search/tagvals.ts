@@ -31,7 +31,7 @@ export const ftTagvals = defineListCommand({
   indexOf: ({ index }) => index,
   list(call, { index, name }) {
     const handle = call.handleOf(index);
-    const field = handle.schema.field(name);
+    const field = handle.schema().field(name);
     if (field === undefined) throw new CommandError("No such field");
     if (field.type !== "TAG") throw new CommandError("Not a tag field");
     const view = call.open(handle);

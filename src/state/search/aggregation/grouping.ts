@@ -17,9 +17,16 @@ import { ValueTable } from "./value-table.ts";
 const accumulatorUnits = 2 * price.kept;
 const accumulatorBytes = 256;
 const reduceUnits = 12;
+/** The memory of one value in the key of a group, and in its resulting row. */
+const keyPartBytes = 24;
 
 /** The Cartesian product of the values' elements. An empty list counts as a missing value. */
 function keysOf(values: readonly Value[], budget: Budget): Scalar[][] {
+  const count = values.reduce<number>((all, value) => all * (elementsOf(value).length || 1), 1);
+  if (count > 1) {
+    budget.pay(count * values.length);
+    budget.holdBriefly(count * (accumulatorBytes + values.length * keyPartBytes));
+  }
   let keys: Scalar[][] = [[]];
   for (const value of values) {
     const elements = elementsOf(value);
@@ -68,7 +75,7 @@ export class Grouping {
     const id = this.ids.idOf(key);
     if (id === groups.length) {
       budget.pay(reducers.length * accumulatorUnits);
-      budget.hold((reducers.length + 1) * accumulatorBytes);
+      budget.hold((reducers.length + 1) * accumulatorBytes + key.length * keyPartBytes);
       groups.push({ key, accumulators: reducers.map((create) => create()) });
     }
     budget.pay(reducers.length * reduceUnits);

@@ -53,6 +53,8 @@ interface Progress {
 
 const rowUnits = 30;
 const rowBytes = 96;
+/** The heap memory of a value in a row, without the bytes of a string. */
+const slotBytes = 24;
 /** The cost of writing one element of a list to the reply. */
 const repliedElementUnits = 50;
 
@@ -95,7 +97,10 @@ export class Pipeline {
     const { input, source } = this;
     if (input instanceof Int32Array) return source.bytes;
     const sizeOf = ({ values }: Row): number =>
-      values.reduce<number>((sum, value) => sum + bytesOfValue(value ?? null), rowBytes);
+      values.reduce<number>(
+        (sum, value) => sum + bytesOfValue(value ?? null),
+        rowBytes + 8 * values.length,
+      );
     return input.reduce((sum, row) => sum + sizeOf(row), source.bytes);
   }
 
@@ -104,7 +109,11 @@ export class Pipeline {
     const { source, layout } = this;
     const { budget } = source;
     const progress = { ...this.progress, arrived: [...this.progress.arrived] };
-    const taken = this.stream(progress).take(count).toArray();
+    const taken: Row[] = [];
+    for (const row of this.stream(progress).take(count)) {
+      budget.hold(rowBytes + slotBytes * (row.values.length + layout.columns.size));
+      taken.push(row);
+    }
     if (layout.showsDocuments) source.prefetch(taken.map(({ doc }) => doc));
     const rows = taken.map((row) => {
       budget.pay((layout.columns.size + 1) * price.kept);
@@ -199,8 +208,10 @@ export class Pipeline {
     let total = 0;
     for (const row of this.allRows()) {
       budget.pay(columns.length * price.visit);
-      if (total++ < Math.min(max, needed)) budget.hold(2 * rowBytes + 8 * row.values.length);
-      best.add({ row, values: columns.map((column) => this.sortKeyOf(row, column)) });
+      const values = columns.map((column) => this.sortKeyOf(row, column));
+      const bytes = 2 * rowBytes + slotBytes * (row.values.length + values.length);
+      if (total++ < Math.min(max, needed)) budget.hold(bytes);
+      best.add({ row, values });
     }
     const rows = best.sorted().map(({ row }) => row);
     this.restart(rows, total + this.omitted);

@@ -46,6 +46,9 @@ export interface ReducerContext {
 type Reducer = (args: readonly string[], context: ReducerContext) => () => Accumulator;
 
 const sampleMax = 1000;
+/** The heap memory of the state of a reducer of values, and of each value that it keeps. */
+const foldBytes = 384;
+const keptBytes = 16;
 const badArguments = (): CommandError => new CommandError("Bad arguments for REDUCE");
 
 /** The name in `@name`. As in Redis, the `@` is optional. */
@@ -61,6 +64,7 @@ function ofValues(
     const column = context.layout.use(propertyName(args[0]));
     const createFold = create(args, context);
     return () => {
+      context.budget.hold(foldBytes);
       const { add, result, state, merge } = createFold();
       const addRow = (row: Row): void => {
         const value = valueIn(row, column);
@@ -154,7 +158,11 @@ const quantile = ofValues(2, (args, { budget }) => {
       const sorted = Float64Array.from(numbers.filter((number) => !Number.isNaN(number))).sort();
       return sorted[Math.max(0, Math.ceil(fraction * sorted.length) - 1)] ?? Number.NaN;
     };
-    return { ...keeping(numbers, (value) => numbers.push(numberOrNaN(value))), result };
+    const add = (value: Scalar): void => {
+      budget.hold(keptBytes);
+      numbers.push(numberOrNaN(value));
+    };
+    return { ...keeping(numbers, add), result };
   };
 });
 
@@ -168,6 +176,7 @@ const randomSample = ofValues(2, (args, { random, budget }) => {
     let count = 0;
     const add = (value: Scalar): void => {
       const at = count < size ? count : random(count + 1);
+      if (count < size) budget.hold(keptBytes);
       if (at < size) sample[at] = value;
       count++;
     };

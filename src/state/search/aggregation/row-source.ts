@@ -65,10 +65,15 @@ function partsOf(attribute: Attribute): [kind: string, name: string] {
  */
 export function documentLoader(view: IndexView, attribute: Attribute, allMatches: boolean): Loader {
   const [kind, name] = partsOf(attribute);
-  if (kind === "key") return (doc) => view.documents.keys.strings.text(doc);
+  // Each column makes its own copy of a string in the index.
+  const held = (value: Value): Value => {
+    if (typeof value === "string") view.budget.hold(value.length);
+    return value;
+  };
+  if (kind === "key") return (doc) => held(view.documents.keys.strings.text(doc));
   if (kind === "field") {
     const field = view.schema.field(name) as Field;
-    return (doc) => view.valueOf(field, doc);
+    return (doc) => held(view.valueOf(field, doc));
   }
   if (kind === "all")
     return (doc) =>

@@ -2,6 +2,7 @@
  * The steps of an aggregation pipeline, as FT.AGGREGATE specifies them.
  * @module
  */
+import { compiledBytesOf } from "../schema/compiled-memory.ts";
 
 export interface GroupStep {
   readonly kind: "group";
@@ -37,9 +38,8 @@ export type StreamingStep =
 
 export type Step = StreamingStep | GroupStep | SortStep;
 
-/** The heap memory of a compiled name, and of each byte of an expression or a path. */
-const nameBytes = 256;
-const compiledBytesPerByte = 128;
+/** The heap memory of the column or the operator that belongs to a name or an expression. */
+const columnBytes = 512;
 
 function textsOf(step: Step): readonly string[] {
   if (step.kind === "apply" || step.kind === "filter") return [step.expression];
@@ -50,10 +50,7 @@ function textsOf(step: Step): readonly string[] {
   return step.projections.map(({ name }) => name);
 }
 
-/** An upper estimate of the memory that the steps take after they have been compiled. */
-export function compiledBytesOf(steps: readonly Step[]): number {
-  let bytes = 0;
-  for (const step of steps)
-    for (const text of textsOf(step)) bytes += nameBytes + text.length * compiledBytesPerByte;
-  return bytes;
+/** An upper bound for the memory of a compiled step. */
+export function bytesOfStep(step: Step): number {
+  return textsOf(step).reduce((sum, text) => sum + columnBytes + compiledBytesOf(text), 0);
 }

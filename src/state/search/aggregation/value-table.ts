@@ -18,7 +18,9 @@ export class ValueTable {
   private readonly budget: Budget;
 
   constructor(secret: HashSecret, budget: Budget) {
-    this.dictionary = new Dictionary(new BlockAllocator(new MemoryMeter()), secret);
+    const meter = new MemoryMeter();
+    meter.approve = (bytes) => budget.hold(bytes);
+    this.dictionary = new Dictionary(new BlockAllocator(meter), secret);
     this.budget = budget;
   }
 
@@ -35,11 +37,10 @@ export class ValueTable {
       budget.pay(lookupUnits + (typeof value === "string" ? value.length : 0));
       text += typeof value === "string" ? `${value.length}:${value}` : `${value};`;
     }
+    // The lookup joins the parts of the text, and converts it to bytes.
+    budget.holdBriefly(2 * text.length);
     const id = this.dictionary.addText(text);
-    if (id === size) {
-      budget.pay(price.kept);
-      budget.hold(text.length);
-    }
+    if (id === size) budget.pay(price.kept);
     return id;
   }
 

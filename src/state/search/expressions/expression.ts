@@ -17,7 +17,14 @@ import { parseNumber, unsignedPattern } from "../text/numbers.ts";
 import { type Parameters, quote, Scanner, unsupported } from "../text/scanner.ts";
 import { removeEscapes, wordPattern } from "../text/tokenizer.ts";
 import { builtInFunctions } from "./functions.ts";
-import { compareValues, isTrue, payForValue, toNumber, type Value } from "./values.ts";
+import {
+  bytesOfValue,
+  compareValues,
+  isTrue,
+  payForValue,
+  toNumber,
+  type Value,
+} from "./values.ts";
 
 /** The row or document on which an expression is evaluated. */
 interface Scope {
@@ -192,7 +199,9 @@ class ExpressionParser {
       scope.budget.pay(callUnits);
       const values = parts.map((part) => part(scope));
       if (builtIn.acceptsNull !== true && values.includes(null)) return null;
-      return builtIn.call(values, scope.budget);
+      const result = builtIn.call(values, scope.budget);
+      if (typeof result !== "number") scope.budget.hold(bytesOfValue(result));
+      return result;
     });
   }
 }

@@ -5,14 +5,17 @@
  * is empty.
  * @module
  */
+
 import { assert } from "../../../base/assert.ts";
 import { isStrongroomError } from "../../../base/errors.ts";
 import type { Modified } from "../../keyspace/api.ts";
 import { Budget, OverBudget } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
+import { MemoryLimits } from "../../keyspace/memory-limits.ts";
 import type { HashSecret } from "../../keyspace/pages/hash.ts";
 import { type AnalyzedDocument, analyze } from "../documents/analysis.ts";
 import type { DocumentReader } from "../documents/document.ts";
+import { bytesOfDefinition } from "../schema/compiled-memory.ts";
 import type { Field, Schema } from "../schema/schema.ts";
 import { BitSet } from "../structures/bit-set.ts";
 import { BlockAllocator } from "../structures/block-allocator.ts";
@@ -30,8 +33,8 @@ const documentUnitsMax = 40_000_000;
 const documentUnits = 1000;
 const fieldUnits = 60;
 const postingUnits = 60;
-/** The heap memory of one field's objects. */
-const fieldBytes = 4096;
+/** The smallest limits of a request, so that the same documents fail on every node. */
+const documentMemory = new MemoryLimits(0);
 
 /** The result of reading a key. At most one of `analyzed` and `failure` is not null. */
 interface Reading {
@@ -68,7 +71,8 @@ export class SearchIndex {
     this.secret = secret;
     this.documents = new DocumentTable(blocks, secret);
     this.fields = schema.fields.map((field) => new FieldIndex(field, blocks, secret, kernels));
-    this.memory.bytes += fieldBytes * schema.fields.length;
+    this.memory.bytes += bytesOfDefinition(schema.definition);
+    this.budget.memory = documentMemory;
   }
 
   of(field: Field): FieldIndex {

@@ -53,6 +53,8 @@ export function explainQuery({ filter, knn }: Query, schema: Schema, budget: Bud
   const lines: string[] = [];
   const add = (indent: string, text: string): void => {
     budget.pay(price.kept + (indent.length + text.length) * price.textByte);
+    // The lines are joined, and then converted to bytes.
+    budget.hold(3 * (indent.length + text.length));
     lines.push(indent + text);
   };
   const print = (node: QueryNode, indent: string): void => {

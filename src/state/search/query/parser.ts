@@ -89,6 +89,7 @@ class QueryParser {
   private unary(fields: Fields): Clause {
     const { scanner } = this;
     const sign = this.next();
+    scanner.countClause();
     return scanner.nested(() => {
       if (sign !== "-" && sign !== "~") return this.withAttributes(this.primary(fields));
       scanner.take(sign);
@@ -119,7 +120,10 @@ class QueryParser {
     const { at } = scanner;
     scanner.expect("@");
     const names = [scanner.word()];
-    while (scanner.take("|")) names.push(scanner.word());
+    while (scanner.take("|")) {
+      scanner.countClause();
+      names.push(scanner.word());
+    }
     const [name] = names;
     const operator = names.length === 1 ? scanner.match(/[=!]=|[<>]=?/y) : null;
     if (operator !== null)

@@ -22,6 +22,8 @@ import type { FieldTerms, TermExpander } from "./term-expansion.ts";
 const gap = 100;
 /** The cost of looking up one word of a document. */
 const wordUnits = 4;
+/** The heap memory of the list of operands for one term. */
+const termBytes = 256;
 
 /** True if one position can be chosen from each list, in ascending order and close enough. */
 function fitsInOrder(lists: readonly number[][], slop: number): boolean {
@@ -98,6 +100,7 @@ export class ProximityCheck {
     for (const [operand, clauses] of operands.entries())
       for (const { field, terms } of clauses.flatMap(termsIn)) {
         view.budget.pay(terms.length * price.kept);
+        view.budget.hold(terms.length * termBytes);
         const byTerm = byField.get(field) ?? new Map<number, number[]>();
         byField.set(field, byTerm);
         for (const term of terms) {

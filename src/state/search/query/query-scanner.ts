@@ -2,8 +2,10 @@
  * Reads the values in a query: numbers, field names, parameters and attributes.
  * @module
  */
+
 import { type Budget, price } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
+import type { CompiledMemory } from "../schema/compiled-memory.ts";
 import type { FieldType } from "../schema/definition.ts";
 import { type Field, hasFlag, type Schema } from "../schema/schema.ts";
 import { parseNumber, unsignedPattern } from "../text/numbers.ts";
@@ -21,6 +23,8 @@ export interface QueryOptions {
   readonly keepsStopWords: boolean;
   /** INFIELDS: the only TEXT fields that are searched, or null for all. */
   readonly inFields: readonly string[] | null;
+  /** Counts the clauses of the query, together with those of its FILTER options. */
+  readonly memory: CompiledMemory;
 }
 
 export const wordToken = new RegExp(wordPattern, "y");
@@ -28,6 +32,8 @@ const numberToken = new RegExp(unsignedPattern, "iy");
 
 /** The cost of parsing one byte of a query. */
 const queryByteUnits = 40;
+/** The heap memory of a clause or a term, without its text. */
+const clauseBytes = 160;
 
 export class QueryScanner extends Scanner {
   readonly schema: Schema;
@@ -47,10 +53,16 @@ export class QueryScanner extends Scanner {
     return this.options.dialect === 1;
   }
 
+  /** Call before a clause or a term is created. @throws CommandError if there are too many. */
+  countClause(extraBytes = 0): void {
+    this.options.memory.add(clauseBytes + extraBytes);
+  }
+
   /** A parameter may be long and may be used many times, so each use is charged. */
   override parameter(): string | null {
     const value = super.parameter();
     this.budget.pay((value?.length ?? 0) * price.textByte);
+    this.options.memory.add(value?.length ?? 0);
     return value;
   }
 
@@ -101,6 +113,7 @@ export class QueryScanner extends Scanner {
       this.expect(":");
       const value = this.parameter() ?? this.quoted() ?? this.match(/[^\s;}]+/y);
       if (value === null) throw this.error();
+      this.countClause();
       attributes.set(name.slice(1).toLowerCase(), value);
       if (this.peek() !== "}") this.expect(";");
     }

@@ -27,6 +27,9 @@ interface Expansion {
 /** The cost of looking up a word with its stem, and of testing a term without its bytes. */
 const lookupUnits = 200;
 const testUnits = 8;
+/** The heap memory of the list for one field, and of each term in it. */
+const fieldBytes = 256;
+const termBytes = 16;
 
 export class TermExpander {
   private readonly view: IndexView;
@@ -53,10 +56,13 @@ export class TermExpander {
       const terms = node.terms.flatMap((term) => {
         if (typeof term !== "string") return this.matching(inverted, term);
         budget.pay(lookupUnits + term.length * price.textByte);
-        return inverted.termsFor(term, node.isStemmed);
+        const found = inverted.termsFor(term, node.isStemmed);
+        budget.hold(found.length * termBytes);
+        return found;
       });
-      budget.hold(8 * terms.length);
-      if (terms.length > 0) fields.push({ field, inverted, terms });
+      if (terms.length === 0) continue;
+      budget.hold(fieldBytes);
+      fields.push({ field, inverted, terms });
       termCount += terms.length;
       for (const term of terms) postingCount += inverted.documentFrequency(term);
     }
@@ -75,6 +81,7 @@ export class TermExpander {
       if (pattern.matches(strings.buffer(term), start, end, budget)) found.push(term);
     }
     budget.pay(found.length * price.visit);
+    budget.hold(found.length * termBytes);
     return found;
   }
 }

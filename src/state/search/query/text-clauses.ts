@@ -23,6 +23,9 @@ type Term = string | TermPattern;
 const noStopWords: ReadonlySet<string> = new Set();
 /** The cost of compiling one byte of a pattern. */
 const patternByteUnits = 30;
+/** The memory of one byte of a compiled pattern, and of a phrase. */
+const patternByteBytes = 16;
+const phraseByteBytes = 80;
 /** An unquoted tag, without the white space at its end. */
 const tagToken = /(?:[\0- ]*(?:[^\0- |{}\\]+|\\[\s\S]))+/y;
 
@@ -32,6 +35,7 @@ function termsNode(fields: readonly Field[], term: Term, isStemmed = false): Ter
 
 function wildcard(scanner: QueryScanner, pattern: string): WildcardPattern {
   scanner.budget.pay(pattern.length * patternByteUnits);
+  scanner.countClause(pattern.length * patternByteBytes);
   return new WildcardPattern(pattern);
 }
 
@@ -61,6 +65,7 @@ function phrase(scanner: QueryScanner, fields: readonly Field[], text: string): 
     requireEmptyIndexed(scanner, fields);
     return termsNode(fields, "");
   }
+  scanner.countClause(text.length * phraseByteBytes);
   const children = tokenize(text, stopWordsOf(scanner)).map((word) => termsNode(fields, word));
   if (children.length <= 1) return children[0] ?? null;
   return { kind: "and", children, proximity: { slop: 0, isOrdered: true } };
@@ -69,6 +74,7 @@ function phrase(scanner: QueryScanner, fields: readonly Field[], text: string): 
 function fuzzy(scanner: QueryScanner, fields: readonly Field[], marks: string): QueryNode {
   const word = toLowerCase(scanner.word());
   scanner.expect(marks);
+  scanner.countClause(word.length * patternByteBytes);
   return termsNode(fields, new FuzzyPattern(word, marks.length));
 }
 
@@ -77,6 +83,7 @@ function fuzzy(scanner: QueryScanner, fields: readonly Field[], marks: string): 
  * @returns null if it has only stop words.
  */
 export function parseText(scanner: QueryScanner, fields: readonly Field[]): QueryNode | null {
+  scanner.countClause();
   const marks = scanner.match(/%{1,3}/y);
   if (marks !== null) return fuzzy(scanner, fields, marks);
   const pattern = quotedPattern(scanner);
@@ -97,6 +104,7 @@ export function parseText(scanner: QueryScanner, fields: readonly Field[]): Quer
 
 /** Parses one alternative of a tag list, before its case is folded. */
 function parseTag(scanner: QueryScanner): { text: string; isPattern: boolean } {
+  scanner.countClause();
   const pattern = quotedPattern(scanner);
   if (pattern !== null) return { text: pattern, isPattern: true };
   const { at } = scanner;

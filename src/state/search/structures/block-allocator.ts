@@ -93,11 +93,11 @@ export class BlockAllocator {
   }
 
   private addPage(length: number): number {
+    this.meter.reserve(4 * length);
     const words = new Int32Array(length);
     const page = this.unusedPages.pop() ?? this.words.length;
     this.words[page] = words;
     this.bytes[page] = Buffer.from(words.buffer);
-    this.meter.bytes += words.byteLength;
     return page;
   }
 }

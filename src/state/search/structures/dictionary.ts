@@ -105,6 +105,7 @@ export class Dictionary {
   }
 
   private doubleSlots(): void {
+    this.meter.reserve(this.slots.byteLength);
     const slots = new Int32Array(2 * this.slots.length).fill(absent);
     const mask = slots.length - 1;
     for (const id of this.slots) {
@@ -113,7 +114,6 @@ export class Dictionary {
       while (slots[slot] !== absent) slot = (slot + 1) & mask;
       slots[slot] = id;
     }
-    this.meter.bytes += this.slots.byteLength;
     this.slots = slots;
   }
 }

@@ -3,6 +3,7 @@
  * JavaScript heap, so that the garbage collector does not have to visit millions of objects.
  * @module
  */
+import { makeRoom, noteGarbage } from "../../../base/garbage.ts";
 
 type NumberArray =
   | Uint8Array
@@ -14,12 +15,30 @@ type NumberArray =
 
 const lengthMin = 16;
 const growth = 1.5;
+/** Smaller allocations are approved together, once they add up to this size. */
+const approvedBytesMin = 32 * 1024;
 
 export class MemoryMeter {
   /** All memory that the index has allocated. */
   bytes = 0;
   /** The part of `bytes` that is unused, and that later documents can reuse. */
   freeBytes = 0;
+  /**
+   * Refuses an allocation by throwing, after which the structures must not be used any more.
+   * `bytes` already includes the addition.
+   */
+  approve: (addedBytes: number) => void = () => {};
+  private unapprovedBytes = 0;
+
+  /** Must be called before an allocation. @throws whatever `approve` throws. */
+  reserve(bytes: number): void {
+    this.bytes += bytes;
+    this.unapprovedBytes += bytes;
+    if (this.unapprovedBytes < approvedBytesMin) return;
+    this.approve(this.unapprovedBytes);
+    this.unapprovedBytes = 0;
+    makeRoom(bytes);
+  }
 
   /**
    * Returns `array` if it has at least `length` elements, and otherwise a larger copy.
@@ -28,10 +47,12 @@ export class MemoryMeter {
   grow<T extends NumberArray>(array: T, length: number, filler = 0): T {
     if (length <= array.length) return array;
     const Type = array.constructor as new (length: number) => T;
-    const larger = new Type(Math.max(lengthMin, Math.ceil(length * growth)));
+    const capacity = Math.max(lengthMin, Math.ceil(length * growth));
+    this.reserve((capacity - array.length) * array.BYTES_PER_ELEMENT);
+    const larger = new Type(capacity);
     larger.set(array);
     if (filler !== 0) larger.fill(filler, array.length);
-    this.bytes += larger.byteLength - array.byteLength;
+    noteGarbage(array.byteLength);
     return larger;
   }
 }

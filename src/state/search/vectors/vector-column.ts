@@ -92,13 +92,14 @@ export class VectorColumn implements PageLayout {
 
   private pageFor(row: number, vector: Float64Array): VectorPage {
     const { pages, rowsPerPage, meter } = this;
+    if (this.sum === null) meter.reserve(vector.byteLength);
     this.sum ??= new Float64Array(vector.length);
     const { sum } = this;
     for (let n = 0; n < sum.length; n++) sum[n] += vector[n];
     this.summed++;
     if (row === pages.length * rowsPerPage) {
+      meter.reserve(rowsPerPage * this.bytesPerRow);
       pages.push(new VectorPage(this.nextCenter(sum), this));
-      meter.bytes += rowsPerPage * this.bytesPerRow;
     }
     return pages[Math.floor(row / rowsPerPage)];
   }
@@ -108,8 +109,8 @@ export class VectorColumn implements PageLayout {
     const { pages } = this;
     if (pages.length > 1 && pages.length % pagesPerCenter !== 0)
       return pages[pages.length - 1].center;
+    this.meter.reserve(sum.byteLength);
     const center = sum.map((total) => total / this.summed);
-    this.meter.bytes += center.byteLength;
     sum.fill(0);
     this.summed = 0;
     return center;
