@@ -161,5 +161,6 @@ napi_value schedule_slice(napi_env env, napi_callback_info info);
 napi_value forbid_core_dumps(napi_env env, napi_callback_info info);
 napi_value map_file(napi_env env, napi_callback_info info);
 napi_value exit_process(napi_env env, napi_callback_info info);
+napi_value mark_fatal_signals(napi_env env, napi_callback_info info);
 
 #endif

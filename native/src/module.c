@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 /* Must match src/platform/native/native.ts, which refuses an addon of another version. */
-#define ADDON_VERSION 22
+#define ADDON_VERSION 23
 
 static void state_free(napi_env env, void *data, void *hint) {
   (void)env;
@@ -49,6 +49,7 @@ NAPI_MODULE_INIT() {
       {"setSlice", schedule_slice},
       {"forbidCoreDumps", forbid_core_dumps},
       {"mapFile", map_file},               {"exitProcess", exit_process},
+      {"markFatalSignals", mark_fatal_signals},
       {"receivedAgoMs", sockets_received_ago},
       {"socketsOpen", sockets_open},
       {"socketsWatch", sockets_watch},     {"socketsClose", sockets_close},

@@ -190,6 +190,14 @@ groups:
         annotations:
           summary: 'A request has crashed the node, and its log entry was dropped'
           description: 'The log names the user and the command. See docs/operations/failed-entries.md'
+      - alert: StrongroomWorkCrashed
+        expr: 'strongroom_alarms_total{event="work-crashed"} > 0 and ignoring(event) strongroom_uptime_seconds < 600'
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'A read, a subscription, a background job or an index has crashed the node'
+          description: 'The log names the owner of that work. See docs/operations/failed-entries.md'
       - alert: StrongroomLocksSoon
         expr: 'increase(strongroom_alarms_total{event="lock-soon"}[10m]) > 0'
         for: 0m
@@ -358,6 +366,14 @@ groups:
         annotations:
           summary: 'The audit log cannot be written'
           description: 'Free disk space or correct the permissions of the file. See docs/operations/audit.md'
+      - alert: StrongroomSearchIndexSuspended
+        expr: 'strongroom_search_indexes{state="suspended"} > 0'
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The node has suspended a search index, so its queries fail'
+          description: 'No data is lost. Drop the index or resume it. See docs/operations/failed-entries.md'
       - alert: StrongroomSearchIndexDiscarded
         expr: 'strongroom_search_indexes{state="discarded"} > 0'
         for: 0m

@@ -237,6 +237,10 @@ export class JobRunner {
     return job;
   }
 
+  get names(): string[] {
+    return [...this.jobs.keys()];
+  }
+
   /** The `problem` of the job with this name. Empty if there is no such job. */
   problemOf(name: string): string {
     return this.jobs.get(name)?.problem ?? "";
@@ -250,6 +254,11 @@ export class JobRunner {
   /** The jobs that have not succeeded for a minute, so that a failover cannot be the cause. */
   get stuck(): FailingJob[] {
     return this.failing.filter(({ name }) => this.jobs.get(name)?.errorOlderThan(stuckMs));
+  }
+
+  /** See `Job.runNow`. Does nothing if there is no such job. */
+  runNow(name: string): void {
+    this.jobs.get(name)?.runNow();
   }
 
   /** Starts the jobs that are due, and raises alarms. Must be called a few times per second. */

@@ -59,10 +59,42 @@ export interface WatchdogMark {
   readonly value: number;
 }
 
+/** The number of 32-bit words that name the main thread's work. The first one is its kind. */
+export const workWords = 3;
+/** The first kind of work that is not a log entry's own, even if it runs inside one. */
+export const nestedWorkKindMin = 2;
+/** The watchdog's explanation in case the process dies now. */
+export const watchdogFinding = { none: 0, stuck: 1, memory: 2 } as const;
+
+/** Attributes the continuations of a promise to the work that has created it. */
+export interface PromiseOwners {
+  /** The owner of new promises, or 0 for none. */
+  readonly owner: number;
+  /** Called before a continuation. @returns the argument for `leave`, which follows it. */
+  resume(owner: number): number;
+  leave(outer: number): void;
+}
+
+export interface WatchedWork {
+  /** Shared memory with the `workWords`. */
+  readonly words: Int32Array;
+  readonly owners: PromiseOwners;
+  /** An existing file. */
+  readonly path: string;
+  /** Receives a word with a `watchdogFinding`, followed by the words of the suspected work. */
+  readonly findingAt: number;
+  /** Receives a nonzero byte if the process dies of a signal such as SIGSEGV or SIGABRT. */
+  readonly signalAt: number;
+  /** The resident size that the settings account for. Growth beyond it is a finding. */
+  readonly expectedBytes: () => number;
+}
+
 /** Terminates the process when its main thread is stuck. Limits are in milliseconds of CPU time. */
 export interface Watchdog {
   /** Sets the limit for one turn of the event loop outside of entries. Initially Infinity. */
   limitTurns(cpuMsMax: number): void;
+  /** Starts recording evidence of why the process dies. Call it once. @throws system errors. */
+  watch?(work: WatchedWork): void;
   /** Restarts the timer for the current event loop turn or entry. */
   noteProgress?(): void;
   /** @param mark - Written and synced before the process is terminated during this entry. */

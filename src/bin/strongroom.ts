@@ -97,6 +97,7 @@ function nodeOptions(settings: Settings): NodeOptions {
     busyReplyThreshold: settings["busy-reply-threshold"],
     searchBytesMax: settings["search-bytes-max"],
     searchTimeout: settings["search-timeout"],
+    searchIndexing: settings["search-indexing"],
     searchTimeoutMax: settings["search-timeout-max"],
     searchDefaultDialect: settings["search-default-dialect"],
     clock: settings.clock,

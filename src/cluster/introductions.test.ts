@@ -4,6 +4,8 @@
 import { expect, test } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
 import { ManualTime } from "../platform/testing/manual-time.ts";
+import { Activity } from "../replica/api/activity.ts";
+import { ActivityFile } from "../replica/api/activity-file.ts";
 import { StateHolder } from "../replica/api/replica-state.ts";
 import { ReplicaJobs } from "../replica/jobs.ts";
 import { listChanges, readGroupList } from "../state/keyspace/slots/group-list.ts";
@@ -25,7 +27,9 @@ test("introductions: a group gets the list of the others once it is reachable", 
   };
   const state = new StateHolder();
   state.change({ kind: "serve" });
-  const jobs = new ReplicaJobs({ clock: time.clock, alarm: () => {} }, state);
+  const activity = new Activity();
+  const activityFile = new ActivityFile(activity);
+  const jobs = new ReplicaJobs({ clock: time.clock, alarm() {}, activity, activityFile }, state);
   const known = new Map([0, 1, 2].map((n) => [n, { cluster: `${n}`.repeat(32), floor: 5001 + n }]));
   const sideOf = () => side as GroupSide;
   new Introductions({ jobs, sideOf, known: () => known, mayTell: () => true, recovered: null }).add(

@@ -25,7 +25,7 @@ import type {
   RecoveryRequest,
 } from "../replica/api/recovery-api.ts";
 import type { Replica } from "../replica/replica.ts";
-import { ReplicatedUsers } from "../replica/shared/replicated-users.ts";
+import { changeUsersCall } from "../replica/shared/replicated-users.ts";
 import { statusCall } from "../replica/status.ts";
 import type { RowChange } from "../state/keyspace/stored-rows.ts";
 import type { ClusterGroups } from "../storage/log/cluster-groups.ts";
@@ -46,17 +46,6 @@ import type { ClusterTrust } from "./trust.ts";
 
 /** A health check must not wait long for a group that is not responding. */
 const comparisonMsMax = 2000;
-
-/** See `SharedUsers.change`. A repeated change would report a conflict. */
-export const changeUsersCall = definePeerCall(
-  "change-users",
-  { idempotent: false },
-  async (replica: Replica, changes: readonly RowChange[]) => {
-    const { state, machine, proposer } = replica;
-    if (state.notLeader !== null) throw state.notLeader;
-    return new ReplicatedUsers(machine.databases.users, proposer).change(changes);
-  },
-);
 
 /** Stops the node as SIGTERM does. It returns as soon as the node has begun to stop. */
 export const leaveCall = definePeerCall(

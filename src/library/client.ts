@@ -335,7 +335,7 @@ export class LibraryClient implements Client {
     const blocks = spec.waits !== undefined;
     if (
       blocks ||
-      (isWrite(spec) && !(this.idle && engine.changesNothing(spec, db, args, diskWait)))
+      (isWrite(spec) && !(this.idle && engine.changesNothing(client, spec, db, args, diskWait)))
     ) {
       if (engine.busy) return false;
       if (blocks) return this.block(call, client, spec, db, args);

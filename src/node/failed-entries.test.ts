@@ -303,7 +303,7 @@ test("a second drop within an hour blocks the command for its user, ever longer"
   aheadMs += 601_000;
   expect(await harmless("app")).toBe("0");
   expect(await crash()).toMatch(/for 1200 s$/);
-  expect(await node.node.engine.users.unblock("app")).toBe(1);
+  expect(await node.node.engine.users.unblock("app", 0)).toBe(1);
   expect(await harmless("app")).toBe("0");
   await node.node.close();
 });

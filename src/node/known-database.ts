@@ -246,6 +246,10 @@ export class KnownData {
     return join(this.folder, "progress");
   }
 
+  get activityPath(): string {
+    return join(this.folder, "activity");
+  }
+
   private encode(record: KnownRecord): Buffer {
     const value = { version: recordVersion, directory: this.dataDir, ...record };
     return Buffer.from(`${JSON.stringify(value, null, 2)}\n`);

@@ -151,7 +151,7 @@ class Opening {
     closers.push(() => (this.served ? lock.release() : lock.undo()));
     refuseUnfinished(disk, options.dataDir);
     await locked?.();
-    this.loadProgress(known.progressPath);
+    this.loadProgress(known);
     const { keks, broken } = kekSet;
     for (const { error } of broken) alarm("kek-broken", error);
     const own = { disk, random, primitives, keks, broken: broken[0]?.error ?? null, waiting };
@@ -161,11 +161,14 @@ class Opening {
     return { deps: { ...own, known, mayCreate, build: system.build }, kekSet };
   }
 
-  private loadProgress(path: string): void {
-    const { progress, disk, alarm } = this.system;
+  private loadProgress(known: { progressPath: string; activityPath: string }): void {
+    const { progress, activityFile, clock, disk, alarm } = this.system;
     const failed = (error: Error): void => alarm("progress-unrecorded", error);
     this.closers.push(() => progress.close());
-    progress.load({ disk, path, bootId: bootId(disk), failed });
+    this.closers.push(() => activityFile.close());
+    const place = { disk, bootId: bootId(disk), failed };
+    progress.load({ ...place, path: known.progressPath });
+    activityFile.load({ ...place, path: known.activityPath }, Math.floor(clock.nowMs()));
   }
 
   async open(given: NodeDeps): Promise<StrongroomNode> {

@@ -8,7 +8,7 @@ import { probeKeyringCall } from "../cluster/doctor/examination.ts";
 import { groupUserCalls } from "../cluster/group-users.ts";
 import { keyCalls } from "../cluster/key-forwarding.ts";
 import { registerWriterCall } from "../cluster/storage-registration.ts";
-import { changeUsersCall, leaveCall } from "../cluster/view.ts";
+import { leaveCall } from "../cluster/view.ts";
 import { rewriteCall } from "../key-management/erasure/node-steps.ts";
 import { erasureCalls } from "../key-management/erasure/operations.ts";
 import { gateCalls } from "../key-management/gate.ts";
@@ -16,6 +16,7 @@ import { proofCall } from "../key-management/members.ts";
 import { KeyRequests } from "../key-management/requests.ts";
 import type { Replica } from "../replica/replica.ts";
 import { searchCalls } from "../replica/search/groups/calls.ts";
+import { changeUsersCall } from "../replica/shared/replicated-users.ts";
 import { statusCall } from "../replica/status.ts";
 
 const replicaCalls = [

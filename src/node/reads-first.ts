@@ -11,6 +11,7 @@ import type { Membership } from "../cluster/membership.ts";
 import { listedErasures } from "../key-management/erasure/backups.ts";
 import { startKeyMaintenance } from "../key-management/maintenance.ts";
 import { RedisReplicaService } from "../redis-replicas/service.ts";
+import { expectedResidentBytes } from "../replica/api/memory-budget.ts";
 import type { Replica } from "../replica/replica.ts";
 import { prepareScripts } from "../replica/scripts.ts";
 import type { Close } from "./checks.ts";
@@ -19,14 +20,15 @@ const pauseMs = 200;
 /** Interval between the ticks of a serving node, in milliseconds. */
 const tickMs = 100;
 /**
- * CPU time after which a serving node is considered stuck in a read. It equals several work
- * budgets.
+ * CPU time after which a serving node is considered stuck outside of a log entry. It equals
+ * several work budgets.
  */
 const turnCpuMsMax = 60_000;
 
 /** Starts the periodic work of a serving node. @returns a function that stops it. */
 export function beginServing(replica: Replica, membership: Membership | null): Close {
-  const { destination, watchdog } = replica.node;
+  const { destination, watchdog, activityFile, settings } = replica.node;
+  activityFile.open(watchdog, () => expectedResidentBytes(settings));
   // A member has been serving since it began to follow the log.
   if (membership === null) replica.role.serve();
   const erasures = (): Buffer[] => listedErasures(replica);

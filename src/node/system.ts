@@ -18,6 +18,8 @@ import type { ObjectStore } from "../platform/objects/objects.ts";
 import { systemClock } from "../platform/process/clock.ts";
 import { memoryBytes } from "../platform/process/memory.ts";
 import { systemScheduler } from "../platform/process/scheduler.ts";
+import { Activity } from "../replica/api/activity.ts";
+import { ActivityFile } from "../replica/api/activity-file.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
 import { Observers } from "../replica/api/observers.ts";
 import type { ClusterParts } from "../replica/api/peer-api.ts";
@@ -77,6 +79,7 @@ export function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
   const alarmCounts = new AlarmCounts(audit, deps.alarm);
   const disk = deps.disk ?? new NodeDisk();
   const observers = new Observers(alarmCounts.alarm);
+  const activity = new Activity();
   const skipping = {
     index: options.skipEntry ?? 0,
     clear(): void {
@@ -109,6 +112,8 @@ export function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
     checksKeks: deps.checksKeks ?? true,
     skipping,
     progress: new ProgressFile(),
+    activity,
+    activityFile: new ActivityFile(activity),
     watchdog: deps.watchdog ?? null,
     replaying: deps.replaying ?? (() => {}),
     shutdown: deps.shutdown ?? (() => Promise.resolve()),

@@ -5,6 +5,7 @@
  */
 import { readAt } from "../backup/read/rdb.ts";
 import type { StrongroomError } from "../base/errors.ts";
+import { nameTag, workKind } from "../replica/api/activity.ts";
 import { RecordLoader } from "../replica/records/record-loader.ts";
 import type { Replica } from "../replica/replica.ts";
 import { encodeRequest } from "../resp/requests.ts";
@@ -52,7 +53,9 @@ export class Recording {
     this.slots = engine.slots.table?.slice() ?? null;
     this.out = new CommandWriter(node.random.public(16).toString("hex"));
     this.changes = new ChangeCollector(databases, this.slots, this.out);
-    this.unwatch = replica.afterEntry(() => this.appendChanges());
+    this.unwatch = replica.afterEntry(() =>
+      node.activity.run(workKind.job, nameTag("redis-replicas"), () => this.appendChanges()),
+    );
     this.pingedMs = node.clock.monotonicMs();
     const loader = new RecordLoader(store, keys, node.alarm);
     store.compactor.watchExpired((physical, at) => this.noteDiscarded(loader, physical, at));

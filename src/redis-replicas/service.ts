@@ -119,6 +119,8 @@ export class RedisReplicaService implements RedisReplicas {
   private get obstacle(): StrongroomError | null {
     const { state, engine } = this.replica;
     if (this.mode === "off") return new StrongroomError("REDIS_REPLICAS_OFF");
+    if (this.replica.jobs.isSuspended("redis-replicas"))
+      return new StrongroomError("JOB_SUSPENDED", "redis-replicas");
     if (!state.isRunning) return interrupted("the node has halted or is stopping");
     const { isMigrating } = new SlotState(engine.slots.rows);
     return isMigrating ? interrupted("slots are being migrated") : null;

@@ -19,6 +19,7 @@ import type { AccessPolicy } from "../state/keyspace/resident/access.ts";
 import type { StateMachine } from "../state/machine/machine.ts";
 import type { ReplicatedLog } from "../storage/log/log.ts";
 import type { Store } from "../storage/store/store.ts";
+import { type Activity, type CommandIdentity, workKind } from "./api/activity.ts";
 import type { NodeStatus } from "./api/api.ts";
 import type { DiskWait } from "./api/disk-wait.ts";
 import type {
@@ -30,6 +31,7 @@ import type {
   EngineObserver,
   EngineSettings,
   QueuedCommand,
+  Requester,
   SaveStatus,
   ScriptStats,
   WatchToken,
@@ -55,7 +57,6 @@ import type { NodeKeyCatalog } from "./records/key-catalog.ts";
 import type { RecordLoader } from "./records/record-loader.ts";
 import { BlockedClients } from "./reply/blocked-clients.ts";
 import { KeyEventQueue } from "./reply/key-events.ts";
-import type { CommandBlocks } from "./shared/command-blocks.ts";
 import { GroupSlots, type InitialSlots } from "./shared/group-slots.ts";
 import { ReplicatedUsers } from "./shared/replicated-users.ts";
 import { ReplicatedSettings } from "./shared/shared-settings.ts";
@@ -73,11 +74,12 @@ const turnUnitsMax = 20_000_000;
  */
 const keptShare = 5 / 4;
 
+const transaction: CommandIdentity = { name: "exec", code: transactionCode };
+
 interface EngineDeps extends AdmissionDeps, ReadRunnerDeps {
   readonly machine: StateMachine;
   readonly proposer: Proposer;
   readonly flusher: Flusher;
-  readonly blocks: CommandBlocks;
   readonly log: ReplicatedLog;
   readonly store: Store;
   readonly source: RecordLoader;
@@ -104,6 +106,7 @@ export class GroupEngine implements Engine {
   readonly slots: GroupSlots;
   readonly probe: CommandProbe;
   readonly observers: Observers;
+  readonly activity: Activity;
   readonly keyEvents: KeyEventQueue;
   readonly blocked: BlockedClients;
   private readonly deps: EngineDeps;
@@ -134,6 +137,7 @@ export class GroupEngine implements Engine {
     );
     this.probe = deps.probe;
     this.observers = deps.observers;
+    this.activity = deps.activity;
     this.blocked = new BlockedClients(deps.proposer);
     this.keyEvents = new KeyEventQueue(deps.machine.databases, deps.observers);
     this.keyEvents.bytesMax = this.memoryLimits.temporaryMax;
@@ -212,6 +216,22 @@ export class GroupEngine implements Engine {
     db: number,
     args: Args,
     user: string | null = null,
+    wait?: DiskWait,
+  ): void {
+    const outer = this.activity.enterCommand(workKind.dryRun, spec, client.userName);
+    try {
+      this.writeOne(client, spec, db, args, user, wait);
+    } finally {
+      this.activity.leave(outer);
+    }
+  }
+
+  private writeOne(
+    client: Client,
+    spec: CommandSpec,
+    db: number,
+    args: Args,
+    user: string | null,
     wait?: DiskWait,
   ): void {
     admitWrite(this.deps, spec, args);
@@ -320,8 +340,22 @@ export class GroupEngine implements Engine {
     return this.deps.state.haltedBy === null;
   }
 
-  changesNothing(spec: CommandSpec, db: number, args: Args, wait?: DiskWait): boolean {
-    return spec.changesNothing !== undefined && this.reads.changesNothing(spec, db, args, wait);
+  blockOf(command: CommandIdentity, userName: string): string | null {
+    // A halted node may be unable to read the blocks, and must still answer INFO.
+    const refusal = this.proposes ? this.deps.blocks.refusalFor(command, userName) : null;
+    return refusal === null ? null : `ERR ${refusal.explain()}`;
+  }
+
+  changesNothing(
+    client: Requester,
+    spec: CommandSpec,
+    db: number,
+    args: Args,
+    wait?: DiskWait,
+  ): boolean {
+    return (
+      spec.changesNothing !== undefined && this.reads.changesNothing(client, spec, db, args, wait)
+    );
   }
 
   read(
@@ -337,13 +371,14 @@ export class GroupEngine implements Engine {
   }
 
   prepareRead(
+    client: Requester,
     spec: CommandSpec,
     db: number,
     args: Args,
     user: string | null,
     wait: DiskWait,
   ): void {
-    this.reads.prepare(spec, db, args, user, wait);
+    this.reads.prepare(client, spec, db, args, user, wait);
   }
 
   prefetch(
@@ -437,8 +472,16 @@ export class GroupEngine implements Engine {
     wait?: DiskWait,
   ): void {
     const tokens = watches as readonly Token[];
-    if (commands.some(({ spec }) => isWrite(spec))) this.writeMany(client, commands, tokens, wait);
-    else this.reads.exec(client, commands, tokens, wait);
+    if (!commands.some(({ spec }) => isWrite(spec))) {
+      this.reads.exec(client, commands, tokens, wait);
+      return;
+    }
+    const outer = this.activity.enterCommand(workKind.dryRun, transaction, client.userName);
+    try {
+      this.writeMany(client, commands, tokens, wait);
+    } finally {
+      this.activity.leave(outer);
+    }
   }
 
   /** The equivalent of `write` for a transaction. */
@@ -453,7 +496,7 @@ export class GroupEngine implements Engine {
     if (this.deps.blocks.mayBlock)
       for (const code of [transactionCode, ...commands.map(({ spec }) => spec?.code ?? 0)])
         refuseBlocked(this.deps.blocks, code, client, transactionRefused);
-    if (wait !== undefined && !this.reads.hasRecords(commands, [], wait)) return;
+    if (wait !== undefined && !this.reads.hasRecords(client, commands, [], wait)) return;
     if (this.proposes) {
       if (commands.some(({ spec }) => spec?.runsScripts))
         this.beginScripts(commands[0]?.user ?? null);

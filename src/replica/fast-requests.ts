@@ -13,6 +13,7 @@ import type { FastPath } from "../state/machine/fast-path/fast-path.ts";
 import type { ScannedCommands } from "../state/machine/fast-path/scanned.ts";
 import type { StateMachine } from "../state/machine/machine.ts";
 import type { ReplicatedLog } from "../storage/log/log.ts";
+import { type Activity, workKind } from "./api/activity.ts";
 import type { Client, FastOutput, FastPathApi } from "./api/engine-api.ts";
 import type { AdmissionDeps } from "./prepare/admission.ts";
 import type { WritePreloader } from "./prepare/preload.ts";
@@ -23,6 +24,7 @@ interface FastRequestsDeps extends AdmissionDeps {
   readonly machine: StateMachine;
   readonly proposer: Proposer;
   readonly blocks: CommandBlocks;
+  readonly activity: Activity;
   readonly log: ReplicatedLog;
   readonly search: { readonly restrictsWrites: boolean };
 }
@@ -64,17 +66,21 @@ export class FastRequests implements FastPathApi, EncodedWrites {
 
   read(client: Client, db: number, from: number, to: number, output: FastOutput): number {
     const { path, scanned, reads } = this;
-    const { log } = this.deps;
-    if (!log.mayRead) return 0;
+    const { log, blocks, activity } = this.deps;
+    if (!log.mayRead || blocks.mayBlock) return 0;
     let end = to;
     // A write that changes nothing must still be refused where any other write would be.
     if (!this.acceptsWrites) for (end = from; end < to && scanned.isRead(end); ) end++;
     const { execution } = this.deps.machine.databases;
+    // The first command stands for the batch. After a block, the ordinary path tells them apart.
+    const { spec } = fastCommands[scanned.kindOf(from)];
+    const outerWork = activity.enterCommand(workKind.read, spec, client.userName);
     const outer = execution.enter("read", reads.readTime);
     let done: number;
     try {
       done = path.read(db, from, end, output.resp3, client.session?.noTouch === true);
     } finally {
+      activity.leave(outerWork);
       execution.leave(outer);
     }
     if (done === 0) return 0;

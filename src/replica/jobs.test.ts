@@ -7,6 +7,8 @@ import { openTestNode } from "../node/testing/harness.ts";
 import { ManualTime } from "../platform/testing/manual-time.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { CommandError } from "../state/keyspace/errors.ts";
+import { Activity } from "./api/activity.ts";
+import { ActivityFile } from "./api/activity-file.ts";
 import { StateHolder } from "./api/replica-state.ts";
 import { ReplicaJobs } from "./jobs.ts";
 import type { Replica } from "./replica.ts";
@@ -14,7 +16,9 @@ import type { Replica } from "./replica.ts";
 test("jobs: each job is aborted exactly when its state ends", async () => {
   const time = new ManualTime();
   const state = new StateHolder();
-  const jobs = new ReplicaJobs({ clock: time.clock, alarm: () => {} }, state);
+  const activity = new Activity();
+  const activityFile = new ActivityFile(activity);
+  const jobs = new ReplicaJobs({ clock: time.clock, alarm() {}, activity, activityFile }, state);
   const running = new Set<string>();
   const run = (name: string) => (signal: AbortSignal) => {
     running.add(name);

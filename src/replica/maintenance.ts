@@ -163,12 +163,12 @@ export class Maintenance {
   /** Repeats active expiry until a step finds only a few keys. */
   private expire(nowMs: number): void {
     const { expiry } = this;
-    const { guard, node, proposer, state } = this.replica;
+    const { guard, node, proposer, state, jobs } = this.replica;
     const begin = guard.monotonicMs();
     const isBlocked = this.blocks.refusalOf(expireCode) ?? this.blocks.refusalOf(expireFieldsCode);
     if (node.observers.pauseExpiry || isBlocked !== null) expiry.busy = false;
     // Keys that have already been proposed would be found again.
-    else if (proposer.expiring === 0) expiry.step(nowMs);
+    else if (proposer.expiring === 0) jobs.step("active-expiry", () => expiry.step(nowMs));
     const ms = guard.monotonicMs() - begin;
     node.probe.measured("expire-cycle", ms);
     if (!expiry.busy) return;

@@ -20,6 +20,8 @@ import type { Primitives } from "../platform/crypto/primitives.ts";
 import type { ObjectStore } from "../platform/objects/objects.ts";
 import type { EntriesNative } from "../state/keyspace/resident/ports.ts";
 import type { ScriptRuntime } from "../state/lua/runtime.ts";
+import type { Activity } from "./api/activity.ts";
+import type { ActivityFile } from "./api/activity-file.ts";
 import type { NodeOptions } from "./api/api.ts";
 import type { Observers } from "./api/observers.ts";
 import type { ClusterParts, NodeTrust } from "./api/peer-api.ts";
@@ -72,6 +74,9 @@ export interface NodeSystem {
   readonly skipping: { readonly index: number; clear(): void };
   /** Records the node's position in the log for the next start. */
   readonly progress: ProgressFile;
+  readonly activity: Activity;
+  /** Records `activity` for the next start, and has the crashes of earlier processes. */
+  readonly activityFile: ActivityFile;
   /** Null if the node must not terminate the process. */
   readonly watchdog: Watchdog | null;
   /** Called during startup, before each log entry is applied. */

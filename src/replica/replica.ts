@@ -38,6 +38,7 @@ import { ControlExecutor } from "./apply/control-executor.ts";
 import { EntryGuard } from "./apply/entry-guard.ts";
 import { ApplyHooks } from "./apply-hooks.ts";
 import { CacheWarmup } from "./cache-warmup.ts";
+import { addCrashReports } from "./crash-reports.ts";
 import { describeFailure } from "./dropped-entries.ts";
 import { GroupEngine } from "./engine.ts";
 import { MemoryLimit } from "./eviction/memory-limit.ts";
@@ -159,7 +160,8 @@ export class Replica implements ReplicaParts {
     log.onWriteError = (error) => this.applier.logFailed(error);
     this.guard = this.makeClockGuard();
     this.proposer = this.makeProposer();
-    this.blocks = new CommandBlocks(databases.users, this.proposer, () => clock.nowMs());
+    this.blocks = new CommandBlocks(databases.users, this.proposer, node);
+    addCrashReports(this, this.blocks);
     this.space = this.makeSpace();
     this.erasures = new ErasureRows(databases.erasures, this.proposer);
     this.sharedSpace = new SharedSpace(deps.cluster, this.proposer, node.observers);
@@ -289,6 +291,7 @@ export class Replica implements ReplicaParts {
     const { progress, watchdog, macs, clock, scheduler, stopping, alarm } = this.node;
     return new EntryGuard({
       progress,
+      activity: this.node.activity,
       watchdog,
       state: this.control,
       verify: verifierOf(macs),
@@ -355,7 +358,9 @@ export class Replica implements ReplicaParts {
     const data = { databases, store, source, catalog, machine, state };
     const system = { jobs, settings, scheduler, alarm, kernels, clock: this.guard.steady };
     const cluster = { peers, primitives, groups: this.node.cluster?.groups ?? null };
-    return new SearchService({ ...data, ...system, ...cluster }, () => this.engine);
+    const { options, activity, activityFile } = this.node;
+    const safety = { options, activity, activityFile, blocks: this.blocks };
+    return new SearchService({ ...data, ...system, ...cluster, ...safety }, () => this.engine);
   }
 
   get hasQueues(): boolean {
@@ -386,6 +391,7 @@ export class Replica implements ReplicaParts {
       search: this.search,
       clock: this.guard.steady,
       watchdog: this.node.watchdog,
+      activity: this.node.activity,
       defer: afterTick,
       settings,
       notePosition: () => this.notePosition(),

@@ -11,7 +11,7 @@ test("engine: PFCOUNT changes the value once, and a crash keeps the change", asy
   const node = await openTestNode(disk);
   const { engine } = node.node;
   const changesNothing = (...keys: string[]): boolean =>
-    engine.changesNothing(pfcount, 0, Args.of(...keys));
+    engine.changesNothing({}, pfcount, 0, Args.of(...keys));
   await node.run("pfadd", "h", "a", "b");
   await node.run("set", "s", "x");
   expect([changesNothing("h"), changesNothing("none"), changesNothing("h", "none")]).toEqual([

@@ -6,8 +6,7 @@ import { expect, test } from "vitest";
 import { sized } from "../../src/platform/testing/sized.ts";
 import { until } from "../../src/platform/testing/wait.ts";
 import { EtcdCluster } from "../support/etcd.ts";
-import { freePort } from "../support/server.ts";
-import { allCases, requests, restartsMax, TestBuild } from "./requests.ts";
+import { allCases, requests, restartsMax, startThree, type TestBuild } from "./requests.ts";
 
 const someCases: typeof allCases = [["segfault", "transaction"]];
 
@@ -19,18 +18,8 @@ async function leaderOf(nodes: readonly TestBuild[]): Promise<TestBuild> {
 
 test.each(sized(someCases, allCases))("%s in a %s heals unattended", async (fault, place) => {
   const etcd = await EtcdCluster.start();
-  const first = new TestBuild();
-  const nodes = [first, new TestBuild(first.kek), new TestBuild(first.kek)];
-  const join = async (node: TestBuild): Promise<TestBuild> =>
-    node.startWith(
-      "--etcd",
-      etcd.endpoints[0],
-      "--peer-port",
-      `${await freePort()}`,
-      "--founders",
-      "3",
-    );
-  await Promise.all(nodes.map(join));
+  const nodes = await startThree(etcd);
+  const [first] = nodes;
   await first.eventually("SET", "kept", "1");
   expect(await requests[place].send(await leaderOf(nodes), fault)).toBe(false);
   const isDropped = ({ output }: TestBuild): boolean => output.includes('"entry-dropped"');

@@ -4,6 +4,7 @@
  */
 import { join } from "node:path";
 import { pause, until } from "../../src/platform/testing/wait.ts";
+import type { EtcdCluster } from "../support/etcd.ts";
 import { sqsAt } from "../support/queues.ts";
 import { Client, type Reply } from "../support/resp.ts";
 import { freePort, root, Server } from "../support/server.ts";
@@ -51,6 +52,21 @@ export class TestBuild extends Server {
       }
     }
   }
+}
+
+export async function startThree(etcd: EtcdCluster): Promise<TestBuild[]> {
+  const first = new TestBuild();
+  const nodes = [first, new TestBuild(first.kek), new TestBuild(first.kek)];
+  const join = async (node: TestBuild): Promise<TestBuild> =>
+    node.startWith(
+      "--etcd",
+      etcd.endpoints[0],
+      "--peer-port",
+      `${await freePort()}`,
+      "--founders",
+      "3",
+    );
+  return Promise.all(nodes.map(join));
 }
 
 export const isAnswered = (reply: Promise<unknown>): Promise<boolean> =>

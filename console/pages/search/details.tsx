@@ -38,6 +38,12 @@ function Problems({ info }: { info: IndexInfo }) {
           node will build it again.
         </Banner>
       )}
+      {state === "suspended" && (
+        <Banner tone="bad" title="The node suspended this index, so its queries fail.">
+          No document was lost. The error of a query gives the reason, and says how to drop or
+          resume the index.
+        </Banner>
+      )}
       {failures > 0 && (
         <Banner tone="warn" title={`${plural(failures, "document")} cannot be indexed.`}>
           Queries do not find such a document until it is corrected.

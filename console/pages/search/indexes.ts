@@ -20,7 +20,7 @@ export interface IndexInfo {
   readonly prefixes: readonly Bytes[];
   readonly filter: Bytes | null;
   readonly fields: readonly IndexField[];
-  readonly state: "ready" | "building" | "discarded";
+  readonly state: "ready" | "building" | "discarded" | "suspended";
   /** The completed fraction of the build. */
   readonly progress: number;
   readonly documents: number;
@@ -51,7 +51,8 @@ function infoOf(reply: Reply): IndexInfo | string {
   const number = (name: string): number => Number(info.get(name)?.text);
   const definition = section("index_definition");
   const errors = section("Index Errors");
-  const isDiscarded = errors.get("background indexing status")?.text !== "OK";
+  const status = errors.get("background indexing status")?.text;
+  const failure = status === "suspended" ? status : "discarded";
   const key = errors.get("last indexing error key")?.text ?? "";
   const reason = errors.get("last indexing error")?.text ?? "N/A";
   return {
@@ -59,7 +60,7 @@ function infoOf(reply: Reply): IndexInfo | string {
     prefixes: definition.get("prefixes")?.items.map(({ text }) => text) ?? [],
     filter: definition.get("filter")?.text ?? null,
     fields: info.get("attributes")?.items.map(fieldOf) ?? [],
-    state: isDiscarded ? "discarded" : number("indexing") === 1 ? "building" : "ready",
+    state: status !== "OK" ? failure : number("indexing") === 1 ? "building" : "ready",
     progress: number("percent_indexed"),
     documents: number("num_docs"),
     memoryBytes: number("total_index_memory_sz_mb") * 2 ** 20,

@@ -106,8 +106,16 @@ export const nodeErrors = {
     what: "this command is blocked for this user, because it has crashed the node repeatedly",
     kept: "the command was not executed",
     todo:
-      "find the request in the `entry-dropped` alarm and fix it; then wait for the block to " +
-      "expire, or ask an administrator to run ACL UNBLOCK",
+      "find the request in the `entry-dropped` or `work-crashed` alarm and fix it; then wait for " +
+      "the block to expire, or ask an administrator to run ACL UNBLOCK",
+  },
+  JOB_SUSPENDED: {
+    retryable: false,
+    what: "this node has suspended a background job, because it has crashed the node twice",
+    kept: "the node serves its data, but a backup or an erasure that needs the job does not finish",
+    todo:
+      "find the cause in the `work-crashed` alarm, and add memory or upgrade the node; then " +
+      "resume the job with ACL UNBLOCK",
   },
   NODE_STOPPING: {
     retryable: true,

@@ -17,6 +17,20 @@ export const searchErrors = {
     kept: "the documents and the definition of the index are safe",
     todo: "raise `search-bytes-max` or drop an index; the node then builds the index again",
   },
+  SEARCH_INDEX_SUSPENDED: {
+    retryable: false,
+    what: "this node has suspended a search index",
+    kept: "the documents and the definition of the index are safe, and writes continue",
+    todo:
+      "FT.INFO shows whether an index is suspended; drop it with FT.DROPINDEX, or remove the " +
+      "cause and resume it with ACL UNBLOCK",
+  },
+  SEARCH_INDEXING_OFF: {
+    retryable: false,
+    what: "this node builds no search indexes, because it runs with `--search-indexing off`",
+    kept: "the documents and the definitions of the indexes are safe, and writes continue",
+    todo: "drop any harmful index with FT.DROPINDEX, and restart the node without that option",
+  },
   SEARCH_MEMORY_FULL: {
     retryable: false,
     what: "the search indexes and their cursors are close to `search-bytes-max`",

@@ -39,6 +39,7 @@ export const alarmMessages: Readonly<Record<string, string>> = {
   "history-forked":
     "the node has data that is missing from the cluster's history; it is keeping the data and " +
     "waiting",
+  "job-suspended": "a background job has crashed the node twice, and does not run on this node",
   "kek-broken": "a configured KEK cannot be used",
   "kek-not-configured": "a KEK that wraps data keys is not configured",
   "kek-unavailable": "a KEK is not responding; the node will retry",
@@ -59,7 +60,7 @@ export const alarmMessages: Readonly<Record<string, string>> = {
   "position-unrecorded":
     "the state directory cannot be updated, so a rollback of the newest writes would go unnoticed",
   "progress-unrecorded":
-    "the progress file cannot be written, so the node cannot drop a request that crashes it",
+    "the progress or activity file is unusable, so the node cannot stop work that crashes it",
   "record-damaged": "a stored record is corrupted",
   "recovery-needed":
     "the cluster's log is lost or closed; the node is waiting for `cluster recover`",
@@ -74,6 +75,7 @@ export const alarmMessages: Readonly<Record<string, string>> = {
   "rewrite-failed": "a rewrite cannot remove the last files of its key; the node will retry",
   "rotation-failed": "a key rotation failed",
   "search-index-discarded": "a search index was discarded on this node, and its queries now fail",
+  "search-index-suspended": "a search index is suspended on this node, and its queries fail",
   "search-indexing-failed": "documents cannot be read for a search index; the node will retry",
   "segment-set-aside": "a store segment cannot be compacted because it is corrupted or unreadable",
   "sidecar-passed-over": "encryption/keys.json cannot be used; rebuilding it from the store",
@@ -81,4 +83,5 @@ export const alarmMessages: Readonly<Record<string, string>> = {
   "snapshot-received": "received a snapshot from another node",
   "snapshot-waits": "the node needs a snapshot, but no other node can send one right now",
   "users-differ": "the groups have different ACL users",
+  "work-crashed": "the node has restarted after a crash outside of a log entry; its data is safe",
 };

@@ -46,6 +46,7 @@ const shared = [
   "search-default-dialect",
   "search-timeout",
   "search-timeout-max",
+  "search-indexing",
   "segment-bytes",
   "skip-entry",
   "state-dir",

@@ -388,6 +388,12 @@ export const settingTable = {
     defaultText: "a quarter of the memory",
     help: "memory for search indexes and their cursors",
   },
+  "search-indexing": {
+    kind: "choice",
+    choices: ["on", "off"],
+    default: "on",
+    help: "with off, start without building any search index; queries then fail",
+  },
   "search-timeout": {
     kind: "count",
     min: 1,

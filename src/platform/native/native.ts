@@ -332,11 +332,13 @@ export interface NativeAddon extends NativeIo, NativeHeap, NativeSocketCalls, En
   mapFile(fd: number, length: number): ArrayBuffer | undefined;
   /** Terminates the process immediately, from any thread (_exit(2)). */
   exitProcess(status: number): never;
+  /** Makes a crash write the number of its signal to this byte. `fd` must never be closed. */
+  markFatalSignals(fd: number, position: number): void;
   /** Returns the address of the first byte, modulo 4096. */
   pageOffset(bytes: Uint8Array): number;
 }
 
-const version = 22;
+const version = 23;
 
 /** "-musl" if this process uses the C library of Alpine Linux, which needs its own build. */
 function librarySuffix(): string {

@@ -82,3 +82,8 @@ export function memoryLimit(
 export function memoryBytes(disk: Files): number {
   return Math.min(totalmem(), memoryLimit(disk));
 }
+
+/** The number of processes that the kernel has killed for lack of memory since boot, or 0. */
+export function outOfMemoryKills(disk: Files): number {
+  return Number(/^oom_kill (\d+)$/m.exec(textOf(disk, "/proc/vmstat"))?.[1] ?? 0);
+}

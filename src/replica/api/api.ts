@@ -64,6 +64,8 @@ export interface NodeOptions extends BucketOptions {
   readonly searchTimeout?: number;
   /** The highest TIMEOUT that a query can request, in milliseconds. Default: 1000. */
   readonly searchTimeoutMax?: number;
+  /** With `off`, the node builds no search index, and queries fail. Default: `on`. */
+  readonly searchIndexing?: "on" | "off";
   /** The dialect of a query without DIALECT, from 1 (the default) to 3. */
   readonly searchDefaultDialect?: number;
   /**
@@ -214,6 +216,7 @@ export interface SearchMetrics {
   readonly ready: number;
   readonly building: number;
   readonly discarded: number;
+  readonly suspended: number;
   readonly documents: number;
   /** Documents that cannot be indexed, for example because a value has the wrong type. */
   readonly failures: number;

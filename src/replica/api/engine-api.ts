@@ -26,6 +26,7 @@ import type { ScriptRuntime } from "../../state/lua/runtime.ts";
 import type { ScannedCommands } from "../../state/machine/fast-path/scanned.ts";
 import type { ScriptDenial } from "../../state/machine/script-permissions.ts";
 import type { ReplicatedLog } from "../../storage/log/log.ts";
+import type { Activity, CommandIdentity } from "./activity.ts";
 import type { NodeStatus } from "./api.ts";
 import type { DiskWait } from "./disk-wait.ts";
 import type { RedisReplicas } from "./redis-replicas-api.ts";
@@ -47,8 +48,8 @@ export interface Client {
   /** With `noTouch`, the client's reads do not count as key accesses, except for TOUCH. */
   readonly session?: { readonly noTouch: boolean };
   /**
-   * Name of the ACL user to whom a failure is attributed if a write makes its entry fail. Absent
-   * for the node itself.
+   * Name of the ACL user to whom a hang or a crash in one of its commands is attributed. Absent for
+   * the node itself.
    */
   readonly userName?: string | undefined;
   /**
@@ -417,7 +418,13 @@ export interface CommandEngine {
   ): void;
 
   /** True if a client without pending writes may run this write with `read` now. */
-  changesNothing(spec: CommandSpec, db: number, args: Args, wait?: DiskWait): boolean;
+  changesNothing(
+    client: Requester,
+    spec: CommandSpec,
+    db: number,
+    args: Args,
+    wait?: DiskWait,
+  ): boolean;
 
   /**
    * Runs a read immediately and writes its reply to `reply`. May be called from `completed()`.
@@ -436,7 +443,14 @@ export interface CommandEngine {
   ): void;
 
   /** Prefetches the records of a read that will run where it cannot wait. See `DiskWait`. */
-  prepareRead(spec: CommandSpec, db: number, args: Args, user: string | null, wait: DiskWait): void;
+  prepareRead(
+    client: Requester,
+    spec: CommandSpec,
+    db: number,
+    args: Args,
+    user: string | null,
+    wait: DiskWait,
+  ): void;
 
   /**
    * Announces GETs, so that the engine can fetch their keys together. This is only a hint. Key n is
@@ -498,6 +512,10 @@ export interface CommandEngine {
    * back in one event loop iteration, or in one log entry, although none of them is stuck.
    */
   noteProgress(): void;
+  /** The engine names its own work here, and a front end names the rest. All engines share it. */
+  readonly activity: Activity;
+  /** The error reply if this command has crashed nodes and is blocked for the user, or null. */
+  blockOf(command: CommandIdentity, userName: string): string | null;
   /**
    * Reports events to the observer, including events of later engines. @returns a function that
    * detaches it.
@@ -571,3 +589,5 @@ interface EngineControl {
 }
 
 export type Engine = CommandEngine & EngineControl;
+
+export type Requester = Pick<Client, "userName">;

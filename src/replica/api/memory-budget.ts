@@ -49,6 +49,11 @@ export function usualResidentBytes(cacheBytes: number, largestValueBytes: number
   return largestValueBytes < valueBytesMax ? cacheBytes + spareBytes : Number.POSITIVE_INFINITY;
 }
 
+/** The process size that the settings account for. */
+export function expectedResidentBytes(settings: { cacheBytes: number; searchBytesMax: number }) {
+  return settings.cacheBytes + settings.searchBytesMax + spareBytes;
+}
+
 /** Returns the reason why a cache of this size does not fit into memory, or null if it fits. */
 export function cacheProblem(cacheBytes: number, memoryBytes: number): string | null {
   const needed = cacheBytes + runtimeBytes;

@@ -15,6 +15,7 @@ import { set } from "../../state/commands/strings/set.ts";
 import { widestLimits } from "../../state/keyspace/memory-limits.ts";
 import { Rig } from "../../state/machine/testing/rig.ts";
 import type { AppendDone, LogEntry, ReplicatedLog } from "../../storage/log/log.ts";
+import { Activity } from "../api/activity.ts";
 import type { Client } from "../api/engine-api.ts";
 import { StateHolder } from "../api/replica-state.ts";
 import { CommandProbe } from "../counters/latency-probe.ts";
@@ -89,6 +90,7 @@ function member(shared: SharedLog, isShared = false) {
     state,
     budget: machine.budget,
     fastPath: null,
+    activity: new Activity(),
     watchdog: null,
     cluster: null,
   };

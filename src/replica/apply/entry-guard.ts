@@ -21,6 +21,7 @@ import { budgetMax } from "../../state/keyspace/budget.ts";
 import type { EntryBudget } from "../../state/machine/entry-budget.ts";
 import type { ClusterLog } from "../../storage/log/cluster-log.ts";
 import type { LogEntry } from "../../storage/log/log.ts";
+import type { Activity } from "../api/activity.ts";
 import type { CommittedEntry, LoggedEntry } from "../propose/logged-entry.ts";
 import type { Cause, Failure, ProgressFile } from "./progress-file.ts";
 import { verdictOn } from "./verdict.ts";
@@ -54,6 +55,7 @@ type Decision = "apply" | "omit" | "read-on";
 
 export interface EntryGuardDeps {
   readonly progress: ProgressFile;
+  readonly activity: Activity;
   /** Null if the process must not be terminated, as in a library. */
   readonly watchdog: Watchdog | null;
   readonly state: ControlState;
@@ -105,6 +107,8 @@ export class EntryGuard {
   /** The last previously failed entry that was reached, and the time at which it was reached. */
   private suspect = { index: 0, sinceMs: 0 };
   private isRetry = false;
+  /** The work inside which the current entry is applied. */
+  private outer = 0;
 
   constructor(deps: EntryGuardDeps) {
     this.deps = deps;
@@ -230,6 +234,7 @@ export class EntryGuard {
     // If the addon was at fault, the entry will succeed without it.
     if (fastPath !== null) fastPath.isSuspended = failure !== undefined;
     progress.begin(session, index);
+    this.outer = this.deps.activity.enterEntry();
     const cpuMsMax = Math.max(entryCpuMsMin, (entryCpuMsMax * units) / budgetMax);
     watchdog?.beginEntry(index, factor * cpuMsMax, progress.mark);
   }
@@ -237,13 +242,15 @@ export class EntryGuard {
   /** Marks the entry as complete. Its replies must not be sent before this call. */
   finish(): void {
     this.deps.watchdog?.endEntry();
+    this.deps.activity.leave(this.outer);
     this.deps.progress.finish();
   }
 
   /** Records that the entry has thrown an exception, and chooses the `remedy`. */
   trip(error: unknown): void {
-    const { progress, watchdog, alarm, describe } = this.deps;
+    const { progress, watchdog, alarm, describe, activity } = this.deps;
     watchdog?.endEntry();
+    activity.leave(this.outer);
     if (isStrongroomError(error, ...ofNewerVersion)) {
       progress.finish();
       return;

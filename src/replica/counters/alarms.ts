@@ -40,6 +40,7 @@ export const alarmEvents = [
   "founding-waits",
   "halted",
   "history-forked",
+  "job-suspended",
   "kek-broken",
   "kek-not-configured",
   "kek-unavailable",
@@ -69,6 +70,7 @@ export const alarmEvents = [
   "rewrite-failed",
   "rotation-failed",
   "search-index-discarded",
+  "search-index-suspended",
   "search-indexing-failed",
   "segment-set-aside",
   "sidecar-passed-over",
@@ -76,6 +78,7 @@ export const alarmEvents = [
   "snapshot-received",
   "snapshot-waits",
   "users-differ",
+  "work-crashed",
 ] as const;
 
 /** Alarms that the audit log also records. */

@@ -23,16 +23,18 @@ import type { ScriptRuntime } from "../../state/lua/runtime.ts";
 import { discardReply } from "../../state/machine/discard.ts";
 import type { StateMachine } from "../../state/machine/machine.ts";
 import { ScriptPermissions } from "../../state/machine/script-permissions.ts";
+import { type Activity, workKind } from "../api/activity.ts";
 import type { DiskWait } from "../api/disk-wait.ts";
-import type { Client, QueuedCommand, WatchToken } from "../api/engine-api.ts";
+import type { Client, QueuedCommand, Requester, WatchToken } from "../api/engine-api.ts";
 import type { Observers } from "../api/observers.ts";
 import type { CommandProbe } from "../counters/latency-probe.ts";
-import { type AdmissionDeps, halted, readError } from "../prepare/admission.ts";
+import { type AdmissionDeps, commandErrorOf, halted, readError } from "../prepare/admission.ts";
 import type { ColdReads } from "../prepare/cold-reads.ts";
 import { type Reader, runUnreplicated } from "../reply/batch-replies.ts";
 import { CommandTimer } from "../reply/command-timer.ts";
 import type { KeyEventQueue } from "../reply/key-events.ts";
 import type { SearchService } from "../search/search-service.ts";
+import type { CommandBlocks } from "../shared/command-blocks.ts";
 import { ReadBudget } from "./read-budget.ts";
 import { ReadCommands } from "./read-commands.ts";
 
@@ -44,6 +46,8 @@ export interface ReadRunnerDeps extends Pick<AdmissionDeps, "state"> {
   readonly search: SearchService;
   readonly clock: Clock;
   readonly watchdog: Watchdog | null;
+  readonly activity: Activity;
+  readonly blocks: CommandBlocks;
   /** Runs a function at the end of the current event loop tick. */
   readonly defer: (run: () => void) => void;
   readonly settings: RequestLimits & { readonly readMsMax: number };
@@ -123,8 +127,17 @@ export class ReadRunner implements Reader {
   }
 
   /** See `Engine.changesNothing`. */
-  changesNothing(spec: CommandSpec, db: number, args: Args, wait?: DiskWait): boolean {
-    const { execution } = this.deps.machine.databases;
+  changesNothing(
+    { userName }: Requester,
+    spec: CommandSpec,
+    db: number,
+    args: Args,
+    wait?: DiskWait,
+  ): boolean {
+    const { machine, activity, blocks } = this.deps;
+    const { execution } = machine.databases;
+    if (blocks.refusalFor(spec, userName) !== null) return false;
+    const outerWork = activity.enterCommand(workKind.dryRun, spec, userName);
     if (wait !== undefined) this.cold.begin(wait);
     const outer = execution.enter("dry-run", this.readTime);
     try {
@@ -132,6 +145,7 @@ export class ReadRunner implements Reader {
       // After a cache miss, the write is submitted and waits at that stage.
       return wait === undefined || !this.cold.hasMissed;
     } finally {
+      activity.leave(outerWork);
       execution.leave(outer);
       if (wait !== undefined) this.cold.endLook(wait);
     }
@@ -151,7 +165,7 @@ export class ReadRunner implements Reader {
     if (state.haltedBy !== null) throw halted(state.haltedBy);
     const isScript = spec.readKind === "script";
     // Observers see the commands of a script immediately, so it must not run twice.
-    if (isScript && wait !== undefined) this.prepare(spec, db, args, user, wait);
+    if (isScript && wait !== undefined) this.prepare(client, spec, db, args, user, wait);
     if (wait?.isWaiting) return;
     const attempt = isScript ? undefined : wait;
     this.inner.permissions.begin(user, client);
@@ -166,7 +180,7 @@ export class ReadRunner implements Reader {
     if (spec.isOwn !== true) reply.refuseAbove?.(this.deps.settings.memory.temporaryMax);
     try {
       const budget = this.budgetFor(spec, group, 1);
-      this.run(spec.isOwn ? "inspect" : "read", budget, spec, db, args, reply, isQuiet);
+      this.run(client, spec.isOwn ? "inspect" : "read", budget, spec, db, args, reply, isQuiet);
     } catch (error) {
       failure = error;
     }
@@ -180,14 +194,26 @@ export class ReadRunner implements Reader {
     }
     if (attempt !== undefined) cold.end(attempt);
     this.keyEvents.deliver(null);
-    const isPostponed = spec.readKind === "search" && search.postpones(failure, wait);
+    const isPostponed =
+      spec.readKind === "search" &&
+      search.postpones(failure, wait, { spec, userName: client?.userName });
     if (failure !== null && !isPostponed) throw readError(failure);
     this.hooks.trim();
   }
 
   /** See `Engine.prepareRead`. */
-  prepare(spec: CommandSpec, db: number, args: Args, user: string | null, wait: DiskWait): void {
-    if (!this.cold.mayMiss(spec, db, args) || this.hasRecords([{ spec, db, args, user }], [], wait))
+  prepare(
+    client: Requester | null,
+    spec: CommandSpec,
+    db: number,
+    args: Args,
+    user: string | null,
+    wait: DiskWait,
+  ): void {
+    if (
+      !this.cold.mayMiss(spec, db, args) ||
+      this.hasRecords(client, [{ spec, db, args, user }], [], wait)
+    )
       wait.rounds = wait.units = 0;
   }
 
@@ -195,7 +221,12 @@ export class ReadRunner implements Reader {
    * Runs the read commands without side effects, and looks up the watched keys.
    * @returns false if the client must wait for the disk.
    */
-  hasRecords(commands: readonly Look[], watches: readonly WatchToken[], wait: DiskWait) {
+  hasRecords(
+    client: Requester | null,
+    commands: readonly Look[],
+    watches: readonly WatchToken[],
+    wait: DiskWait,
+  ) {
     const { cold, inner, turnUnits } = this;
     if (this.deps.state.haltedBy !== null) return true;
     inner.failed = inner.called = () => {};
@@ -207,7 +238,8 @@ export class ReadRunner implements Reader {
         if (spec === null || isWrite(spec) || spec.readKind === "search") continue;
         if (!cold.mayMiss(spec, db, args)) continue;
         this.inner.permissions.begin(user, null);
-        this.run("inspect", this.budgetFor(spec, group, lookShare), spec, db, args, discardReply);
+        const budget = this.budgetFor(spec, group, lookShare);
+        this.run(client, "inspect", budget, spec, db, args, discardReply);
       } catch {
         // The command itself will report the error.
       }
@@ -233,6 +265,7 @@ export class ReadRunner implements Reader {
 
   /** Every read command starts here. @param isQuiet - True after CLIENT NO-TOUCH. */
   private run(
+    client: Requester | null,
     kind: "read" | "inspect",
     budget: Budget | null,
     spec: CommandSpec,
@@ -241,7 +274,12 @@ export class ReadRunner implements Reader {
     reply: Reply,
     isQuiet = false,
   ): void {
-    const { databases } = this.deps.machine;
+    const { machine, activity, blocks } = this.deps;
+    const { databases } = machine;
+    const userName = client?.userName;
+    const refusal = blocks.refusalFor(spec, userName);
+    if (refusal !== null) throw commandErrorOf(refusal, "ERR ");
+    const outerWork = activity.enterCommand(workKind.read, spec, userName);
     const used = budget === null ? 0 : budget.used;
     const outer = databases.execution.enter(kind, this.readTime, budget ?? databases.budget);
     try {
@@ -249,6 +287,7 @@ export class ReadRunner implements Reader {
       if (budget !== null) payForArguments(budget, spec, args);
       spec.run(this.contexts[db], spec.parse(args), reply);
     } finally {
+      activity.leave(outerWork);
       databases.execution.leave(outer);
       if (budget !== null) this.turnUnits += budget.used - used;
     }
@@ -274,7 +313,7 @@ export class ReadRunner implements Reader {
     watches: readonly Token[],
     wait?: DiskWait,
   ): void {
-    if (wait !== undefined && !this.hasRecords(commands, watches, wait)) return;
+    if (wait !== undefined && !this.hasRecords(client, commands, watches, wait)) return;
     if (wait !== undefined) wait.rounds = wait.units = 0;
     if (watches.every((watch) => this.holds(watch))) {
       client.reply.array(commands.length);

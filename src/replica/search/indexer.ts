@@ -16,17 +16,26 @@ import { keyBytesMax, SearchIndex } from "../../state/search/index/search-index.
 import { IndexCatalog } from "../../state/search/schema/catalog.ts";
 import { Schema } from "../../state/search/schema/schema.ts";
 import type { VectorKernels } from "../../state/search/vectors/kernels.ts";
+import { type Activity, workKind } from "../api/activity.ts";
+import type { ActivityFile } from "../api/activity-file.ts";
 import { DefinitionMemory } from "./definition-memory.ts";
+import { FairQueue } from "./fair-queue.ts";
 import { type DeferredKeys, LocalIndex, noteUnits, passLength } from "./local-index.ts";
 import { indexToCompact, indexToDiscard, isNearLimit } from "./memory-policy.ts";
 import { PrefixTable } from "./prefix-table.ts";
 import { StoredDocuments, type StoredDocumentsDeps } from "./stored-documents.ts";
+import { suspensionAfter, suspensionForCost } from "./suspension.ts";
 
 export interface IndexerDeps extends StoredDocumentsDeps {
   readonly settings: { readonly searchBytesMax: number };
   readonly clock: Pick<Clock, "monotonicMs">;
   readonly alarm: Alarm;
   readonly kernels: VectorKernels;
+  readonly options: { readonly searchIndexing?: "on" | "off" };
+  readonly activity: Activity;
+  readonly activityFile: Pick<ActivityFile, "crashes">;
+  /** See `CommandBlocks.liftedAtMs`. */
+  readonly blocks: { readonly liftedAtMs: number };
 }
 
 /** The keys in one step of a build, and the cost of reading the name of one. */
@@ -62,10 +71,17 @@ export class Indexer implements ChangeObserver {
   lagging: readonly LocalIndex[] = [];
   private readonly deps: IndexerDeps;
   /** The state that the indexes were last adjusted to. A version of -1 means never. */
-  private readonly seen = { version: -1, level: 0, erasures: 0, keyspace: 0, bytesMax: 0 };
+  private readonly seen = {
+    version: -1,
+    level: 0,
+    erasures: 0,
+    keyspace: 0,
+    bytesMax: 0,
+    liftedAtMs: 0,
+  };
   /** All builds share one circular pass over the database. A new one joins it at this position. */
   private cursor = 0;
-  private turns = 0;
+  private readonly queue = new FairQueue();
   /** The work for keys of several indexes since the last `advance`. */
   private sharedUnits = 0;
   /** The batches that still take keys, by the indexes that share them. */
@@ -118,6 +134,7 @@ export class Indexer implements ChangeObserver {
     const { erasures, keyspace, bytesMax } = this.seen;
     if (this.mustReadDefinitions) return true;
     if (this.all.length === 0) return false;
+    if (this.seen.liftedAtMs !== this.deps.blocks.liftedAtMs) return true;
     const isSameData = erasures === databases.erasures.version && keyspace === databases.ids[0];
     return !isSameData || bytesMax !== settings.searchBytesMax;
   }
@@ -139,15 +156,18 @@ export class Indexer implements ChangeObserver {
    * @returns the units of work.
    */
   synchronize(): number {
-    const { databases, settings } = this.deps;
+    const { databases, settings, blocks } = this.deps;
     const { seen, documents, budget } = this;
     budget.reset();
     this.openBatches.clear();
     const isClockBack = databases.nowMs + clockStepMsMax < documents.expiredThroughMs;
     if (isClockBack) documents.expiredThroughMs = 0;
     const isAllStale = isClockBack || seen.keyspace !== databases.ids[0];
+    const isLifted = seen.liftedAtMs !== blocks.liftedAtMs;
+    if (isLifted) for (const local of this.all) local.suspension = null;
     const hasDropped = this.mustReadDefinitions && this.readDefinitions();
-    const mayFit = hasDropped || isAllStale || seen.bytesMax !== settings.searchBytesMax;
+    const mayFit =
+      hasDropped || isLifted || isAllStale || seen.bytesMax !== settings.searchBytesMax;
     for (const local of this.all) {
       const fits = mayFit && this.definitionMemory.fits(local.name);
       const isInvalid = isAllStale || local.isStale || (mayFit && !fits);
@@ -158,6 +178,7 @@ export class Indexer implements ChangeObserver {
     seen.keyspace = databases.ids[0];
     seen.erasures = databases.erasures.version;
     seen.bytesMax = settings.searchBytesMax;
+    seen.liftedAtMs = blocks.liftedAtMs;
     this.review();
     return budget.used;
   }
@@ -173,8 +194,11 @@ export class Indexer implements ChangeObserver {
       const known = former.find((local) => local.name === name);
       if (known?.text === text && !this.hasNewMeaning(known)) return known;
       const isNew = known?.isNew ?? this.seen.version >= 0;
-      return this.restart(new LocalIndex(name, text, catalog.definitionOf(name), isNew));
+      return new LocalIndex(name, text, catalog.definitionOf(name), isNew);
     });
+    // If they exhaust memory together, that must happen in a newer one.
+    for (const local of this.all.toSorted((one, other) => one.version - other.version))
+      if (!former.includes(local) || this.suspensionOf(local) !== null) this.restart(local);
     this.seen.version = indexes.version;
     this.seen.level = control.featureLevel;
     const dropped = former.filter((local) => !this.all.includes(local));
@@ -198,12 +222,42 @@ export class Indexer implements ChangeObserver {
     return !isDeepStrictEqual(index.schema.locations, locations);
   }
 
-  private restart(local: LocalIndex): LocalIndex {
-    const { databases, kernels } = this.deps;
-    if (!this.definitionMemory.fits(local.name)) {
-      this.discard(local);
-      return local;
+  private restart(local: LocalIndex): void {
+    if (local.suspension !== null) return;
+    const suspension = this.suspensionOf(local);
+    if (suspension !== null) this.suspend(local, suspension);
+    else if (!this.definitionMemory.fits(local.name)) this.discard(local);
+    else this.workOn(local, () => this.beginBuild(local));
+  }
+
+  private suspensionOf(local: LocalIndex): StrongroomError | null {
+    const { options, activityFile, blocks } = this.deps;
+    if (options.searchIndexing === "off") return new StrongroomError("SEARCH_INDEXING_OFF");
+    const crashes = activityFile.crashes.filter(({ atMs }) => atMs > blocks.liftedAtMs);
+    return suspensionAfter(crashes, local, this.all);
+  }
+
+  private suspend(local: LocalIndex, error: StrongroomError): void {
+    local.discard();
+    local.suspension = error;
+    this.deps.alarm("search-index-suspended", error, error.explain());
+  }
+
+  /** Names the index as the owner of the work, and confines a bug in it to that index. */
+  private workOn(local: LocalIndex, work: () => void): void {
+    try {
+      this.deps.activity.run(workKind.index, local.version, work);
+    } catch (error) {
+      if (isStrongroomError(error, "SEARCH_INDEX_DISCARDED")) return;
+      if (isStrongroomError(error)) throw error;
+      // The index may have been changed halfway, for example because an allocation has failed.
+      local.discard();
+      this.deps.alarm("search-index-discarded", error as Error);
     }
+  }
+
+  private beginBuild(local: LocalIndex): void {
+    const { databases, kernels } = this.deps;
     const schema = local.index?.schema ?? new Schema(local.definition, this.budget, databases);
     const index = new SearchIndex(schema, databases.resident.entries.secret, kernels);
     index.memory.approve = () => {
@@ -212,7 +266,6 @@ export class Indexer implements ChangeObserver {
     };
     local.restart(index);
     this.budget.charge(schema.fields.length * fieldUnits);
-    return local;
   }
 
   private discard(local: LocalIndex): void {
@@ -250,7 +303,10 @@ export class Indexer implements ChangeObserver {
       while (budget.used < unitsMax) {
         const due = indexes.filter((local) => local.hasWork(nowMs) && !local.isStale);
         if (due.length === 0) break;
-        this.step(due[this.turns++ % due.length], nowMs);
+        const local = this.queue.next(due);
+        const { used } = budget;
+        this.workOn(local, () => this.step(local, nowMs));
+        this.queue.charge(budget.used - used);
         this.review();
       }
       return budget.used;
@@ -281,16 +337,12 @@ export class Indexer implements ChangeObserver {
     const end = budget.used + turnUnits;
     local.behindSinceMs ??= this.deps.clock.monotonicMs();
     if (local.backlogLength === 0) budget.charge(local.noteDeferred(turnUnits / 4));
-    try {
-      while (local.backlogLength > 0 && budget.used < end)
-        budget.charge(index.indexNext(documents));
-    } catch (error) {
-      if (isStrongroomError(error, "SEARCH_INDEX_DISCARDED")) return;
-      if (isStrongroomError(error)) throw error;
-      // The index may have been changed halfway, for example because an allocation has failed.
-      local.discard();
-      this.deps.alarm("search-index-discarded", error as Error);
+    while (local.backlogLength > 0 && budget.used < end) {
+      local.documentUnits = index.indexNext(documents);
+      budget.charge(local.documentUnits);
     }
+    const suspension = suspensionForCost(local, index);
+    if (suspension !== null) this.suspend(local, suspension);
   }
 
   /** Adds the next keys of the database to the backlogs of the indexes that are being built. */

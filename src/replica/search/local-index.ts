@@ -1,7 +1,9 @@
 /**
- * The state of one index on this node: being built, current, behind, or discarded.
+ * The state of one index on this node: being built, current, behind, discarded, or suspended.
  * @module
  */
+
+import type { StrongroomError } from "../../base/errors.ts";
 import { noteGarbage } from "../../base/garbage.ts";
 import { Queue } from "../../base/queue.ts";
 import { slotIn } from "../../state/commands/slot.ts";
@@ -34,6 +36,11 @@ export class LocalIndex {
   readonly definition: IndexDefinition;
   readonly cursors = new Cursors();
   uses = 0;
+  /** The error for queries while this node refuses to build the index, otherwise null. */
+  suspension: StrongroomError | null = null;
+  /** The work for its last document, and the number of its last turn. See `FairQueue`. */
+  documentUnits = 0;
+  lastTurn = 0;
   /** Null after `discard`, and before the first `restart`. */
   index: SearchIndex | null = null;
   /** The part of the pass that the build still needs. */
@@ -55,6 +62,11 @@ export class LocalIndex {
     this.text = text;
     this.definition = definition;
     this.isNew = isNew;
+  }
+
+  /** Identifies the definition, without revealing anything about it. It grows with each change. */
+  get version(): number {
+    return this.definition.version ?? 0;
   }
 
   get bytes(): number {

@@ -50,8 +50,7 @@ export function indexToDiscard(indexes: Indexes, bytesMax: number): LocalIndex |
   const building = bySize.filter(
     (local) => !local.isBuilt && local.bytes > bytesMax * culpritShare,
   );
-  const versionOf = ({ definition }: LocalIndex): number => definition.version ?? 0;
-  return building.sort((one, other) => versionOf(other) - versionOf(one))[0] ?? bySize[0];
+  return building.sort((one, other) => other.version - one.version)[0] ?? bySize[0];
 }
 
 const unusedIn = ({ bytes, usedBytes }: LocalIndex): number => bytes - usedBytes;

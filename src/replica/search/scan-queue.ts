@@ -6,6 +6,7 @@
  */
 import type { Scheduler } from "../../base/ports.ts";
 import type { VectorScan } from "../../state/search/vectors/vector-scan.ts";
+import { type Activity, type CommandIdentity, workKind } from "../api/activity.ts";
 import type { DiskWait } from "../api/disk-wait.ts";
 
 /** The work in one slice (about 1 ms). */
@@ -14,8 +15,14 @@ const sliceUnits = 200_000;
 const queuedUnitsMax = 2_000_000_000;
 const queuedBytesMax = 128 << 20;
 
+/** The query to which a crash in a scan is attributed. */
+export interface ScanOwner {
+  readonly spec: CommandIdentity;
+  readonly userName: string | undefined;
+}
+
 export class ScanQueue {
-  private readonly waiting = new Map<VectorScan, DiskWait>();
+  private readonly waiting = new Map<VectorScan, ScanOwner & { readonly wait: DiskWait }>();
   private queuedUnits = 0;
   private queuedBytes = 0;
   private readonly byCommand = new WeakMap<DiskWait, VectorScan[]>();
@@ -37,9 +44,9 @@ export class ScanQueue {
   }
 
   /** Makes a client wait for a scan. @returns false if the queue is full. */
-  add(scan: VectorScan, wait: DiskWait): boolean {
+  add(scan: VectorScan, wait: DiskWait, owner: ScanOwner): boolean {
     if (this.queuedUnits > queuedUnitsMax || this.queuedBytes > queuedBytesMax) return false;
-    this.waiting.set(scan, wait);
+    this.waiting.set(scan, { ...owner, wait });
     this.queuedUnits += scan.expectedUnits;
     this.queuedBytes += scan.bytes;
     wait.isWaiting = true;
@@ -47,13 +54,19 @@ export class ScanQueue {
   }
 
   /** Works until the queue is empty. */
-  async run(scheduler: Scheduler, signal: AbortSignal): Promise<void> {
+  async run(deps: { scheduler: Scheduler; activity: Activity }, signal: AbortSignal) {
+    const { scheduler, activity } = deps;
     // The iterator of a Map also visits the entries that are added later.
-    for (const [scan, wait] of this.waiting) {
+    for (const [scan, { wait, spec, userName }] of this.waiting) {
       do {
         await scheduler.yieldNow();
         if (signal.aborted) return this.resumeAll();
-        for (let units = 0; units < sliceUnits && !scan.hasStopped; ) units += scan.step();
+        const outer = activity.enterCommand(workKind.read, spec, userName);
+        try {
+          for (let units = 0; units < sliceUnits && !scan.hasStopped; ) units += scan.step();
+        } finally {
+          activity.leave(outer);
+        }
       } while (!scan.hasStopped);
       this.resume(scan, wait);
     }
@@ -61,7 +74,7 @@ export class ScanQueue {
 
   /** Lets the waiting clients repeat their commands, when the replica no longer serves them. */
   resumeAll(): void {
-    for (const [scan, wait] of [...this.waiting]) this.resume(scan, wait);
+    for (const [scan, { wait }] of [...this.waiting]) this.resume(scan, wait);
   }
 
   private resume(scan: VectorScan, wait: DiskWait): void {

@@ -8,6 +8,7 @@
 import { StrongroomError } from "../../base/errors.ts";
 import type { Job, JobOptions, JobRun } from "../../base/job.ts";
 import type { Clock, Scheduler } from "../../base/ports.ts";
+import { keepingAlive } from "../../platform/process/scheduler.ts";
 import type { Args } from "../../state/commands/args.ts";
 import { type CommandSpec, isWrite } from "../../state/commands/command.ts";
 import { transactionRefused } from "../../state/commands/errors.ts";
@@ -35,14 +36,18 @@ import { ClusterSearch, type ClusterSearchDeps } from "./groups/cluster-search.t
 import { Indexer, type IndexerDeps } from "./indexer.ts";
 import { type LocalIndex, passLength } from "./local-index.ts";
 import { hasRoomForCursor, totalBytes } from "./memory-policy.ts";
-import { ScanQueue } from "./scan-queue.ts";
+import { type ScanOwner, ScanQueue } from "./scan-queue.ts";
+import { indexingJob } from "./suspension.ts";
 import { WaitingClients } from "./waiting-clients.ts";
 
 interface SearchDeps extends IndexerDeps, Omit<ClusterSearchDeps, "clock"> {
   readonly settings: IndexerDeps["settings"] & SearchSettings;
   readonly machine: { readonly timeMs: number; readonly appliedIndex: number };
   readonly state: StateView;
-  readonly jobs: { whileServing(name: string, options: JobOptions, run: JobRun): Job };
+  readonly jobs: {
+    whileServing(name: string, options: JobOptions, run: JobRun): Job;
+    isSuspended(name: string): boolean;
+  };
   readonly clock: Clock;
   readonly scheduler: Scheduler;
 }
@@ -51,6 +56,9 @@ type Request = Pick<QueuedCommand, "spec" | "db" | "args">;
 
 /** Indexing work in one slice of the background job (about 5 ms). */
 const sliceUnits = 1_000_000;
+/** A costly document has made such a slice so long that it delays new connections too. */
+const longSliceUnits = 4 * sliceUnits;
+const pauseMsMax = 1000;
 /** The work that a query does itself before it waits, and if it cannot wait (about 0.2 s). */
 const catchUpUnits = 2_000_000;
 const catchUpUnitsWithoutWait = 40_000_000;
@@ -82,16 +90,16 @@ export class SearchService implements SearchContext {
     this.groups = new ClusterSearch(deps, engine, (name) => this.localNamed(name));
     this.waiting = new WaitingClients(deps.clock, deps.scheduler);
     const options = { isDue: () => this.isDue, backoff: 1000, alarm: "search-indexing-failed" };
-    this.job = deps.jobs.whileServing("search-indexing", options, (signal) => this.run(signal));
+    this.job = deps.jobs.whileServing(indexingJob, options, (signal) => this.run(signal));
     const scanOptions = { isDue: () => !this.scans.isEmpty, alarm: options.alarm };
     this.scanJob = deps.jobs.whileServing("vector-scans", scanOptions, (signal) =>
-      this.scans.run(deps.scheduler, signal),
+      this.scans.run(deps, signal),
     );
   }
 
   /** See `Indexer.isRebuilding`. */
   get isRebuilding(): boolean {
-    return this.indexer.isRebuilding;
+    return this.indexer.isRebuilding && !this.deps.jobs.isSuspended(indexingJob);
   }
 
   /** Frees the indexes, and lets the waiting clients fail. */
@@ -118,15 +126,22 @@ export class SearchService implements SearchContext {
     return this.deps.state.isRunning && (this.hasWork || hasCursors || !this.waiting.isEmpty);
   }
 
+  /** While anything else needs the thread, a pause after each slice leaves it half of the time. */
   private async run(signal: AbortSignal): Promise<void> {
-    const { indexer, deps } = this;
+    const { indexer } = this;
+    const { scheduler, state, clock, activity } = this.deps;
+    let last = { ms: 0, units: 0 };
     do {
-      await deps.scheduler.yieldNow();
-      if (signal.aborted || !deps.state.isRunning) return;
+      await scheduler.yieldNow();
+      const mustShare = activity.hasServed || last.units > longSliceUnits;
+      activity.hasServed = false;
+      if (mustShare && last.ms >= 1) await keepingAlive(() => scheduler.delay(last.ms, signal));
+      if (signal.aborted || !state.isRunning) return;
       await readInternalLocally(this.engine(), () => {
         if (signal.aborted) return;
-        indexer.synchronize();
-        indexer.advance(indexer.all, sliceUnits);
+        const beganMs = clock.monotonicMs();
+        const units = indexer.synchronize() + indexer.advance(indexer.all, sliceUnits);
+        last = { ms: Math.min(clock.monotonicMs() - beganMs, pauseMsMax), units };
       });
       this.job.progressed();
       this.waiting.resumeReady();
@@ -171,9 +186,10 @@ export class SearchService implements SearchContext {
     return !local.hasWork(databases.nowMs);
   }
 
-  /** @throws CommandError if the index was discarded. */
-  private indexOf({ name, index }: LocalIndex): SearchIndex {
+  /** @throws CommandError if the index is discarded or suspended. */
+  private indexOf({ name, index, suspension }: LocalIndex): SearchIndex {
     if (index !== null) return index;
+    if (suspension !== null) throw new CommandError(`ERR ${suspension.explain()}`);
     this.indexer.definitionMemory.requireCompilable(name);
     throw errorReply("ERR", "SEARCH_INDEX_DISCARDED");
   }
@@ -181,7 +197,8 @@ export class SearchService implements SearchContext {
   private open(local: LocalIndex): IndexView {
     if (!this.catchUp(local)) throw new IndexNotReady(local.name);
     const index = this.indexOf(local);
-    const scans = this.wait === undefined ? null : this.scans.scansOf(this.wait);
+    const wait = this.deps.jobs.isSuspended(this.scanJob.name) ? undefined : this.wait;
+    const scans = wait === undefined ? null : this.scans.scansOf(wait);
     if (!scans?.length) local.uses++;
     return new IndexView(index, this.indexer.documents, scans);
   }
@@ -191,7 +208,7 @@ export class SearchService implements SearchContext {
     const { index, isBuilt, unscanned } = local;
     // After the build, the counts must include every acknowledged write.
     if (!isCurrent && isBuilt && this.wait !== undefined) throw new IndexNotReady(local.name);
-    if (index === null) return { index, progress: 0 };
+    if (index === null) return { index, progress: 0, isSuspended: local.suspension !== null };
     return { index, progress: isCurrent ? 1 : Math.min(0.99, 1 - unscanned / passLength) };
   }
 
@@ -205,17 +222,17 @@ export class SearchService implements SearchContext {
    * @param error - What the attempt has thrown, or null.
    * @returns true if the command waits for its index, a scan or other groups, and will be repeated.
    */
-  postpones(error: unknown, wait: DiskWait | undefined): boolean {
+  postpones(error: unknown, wait: DiskWait | undefined, owner: ScanOwner): boolean {
     this.wait = undefined;
     if (this.groups.postpones(error, wait)) return true;
     if (wait === undefined) return false;
-    const isWaiting = this.waitsForIndex(error, wait) || this.waitsForScan(error, wait);
+    const isWaiting = this.waitsForIndex(error, wait) || this.waitsForScan(error, wait, owner);
     if (!isWaiting) this.scans.release(wait);
     return isWaiting;
   }
 
-  private waitsForScan(error: unknown, wait: DiskWait): boolean {
-    if (!(error instanceof ScanPending) || !this.scans.add(error.scan, wait)) return false;
+  private waitsForScan(error: unknown, wait: DiskWait, owner: ScanOwner): boolean {
+    if (!(error instanceof ScanPending) || !this.scans.add(error.scan, wait, owner)) return false;
     this.scanJob.tick();
     return true;
   }
@@ -356,7 +373,8 @@ export class SearchService implements SearchContext {
     return {
       ready: sum(({ isBuilt }) => isBuilt),
       building: sum(({ index, isBuilt }) => index !== null && !isBuilt),
-      discarded: sum(({ index }) => index === null),
+      discarded: sum(({ index, suspension }) => index === null && suspension === null),
+      suspended: sum(({ suspension }) => suspension !== null),
       documents: sum(({ index }) => index?.documents.count),
       failures: sum(({ index }) => index?.failureCount),
       backlog: sum(({ backlogLength }) => backlogLength),

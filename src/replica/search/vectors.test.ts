@@ -180,13 +180,13 @@ function holdScans(): () => void {
   const { promise, resolve } = Promise.withResolvers<void>();
   const { add } = ScanQueue.prototype;
   const spy = vi.spyOn(ScanQueue.prototype, "add");
-  spy.mockImplementation(function (this: ScanQueue, scan, wait) {
+  spy.mockImplementation(function (this: ScanQueue, scan, wait, owner) {
     wait.isWaiting = true;
     const resume = (): void => {
       wait.isWaiting = false;
       wait.resume();
     };
-    return add.call(this, scan, new DiskWait(() => void promise.then(resume)));
+    return add.call(this, scan, new DiskWait(() => void promise.then(resume)), owner);
   });
   return () => {
     expect(spy).toHaveBeenCalled();

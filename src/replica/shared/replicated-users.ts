@@ -7,6 +7,8 @@
 import type { SharedUsers } from "../../state/acl/directory.ts";
 import { userRules } from "../../state/commands/server/user-rules.ts";
 import type { RowChange, StoredRows } from "../../state/keyspace/stored-rows.ts";
+import { definePeerCall } from "../api/peer-call.ts";
+import type { StateView } from "../api/replica-state.ts";
 import { writeRows } from "../propose/own-write.ts";
 import type { Proposer } from "../propose/proposer.ts";
 
@@ -36,3 +38,19 @@ export class ReplicatedUsers implements SharedUsers {
     return isChanged;
   }
 }
+
+interface Leader {
+  readonly state: StateView;
+  readonly databases: { readonly users: StoredRows };
+  readonly proposer: Proposer;
+}
+
+/** See `SharedUsers.change`. A repeated change would report a conflict. */
+export const changeUsersCall = definePeerCall(
+  "change-users",
+  { idempotent: false },
+  async ({ state, databases, proposer }: Leader, changes: readonly RowChange[]) => {
+    if (state.notLeader !== null) throw state.notLeader;
+    return new ReplicatedUsers(databases.users, proposer).change(changes);
+  },
+);

@@ -20,6 +20,7 @@ import type {
   Tracking,
   TrackingTable,
 } from "./context.ts";
+import { deliverTo } from "./delivery.ts";
 import type { Client } from "./engine-api.ts";
 import { PrefixIndex } from "./prefix-index.ts";
 
@@ -260,7 +261,12 @@ export class ClientTracking implements TrackingTable {
       if (this.readers.size > 0) this.invalidateReaders(key, by);
       if (this.prefixes.size === 0) continue;
       this.index ??= new PrefixIndex(this.prefixes.keys());
-      for (const prefix of this.index.of(key)) this.prefixes.get(prefix)?.changed.set(key, by);
+      for (const prefix of this.index.of(key)) {
+        const found = this.prefixes.get(prefix);
+        if (found === undefined) continue;
+        const [first] = found.clients;
+        deliverTo(this.server.engine, first, "tracking", () => found.changed.set(key, by));
+      }
     }
     if (this.prefixes.size > 0) this.schedule();
   }
@@ -288,17 +294,21 @@ export class ClientTracking implements TrackingTable {
       const { changed } = prefix;
       if (changed.size === 0) continue;
       prefix.changed = new Map();
-      for (const client of prefix.clients) {
-        const { tracking, user, localReads } = client.session;
-        // The leader notifies the other clients, because it runs their reads.
-        if (this.server.cluster?.view.leads === false && !localReads) continue;
-        const keys = [...changed]
-          .filter(([, by]) => tracking?.ignoresOwn !== true || !isSame(client, by))
-          .map(([key]) => key)
-          .filter((key) => user.unrestricted || user.allowsName(Buffer.from(key, "latin1")));
-        if (keys.length > 0) this.invalidate(client, keys);
-      }
+      const announce = (client: ClientConnection): void => this.announce(client, changed);
+      for (const client of prefix.clients)
+        deliverTo(this.server.engine, client, "tracking", announce);
     }
+  }
+
+  private announce(client: ClientConnection, changed: Prefix["changed"]): void {
+    const { tracking, user, localReads } = client.session;
+    // The leader notifies the other clients, because it runs their reads.
+    if (this.server.cluster?.view.leads === false && !localReads) return;
+    const keys = [...changed]
+      .filter(([, by]) => tracking?.ignoresOwn !== true || !isSame(client, by))
+      .map(([key]) => key)
+      .filter((key) => user.unrestricted || user.allowsName(Buffer.from(key, "latin1")));
+    if (keys.length > 0) this.invalidate(client, keys);
   }
 
   report(client: ClientConnection, keys: readonly string[] | null): void {
@@ -307,6 +317,10 @@ export class ClientTracking implements TrackingTable {
 
   /** @param keys - Null means all keys. */
   private invalidate(client: ClientConnection, keys: readonly string[] | null): void {
+    deliverTo(this.server.engine, client, "tracking", () => this.send(client, keys));
+  }
+
+  private send(client: ClientConnection, keys: readonly string[] | null): void {
     if (client.relayed) {
       client.changed(keys);
       return;

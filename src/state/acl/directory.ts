@@ -33,6 +33,8 @@ const accessKeyGuard = "access keys";
 /** Prefix for a command's code and a user's name. See `replica/shared/command-blocks.ts`. */
 export const blockRows = "blocked command ";
 export const blockRowName = (user: string, code: number): string => `${blockRows}${code} ${user}`;
+/** The row with the time at which all blocks and suspensions were last lifted. */
+export const liftedRow = "blocks lifted";
 const accessKeysMax = 10_000;
 const usersMax = 10_000;
 /** Maximum number of attempts to change a user that others are changing concurrently. */
@@ -347,17 +349,19 @@ export class UserDirectory {
   }
 
   /**
-   * Unblocks a user's commands, or all commands if the user is null.
+   * Unblocks a user's commands, or all commands if the user is null. The latter also makes each
+   * node resume the jobs and indexes that it has suspended before `nowMs`.
    * @returns the number of blocks removed.
    * @throws CommandError if the node does not accept writes.
    */
-  async unblock(user: string | null): Promise<number> {
+  async unblock(user: string | null, nowMs: number): Promise<number> {
     const isMeant = (name: string): boolean =>
       name.startsWith(blockRows) && (user === null || name.endsWith(` ${user}`));
     let found: string[] = [];
     await this.commit(undefined, () => {
       found = [...this.shared.all.keys()].filter(isMeant);
-      return found.map((name) => this.row(name, ""));
+      const lifted = user === null ? [this.row(liftedRow, `${Math.floor(nowMs)}`)] : [];
+      return [...found.map((name) => this.row(name, "")), ...lifted];
     });
     return found.length;
   }

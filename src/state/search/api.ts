@@ -28,8 +28,9 @@ export class IndexNotReady extends CommandError {
 }
 
 export interface IndexStatus {
-  /** Null if the index was discarded for lack of memory. It may be incomplete. */
+  /** Null if the index is suspended, or was discarded for lack of memory. It may be incomplete. */
   readonly index: SearchIndex | null;
+  readonly isSuspended?: boolean;
   /** The completed fraction of the build, which is 1 once the index can answer queries. */
   readonly progress: number;
 }
@@ -41,11 +42,11 @@ export interface IndexHandle {
   readonly cursors: Cursors;
   /** The number of queries since this node created the index. */
   readonly uses: number;
-  /** @throws CommandError if the index was discarded. */
+  /** @throws CommandError if the index is discarded or suspended. */
   schema(): Schema;
   /**
    * Brings the index up to date for a query.
-   * @throws IndexNotReady; CommandError if the index was discarded.
+   * @throws IndexNotReady; CommandError if the index is discarded or suspended.
    */
   open(): IndexView;
   /** Like `open`, but reports a build that is in progress instead of failing. */

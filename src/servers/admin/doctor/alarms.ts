@@ -132,6 +132,12 @@ function searchRows({ node: { search } }: Facts): (Row | false)[] {
   const todo = "raise `search-bytes-max`, or drop an index";
   return [
     search.discarded > 0 && [true, "a search index was discarded, so its queries fail", todo],
+    search.suspended > 0 && [
+      true,
+      "a search index is suspended, so its queries fail",
+      "find it with FT.INFO; drop it with FT.DROPINDEX, or resume it with ACL UNBLOCK (or by " +
+        "removing `--search-indexing off`)",
+    ],
     search.bytes > searchMemoryShareMax * search.bytesMax && [
       false,
       "the search indexes are close to their memory limit, at which writes to their keys fail",
@@ -183,11 +189,16 @@ function renewalAlarms({ status: { failingJobs = [] } }: Snapshot["node"]): Alar
 const reportedJobs = /^(backup|erasure|kek-renewal|search-indexing)|etcd-access$/;
 
 function jobAlarms({ status, stuckJobs }: Snapshot["node"]): Alarm[] {
+  const isSuspended = ({ problem }: { problem: string }) => problem.startsWith("[JOB_SUSPENDED]");
+  const suspended = (status.failingJobs ?? []).filter(isSuspended);
   const stuck = stuckJobs
-    .filter(({ name }) => !reportedJobs.test(name))
+    .filter((job) => !reportedJobs.test(job.name) && !isSuspended(job))
     .map(({ name, problem }) => `the background job ${name} keeps failing: ${problem}`);
   const lines = [...etcdRefusalsIn(status.failingJobs), ...stuck];
-  return lines.map((line) => alarmIn("service", false, line));
+  return [
+    ...suspended.map(({ problem }) => alarmIn("service", true, problem)),
+    ...lines.map((line) => alarmIn("service", false, line)),
+  ];
 }
 
 export type Facts = Pick<Snapshot, "node" | "keyring" | "capability" | "audit">;

@@ -100,6 +100,14 @@ const cases: readonly Case[] = [
       strongroom_uptime_seconds: "10+60x90",
     },
   ],
+  [
+    "WorkCrashed",
+    2,
+    {
+      'strongroom_alarms_total{event="work-crashed"}': always(1),
+      strongroom_uptime_seconds: "10+60x90",
+    },
+  ],
   ["LocksSoon", 6, { 'strongroom_alarms_total{event="lock-soon"}': event }],
   ["BackupNotShared", 6, { 'strongroom_alarms_total{event="backup-not-shared"}': event }],
   ["UsersDiffer", 6, { 'strongroom_alarms_total{event="users-differ"}': event }],
@@ -126,6 +134,7 @@ const cases: readonly Case[] = [
   ["ConnectionsRefused", 12, { strongroom_connections_rejected_total: "0+1x90" }],
   ["ClockRefused", 6, { 'strongroom_alarm_codes_total{code="NODE_CLOCK_AHEAD"}': event }],
   ["AuditLogFails", 7, { strongroom_audit_failing: event }],
+  ["SearchIndexSuspended", 6, { 'strongroom_search_indexes{state="suspended"}': event }],
   ["SearchIndexDiscarded", 6, { 'strongroom_search_indexes{state="discarded"}': event }],
   [
     "SearchMemoryAlmostFull",

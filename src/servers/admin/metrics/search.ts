@@ -13,6 +13,7 @@ export const searchFamilies: readonly Family[] = [
     sample({ state: "ready" }, search.ready),
     sample({ state: "building" }, search.building),
     sample({ state: "discarded" }, search.discarded),
+    sample({ state: "suspended" }, search.suspended),
   ]),
   total("strongroom_search_documents", "Documents in all search indexes", "documents"),
   total("strongroom_search_failed_documents", "Documents that cannot be indexed", "failures"),

@@ -158,6 +158,7 @@ export class NodeDouble implements AdminBackend, KeyOperations {
         ready: 1,
         building: 0,
         discarded: 0,
+        suspended: 0,
         documents: 3,
         failures: 1,
         backlog: 0,

@@ -151,6 +151,13 @@ export function plainRefusal(
   return denied ?? slotError(server, client, entry, args);
 }
 
+/** The engine checks the data commands. An administrator must remain able to lift a block. */
+function blockOf({ engine }: ConnectionServer, { user }: Session, entry: TableEntry) {
+  const refusal = entry.spec === null ? engine.blockOf(entry, user.name) : null;
+  if (refusal === null || entry.flags.has("no_auth") || entry.name === "acl|unblock") return null;
+  return refusal;
+}
+
 /** The complete error text, or null if the command may run or be queued. */
 export function rejectReason(
   server: ConnectionServer,
@@ -171,7 +178,8 @@ export function rejectReason(
   if (session.transaction !== null && notInMulti)
     return "ERR Command not allowed inside a transaction";
   const moment = session.transaction === null ? "run" : "queue";
-  const denied = permissionError(server, client, entry, args, moment);
+  const denied =
+    permissionError(server, client, entry, args, moment) ?? blockOf(server, session, entry);
   if (denied !== null) return denied;
   const elsewhere = slotError(server, client, entry, args);
   if (elsewhere !== null) return elsewhere;

@@ -641,14 +641,14 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     const { diskWait } = this;
     const spec = specFor(entry, args);
     const isWrite = entry.isWrite || spec !== entry.spec;
-    const isRead = !isWrite || (this.idle && engine.changesNothing(spec, db, args, diskWait));
+    const isRead = !isWrite || (this.idle && engine.changesNothing(this, spec, db, args, diskWait));
     if (!isRead) this.submit(entry, args, db, spec);
     else if (!this.mayRead()) {
       entry.stats.calls--;
       this.waitWith("barrier", entry, args);
     } else if (this.idle) this.read(entry, args, db, diskWait);
     else {
-      engine.prepareRead(spec, db, args, this.scriptUser, diskWait);
+      engine.prepareRead(this, spec, db, args, this.scriptUser, diskWait);
       if (!diskWait.isWaiting) this.order.deferRead(entry, copyArgs(args), db);
       this.boundDeferred();
     }

@@ -18,6 +18,7 @@ const upcomingBytesMax = 64 * 1024;
 
 interface Reader {
   readonly session: Session;
+  readonly userName: string;
   /** True if a read would run immediately. */
   readonly readsAtOnce: boolean;
   readonly totals: { readonly commands: number };
@@ -86,7 +87,8 @@ export class LookAhead {
     if (!access.hasKeys) return true;
     const found = access.findKeys(args).filter(({ at }) => at < args.count);
     const keys = Args.from(found.map(({ at }) => args.bytes(at)));
-    this.server.engine.prepareRead(exists, this.reader.session.db, keys, null, this.diskWait);
+    const { reader } = this;
+    this.server.engine.prepareRead(reader, exists, reader.session.db, keys, null, this.diskWait);
     return !this.diskWait.isWaiting;
   }
 

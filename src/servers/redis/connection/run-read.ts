@@ -25,7 +25,7 @@ export function runRead(
   if (isShownFirst) {
     // A command that has to wait for the disk runs again, and must be shown only once.
     if (wait !== undefined)
-      server.engine.prepareRead(entry.spec!, db, args, client.scriptUser, wait);
+      server.engine.prepareRead(client, entry.spec!, db, args, client.scriptUser, wait);
     if (wait?.isWaiting) return false;
     showCommand(server, client, entry, args, db);
   }

@@ -6,6 +6,7 @@
 import { Args } from "../../../state/commands/args.ts";
 import type { CommandSpec } from "../../../state/commands/command.ts";
 import type { ClientConnection, ServerContext, TableEntry } from "../context.ts";
+import { deliverTo } from "../delivery.ts";
 import { nameWords } from "./name-words.ts";
 import { isSecret, redacted } from "./redaction.ts";
 
@@ -66,7 +67,7 @@ export function showOfScript(
   args: Args,
 ): void {
   const line = monitorLine(server, `${db} lua`, entry, args);
-  if (line !== null) for (const monitor of server.monitors) send(monitor, line);
+  if (line !== null) for (const monitor of server.monitors) send(server, monitor, line);
 }
 
 /** Shows a command of a client. */
@@ -83,8 +84,8 @@ export function showCommand(
   if (line === null) return;
   for (const monitor of server.monitors) {
     // A monitor's own lines must not become elements of the reply of its EXEC.
-    if (monitor === client) server.engine.afterTransaction(() => send(monitor, line));
-    else send(monitor, line);
+    if (monitor === client) server.engine.afterTransaction(() => send(server, monitor, line));
+    else send(server, monitor, line);
   }
 }
 
@@ -116,7 +117,9 @@ export function showExec(server: ServerContext, client: ClientConnection): void 
   showCommand(server, client, server.table.byName("exec") as TableEntry, args);
 }
 
-function send(monitor: ClientConnection, line: string): void {
-  monitor.reply.simple(line);
-  monitor.wake();
+function send({ engine }: ServerContext, monitor: ClientConnection, line: string): void {
+  deliverTo(engine, monitor, "monitor", () => {
+    monitor.reply.simple(line);
+    monitor.wake();
+  });
 }

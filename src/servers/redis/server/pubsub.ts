@@ -12,8 +12,8 @@ import type { Args } from "../../../state/commands/args.ts";
 import { globMatches, type StepMeter } from "../../../state/commands/glob.ts";
 import type { SubscribersByChannel } from "../../../state/commands/scripting/subscribers.ts";
 import { nameOverheadBytes } from "../client-eviction.ts";
-import type { ClientConnection, PubSub, SubscriptionKind } from "../context.ts";
-import type { Host } from "../host.ts";
+import type { ClientConnection, PubSub, ServerContext, SubscriptionKind } from "../context.ts";
+import { deliverTo } from "../delivery.ts";
 import { PatternIndex } from "./pattern-index.ts";
 import { switchChannel } from "./sentinel.ts";
 import { SubscriberCounts } from "./subscriber-counts.ts";
@@ -22,8 +22,8 @@ type Listeners = Map<string, Set<ClientConnection>>;
 
 /** `steps` is the work spent on matching it in this tick. */
 interface Pattern extends StepMeter {
-  readonly text: string;
   readonly bytes: Buffer;
+  readonly clients: ReadonlySet<ClientConnection>;
 }
 
 /**
@@ -44,20 +44,6 @@ function latin1(text: string): Buffer {
 /** A pattern is kept as text and as bytes. */
 const subscriptionBytes = ({ length }: string): number => 2 * (length + nameOverheadBytes);
 
-/** Sends a message to all clients. @returns the number of recipients. */
-function sendTo(
-  clients: ReadonlySet<ClientConnection>,
-  write: (out: Reply) => void,
-  isMeant?: Audience,
-): number {
-  const all = isMeant === undefined ? [...clients] : [...clients].filter(isMeant);
-  for (const client of all) {
-    client.reply.unmuted(write);
-    client.wake();
-  }
-  return all.length;
-}
-
 export class PubSubChannels implements PubSub {
   private readonly listeners: Record<SubscriptionKind, Listeners> = {
     channels: new Map(),
@@ -68,6 +54,9 @@ export class PubSubChannels implements PubSub {
   /** Called after a client has subscribed (1) or unsubscribed (-1). */
   onChange: (kind: SubscriptionKind, name: string, change: number) => void = () => {};
   private readonly patterns = new PatternIndex<Pattern>();
+  /** The clients with patterns, and the one with the most, which is null after a change. */
+  private readonly patternClients = new Set<ClientConnection>();
+  private largest: ClientConnection | null = null;
   /** The patterns that have done matching work in this tick. */
   private used: Pattern[] = [];
   /** Number of long names in `listeners`. */
@@ -76,10 +65,26 @@ export class PubSubChannels implements PubSub {
   private steps = 0;
   /** Tests may lower this value. */
   stepsMax = stepsMax;
-  private readonly host: Pick<Host, "tick" | "disconnected">;
+  private readonly server: Pick<ServerContext, "host" | "engine">;
 
-  constructor(host: Pick<Host, "tick" | "disconnected">) {
-    this.host = host;
+  constructor(server: Pick<ServerContext, "host" | "engine">) {
+    this.server = server;
+  }
+
+  /** Sends a message to all clients. @returns the number of recipients. */
+  private sendTo(
+    kind: SubscriptionKind,
+    clients: ReadonlySet<ClientConnection>,
+    write: (out: Reply) => void,
+    isMeant?: Audience,
+  ): number {
+    const all = isMeant === undefined ? [...clients] : [...clients].filter(isMeant);
+    const send = (client: ClientConnection): void => {
+      client.reply.unmuted(write);
+      client.wake();
+    };
+    for (const client of all) deliverTo(this.server.engine, client, kind, send);
+    return all.length;
   }
 
   publish(channel: string, message: Buffer, isMeant?: Audience): number {
@@ -88,12 +93,10 @@ export class PubSubChannels implements PubSub {
     let count = this.deliver("channels", "message", channel, message, isMeant);
     if (this.patternCount === 0) return count;
     const name = latin1(channel);
-    for (const pattern of this.patterns.candidates(channel)) {
-      if (!this.matches(pattern, name)) continue;
-      const clients = this.listeners.patterns.get(pattern.text);
-      if (clients === undefined) continue;
-      count += sendTo(
-        clients,
+    for (const pattern of this.matching(channel, name)) {
+      count += this.sendTo(
+        "patterns",
+        pattern.clients,
         (out) => {
           out.push(4);
           out.bulkText("pmessage");
@@ -111,14 +114,28 @@ export class PubSubChannels implements PubSub {
     if (channel === switchChannel) return 0;
     let count = this.count("channels", channel);
     if (this.patternCount === 0) return count;
-    const name = latin1(channel);
-    for (const pattern of this.patterns.candidates(channel))
-      if (this.matches(pattern, name)) count += this.count("patterns", pattern.text);
+    for (const { clients } of this.matching(channel, latin1(channel))) count += clients.size;
     return count;
   }
 
+  /** A match is work of the pattern's oldest subscriber, and the search that of the largest one. */
+  private matching(channel: string, name: Buffer): Pattern[] {
+    const { engine } = this.server;
+    const matches = (pattern: Pattern): boolean => {
+      const [oldest] = pattern.clients;
+      if (oldest === undefined) return false;
+      return deliverTo(engine, oldest, "patterns", () => this.matches(pattern, name));
+    };
+    this.largest ??= [...this.patternClients].reduce((one, other) =>
+      other.session.patterns.size > one.session.patterns.size ? other : one,
+    );
+    return deliverTo(engine, this.largest, "patterns", () =>
+      this.patterns.candidates(channel).filter(matches),
+    );
+  }
+
   private matches(pattern: Pattern, name: Buffer): boolean {
-    if (this.steps === 0) this.host.tick(() => this.forgetSteps());
+    if (this.steps === 0) this.server.host.tick(() => this.forgetSteps());
     const before = pattern.steps;
     if (before === 0) this.used.push(pattern);
     const matches = globMatches(pattern.bytes, name, pattern);
@@ -137,14 +154,14 @@ export class PubSubChannels implements PubSub {
   private disconnectCostly(): void {
     const costs = new Map<ClientConnection, number>();
     let sum = 0;
-    for (const { text, steps } of this.used)
-      for (const client of this.listeners.patterns.get(text) ?? []) {
+    for (const { clients, steps } of this.used)
+      for (const client of clients) {
         costs.set(client, (costs.get(client) ?? 0) + steps);
         sum += steps;
       }
     for (const [client, steps] of costs) {
       if (steps < sum / costs.size) continue;
-      this.host.disconnected(client.address, costlyReason);
+      this.server.host.disconnected(client.address, costlyReason);
       client.kill();
     }
     this.steps = this.stepsMax * remainingShare;
@@ -171,7 +188,8 @@ export class PubSubChannels implements PubSub {
   ): number {
     const clients = this.listeners[kind].get(channel);
     if (clients === undefined) return 0;
-    return sendTo(
+    return this.sendTo(
+      kind,
       clients,
       (out) => {
         out.push(3);
@@ -185,14 +203,14 @@ export class PubSubChannels implements PubSub {
 
   subscribe(client: ClientConnection, kind: SubscriptionKind, name: string): void {
     client.session[kind].add(name);
-    const clients = this.listeners[kind].get(name);
-    if (clients?.has(client) === true) return;
+    const clients = this.listeners[kind].get(name) ?? new Set();
+    if (clients.has(client)) return;
     client.session.subscribedBytes += subscriptionBytes(name);
-    this.listeners[kind].set(name, (clients ?? new Set<ClientConnection>()).add(client));
-    this.changed(kind, name, 1);
-    if (clients !== undefined) return;
+    this.listeners[kind].set(name, clients.add(client));
+    this.changed(client, kind, name, 1);
+    if (clients.size > 1) return;
     if (name.length > shortNameBytesMax) this.longNames++;
-    if (kind === "patterns") this.patterns.add(name, { text: name, bytes: latin1(name), steps: 0 });
+    if (kind === "patterns") this.patterns.add(name, { bytes: latin1(name), clients, steps: 0 });
   }
 
   unsubscribe(client: ClientConnection, kind: SubscriptionKind, name: string): void {
@@ -200,14 +218,17 @@ export class PubSubChannels implements PubSub {
     const clients = this.listeners[kind].get(name);
     if (clients?.delete(client) !== true) return;
     client.session.subscribedBytes -= subscriptionBytes(name);
-    this.changed(kind, name, -1);
+    this.changed(client, kind, name, -1);
     if (clients.size > 0) return;
     this.listeners[kind].delete(name);
     if (name.length > shortNameBytesMax) this.longNames--;
     if (kind === "patterns") this.patterns.delete(name);
   }
 
-  private changed(kind: SubscriptionKind, name: string, change: number): void {
+  private changed(client: ClientConnection, kind: SubscriptionKind, name: string, change: number) {
+    if (client.session.patterns.size > 0) this.patternClients.add(client);
+    else this.patternClients.delete(client);
+    if (kind === "patterns") this.largest = null;
     this.counts.add(kind, name, change);
     this.onChange(kind, name, change);
   }

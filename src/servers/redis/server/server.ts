@@ -10,6 +10,7 @@
 import { type Audit, noAudit } from "../../../audit/event.ts";
 import { isLoopbackEndpoint } from "../../../base/address.ts";
 import { callsPerSample } from "../../../base/sampling.ts";
+import { workKind } from "../../../replica/api/activity.ts";
 import { defaultRespLimits } from "../../../resp/limits.ts";
 import { queryLimitText } from "../../../resp/parser.ts";
 import { BufferPool } from "../../../resp/pool.ts";
@@ -168,7 +169,7 @@ export class RedisServer implements ConnectionServer {
     this.prefetch = new PipelinePrefetch(this);
     this.host = options.host;
     this.readLatency = new ReadLatency(options.host.clock);
-    this.pubsub = new PubSubChannels(options.host);
+    this.pubsub = new PubSubChannels(this);
     const { totalMemoryBytes } = options.host.processStats();
     const temporaryMax = isSentinel ? sentinelBytesMax : options.engine.memoryLimits.temporaryMax;
     this.totalOutput = new TotalOutput(
@@ -399,12 +400,16 @@ export class RedisServer implements ConnectionServer {
     let pending: Promise<void> | null = null;
     // A transaction that starts is shown when it ends.
     let isShown = entry.name !== "exec";
+    const { activity } = this.engine;
+    const outer = activity.enterCommand(workKind.serverCommand, entry, client.session.user.name);
     try {
       pending = entry.server!.run!({ server: this, client, args, reply, isQueued, audit }) ?? null;
       if (pending === null || entry.server!.endsProcess) audit?.finish(null);
     } catch (error) {
       this.fail(entry, error, reply, audit);
       isShown = true;
+    } finally {
+      activity.leave(outer);
     }
     if (isShown) showCommand(this, client, entry, args);
     if (calls > 0) this.timed(client, entry, args, begin, calls);

@@ -6,6 +6,7 @@
 
 import { createHash } from "node:crypto";
 import { randomOf } from "../../../platform/testing/random.ts";
+import { Activity } from "../../../replica/api/activity.ts";
 import { Observers } from "../../../replica/api/observers.ts";
 import { readError } from "../../../replica/prepare/admission.ts";
 import type { Reply } from "../../../resp/reply.ts";
@@ -39,6 +40,8 @@ export class FakeEngine implements Engine {
   isTurnLong = false;
   readonly nextTurn = (): Promise<void> => Promise.resolve();
   readonly noteProgress = (): void => {};
+  readonly activity = new Activity();
+  readonly blockOf = (): null => null;
   busy = false;
   readonly defersWrite = (): boolean => false;
   readonly observers = new Observers();
@@ -126,7 +129,7 @@ export class FakeEngine implements Engine {
     this.prefetched.push(keys);
   }
 
-  changesNothing(spec: CommandSpec, db: number, args: Args): boolean {
+  changesNothing(_client: unknown, spec: CommandSpec, db: number, args: Args): boolean {
     const context = { keyspace: this.keyspace, db: this.keyspace.database(db) };
     return changesNothing(spec, context, args);
   }

@@ -14,6 +14,7 @@ export interface IndexStatistics {
   readonly counts: Readonly<Record<Count, number>>;
   readonly lastFailure: { readonly key: string; readonly reason: string } | null;
   readonly isDiscarded: boolean;
+  readonly isSuspended: boolean;
   readonly isBuilding: boolean;
   /** For a cluster, that of the slowest group. */
   readonly progress: number;
@@ -22,7 +23,7 @@ export interface IndexStatistics {
 
 /** @param ownedSlots - See `IndexView.ownedSlots`. */
 export function statisticsOf(handle: IndexHandle, ownedSlots: Uint8Array | null): IndexStatistics {
-  const { index, progress } = handle.status();
+  const { index, progress, isSuspended = false } = handle.status();
   const fields = index?.schema.fields.map((field) => index.of(field)) ?? [];
   const sum = (of: (field: (typeof fields)[number]) => number | undefined): number =>
     fields.reduce((total, field) => total + (of(field) ?? 0), 0);
@@ -43,6 +44,7 @@ export function statisticsOf(handle: IndexHandle, ownedSlots: Uint8Array | null)
     },
     lastFailure: failure ? { key: key as string, reason: failure.reason } : null,
     isDiscarded: index === null,
+    isSuspended,
     isBuilding: index !== null && progress < 1,
     progress,
     uses: handle.uses,
@@ -56,6 +58,7 @@ export function combineStatistics(one: IndexStatistics, other: IndexStatistics):
     counts,
     lastFailure: one.lastFailure ?? other.lastFailure,
     isDiscarded: one.isDiscarded || other.isDiscarded,
+    isSuspended: one.isSuspended || other.isSuspended,
     isBuilding: one.isBuilding || other.isBuilding,
     progress: Math.min(one.progress, other.progress),
     uses: Math.max(one.uses, other.uses),

@@ -123,12 +123,13 @@ function describeSize(statistics: IndexStatistics): Section {
   };
 }
 
-function describeErrors({ counts, lastFailure, isDiscarded }: IndexStatistics): Section {
+function describeErrors(statistics: IndexStatistics): Section {
+  const { counts, lastFailure, isDiscarded, isSuspended } = statistics;
   return {
     "indexing failures": counts.failures,
     "last indexing error": lastFailure?.reason ?? "N/A",
     "last indexing error key": lastFailure?.key ?? "N/A",
-    "background indexing status": isDiscarded ? "OOM failure" : "OK",
+    "background indexing status": isSuspended ? "suspended" : isDiscarded ? "OOM failure" : "OK",
   };
 }
 

@@ -29,6 +29,9 @@ export const keyBytesMax = 64 * 1024;
 
 /** A document whose analysis takes more work (about 0.2 s) counts as an indexing failure. */
 const documentUnitsMax = 40_000_000;
+/** The allowance (about 5 ms) of a first attempt, after which other indexes have their turn. */
+export const quickDocumentUnitsMax = 1_000_000;
+const tooComplex = "The document is too complex";
 /** The cost of reading a document, of each of its fields, and of removing one posting. */
 const documentUnits = 1000;
 const fieldUnits = 60;
@@ -61,6 +64,10 @@ export class SearchIndex {
   /** The most recent failure. It is forgotten with its document, because it names a key. */
   lastFailure: { readonly doc: number; readonly reason: string } | null = null;
   readonly failed = new BitSet();
+  /** How often a document has used up its whole allowance. */
+  exhaustions = 0;
+  /** True if the last document was not quick, so that the next one gets the whole allowance. */
+  private isCostly = false;
   private readonly fields: readonly FieldIndex[];
   private readonly budget = new Budget();
 
@@ -80,7 +87,8 @@ export class SearchIndex {
   }
 
   /**
-   * Brings the oldest document of the backlog up to date. The backlog must not be empty.
+   * Brings the oldest document of the backlog up to date. The backlog must not be empty. A costly
+   * document may need a second call.
    * @returns the units of work.
    * @throws StrongroomError if the document cannot be read now. The index is then unchanged.
    */
@@ -89,8 +97,14 @@ export class SearchIndex {
     const doc = documents.nextQueued;
     assert(doc !== undefined, "the backlog is empty");
     budget.reset();
-    budget.allow(documentUnitsMax);
+    budget.allow(this.isCostly ? documentUnitsMax : quickDocumentUnitsMax);
     const reading = this.read(reader, documents.keyOf(doc));
+    if (reading?.failure === tooComplex && !this.isCostly) {
+      this.isCostly = true;
+      return quickDocumentUnitsMax;
+    }
+    this.isCostly = budget.used >= quickDocumentUnitsMax;
+    if (budget.used >= documentUnitsMax) this.exhaustions++;
     documents.dequeue();
     const removed = this.remove(doc);
     if (reading?.analyzed) this.add(doc, reading.analyzed, reading.modified);
@@ -113,8 +127,7 @@ export class SearchIndex {
           return { analyzed, failure: null, modified, expiresAt };
         } catch (error) {
           if (!(error instanceof CommandError)) throw error;
-          const failure =
-            error instanceof OverBudget ? "The document is too complex" : error.message;
+          const failure = error instanceof OverBudget ? tooComplex : error.message;
           return { analyzed: null, failure, modified, expiresAt };
         }
       });

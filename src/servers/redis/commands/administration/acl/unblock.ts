@@ -1,6 +1,6 @@
 /**
- * ACL UNBLOCK [username]. Unblocks the commands that made the node drop log entries, and clears the
- * record of those drops. Without a name, it applies to all users and to the node's own jobs.
+ * ACL UNBLOCK [username]. Unblocks the commands that have crashed a node, and clears the record of
+ * those crashes. Without a name, it applies to all users, and resumes suspended jobs and indexes.
  * Returns the number of commands whose record was removed. Redis does not have this command.
  * @module
  */
@@ -22,6 +22,6 @@ export const unblock = command({
     if (args.count > 1) throw wrongArity("acl|unblock");
     const name = args.count === 0 ? null : args.text(0);
     if (name !== null && server.users.get(name)) audit?.about([{ subject: userSubject(name) }]);
-    reply.integer(await server.users.unblock(name));
+    reply.integer(await server.users.unblock(name, server.host.clock.nowMs()));
   },
 });
