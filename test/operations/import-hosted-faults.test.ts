@@ -271,6 +271,8 @@ test("hosted import: a cluster moves through a failover and a slot migration", a
       "--masterauth",
       "any",
     );
+    // A master refuses its vote if the replica has missed the resolution of equal epochs.
+    await one.run(`CLUSTER SET-CONFIG-EPOCH ${nodes.length + 1}`);
     if (range !== "") await one.run(`CLUSTER ADDSLOTSRANGE ${range}`);
     await nodes[0]?.run(`CLUSTER MEET 127.0.0.1 ${one.port} ${bus}`);
     nodes.push(one);
@@ -278,8 +280,11 @@ test("hosted import: a cluster moves through a failover and a slot migration", a
   }
   const [low, high, spare] = nodes;
   await expect.poll(() => say(spare.client, `CLUSTER REPLICATE ${ids[1]}`)).toBe("+OK");
-  for (const { client } of nodes)
+  for (const { client } of nodes) {
     await expect.poll(() => say(client, "CLUSTER INFO")).toContain("state:ok");
+    // Masters ignore the failover of a node until gossip has told them that it is a replica.
+    await expect.poll(() => say(client, "CLUSTER NODES")).toContain(`slave ${ids[1]}`);
+  }
   await low.run("SET b 1");
   await high.run("SET a 1");
   await expect.poll(() => say(spare.client, "INFO replication")).toContain("link_status:up");
