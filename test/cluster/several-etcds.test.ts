@@ -30,6 +30,8 @@ let two: Server;
 
 const urlOf = (etcd: number): string => etcds[etcd].endpoints[0];
 const homeIn = (etcd: number): string[] => ["--etcd", urlOf(etcd), "--directory-etcd", urlOf(0)];
+const channelTo = (etcd: number): EtcdChannel =>
+  new EtcdChannel({ connect: (url) => new GrpcConnection(url), endpoints: [urlOf(etcd)] });
 
 async function flagsOf(group: number, founders: number, place: string[]): Promise<string[]> {
   const size = ["--founders", `${founders}`, "--copies", "1", "--recovery-wait-ms", "0"];
@@ -169,7 +171,7 @@ test("several etcds: a group moves to another etcd, and its old home stays close
   await ones[1].stop();
   ones[1].flags = await flagsOf(1, 2, homeIn(2));
   await ones[1].start();
-  const old = new EtcdChannel({ connect: (url) => new GrpcConnection(url), endpoints: [urlOf(1)] });
+  const old = channelTo(1);
   const keys = { key: Buffer.from("/strongroom/1/"), end: Buffer.from("/strongroom/10") };
   await old.transact({ success: [{ kind: "delete", ...keys }] }, 30_000).finally(() => old.close());
 });
@@ -187,6 +189,11 @@ test("several etcds: groups serve and restart without the directory, and refill 
   }
   await etcds[0].interrupt("lose");
   await untilPrinted(zero, "recovery-needed");
+  // The test skips the wait of a recovery, during which the other groups would reach the new etcd.
+  const directory = channelTo(0);
+  const success = [{ kind: "get", key: Buffer.from("/strongroom/copy/1/leader") }] as const;
+  const copies = async () => (await directory.transact({ success }, 30_000)).ranges[0].found;
+  await until(async () => (await copies()).length > 0).finally(() => directory.close());
   await need(zero.run("cluster", "recover", "--nodes", "1"), 0, "recovered: the log continues");
   await untilLeaders(3);
   await until(

@@ -338,6 +338,9 @@ test("recovery: each group is closed and recovered, and the groups meet again", 
   );
   await untilWaiting(nodes, "LOG_LOST");
   await etcd.interrupt("lose");
+  // The test skips the wait of a recovery, during which the other group would reach the new etcd.
+  const directory = nodes[0].node.cluster?.groups?.directory;
+  await expect.poll(() => directory?.inspect()).toMatchObject({ isBlank: false });
   for (const node of nodes) {
     expect(await recover(node, { nodes: 1 })).toMatchObject({ phase: "done" });
     await requireCount([node], 3);

@@ -52,7 +52,9 @@ export async function recover(operator: Operator): Promise<void> {
   await requireAlarm(cluster, choices.of(cluster.running), /CRITICAL/);
   for (const group of choices.once(2) ? cluster.groups : cluster.groups.toReversed()) {
     const nodes = cluster.runningIn(group);
-    await operator.change(`cluster recover --nodes ${nodes.length}`, { at: choices.of(nodes) });
+    // Walks skip the wait of a recovery, during which the other group would reach the new etcd.
+    const expected = { at: choices.of(nodes), notYet: /RECOVERY_DIRECTORY_EMPTY/ };
+    await operator.change(`cluster recover --nodes ${nodes.length}`, expected);
   }
   await cluster.start(cluster.running);
 }
