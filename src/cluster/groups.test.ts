@@ -102,6 +102,26 @@ test("groups: copying the users of a new group does not remove the password", as
   expect([engine.users.isOpen, added.engine.users.isOpen]).toEqual([false, false]);
 });
 
+test("groups: the first keyring document does not make a node with a token a founder", async () => {
+  const cluster = new TestCluster();
+  const connect = cluster.storage.connect.bind(cluster.storage);
+  let first: Buffer | null = null;
+  vi.spyOn(cluster.storage, "connect").mockImplementation((...all) => {
+    const root = connect(...all);
+    const found = root.recovery.found.bind(root.recovery);
+    vi.spyOn(root.recovery, "found").mockImplementation((document, entry) => {
+      first = Buffer.from(document);
+      return found(document, entry);
+    });
+    vi.spyOn(root, "keyring").mockResolvedValueOnce(first);
+    return root;
+  });
+  const nodes = [await cluster.open("a")];
+  onTestFinished(() => closeAll(nodes));
+  nodes.push(await cluster.open("b", { clusterId: nodes[0].node.status().clusterId }));
+  expect(cluster.disks.get("b")?.status(joiningPath(smallOptions.dataDir))).not.toBeNull();
+});
+
 test("groups: a node that is killed while it marks itself as joining starts again", async () => {
   const cluster = new TestCluster();
   const nodes = [await cluster.open("a")];

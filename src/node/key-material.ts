@@ -329,7 +329,9 @@ async function joinKeyring(
   await unwrapInto(keystore, document, deps);
   // A founder that is restarted before the group has had a leader finds the document too.
   const isEarly = found === null || document.appliedIndex === 0;
-  if (!isEarly || document.generation > firstGeneration) markJoining(deps.disk, options.dataDir);
+  // etcd could replay the first document, but a join token proves that the group existed before.
+  const isFounder = isEarly && document.generation <= firstGeneration && known.cluster === null;
+  if (!isFounder) markJoining(deps.disk, options.dataDir);
   return withoutEpochs(document, nodeId);
 }
 
