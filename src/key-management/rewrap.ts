@@ -8,7 +8,7 @@
  */
 import { StrongroomError } from "../base/errors.ts";
 import { wrapDek } from "../control/deks.ts";
-import { newestKek } from "../control/events.ts";
+import { keksOfRewrap, newestKek } from "../control/events.ts";
 import { proposeChange } from "../control/start.ts";
 import type { KeyRow } from "../control/state.ts";
 import type { KekProvider } from "../crypto/kek/provider.ts";
@@ -170,10 +170,13 @@ export class Rewrapping {
     return [...keys.values()].filter((row) => row.state !== "retired");
   }
 
+  /** A removed KEK counts, so that repeating its removal completes a purge that has failed. */
   private requireKnown(kekId: string): void {
-    const { kekSet } = this.requests.replica.node;
-    if (kekSet.of(kekId) === null && !this.rows().some((row) => names(row, kekId)))
-      throw new StrongroomError("KEK_NOT_IN_USE", kekId);
+    const { node, control } = this.requests.replica;
+    if (node.kekSet.of(kekId) !== null || this.rows().some((row) => names(row, kekId))) return;
+    for (const { kind, detail } of control.history.events.values())
+      if (kind === "rewrap" && keksOfRewrap(detail).includes(kekId)) return;
+    throw new StrongroomError("KEK_NOT_IN_USE", kekId);
   }
 
   /** Wraps all keys before the first entry is proposed, so that a failing KEK changes nothing. */

@@ -1,11 +1,12 @@
 // Goal: after a key is retired or a KEK removed, no file contains one of their wrapped copies in
 // any form. All other data is intact.
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { openKek } from "../../crypto/kek/open.ts";
 import { fresh, openTestNode, type TestNode } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { until } from "../../platform/testing/wait.ts";
+import type { Replica } from "../replica.ts";
 
 const request = (n: number): string => n.toString(16).padStart(32, "0");
 
@@ -152,11 +153,25 @@ test("rewrap: the same request completes an interrupted purge", { tags: "slow" }
     await incarnation(stopped, id).catch(() => {});
     const rest = stopped.fork({ kind: "kept" });
     const next = await openTestNode(rest, both, deps);
-    // Either the request succeeds, or it finds that everything was done before.
-    await next.node.keys.removeKek(id, first).catch((error: { code: string }) => {
-      expect(error.code).toBe("KEK_NOT_IN_USE");
-    });
+    await next.node.keys.removeKek(id, first);
     expect([stop, holders(rest, old)]).toEqual([stop, []]);
     await served(next);
   }
+});
+
+test.each(["remove", "replace"])("rewrap: a repeated %s completes a failed purge", async (how) => {
+  const { disk, node } = await twoKeks();
+  const first = firstId(node);
+  const old = wrappedKeysBy(disk, first);
+  const { keys } = node.node;
+  const command = () =>
+    how === "remove" ? keys.removeKek(fresh(), first) : keys.replaceKek(fresh(), first, second);
+  const { log } = (node.node as unknown as { replica: Replica }).replica;
+  const clear = vi.spyOn(log, "clear").mockRejectedValue(new Error("the log is in use"));
+  await expect(command()).rejects.toThrow("the log is in use");
+  expect(holders(disk, old)).not.toEqual([]);
+  clear.mockRestore();
+  await command();
+  expect(holders(disk, old)).toEqual([]);
+  await served(node);
 });
