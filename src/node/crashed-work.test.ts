@@ -4,10 +4,12 @@
 // out-of-memory kills distinguishes it from a kill from outside.
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Watchdog } from "../base/ports.ts";
+import { TestCluster } from "../cluster/testing/nodes.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { until } from "../platform/testing/wait.ts";
 import { nameTag, type WorkKind, workKind } from "../replica/api/activity.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
+import { ReplicaJobs } from "../replica/jobs.ts";
 import { SearchClient } from "../replica/search/testing/client.ts";
 import { lcs } from "../state/commands/strings/lcs.ts";
 import { replicaOf } from "./restore/testing/rig.ts";
@@ -43,6 +45,7 @@ async function openRig() {
     client,
     restart,
     replica,
+    killNeighbor: () => disk.replaceFile("/proc/vmstat", Buffer.from(`oom_kill ${++kills}\n`)),
     dieIn: (kind: WorkKind, subject: number) =>
       restart(replica().node.activity.run(kind, subject, death)),
     async dieInRead(isOutOfMemory: boolean): Promise<void> {
@@ -88,6 +91,38 @@ test("crashes: a suspended job fails visibly until it is resumed", async () => {
   await unblock();
   await until(() => runs > 0);
   expect(replica().jobs.failing).toEqual([]);
+});
+
+test("crashes: an earlier out-of-memory kill of another process is no evidence", async () => {
+  const { client, replica, killNeighbor, dieInRead } = await openRig();
+  for (let n = 0; n < 2; n++) {
+    await client.setUp("SET c 1");
+    const noted = vi.spyOn(replica().node.activityFile, "noteSurvival");
+    killNeighbor();
+    await until(() => noted.mock.calls.length > 0);
+    await dieInRead(false);
+  }
+  expect(await client.send("LCS a b")).toBe("");
+});
+
+test("crashes: the job that reports them can be resumed too", async () => {
+  const { replica, dieIn, unblock } = await openRig();
+  for (let n = 0; n < 2; n++) await dieIn(workKind.job, nameTag("crash-reports"));
+  expect(replica().jobs.isSuspended("crash-reports")).toBe(true);
+  await unblock();
+  await until(() => !replica().jobs.isSuspended("crash-reports"));
+});
+
+test("crashes: the jobs of a member are watched while it is still joining", async () => {
+  const [watch, limitTurns] = [vi.fn(), vi.fn()];
+  const tick = vi.spyOn(ReplicaJobs.prototype, "tick");
+  onTestFinished(() => tick.mockRestore());
+  const deps = { watchdog: { ...watchdog, watch, limitTurns } };
+  const { node } = await new TestCluster().open("a", {}, deps);
+  await node.close();
+  expect(watch).toHaveBeenCalledOnce();
+  expect(watch).toHaveBeenCalledBefore(tick);
+  expect(limitTurns).toHaveBeenCalledBefore(tick);
 });
 
 /** The definitions have the versions 0 to 4. Indexes 1 and 3 are equal. */

@@ -29,6 +29,7 @@ import { SharedDocument } from "./group-document.ts";
 import { joinLog } from "./open-group.ts";
 import { serveReplicaCalls } from "./peer-calls.ts";
 import { removeTree } from "./restore/new-directory.ts";
+import { watchWork } from "./watched-work.ts";
 
 /**
  * Number of failure timeouts after which a terminated process of this node no longer appears alive.
@@ -212,6 +213,7 @@ export class MemberOpening {
     const parts = { ...node.cluster, trust: this.trust, logSince: service.waiting?.logSince ?? 0 };
     const membership = new Membership(replica, cluster, parts, encryption, changed);
     this.closers.push(() => membership.stop());
+    this.closers.push(watchWork(node));
     service.waiting = null;
     await membership.join();
     if (membership.follows) confirmReplayed(node.keeper.document, control, encryption);

@@ -11,24 +11,19 @@ import type { Membership } from "../cluster/membership.ts";
 import { listedErasures } from "../key-management/erasure/backups.ts";
 import { startKeyMaintenance } from "../key-management/maintenance.ts";
 import { RedisReplicaService } from "../redis-replicas/service.ts";
-import { expectedResidentBytes } from "../replica/api/memory-budget.ts";
 import type { Replica } from "../replica/replica.ts";
 import { prepareScripts } from "../replica/scripts.ts";
 import type { Close } from "./checks.ts";
+import { watchWork } from "./watched-work.ts";
 
 const pauseMs = 200;
 /** Interval between the ticks of a serving node, in milliseconds. */
 const tickMs = 100;
-/**
- * CPU time after which a serving node is considered stuck outside of a log entry. It equals
- * several work budgets.
- */
-const turnCpuMsMax = 60_000;
 
 /** Starts the periodic work of a serving node. @returns a function that stops it. */
 export function beginServing(replica: Replica, membership: Membership | null): Close {
-  const { destination, watchdog, activityFile, settings } = replica.node;
-  activityFile.open(watchdog, () => expectedResidentBytes(settings));
+  const { destination } = replica.node;
+  const unwatch = watchWork(replica.node);
   // A member has been serving since it began to follow the log.
   if (membership === null) replica.role.serve();
   const erasures = (): Buffer[] => listedErasures(replica);
@@ -47,10 +42,8 @@ export function beginServing(replica: Replica, membership: Membership | null): C
     replica.jobs.tick();
   }, tickMs);
   timer.unref();
-  watchdog?.limitTurns(turnCpuMsMax);
   return async () => {
-    // Reopening a large store may take longer.
-    watchdog?.limitTurns(Number.POSITIVE_INFINITY);
+    unwatch();
     // The final uploads need the timer, even if nothing else keeps the process alive.
     timer.ref();
     await redisReplicas.close();
@@ -70,7 +63,9 @@ export async function completeLater(
 ): Promise<boolean> {
   const { space, node } = replica;
   const stopped = (): boolean => replica.state.isStopping;
+  const unwatch = watchWork(node);
   while (!stopped() && !space.allowsStart()) await node.scheduler.delay(pauseMs);
+  unwatch();
   if (stopped()) return false;
   try {
     await node.keyTurns.run(complete);

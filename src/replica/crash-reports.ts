@@ -51,16 +51,22 @@ async function share(crash: Crash, { node }: Reporter, blocks: CommandBlocks): P
 export function addCrashReports(replica: Reporter, blocks: CommandBlocks): void {
   const { node, jobs, state } = replica;
   const { activityFile } = node;
-  const isPending = ({ kind, isReported, atMs }: Crash): boolean =>
-    !isReported || isOfClient(kind) || atMs <= blocks.liftedAtMs;
+  const isPending = ({ kind, isReported }: Crash): boolean => !isReported || isOfClient(kind);
+  const isLifted = ({ atMs }: Crash): boolean => atMs <= blocks.liftedAtMs;
   // A member that is still replaying the log may not know the user yet.
   const isCurrent = (): boolean => replica.machine.appliedIndex >= replica.clusterRole.joinsAt;
-  const isDue = (): boolean =>
-    state.isRunning && isCurrent() && activityFile.crashes.some(isPending);
-  jobs.whileServing("crash-reports", { isDue, backoff: 1000, graceMs: 30_000 }, async () => {
+  const has = (isMeant: (crash: Crash) => boolean) => (): boolean =>
+    state.isRunning && isCurrent() && activityFile.crashes.some(isMeant);
+  const reporting = { isDue: has(isPending), backoff: 1000, graceMs: 30_000 };
+  jobs.whileServing("crash-reports", reporting, async () => {
     report(replica, blocks);
-    activityFile.replace(activityFile.crashes.filter(({ atMs }) => atMs > blocks.liftedAtMs));
-    const crash = activityFile.crashes.find(({ kind }) => isOfClient(kind));
+    const crash = activityFile.crashes.find((one) => isOfClient(one.kind) && !isLifted(one));
     if (crash !== undefined) await share(crash, replica, blocks);
   });
+  // It is a separate job, so that ACL UNBLOCK also works while the one above is suspended.
+  jobs.whileServing("crash-lifting", { isDue: has(isLifted) }, async () =>
+    activityFile.replace(activityFile.crashes.filter((crash) => !isLifted(crash))),
+  );
+  const counting = { everyMs: 1000, isDue: () => activityFile.isRecording };
+  jobs.whileServing("memory-kill-count", counting, async () => activityFile.noteSurvival());
 }

@@ -76,9 +76,13 @@ export function latestOf(crashes: readonly Crash[]): Crash[] {
 export class ActivityFile {
   /** Oldest first. Each change replaces the array. */
   crashes: readonly Crash[] = [];
+  /** False until `open` has succeeded. On a full disk, that may take another call. */
+  isRecording = false;
   private readonly activity: Activity;
   private place: Place | null = null;
   private file: DiskFile | null = null;
+  /** The kernel's count of out-of-memory kills, as the file has it. */
+  private memoryKills = 0;
 
   constructor(activity: Activity) {
     this.activity = activity;
@@ -105,23 +109,39 @@ export class ActivityFile {
    */
   open(watchdog: Watchdog | null, expectedBytes: () => number): void {
     const { place, activity } = this;
-    if (place === null || this.file !== null || watchdog?.watch === undefined) return;
+    if (place === null || this.isRecording || watchdog?.watch === undefined) return;
     const { disk, path } = place;
     this.guarded(() => {
       const bytes = this.encoded();
       bytes[at.isRunning] = 1;
       bytes.writeUInt32LE(crc32(place.bootId ?? ""), at.boot);
-      bytes.writeUInt32LE(outOfMemoryKills(disk), at.memoryKills);
-      this.file = disk.open(path, { mode: disk.status(path) === null ? "create" : "write" });
+      this.memoryKills = outOfMemoryKills(disk);
+      bytes.writeUInt32LE(this.memoryKills, at.memoryKills);
+      this.file ??= disk.open(path, { mode: disk.status(path) === null ? "create" : "write" });
       this.file.write(bytes, 0);
       const mapped = disk.map(this.file, fileBytes);
       if (mapped) activity.mapped = new Int32Array(mapped.buffer, mapped.byteOffset, workWords);
       const marks = { path, findingAt: at.finding, signalAt: at.signal };
       watchdog.watch?.({ ...marks, words: activity.words, owners: activity, expectedBytes });
+      this.isRecording = true;
     });
   }
 
+  /**
+   * Call regularly. The kernel counts the kills of the whole machine, and one that this process has
+   * survived must not explain its death later.
+   */
+  noteSurvival(): void {
+    const kills = this.place === null ? 0 : outOfMemoryKills(this.place.disk);
+    if (kills <= this.memoryKills) return;
+    this.memoryKills = kills;
+    const bytes = Buffer.alloc(4);
+    bytes.writeUInt32LE(kills);
+    this.guarded(() => this.file?.write(bytes, at.memoryKills));
+  }
+
   close(): void {
+    this.isRecording = false;
     this.activity.mapped = new Int32Array(workWords);
     this.guarded(() => this.file?.write(Buffer.alloc(at.checksum), 0));
     this.file?.close();

@@ -6,6 +6,7 @@
 
 import { type AuditSubject, queueSubject } from "../../audit/event.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import { workKind } from "../../replica/api/activity.ts";
 import { call, readInternal, unlessError } from "../../replica/api/call.ts";
 import type { CommandEngine } from "../../replica/api/engine-api.ts";
 import type { QueueCounters } from "../../replica/api/queue-api.ts";
@@ -141,6 +142,23 @@ export class Call {
     return call(engine(), spec, 0, args, options).then(unlessError);
   }
 
+  /** Like `readInternal`, as the caller's work. @throws CommandError if the action is blocked. */
+  look<Found>(read: (db: Database) => Found): Promise<Found> {
+    const engine = this.parts.engine();
+    const userName = this.caller.user()?.name;
+    const command = { name: queueCommandName(this.permission) };
+    return readInternal(engine, (db) => {
+      const refusal = userName === undefined ? null : engine.blockOf(command, userName);
+      if (refusal !== null) throw new CommandError(refusal);
+      const outer = engine.activity.enterCommand(workKind.read, command, userName);
+      try {
+        return read(db);
+      } finally {
+        engine.activity.leave(outer);
+      }
+    });
+  }
+
   /** @param queue - If null, only the action is checked. */
   may(queue: string | null, permission = this.permission): boolean {
     const user = this.caller.user();
@@ -171,7 +189,7 @@ export class Call {
     const { permission } = this;
     this.permit(name);
     if (this.context.isSecure) return;
-    const policy = await readInternal(this.parts.engine(), (db) => {
+    const policy = await this.look((db) => {
       const { settings } = new Queue(db, name);
       return settings.includes('"Policy"') ? parseSettings(settings)?.attributes.Policy : undefined;
     }).catch((error) => {
@@ -206,7 +224,7 @@ export class Call {
 
   /** Reads a queue. @param read - See `readInternal`. @throws QueueDoesNotExist. */
   read<Found>(name: string, read: (settings: Settings, queue: Queue, db: Database) => Found) {
-    return readInternal(this.parts.engine(), (db) => {
+    return this.look((db) => {
       const queue = new Queue(db, name);
       return read(settingsOf(queue), queue, db);
     });
@@ -219,7 +237,7 @@ export class Call {
    */
   async put(name: string, edit: (old: Settings | null, db: Database) => Settings | null) {
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
-      const { from, next } = await readInternal(this.parts.engine(), (db) => {
+      const { from, next } = await this.look((db) => {
         const from = Buffer.from(new Queue(db, name).settings);
         return { from, next: edit(parseSettings(from), db) };
       });

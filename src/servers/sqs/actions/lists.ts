@@ -2,7 +2,6 @@
  * ListQueues and ListDeadLetterSourceQueues. They show only the queues that the caller may list.
  * @module
  */
-import { readInternal } from "../../../replica/api/call.ts";
 import { Catalog } from "../../../state/commands/queues/catalog.ts";
 import { action, type Call } from "../call.ts";
 import { invalid, within } from "../errors.ts";
@@ -18,12 +17,10 @@ type Names = (catalog: Catalog, after: string, countMax: number) => string[];
 
 /** @returns up to `countMax` permitted names. `isCut` is true if there are more. */
 export async function permittedNames(call: Call, names: Names, from: string, countMax: number) {
-  const { engine, host } = call.parts;
+  const { host } = call.parts;
   const found: string[] = [];
   for (let after = from; found.length <= countMax && !call.exchange.isClosed; ) {
-    const page = await readInternal(engine(), (db) =>
-      names(new Catalog(db), after, resultsMax + 1),
-    );
+    const page = await call.look((db) => names(new Catalog(db), after, resultsMax + 1));
     found.push(...page.filter((name) => call.may(name)));
     if (page.length <= resultsMax) break;
     after = page[resultsMax];

@@ -3,7 +3,6 @@
  * (`replica/queue-maintenance.ts`).
  * @module
  */
-import { readInternal } from "../../../replica/api/call.ts";
 import { cancelMove } from "../../../state/commands/queues/cancel-move.ts";
 import { Catalog, type MoveTask, tasksMax } from "../../../state/commands/queues/catalog.ts";
 import { isFifoName } from "../../../state/commands/queues/queue.ts";
@@ -33,7 +32,7 @@ function nameIn(arn: string | undefined, parameter: string): string {
 /** A queue's tasks, newest first. @throws SqsError. */
 async function tasksOf(call: Call, name: string): Promise<MoveTask[]> {
   await call.authorize(name);
-  return readInternal(call.parts.engine(), (db) => {
+  return call.look((db) => {
     const catalog = new Catalog(db);
     need(catalog, name, "SourceArn");
     return catalog.tasks(name);
@@ -48,14 +47,14 @@ const handleOf = (name: string, id: string): string =>
  * @returns the id of the task, and the number of its messages. @throws SqsError.
  */
 export async function start(call: Call, name: string, destination: string | null, rate?: number) {
-  const { engine, ids } = call.parts;
+  const { ids } = call.parts;
   within(rate, "MaxNumberOfMessagesPerSecond", 1, rateMax);
   call.destination = destination;
   await call.authorize(name);
   // Otherwise callers could move messages that they may not read into a queue that they may read.
   for (const one of ["ReceiveMessage", "DeleteMessage"] as const) call.permit(name, one);
   if (destination !== null) call.permit(destination, "SendMessage");
-  const sources = await readInternal(engine(), (db) => {
+  const sources = await call.look((db) => {
     const catalog = new Catalog(db);
     need(catalog, name, "SourceArn");
     if (destination !== null) need(catalog, destination, "DestinationArn");

@@ -3,7 +3,6 @@
  * them. A receive that finds nothing is a read.
  * @module
  */
-import { readInternal } from "../../../replica/api/call.ts";
 import { visibilitySecondsMax } from "../../../state/commands/queues/change-visibility.ts";
 import { decodeMessage, type Message } from "../../../state/commands/queues/message.ts";
 import { isFifoName, Queue } from "../../../state/commands/queues/queue.ts";
@@ -166,7 +165,7 @@ export async function contentsOf(call: Call, name: string, messages: readonly Me
   });
   if (exchange.isClosed) return [];
   const read = (some: readonly Message[]) =>
-    readInternal(parts.engine(), (db) => {
+    call.look((db) => {
       const queue = new Queue(db, name);
       return some.map((message) => queue.content(message));
     });
