@@ -38,14 +38,8 @@ export interface Node {
 
 /** The later groups are smaller, to save CPU time. */
 const sizeOf = (group: number): number => (group === 0 ? 3 : 2);
-/** The processes do too little work to repay the optimizing compilers. */
-export const commandOf = (node: Node): string[] => [
-  "sh",
-  run,
-  "--no-opt",
-  "--no-maglev",
-  node.program,
-];
+/** The processes do too little work to repay the top tier of the compiler. */
+export const commandOf = (node: Node): string[] => ["sh", run, "--no-opt", node.program];
 export const placeOf = (node: Node) => ["--data-dir", node.dataDir, "--state-dir", node.stateDir];
 export const adminOf = (node: Node): AdminClient =>
   connectAdmin(findNode(disk, node.stateDir, node.dataDir));
