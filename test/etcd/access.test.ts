@@ -3,13 +3,14 @@
 // Method: a real etcd server that refuses everything else.
 // @module-tag etcd
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { GrpcConnection, type GrpcTls } from "../../src/platform/net/grpc.ts";
 import { systemClock } from "../../src/platform/process/clock.ts";
 import { until } from "../../src/platform/testing/wait.ts";
 import { ListNode } from "../../src/storage/log/cluster-suite.ts";
 import { AccessCheck } from "../../src/storage/log/etcd/client/access-check.ts";
 import { EtcdChannel } from "../../src/storage/log/etcd/client/channel.ts";
+import { examine } from "../../src/storage/log/etcd/client/maintenance.ts";
 import { encodeWatch, method } from "../../src/storage/log/etcd/client/requests.ts";
 import { decodeWatch } from "../../src/storage/log/etcd/client/responses.ts";
 import { EtcdCluster } from "../support/etcd.ts";
@@ -131,4 +132,19 @@ test("access: a watch whose token has become invalid succeeds at the next attemp
   expect(await isCanceled()).toBe(false);
   channel.close();
   await etcd.stop();
+});
+
+test("access: a health check needs only one connection to a member", async () => {
+  const { etcd, channel } = await startWithUser();
+  const { servers } = channel;
+  await requireLogin(etcd, "/cluster", "secret");
+  const connect = vi.fn(servers.connect);
+  // A busy machine may exceed the timeout of a check.
+  await until(async () => {
+    connect.mockClear();
+    const { endpoints, members } = await examine({ ...servers, connect }, key, 1);
+    return endpoints[0].failure === "" && members.length === 1;
+  });
+  await etcd.stop();
+  expect(connect).toHaveBeenCalledTimes(1);
 });

@@ -5,7 +5,7 @@
  * configured endpoints, never to an address from the list of members.
  * @module
  */
-import { GrpcError } from "../../../../platform/net/grpc.ts";
+import { GrpcError, grpcStatus } from "../../../../platform/net/grpc.ts";
 import type { StorageMember, StorageReport } from "../../cluster-log.ts";
 import { decodeAnswer, EtcdChannel, type EtcdServers } from "./channel.ts";
 import { MessageWriter } from "./protobuf.ts";
@@ -33,6 +33,11 @@ export function statusOf(channel: EtcdChannel): Promise<StatusResult> {
   return ask(channel, method.status, decodeStatus);
 }
 
+function asResult(error: unknown): GrpcError {
+  if (!(error instanceof GrpcError)) throw error;
+  return error;
+}
+
 /** Runs `work` against one member. @returns its result, or the error of a call. */
 export async function atMember<T>(
   servers: EtcdServers,
@@ -43,8 +48,7 @@ export async function atMember<T>(
   try {
     return await work(channel);
   } catch (error) {
-    if (!(error instanceof GrpcError)) throw error;
-    return error;
+    return asResult(error);
   } finally {
     channel.close();
   }
@@ -91,15 +95,32 @@ export async function reclaim(channel: EtcdChannel, key: Buffer, before = 0): Pr
 /** These strings are untrusted and end up in an operator's terminal. */
 const printable = (text: string): string => text.slice(0, 200).replace(/[^\x20-\x7e]/g, "?");
 
-async function examineMember(servers: EtcdServers, endpoint: string, key: Buffer) {
-  const at = <T>(work: (channel: EtcdChannel) => Promise<T>) => atMember(servers, endpoint, work);
+type Attempt = <T>(work: (channel: EtcdChannel) => Promise<T>) => Promise<T | GrpcError>;
+
+/**
+ * The queries share a connection, because on a busy machine a handshake and a login for each of
+ * them would use up the timeout, and a healthy etcd would seem to have no quorum.
+ */
+async function queryMember(servers: EtcdServers, endpoint: string, key: Buffer) {
   const get = { kind: "get", key, keysOnly: true } as const;
-  const [read, status, members, alarms] = await Promise.all([
-    at((channel) => channel.transact({ success: [get] }, timeoutMs)),
-    at(statusOf),
-    at((channel) => ask(channel, method.members, decodeMembers)),
-    at((channel) => ask(channel, method.alarm, decodeAlarms)),
-  ]);
+  const query = (attempt: Attempt) =>
+    Promise.all([
+      attempt((channel) => channel.transact({ success: [get] }, timeoutMs)),
+      attempt(statusOf),
+      attempt((channel) => ask(channel, method.members, decodeMembers)),
+      attempt((channel) => ask(channel, method.alarm, decodeAlarms)),
+    ]);
+  const shared = new EtcdChannel({ ...servers, endpoints: [endpoint] });
+  const results = await query((work) => work(shared).catch(asResult)).finally(() => shared.close());
+  const errors = results.filter((result) => result instanceof GrpcError);
+  const hasTimedOut = errors.some(({ status }) => status === grpcStatus.deadlineExceeded);
+  if (errors.length === 0 || hasTimedOut) return results;
+  // An early failure closes the connection, which may have cut off the other queries.
+  return query((work) => atMember(servers, endpoint, work));
+}
+
+async function examineMember(servers: EtcdServers, endpoint: string, key: Buffer) {
+  const [read, status, members, alarms] = await queryMember(servers, endpoint, key);
   const known = <T>(result: T | GrpcError) => (result instanceof GrpcError ? null : result);
   const failure = read instanceof GrpcError ? printable(read.message) : "";
   return {
