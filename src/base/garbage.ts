@@ -7,15 +7,19 @@
 
 /** Minimum amount of garbage that justifies a collection. */
 const garbageBytesMin = 32 << 20;
+/** The size of the process is checked once for this many allocated bytes. */
+const checkedBytesMin = 1 << 20;
 
 /**
  * Runs a collection if allocating `bytes` would leave too little memory.
+ * @param hasGarbage - True if a collection is known to free much memory.
  * @returns whether a collection ran.
  */
-export type Collector = (bytes: number) => boolean;
+export type Collector = (bytes: number, hasGarbage: boolean) => boolean;
 
 let collector: Collector | null = null;
 let garbageBytes = 0;
+let uncheckedBytes = 0;
 
 export function installCollector(installed: Collector | null): void {
   collector = installed;
@@ -26,7 +30,10 @@ export function noteGarbage(bytes: number): void {
   garbageBytes += bytes;
 }
 
-/** Call before a large allocation. */
+/** Call before an allocation that is large, or that a request can repeat many times. */
 export function makeRoom(bytes: number): void {
-  if (garbageBytes >= garbageBytesMin && collector?.(bytes) === true) garbageBytes = 0;
+  uncheckedBytes += bytes;
+  if (uncheckedBytes < checkedBytesMin) return;
+  uncheckedBytes = 0;
+  if (collector?.(bytes, garbageBytes >= garbageBytesMin) === true) garbageBytes = 0;
 }

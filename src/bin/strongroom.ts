@@ -1,11 +1,4 @@
 #!/usr/bin/env node
-/**
- * The main program. It wires the components together and turns signals and crashes into exit
- * statuses. After a crash it exits immediately, because the state in memory may be wrong; all
- * acknowledged writes are in the log. The crash report does not contain the error's message, which
- * may quote data.
- * @module
- */
 import { readFileSync } from "node:fs";
 import { flushCompileCache } from "node:module";
 import { constants, homedir } from "node:os";
@@ -31,9 +24,21 @@ import { systemClock } from "../platform/process/clock.ts";
 import { collectorAbove } from "../platform/process/collector.ts";
 import { forbidCoreDumps } from "../platform/process/core-dumps.ts";
 import { exitNow } from "../platform/process/exit.ts";
+/**
+ * The main program. It wires the components together and turns signals and crashes into exit
+ * statuses. After a crash it exits immediately, because the state in memory may be wrong; all
+ * acknowledged writes are in the log. The crash report does not contain the error's message, which
+ * may quote data.
+ * @module
+ */
+import { memoryBytes } from "../platform/process/memory.ts";
 import { isService, notifyReady } from "../platform/process/systemd.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
-import { usualResidentBytes } from "../replica/api/memory-budget.ts";
+import {
+  criticalResidentBytes,
+  searchBytesFor,
+  usualResidentBytes,
+} from "../replica/api/memory-budget.ts";
 import type { PeerConnections } from "../servers/peers/network.ts";
 
 // Every small Buffer keeps its whole backing pool alive. With the default pool of 64 KiB,
@@ -127,6 +132,15 @@ function nodeOptions(settings: Settings): NodeOptions {
   };
 }
 
+function collectWhenShort(settings: Settings): void {
+  const { "cache-bytes": cacheBytes, "value-bytes-max": valueBytes } = settings;
+  const usualBytes = usualResidentBytes(cacheBytes, valueBytes);
+  if (usualBytes === Number.POSITIVE_INFINITY) return;
+  const searchBytes = settings["search-bytes-max"] ?? searchBytesFor(memoryBytes(context.disk));
+  const criticalBytes = criticalResidentBytes(cacheBytes, searchBytes, valueBytes);
+  installCollector(collectorAbove(usualBytes, criticalBytes));
+}
+
 async function openServed(
   settings: Settings,
   stop: StopRequest,
@@ -161,8 +175,7 @@ async function openServed(
     version: version(),
     ...hooks,
   };
-  const residentBytes = usualResidentBytes(settings["cache-bytes"], settings["value-bytes-max"]);
-  installCollector(collectorAbove(residentBytes));
+  collectWhenShort(settings);
   if (settings.etcd.length === 0) return openNode(nodeOptions(settings), deps);
   const { clusterOf } = await import("./cluster.ts");
   const waits = setTimeout(() => logger.warn({ etcd: settings.etcd }, "waiting for etcd"), 3000);

@@ -13,6 +13,7 @@ import { controlRows } from "../control/row-text.ts";
 import { ScratchDisk } from "../platform/disk/scratch.ts";
 import { memoryBytes } from "../platform/process/memory.ts";
 import type { GroupPlace } from "../replica/api/data-directory.ts";
+import { entryBytesFor } from "../replica/api/memory-budget.ts";
 import { fileSizesOf } from "../replica/flush/file-sizes.ts";
 import { runBytesFor } from "../replica/flush/flusher.ts";
 import { WorkerExecutor } from "../replica/flush/worker-executor.ts";
@@ -148,7 +149,7 @@ export async function joinLog({
 }
 
 function openLog({ options, disk, scheduler, clock, keeper }: NodeContext, at: GroupPlace) {
-  const entryBytesMax = options.valueBytesMax + (64 << 20);
+  const entryBytesMax = entryBytesFor(options.valueBytesMax);
   const isBehind = options.appendfsync === "everysec";
   const log = openSegmentLog({
     disk,

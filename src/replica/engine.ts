@@ -36,6 +36,7 @@ import type {
   ScriptStats,
   WatchToken,
 } from "./api/engine-api.ts";
+import { entryBytesFor } from "./api/memory-budget.ts";
 import type { Observers } from "./api/observers.ts";
 import type { RedisReplicas } from "./api/redis-replicas-api.ts";
 import type { CommandProbe } from "./counters/latency-probe.ts";
@@ -47,6 +48,7 @@ import {
   admitTransaction,
   admitWrite,
   refuseBlocked,
+  refuseOversized,
 } from "./prepare/admission.ts";
 import { ColdReads } from "./prepare/cold-reads.ts";
 import { WritePreloader } from "./prepare/preload.ts";
@@ -235,6 +237,7 @@ export class GroupEngine implements Engine {
     wait?: DiskWait,
   ): void {
     admitWrite(this.deps, spec, args);
+    refuseOversized(args, entryBytesFor(this.memoryLimits.valueBytesMax));
     if (this.deps.blocks.mayBlock) refuseBlocked(this.deps.blocks, spec.code, client, "ERR ");
     const parsed = spec.parse(args);
     const { search } = this.deps;

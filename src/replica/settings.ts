@@ -6,7 +6,7 @@ import { budgetMax } from "../state/keyspace/budget.ts";
 import { MemoryLimits } from "../state/keyspace/memory-limits.ts";
 import type { NodeOptions } from "./api/api.ts";
 import type { EngineSettings } from "./api/engine-api.ts";
-import { cacheProblem } from "./api/memory-budget.ts";
+import { cacheProblem, searchBytesFor } from "./api/memory-budget.ts";
 import type { FlushLimits } from "./flush/flusher.ts";
 
 const cacheBytesMin = 4 << 20;
@@ -15,7 +15,6 @@ const flushBytesDefault = 16 << 20;
 const flushIntervalMsDefault = 2000;
 const budgetMin = 100_000;
 const readMsDefault = 5000;
-const searchShare = 1 / 4;
 
 /** The search parameters: the property that holds each one, and its range. */
 const searchParameters = {
@@ -67,7 +66,7 @@ export class NodeSettings implements EngineSettings {
     this.workBudget = options.workBudget ?? budgetMax;
     this.readMsMax = options.busyReplyThreshold ?? readMsDefault;
     this.memory = new MemoryLimits(options.valueBytesMax);
-    this.searchBytesMax = options.searchBytesMax ?? Math.floor(memoryBytes * searchShare);
+    this.searchBytesMax = options.searchBytesMax ?? searchBytesFor(memoryBytes);
     this.searchDialect = options.searchDefaultDialect ?? 1;
     this.searchTimeoutMs = options.searchTimeout ?? 500;
     this.searchTimeoutMsMax = options.searchTimeoutMax ?? 1000;

@@ -9,7 +9,9 @@
  * of the chunk to `held`, which therefore contains at most one partial command.
  * @module
  */
+
 import { detachBuffer } from "../base/bytes.ts";
+import { makeRoom } from "../base/garbage.ts";
 import { splitInline } from "./inline.ts";
 import {
   defaultRespLimits,
@@ -228,7 +230,9 @@ export class RespParser {
   private room(bytes: number): void {
     if (bytes <= this.held.length) return;
     const enough = this.bulk < 0 ? bytes * 2 : Math.max(bytes, this.at + this.bulk + 2);
-    const larger = Buffer.allocUnsafeSlow(Math.max(Math.min(bytes * 2, enough), 1024));
+    const size = Math.max(Math.min(bytes * 2, enough, this.limits.queryBytesMax), bytes, 1024);
+    makeRoom(size);
+    const larger = Buffer.allocUnsafeSlow(size);
     this.held.copy(larger, 0, 0, this.heldEnd);
     this.replaceHeld(larger);
   }

@@ -7,18 +7,56 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import type { Collector } from "../../base/garbage.ts";
 
-/** @param residentBytesMax - Below this resident size, nothing is collected. */
-export function collectorAbove(residentBytesMax: number): Collector {
-  let collect: (() => void) | undefined;
-  return (bytes) => {
-    if (process.memoryUsage.rss() + bytes <= residentBytesMax) return false;
-    if (collect === undefined) {
-      setFlagsFromString("--expose-gc");
-      collect = runInNewContext("gc") as () => void;
+/** A process that stays above its critical size is shrunk again only after this much growth. */
+const growthBytesMin = 32 << 20;
+/** The CPU time for which shrinking may run at once. Beyond that, it gets half of the time. */
+const burstMsMax = 3000;
+
+let gc: ((options?: object) => void) | undefined;
+
+/** @param shrinks - Also returns the heap's free pages to the system, which takes longer. */
+export function collectGarbage(shrinks = false): void {
+  if (gc === undefined) {
+    setFlagsFromString("--expose-gc");
+    gc = runInNewContext("gc") as () => void;
+  }
+  gc();
+  // Another thread frees the buffers. The second collection waits for it.
+  if (shrinks) gc({ type: "major", execution: "sync", flavor: "last-resort" });
+  else gc();
+}
+
+const thisProcess = {
+  collect: collectGarbage,
+  residentBytes: (): number => process.memoryUsage.rss(),
+  cpuMs: (): number => process.threadCpuUsage().user / 1000,
+};
+
+/**
+ * Hazard: if the memory is in use, shrinking frees nothing, and must not stall a request.
+ * @param usualBytes - Above this resident size, known garbage is collected.
+ * @param criticalBytes - Above this one, the heap is shrunk even if no garbage is known.
+ */
+export function collectorAbove(
+  usualBytes: number,
+  criticalBytes: number,
+  { collect, residentBytes, cpuMs } = thisProcess,
+): Collector {
+  let shrunkBytes = 0;
+  let allowedFromMs = -burstMsMax;
+  return (bytes, hasGarbage) => {
+    const nowBytes = residentBytes();
+    shrunkBytes = Math.min(shrunkBytes, nowBytes);
+    const mayHelp = hasGarbage || nowBytes > shrunkBytes + growthBytesMin;
+    if (mayHelp && nowBytes + bytes > criticalBytes && cpuMs() >= allowedFromMs) {
+      const startMs = cpuMs();
+      collect(true);
+      allowedFromMs = Math.max(allowedFromMs, startMs - burstMsMax) + 2 * (cpuMs() - startMs);
+      shrunkBytes = residentBytes();
+      return true;
     }
-    collect();
-    // Another thread frees the buffers. The second collection waits for it.
-    collect();
+    if (!hasGarbage || nowBytes + bytes <= usualBytes) return false;
+    collect(false);
     return true;
   };
 }

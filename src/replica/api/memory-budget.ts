@@ -24,6 +24,8 @@ const valueBytesMin = mebibyte;
 const valueBytesMax = 512 * mebibyte;
 /** A value occupies several times its size while it is being received, logged and flushed. */
 const valueShare = 1 / 16;
+const searchShare = 1 / 4;
+const criticalShare = 4 / 5;
 
 function within(bytes: number, min: number, max: number): number {
   return Math.floor(Math.min(Math.max(bytes, min), max) / mebibyte) * mebibyte;
@@ -44,6 +46,14 @@ export function valueBytesFor(memoryBytes: number): number {
   return within((memoryBytes - spareBytes) * valueShare, valueBytesMin, valueBytesMax);
 }
 
+/** The size of the largest entry in the log of a single node. That of a cluster is smaller. */
+export const entryBytesFor = (largestValueBytes: number): number =>
+  largestValueBytes + 64 * mebibyte;
+
+/** The default for `--search-bytes-max`. */
+export const searchBytesFor = (memoryBytes: number): number =>
+  Math.floor(memoryBytes * searchShare);
+
 /** The process size above which garbage is collected eagerly. Infinity if memory is plentiful. */
 export function usualResidentBytes(cacheBytes: number, largestValueBytes: number): number {
   return largestValueBytes < valueBytesMax ? cacheBytes + spareBytes : Number.POSITIVE_INFINITY;
@@ -52,6 +62,19 @@ export function usualResidentBytes(cacheBytes: number, largestValueBytes: number
 /** The process size that the settings account for. */
 export function expectedResidentBytes(settings: { cacheBytes: number; searchBytesMax: number }) {
   return settings.cacheBytes + settings.searchBytesMax + spareBytes;
+}
+
+/**
+ * The process size at which little room is left for a request. The memory is inferred from the
+ * settings, because several nodes may share a machine.
+ */
+export function criticalResidentBytes(
+  cacheBytes: number,
+  searchBytes: number,
+  largestValueBytes: number,
+): number {
+  const filledBytes = usualResidentBytes(cacheBytes, largestValueBytes) + searchBytes;
+  return Math.max(filledBytes, (largestValueBytes / valueShare + spareBytes) * criticalShare);
 }
 
 /** Returns the reason why a cache of this size does not fit into memory, or null if it fits. */

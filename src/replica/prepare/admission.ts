@@ -49,6 +49,20 @@ export function admitWrite(deps: AdmissionDeps, spec: CommandSpec, args: Args, b
   return bytes;
 }
 
+/**
+ * Hazard: the log refuses an entry only after it has been copied and encrypted, and together with
+ * the writes of other clients.
+ * @throws CommandError if the arguments alone exceed the size of an entry.
+ */
+export function refuseOversized(args: Args, entryBytesMax: number): void {
+  if (args.totalBytes <= entryBytesMax) return;
+  let bytes = 0;
+  for (let n = 0; n < args.count; n++) bytes += args.length(n);
+  if (bytes <= entryBytesMax) return;
+  const detail = `${bytes} bytes; the limit is ${entryBytesMax}`;
+  throw commandErrorOf(new StrongroomError("LOG_ENTRY_SIZE", detail), "ERR ");
+}
+
 /** @throws CommandError if one of the writes must be refused. */
 export function admitTransaction(to: AdmissionDeps, commands: readonly QueuedCommand[]): void {
   if (to.memory.isExceeded && commands.some(({ spec }) => spec?.flags.includes("denyoom")))

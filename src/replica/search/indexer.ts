@@ -327,9 +327,12 @@ export class Indexer implements ChangeObserver {
       budget.charge(deadlineUnits);
     } else this.scan();
     if (!local.isBehind) local.behindSinceMs = null;
-    if (local.index === null || local.hasWork(nowMs)) return;
-    local.isBuilt = true;
-    local.isNew = false;
+    // The shared pass also completes the builds of other indexes, which then get no further step.
+    for (const each of this.all) {
+      if (each.isBuilt || each.index === null || each.hasWork(nowMs)) continue;
+      each.isBuilt = true;
+      each.isNew = false;
+    }
   }
 
   private indexBacklog(local: LocalIndex, index: SearchIndex): void {

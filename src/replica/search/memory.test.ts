@@ -131,3 +131,10 @@ test("memory: many short parameters count towards the size of a cursor", async (
   const reply = await client.send("FT.AGGREGATE i * WITHCURSOR COUNT 1 PARAMS 10000", ...pairs);
   expect(reply).toMatch(/^-OOM/);
 });
+
+test("memory: empty indexes that were built together no longer count as new", async () => {
+  const { client, replica } = await openSearchNode();
+  await client.setUp(...times(3, (n) => `FT.CREATE i${n} SCHEMA g TAG`));
+  for (let n = 0; n < 3; n++) await client.keys(`i${n}`, "*");
+  expect(replica().search.metrics()).toMatchObject({ ready: 3, building: 0 });
+});

@@ -5,7 +5,9 @@
  * the Pub/Sub limits apply to it.
  * @module
  */
+
 import { StrongroomError } from "../../base/errors.ts";
+import { makeRoom } from "../../base/garbage.ts";
 import type { Clock } from "../../base/ports.ts";
 import { parseMemory } from "./memory-size.ts";
 
@@ -145,6 +147,7 @@ export class TotalOutput {
   grows(growing: OutputHolder, bytes: number, mayRefuse: boolean): void {
     this.grown += Math.max(bytes, chunkBytesMin);
     if (this.grown < this.bytesMax * growthShare) return;
+    makeRoom(this.grown);
     this.grown = 0;
     const all = [...this.clients.values()].map((client) => {
       return { client, bytes: client.unreadBytes + (client === growing ? bytes : 0) };

@@ -7,6 +7,7 @@
 
 import { isUtf8 } from "node:buffer";
 import type { Features } from "../../base/feature-level.ts";
+import { makeRoom } from "../../base/garbage.ts";
 import { CommandError } from "../keyspace/errors.ts";
 import { filterDepthMax, pathBytesMax, rootDepthMax } from "./limits.ts";
 import { doubleText, quoted } from "./values.ts";
@@ -46,6 +47,8 @@ export interface JsonPath {
   readonly steps: readonly Step[];
 }
 
+const compiledBytesPerByte = 128;
+
 const root: JsonPath = { text: "$", isLegacy: false, isSingle: true, steps: [] };
 const legacyRoot: JsonPath = { ...root, isLegacy: true };
 
@@ -63,6 +66,7 @@ export function compilePath(bytes: Buffer, features: Features): JsonPath {
   const isLegacy = !given.startsWith("$.") && !given.startsWith("$[");
   const prefix = given.startsWith(".") ? "$" : "$.";
   const text = isLegacy ? prefix + given : given;
+  makeRoom(text.length * compiledBytesPerByte);
   const steps = new PathParser(text, features).path();
   const isSingle = steps.every((step) => step.kind === "pick" && step.picks.length === 1);
   return { text, isLegacy, isSingle, steps };

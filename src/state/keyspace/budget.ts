@@ -329,9 +329,8 @@ export class Budget {
   hold(bytes: number): void {
     this.held += bytes;
     if (this.held > this.memory.temporaryMax) this.stop("REQUEST_TOO_LARGE");
-    if (bytes < largeCopyBytes) return;
     makeRoom(bytes);
-    noteGarbage(bytes);
+    if (bytes >= largeCopyBytes) noteGarbage(bytes);
   }
 
   /** Like `hold`, for memory that is garbage before the next call. @throws OverBudget */

@@ -51,6 +51,8 @@ export interface StringView {
   readonly length: number;
   /** Returns a view or a copy. The caller charges for the bytes that it uses. */
   read(from: number, to: number): Buffer;
+  /** Like `read`, with the same cost and limits, but returns views instead of joining them. */
+  readPieces(from: number, to: number): Buffer[];
   /** Visits a range in order. Memory use does not grow with the range. */
   visit(from: number, to: number, visitor: PieceVisitor): void;
   /**

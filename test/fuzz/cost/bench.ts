@@ -1,17 +1,21 @@
 /**
  * A state machine that reports what an entry costs: the units that it charges, the CPU time of the
  * thread, and the bytes of new Buffers and texts. Reads run inside entries, as they do in scripts.
- * Keyspace events and key tracking are on, and a client waits for another key.
+ * Keyspace events and key tracking are on, and a client waits for another key. The memory limits
+ * are those of a node with 1 GiB, and the cost of an entry includes the indexing that it causes.
  * @module
  */
+
 import { noLogDigest, opcode } from "../../../src/formats/codec/log-entry.ts";
 import {
   type BatchItem,
   type Command,
   writeBatch,
 } from "../../../src/formats/codec/testing/batches.ts";
+import { searchBytesFor, valueBytesFor } from "../../../src/replica/api/memory-budget.ts";
 import { KeyEventQueue } from "../../../src/replica/reply/key-events.ts";
 import { openScripts } from "../../../src/replica/scripts.ts";
+import { Indexer } from "../../../src/replica/search/indexer.ts";
 import type { Reply } from "../../../src/resp/reply.ts";
 import { type Value, ValueReply } from "../../../src/resp/values.ts";
 import { Args } from "../../../src/state/commands/args.ts";
@@ -27,8 +31,10 @@ import { Shelf } from "../../../src/state/keyspace/testing/shelf.ts";
 import { discardReply, discardSink } from "../../../src/state/machine/discard.ts";
 import { StateMachine } from "../../../src/state/machine/machine.ts";
 import type { BatchSink } from "../../../src/state/machine/ports.ts";
+import { portableKernels } from "../../../src/state/search/vectors/kernels.ts";
 import { allocatedBy } from "./allocation.ts";
 import { dumped, type Line, shortNames } from "./data.ts";
+import type { GrowthProbe } from "./growth.ts";
 
 /** Every command of the table that clients can call. */
 export const specs: readonly CommandSpec[] = commands.flatMap((spec) => spec.subcommands ?? [spec]);
@@ -55,24 +61,43 @@ const catalog: KeyCatalog = {
 /** Commands run a minute after their data was built. */
 const ageMs = 60_000;
 const bytesMax = 64 << 20;
+export const smallNode = {
+  valueBytesMax: valueBytesFor(2 ** 30),
+  searchBytesMax: searchBytesFor(2 ** 30),
+};
 
 export interface Cost {
   readonly units: number;
+  /** The work after the entry, which the budget of the request does not limit. */
+  readonly backgroundUnits?: number;
   readonly cpuMs: number;
   readonly allocatedBytes: number;
   /** The last error reply; empty if there was none. */
   readonly error: string;
 }
 
+let probe: GrowthProbe | null = null;
+
+/** Runs a trial while a probe watches its request, but not the preparation of its data. */
+export function probing(watching: GrowthProbe, run: () => Cost): Cost {
+  probe = watching;
+  try {
+    return run();
+  } finally {
+    probe = null;
+  }
+}
+
 export function measure(work: () => void): Pick<Cost, "cpuMs" | "allocatedBytes"> {
   const before = process.threadCpuUsage();
-  const allocatedBytes = allocatedBy(work);
+  const allocatedBytes = allocatedBy(() => (probe === null ? work() : probe.watch(work)));
   const { user, system } = process.threadCpuUsage(before);
   return { cpuMs: (user + system) / 1000, allocatedBytes };
 }
 
 function payloadOf(ms: number, budget: number, items: BatchItem[]): Buffer {
-  return Buffer.concat([Buffer.of(opcode.batch), writeBatch({ ms, logical: 0, budget }, items)]);
+  const batch = { ms, logical: 0, budget, valueBytesMax: smallNode.valueBytesMax };
+  return Buffer.concat([Buffer.of(opcode.batch), writeBatch(batch, items)]);
 }
 
 class Bench {
@@ -81,6 +106,7 @@ class Bench {
   private readonly machine: StateMachine;
   private readonly events: KeyEventQueue;
   private readonly sink: BatchSink;
+  private readonly indexer: Indexer;
   private error = "";
   private waits = 0;
   /** Number of commands that have emptied or exchanged databases. */
@@ -107,6 +133,22 @@ class Bench {
     // A node has such a limit too, which follows from its memory.
     this.events.bytesMax = 4 << 20;
     this.events.select();
+    this.indexer = new Indexer({
+      databases,
+      catalog,
+      machine: this.machine,
+      // All records are in memory.
+      store: { isCold: false, fetcher: { missedBytes: 0 } } as never,
+      source: null as never,
+      settings: smallNode,
+      clock: { monotonicMs: () => 0 },
+      alarm: () => {},
+      options: {},
+      activity: { run: (_kind: number, _owner: number, work: () => void) => work() } as never,
+      activityFile: { crashes: [] },
+      blocks: { liftedAtMs: 0 },
+      kernels: portableKernels,
+    });
   }
 
   /** Nothing is flushed, so replaced data stays in memory. */
@@ -125,6 +167,7 @@ class Bench {
     this.error = "";
     const all = [["flushall"], ...data, ["blpop", "never", "0"]].map((line) => this.command(line));
     this.apply(payloadOf(this.builtMs, budgetMax, all));
+    this.index();
     this.events.deliver(null);
     if (this.error !== "") throw new Error(`the data of the sweep is invalid: ${this.error}`);
   }
@@ -147,12 +190,34 @@ class Bench {
     const words = line.map((word) => (word === dumped ? this.dump() : word));
     const command = this.command(words, times === 1);
     const item = times === 1 ? command : { watches: [], commands: Array(times).fill(command) };
-    const payload = payloadOf(this.builtMs + ageMs, budget, [item]);
-    this.error = "";
     if (byName.get(String(line[0]))?.group === "server") this.remaps++;
-    const measured = measure(() => this.apply(payload));
+    return this.costOf(item, budget);
+  }
+
+  /** Applies a transaction. No leader checks it, as if it came from an earlier release. */
+  runAll(lines: readonly Line[], budget: number): Cost {
+    const commands = lines.map((line) => this.command(line, false));
+    return this.costOf({ watches: [], commands }, budget);
+  }
+
+  private costOf(item: BatchItem, budget: number): Cost {
+    const payload = payloadOf(this.builtMs + ageMs, budget, [item]);
+    let backgroundUnits = 0;
+    this.error = "";
+    const measured = measure(() => {
+      this.apply(payload);
+      backgroundUnits = this.index();
+    });
     this.events.deliver(null);
-    return { ...measured, units: this.machine.budget.used, error: this.error };
+    return { ...measured, units: this.machine.budget.used, backgroundUnits, error: this.error };
+  }
+
+  /** Compiles the definitions, and brings all indexes up to date. @returns the units of work. */
+  private index(): number {
+    const { indexer, resident, machine } = this;
+    if (!indexer.isOutdated && indexer.all.length === 0) return 0;
+    const work = (): number => indexer.synchronize() + indexer.advance(indexer.all, budgetMax);
+    return resident.execution.inspect(machine.timeMs, work);
   }
 
   /** The reply to a command; null if it waits. */

@@ -17,6 +17,8 @@ export interface Sizes {
   readonly differ?: boolean;
   /** The argument that is long. Of a repeated argument, only the first one is. */
   readonly long?: { readonly role: string; readonly bytes: Buffer };
+  /** Replaces every JSON path. */
+  readonly path?: string;
   /** Added to each large number, to make the calls of different clients differ. */
   readonly client?: number;
 }
@@ -121,6 +123,7 @@ class Builder {
     // Both ends of a range have the same syntax.
     const isEnd = /^(start|stop|end|min|max)$/.test(name);
     const value = this.choose(isEnd ? "range" : place, values);
+    if (name === "path" && this.sizes.path !== undefined) return this.sizes.path;
     if (name === "json" && this.isLong(name)) return longJson(value, this.longBytes);
     if (this.isLong(name)) return Buffer.concat([Buffer.from(value), this.longBytes]);
     if (value === large) return String(Number(large) + (this.sizes.client ?? 0));

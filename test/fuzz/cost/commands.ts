@@ -3,11 +3,13 @@
  * Each size alone fits into the budget, and each product is far above it.
  * @module
  */
+
 import type { CommandSpec } from "../../../src/state/commands/command.ts";
+import { pathBytesMax } from "../../../src/state/json/limits.ts";
 import { waiterUnitsMin } from "../../../src/state/machine/entry-budget.ts";
 import { benchWith } from "./bench.ts";
 import { type Call, callOf, type Sizes, type Variant } from "./calls.ts";
-import { dumped, type Line, type Names, shortNames } from "./data.ts";
+import { densePaths, dumped, type Line, type Names, shortNames } from "./data.ts";
 import type { Trial } from "./trial.ts";
 import { variantsOf } from "./variants.ts";
 
@@ -44,6 +46,8 @@ function pointsOf(call: Call): Point[] {
       { ...few, times: many, hasLongData: true },
     );
   for (const long of longsOf(call)) points.push({ ...few, elements: many, long });
+  if (call.roles.has("path"))
+    for (const path of densePaths(pathBytesMax)) points.push({ ...few, repeats: many, path });
   if (!call.hasRepeats) return points;
   for (const differ of [false, true]) points.push({ repeats: many, elements: many, differ });
   points.push({ ...few, repeats: many, hasLongData: true });
@@ -105,11 +109,11 @@ function waitingTrial(spec: CommandSpec, variant: Variant): Trial | null {
   return {
     name: `${clients} clients wait in ${nameOf(call, point)}`,
     unitsMax: budget + clients * waiterUnitsMin,
-    run() {
+    run(units = budget) {
       const bench = benchAt(call, point);
       for (let client = 0; client < clients; client++)
         bench.run(callOf(spec, variant, { ...point, client }).line, budget);
-      return bench.run(["wakekeys", shortNames.key], budget);
+      return bench.run(["wakekeys", shortNames.key], units);
     },
   };
 }
@@ -123,7 +127,7 @@ export function* trialsOf(spec: CommandSpec): Generator<Trial> {
   });
   for (const { variant, point } of all.sort((a, b) => a.data.localeCompare(b.data))) {
     const call = callOf(spec, variant, point);
-    const run = () => benchAt(call, point).run(call.line, budget, point.times);
+    const run = (units = budget) => benchAt(call, point).run(call.line, units, point.times);
     yield { name: nameOf(call, point), unitsMax: budget, run };
   }
   for (const variant of variants) {

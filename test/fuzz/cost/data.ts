@@ -11,6 +11,10 @@ export type Line = readonly (string | Buffer)[];
 /** Stands for the DUMP payload of the data. */
 export const dumped = "<payload>";
 
+/** Valid JSON paths of at most this length, with as many steps or conditions as possible. */
+export const densePaths = (bytes: number): string[] =>
+  [".a", "[0]", "[?@<1]"].map((step) => `$${step.repeat((bytes - 1) / step.length)}`);
+
 /** The names that commands and data have in common. */
 export const shortNames = {
   key: "key",

@@ -43,7 +43,7 @@ const argumentLists = [
 ];
 
 function trialOf(name: string, line: Line): Trial {
-  return { name, unitsMax, run: () => benchWith("none", () => []).run(line, budget) };
+  return { name, unitsMax, run: (units = budget) => benchWith("none", () => []).run(line, units) };
 }
 
 /** A library has a long name and many functions. */

@@ -5,7 +5,7 @@
  */
 import { float32 } from "../../../src/replica/search/testing/client.ts";
 import { builtInFunctions } from "../../../src/state/search/expressions/functions.ts";
-import type { Line } from "./data.ts";
+import { densePaths, type Line, shortNames } from "./data.ts";
 
 export const many = 1000;
 export const dimensions = 64;
@@ -16,6 +16,10 @@ export const times = <Item>(length: number, make: (n: number) => Item): Item[] =
 const repeated = (words: readonly string[], count = many): string[] =>
   times(count, () => words).flat();
 const counted = (words: readonly string[]): string[] => [String(words.length), ...words];
+
+/** Valid expressions of at most this length, with as many operators as possible. */
+const denseExpressions = (bytes: number): string[] =>
+  ["1*1+", `${"!".repeat(99)}1*`].map((part) => `${part.repeat((bytes - 1) / part.length)}1`);
 
 const vector = float32(...times(dimensions, () => 1));
 const parameters = ["params", "4", "q", vector, "long", long, "dialect", "2"];
@@ -89,6 +93,8 @@ function steps(): string[][] {
     repeated(["filter", "@w != @t"], 300),
     repeated(["load", "*"], 300),
     ["load", ...aliased("w")],
+    ...denseExpressions(16_000).map(applied),
+    ...densePaths(1024).map((path) => repeated(["load", ...aliased(path)], 15)),
     ["filter", repeated(["@n + 1"], 100).join(" && ")],
     ["load", "*", "sortby", "1", "@w", "withcursor", "count", "1"],
   ];
@@ -136,4 +142,20 @@ export const writeLines: readonly Line[] = [
   ["ft.aliasupdate", "new", "i"],
   ["ft.aliasdel", "1".padEnd(1000, "a")],
   ["ft.dropindex", "i"],
+];
+
+const tinyVector = "vector flat 6 type int8 dim 1 distance_metric l2".split(" ");
+const oneField = ["schema", "w", "text"];
+
+/** The document that the indexes of `largeDefinitions` cover. */
+export const indexedData = (): Line[] => [["hset", shortNames.key, "w", "x"]];
+
+/** Definitions in which one part is about as large as the limits on their text allow. */
+export const largeDefinitions: readonly (readonly string[])[] = [
+  ...[250_000, 16_000].flatMap(denseExpressions).map((filter) => ["filter", filter, ...oneField]),
+  ...densePaths(1024).map((path) => ["on", "json", "schema", ...fields(50, () => path)]),
+  ["stopwords", ...counted(times(4096, String)), ...oneField],
+  ["prefix", ...longNames(256), ...oneField],
+  ["schema", ...fields(1024, () => "w")],
+  ["schema", ...times(1024, (n) => ["w", "as", `v${n}`, ...tinyVector]).flat()],
 ];

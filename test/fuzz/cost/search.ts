@@ -3,6 +3,7 @@
  * so they run on a node in memory, with documents that are numerous, long, or full of terms.
  * @module
  */
+
 import { replicaOf } from "../../../src/backup/write/testing/rig.ts";
 import { openTestNode, type TestNode } from "../../../src/node/testing/harness.ts";
 import { MemoryDisk } from "../../../src/platform/testing/memory-disk.ts";
@@ -10,12 +11,23 @@ import { float32, SearchClient, type Word } from "../../../src/replica/search/te
 import { Args } from "../../../src/state/commands/args.ts";
 import type { CommandSpec } from "../../../src/state/commands/command.ts";
 import { commandNamed } from "../../../src/state/commands/table.ts";
+import { budgetMax } from "../../../src/state/keyspace/budget.ts";
 import { CommandError } from "../../../src/state/keyspace/errors.ts";
 import { discardReply } from "../../../src/state/machine/discard.ts";
-import { benchWith, type Cost, measure } from "./bench.ts";
+import { searchLimits } from "../../../src/state/search/schema/definition.ts";
+import { benchWith, type Cost, measure, smallNode } from "./bench.ts";
 import { describe } from "./commands.ts";
 import type { Line } from "./data.ts";
-import { dimensions, fullCatalog, many, readLines, times, writeLines } from "./search-calls.ts";
+import {
+  dimensions,
+  fullCatalog,
+  indexedData,
+  largeDefinitions,
+  many,
+  readLines,
+  times,
+  writeLines,
+} from "./search-calls.ts";
 import type { Trial } from "./trial.ts";
 
 const budget = 8_000_000;
@@ -53,7 +65,11 @@ function documentOf(keyType: string, shape: Shape, n: number): Word[] {
 
 async function openIndexed(keyType: string, shape: Shape): Promise<TestNode> {
   const sizes = { flushBytes: 32 << 20, segmentBytes: 64 << 20, logFileBytes: 64 << 20 };
-  const node = await openTestNode(new MemoryDisk(), { ...sizes, cacheBytes: 256 << 20 });
+  const node = await openTestNode(new MemoryDisk(), {
+    ...sizes,
+    ...smallNode,
+    cacheBytes: 256 << 20,
+  });
   const client = new SearchClient(node);
   const schema = Object.entries(fieldTypes).map(
     ([name, type]) => `${keyType === "JSON" ? `$.${name} AS ` : ""}${name} ${type}`,
@@ -62,11 +78,12 @@ async function openIndexed(keyType: string, shape: Shape): Promise<TestNode> {
   await client.setUp(...times(shape.documents, (n) => documentOf(keyType, shape, n)));
   while ((await client.info("i")).num_docs !== shape.documents)
     if (replicaOf(node).search.metrics().failures > 0) throw new Error("a document is invalid");
-  node.node.engine.settings.set("work-budget", String(budget));
+  node.node.engine.settings.set("search-timeout", "1000");
   return node;
 }
 
-function read(node: TestNode, [name, ...words]: Line): Cost {
+function read(node: TestNode, [name, ...words]: Line, units: number): Cost {
+  node.node.engine.settings.set("work-budget", String(units));
   const { engine } = replicaOf(node);
   const spec = commandNamed(String(name)) as CommandSpec;
   const args = Args.from(words.map((word) => Buffer.from(word as string)));
@@ -83,11 +100,23 @@ function read(node: TestNode, [name, ...words]: Line): Cost {
   return { ...measured, units: engine.reads.turnUnits - before, error };
 }
 
+/** Each trial fills the catalog with copies of one definition. */
+export function* catalogTrials(): Generator<Trial> {
+  const { indexesMax, catalogBytesMax } = searchLimits;
+  for (const words of largeDefinitions) {
+    const count = Math.min(indexesMax, Math.floor(catalogBytesMax / JSON.stringify(words).length));
+    const lines = times(count, (n) => ["ft.create", `i${n}`, ...words]);
+    const run = () => benchWith("one hash", indexedData).runAll(lines, budgetMax);
+    yield { name: `${describe(lines[0])}, for ${count} indexes`, unitsMax: budgetMax, run };
+  }
+}
+
 /** A trial is valid only until the next one is requested. */
 export async function* searchTrials(): AsyncGenerator<Trial> {
   for (const line of writeLines)
     for (const repeats of line.length > 100 ? [1] : [1, many]) {
-      const run = () => benchWith("a full catalog", fullCatalog).run(line, budget, repeats);
+      const run = (units = budget) =>
+        benchWith("a full catalog", fullCatalog).run(line, units, repeats);
       yield { name: `${describe(line)}, ${repeats} times`, unitsMax: budget, run };
     }
   for (const keyType of ["HASH", "JSON"])
@@ -96,7 +125,7 @@ export async function* searchTrials(): AsyncGenerator<Trial> {
       try {
         for (const line of readLines()) {
           const name = `${describe(line)}, on ${shape.name} (${keyType})`;
-          yield { name, unitsMax: budget, run: () => read(node, line) };
+          yield { name, unitsMax: budget, run: (units = budget) => read(node, line, units) };
         }
       } finally {
         await node.node.close();

@@ -32,6 +32,31 @@ test.each(sized([], [...subjects.keys()]))("costs: %s pays for its work", async 
   expect(results.filter((finding) => finding !== null)).toEqual([]);
 });
 
+// A sample would miss the few trials that compile the most.
+test.each([
+  ["json.get", /bytes> \(1000 times\), on a flat/],
+  ["catalog", /filter !/],
+])("costs: what %s compiles fits into a small node", async (subject, pattern) => {
+  const all = await Array.fromAsync(subjects.get(subject)?.() ?? []);
+  const trials = all.filter(({ name }) => pattern.test(name)).slice(0, 2);
+  expect(trials.map((trial) => judge(trial, false)?.detail)).toEqual([undefined, undefined]);
+});
+
+test("costs: memory that is paid for, but does not fit into a small node, is found", async () => {
+  const faulty = vi.spyOn(sadd, "run").mockImplementation(({ db }, args, reply) => {
+    const kept: number[][] = [];
+    for (let n = 0; n < args.count; n++) {
+      db.budget.pay(50_000);
+      if (args.count > 100) kept.push(Array(60_000).fill(n));
+    }
+    reply.integer(kept.length);
+  });
+  onTestFinished(() => faulty.mockRestore());
+  let found = null;
+  for await (found of sweep("sadd", false)) if (found !== null) break;
+  expect(found?.kind).toBe("too much memory");
+});
+
 type Fault = [kind: string, work: (key: Buffer, charge: (units: number) => void) => unknown];
 
 const faults: Fault[] = [

@@ -6,15 +6,16 @@ import { createContext, Script } from "node:vm";
 import { specs } from "./bench.ts";
 import { trialsOf } from "./commands.ts";
 import { luaTrials } from "./scripts.ts";
-import { searchTrials } from "./search.ts";
+import { catalogTrials, searchTrials } from "./search.ts";
 import { type Finding, judge, type Trial } from "./trial.ts";
 
-/** The trials by subject: the full name of a command, "search" or "lua". */
+/** The trials by subject: the full name of a command, "search", "catalog" or "lua". */
 export const subjects = new Map<string, () => Iterable<Trial> | AsyncIterable<Trial>>([
   ...specs
     .filter(({ group }) => group !== "search")
     .map((spec) => [spec.name, () => trialsOf(spec)] as const),
   ["search", searchTrials],
+  ["catalog", catalogTrials],
   ["lua", luaTrials],
 ]);
 

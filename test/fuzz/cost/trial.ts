@@ -1,8 +1,11 @@
 /**
- * Decides whether the cost of a request is in proportion to what the budget has charged.
+ * Decides whether the cost of a request is in proportion to what the budget has charged, and
+ * whether its memory fits into the smallest supported container.
  * @module
  */
-import type { Cost } from "./bench.ts";
+import { budgetMax } from "../../../src/state/keyspace/budget.ts";
+import { type Cost, probing } from "./bench.ts";
+import { GrowthProbe } from "./growth.ts";
 
 /**
  * A unit stands for 5 ns, or for 16 copied bytes. Shorter and smaller requests are not evaluated.
@@ -13,9 +16,16 @@ const limits = { budgets: 1.1, nsPerUnit: 100, cpuMs: 30, bytesPerUnit: 40, byte
  * reproducible.
  */
 const attempts = 3;
+/**
+ * The memory that a request and its background work may hold at once, whatever they pay. It leaves
+ * some room above the largest limit of a node with 1 GiB, which is that of its indexes.
+ */
+const heldBytesMax = 320 << 20;
+/** A request that holds this much with the small budget of a trial is repeated with a full one. */
+const suspectBytes = 16 << 20;
 
 export interface Finding {
-  readonly kind: "above budget" | "unpaid allocation" | "unpaid time";
+  readonly kind: "above budget" | "unpaid allocation" | "unpaid time" | "too much memory";
   readonly detail: string;
 }
 
@@ -24,20 +34,34 @@ export interface Trial {
   readonly name: string;
   /** Units that the request may use. */
   readonly unitsMax: number;
-  run(): Cost;
+  /** @param budget - Replaces the small budget of the trial. */
+  run(budget?: number): Cost;
+}
+
+function holdsMoreThan(bytesMax: number, run: () => Cost): boolean {
+  const probe = new GrowthProbe(bytesMax, "live");
+  probing(probe, run);
+  return probe.isExceeded;
 }
 
 /** @param judgesTime - False: the result does not depend on the machine. */
 export function judge({ name, unitsMax, run }: Trial, judgesTime = true): Finding | null {
-  const first = run();
-  const { units, allocatedBytes } = first;
+  const screening = new GrowthProbe(suspectBytes, "with garbage");
+  const first = probing(screening, run);
+  const { allocatedBytes, backgroundUnits = 0 } = first;
+  const units = first.units + backgroundUnits;
   const found = (kind: Finding["kind"], cost: string): Finding => ({
     kind,
     detail: `${cost} for ${Math.round(units)} units: ${name}`,
   });
-  if (units > limits.budgets * unitsMax) return found("above budget", `a budget of ${unitsMax}`);
+  if (first.units > limits.budgets * unitsMax)
+    return found("above budget", `a budget of ${unitsMax}`);
   if (allocatedBytes > Math.max(limits.bytes, units * limits.bytesPerUnit))
     return found("unpaid allocation", `${allocatedBytes} bytes`);
+  const isSuspect =
+    screening.isExceeded && (unitsMax === budgetMax || holdsMoreThan(suspectBytes, run));
+  if (isSuspect && holdsMoreThan(heldBytesMax, () => run(budgetMax)))
+    return { kind: "too much memory", detail: `over ${heldBytesMax >> 20} MiB: ${name}` };
   if (!judgesTime) return null;
   const cpuMsMax = Math.max(limits.cpuMs, (units * limits.nsPerUnit) / 1e6);
   let { cpuMs } = first;

@@ -31,5 +31,5 @@ export function runRange({ db }: CommandContext, { key, start, end }: Range, rep
   const last = Math.min(value.length - 1, Math.max(0, end < 0 ? end + value.length : end));
   db.budget.pay(Math.max(0, last - first) * price.copiedByte);
   if (first > last) reply.bulk(empty);
-  else reply.bulk(value.read(first, last + 1));
+  else reply.bulkOf(value.readPieces(first, last + 1));
 }

@@ -208,6 +208,7 @@ class OracleDatabase implements Database {
         return present().length;
       },
       read,
+      readPieces: (from, to) => [read(from, to)],
       visit: (from, to, visitor) => read(from, to).length > 0 && visitor(read(from, to), from),
       requireWriteBudget: () => {},
       write: (offset, bytes) => {

@@ -142,6 +142,9 @@ export class DryRunString implements StringView {
   read(from: number, to: number): Buffer {
     return this.view.read(from, to);
   }
+  readPieces(from: number, to: number): Buffer[] {
+    return this.view.readPieces(from, to);
+  }
   visit(from: number, to: number, visitor: PieceVisitor): void {
     this.view.visit(from, to, visitor);
   }

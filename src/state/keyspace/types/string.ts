@@ -55,14 +55,19 @@ export class StoredString extends CollectionView implements StringView {
   read(from: number, to: number): Buffer {
     if (this.id === 0) return none;
     if (this.isLong) {
-      const bytes = Math.min(to, this.length) - from;
-      if (bytes > shortStringBytesMax) this.resident.budget.hold(bytes);
-      const pieces = this.pieces(from, to);
+      const pieces = this.readPieces(from, to);
       return pieces.length === 1 ? pieces[0] : Buffer.concat(pieces);
     }
     const { entries } = this.resident;
     const at = entries.valueAt(this.id);
     return entries.buffer(this.id).subarray(at + from, at + Math.min(to, this.length));
+  }
+
+  readPieces(from: number, to: number): Buffer[] {
+    if (this.id === 0 || !this.isLong) return [this.read(from, to)];
+    const bytes = Math.min(to, this.length) - from;
+    if (bytes > shortStringBytesMax) this.resident.budget.hold(bytes);
+    return this.pieces(from, to);
   }
 
   /** Views of the bytes in [from, to). */

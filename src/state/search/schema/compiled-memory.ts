@@ -5,7 +5,9 @@
  * feature level. See docs/decisions/0260-compiled-memory.md.
  * @module
  */
+
 import { StrongroomError } from "../../../base/errors.ts";
+import { makeRoom } from "../../../base/garbage.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import type { FieldDefinition, IndexDefinition } from "./definition.ts";
 
@@ -60,5 +62,6 @@ export class CompiledMemory {
   add(bytes: number): void {
     this.bytes += bytes;
     requireCompilable(this.bytes);
+    makeRoom(bytes);
   }
 }

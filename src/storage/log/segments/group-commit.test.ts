@@ -59,6 +59,14 @@ test("the size of a batch and the queue are limited", async () => {
   expect(codes(large)).toEqual(["LOG_ENTRY_SIZE"]);
 });
 
+test("the memory of a refused entry is released", async () => {
+  const disk = new MemoryDisk();
+  const log = openOn(disk, { entryBytesMax: 500, batchBytesMax: 5000 });
+  const released = vi.spyOn(disk, "releasePages");
+  expect(codes([await appendOne(log, log.allocate(50_000))])).toEqual(["LOG_ENTRY_SIZE"]);
+  expect(released).toHaveBeenCalledOnce();
+});
+
 test("entries in allocated memory are written from there, several at a time", async () => {
   const disk = new WatchedDisk();
   const log = openOn(disk, { fileBytes: 1024 * 1024, batchBytesMax: 5000 });

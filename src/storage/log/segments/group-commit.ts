@@ -57,14 +57,14 @@ export class GroupCommitWriter {
   append(entry: Uint8Array, done: AppendDone): void {
     const refusal = this.refusal(entry.length);
     if (refusal !== null) {
-      this.refuse(refusal, done);
+      this.refuse(entry, refusal, done);
       return;
     }
     const { memory, limits } = this.options;
     let batch = this.queue.at(-1);
     if (batch?.error instanceof StrongroomError) {
       // Each entry refers to its predecessor, so nothing may be written after a refused entry.
-      this.refuse(batch.error, done);
+      this.refuse(entry, batch.error, done);
       return;
     }
     const lent = memory.claim(entry);
@@ -93,7 +93,10 @@ export class GroupCommitWriter {
   }
 
   /** Refuses an entry asynchronously and in order, so that no callback runs inside `append`. */
-  private refuse(error: StrongroomError, done: AppendDone): void {
+  private refuse(entry: Uint8Array, error: StrongroomError, done: AppendDone): void {
+    const { memory } = this.options;
+    const lent = memory.claim(entry);
+    if (lent !== null) memory.release(lent);
     this.queue.push(Batch.failed(done, error));
     this.pumpLater();
   }

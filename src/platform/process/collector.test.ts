@@ -1,0 +1,37 @@
+// Goal: a process near its limit gives memory back, but never spends most of its time on that.
+import { expect, test } from "vitest";
+import { collectorAbove } from "./collector.ts";
+
+const mebibyte = 1 << 20;
+
+/** A process in which shrinking takes a second, and frees nothing. */
+function processOf(mebibytes: number) {
+  const state = { mebibytes, ms: 0, shrinks: 0 };
+  const collector = collectorAbove(500 * mebibyte, 800 * mebibyte, {
+    residentBytes: () => state.mebibytes * mebibyte,
+    cpuMs: () => state.ms,
+    collect(shrinks) {
+      if (!shrinks) return;
+      state.shrinks++;
+      state.ms += 1000;
+    },
+  });
+  return { state, collector };
+}
+
+test("collector: the heap is shrunk near the limit, and again only after it has grown", () => {
+  const { state, collector } = processOf(700);
+  expect([collector(0, false), collector(0, true), state.shrinks]).toEqual([false, true, 0]);
+  for (let n = 0; n < 10; n++) collector(128 * mebibyte, false);
+  expect(state.shrinks).toBe(1);
+  state.mebibytes = 850;
+  collector(0, false);
+  expect(state.shrinks).toBe(2);
+});
+
+test("collector: shrinking takes about half of the time at most", () => {
+  const { state, collector } = processOf(900);
+  for (; state.ms < 100_000; state.ms += 10) collector(0, true);
+  expect(state.shrinks).toBeGreaterThan(45);
+  expect(state.shrinks).toBeLessThan(55);
+});

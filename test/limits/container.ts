@@ -1,0 +1,152 @@
+/**
+ * Plays the smallest supported container, which has 1 GiB. The node gets the settings and the heap
+ * that it would choose there, and its recorded peak size stands in for the OOM killer.
+ * @module
+ */
+import { readFileSync, writeFileSync } from "node:fs";
+import { connect, type Socket } from "node:net";
+import { join } from "node:path";
+import { expect } from "vitest";
+import {
+  cacheBytesFor,
+  searchBytesFor,
+  valueBytesFor,
+} from "../../src/replica/api/memory-budget.ts";
+import { MemoryLimits } from "../../src/state/keyspace/memory-limits.ts";
+import type { Argument } from "../support/resp.ts";
+import { root, Server, temporaryFolder } from "../support/server.ts";
+
+export const mebibyte = 1 << 20;
+const containerBytes = 1024 * mebibyte;
+export const cacheBytes = cacheBytesFor(containerBytes);
+export const limits = new MemoryLimits(valueBytesFor(containerBytes));
+
+export type Command = readonly Argument[];
+
+export const times = <Item>(length: number, make: (n: number) => Item): Item[] =>
+  Array.from({ length }, (_, n) => make(n));
+
+const filler = Buffer.alloc(limits.valueBytesMax, "x");
+export const bytes = (length: number): Buffer => filler.subarray(0, length);
+
+const endMark = "end of the replies";
+const keptBytes = 1000;
+
+/** A client that neither copies large arguments nor keeps large replies. */
+class Connection {
+  readonly socket: Socket;
+
+  constructor(port: number) {
+    this.socket = connect(port, "127.0.0.1");
+    // The node enforces some limits by closing the connection, which `send` reports.
+    this.socket.on("error", () => {});
+  }
+
+  /** Sends commands without reading their replies. */
+  write(commands: readonly Command[]): void {
+    let text = "";
+    for (const command of commands) {
+      text += `*${command.length}\r\n`;
+      for (const word of command) {
+        if (Buffer.isBuffer(word)) {
+          this.socket.write(`${text}$${word.length}\r\n`);
+          this.socket.write(word);
+          text = "\r\n";
+        } else text += `$${String(word).length}\r\n${word}\r\n`;
+      }
+    }
+    this.socket.write(text);
+  }
+
+  /** @returns the beginning and the end of the replies, and "closed" if they are incomplete. */
+  async send(commands: readonly Command[]): Promise<string> {
+    const { socket } = this;
+    const { promise, resolve } = Promise.withResolvers<string>();
+    let head = "";
+    let tail = "";
+    const closed = (): void => resolve(`${head} closed`);
+    const received = (part: Buffer): void => {
+      if (head === "") this.write([["PING", endMark]]);
+      head += part.toString("latin1", 0, keptBytes - head.length);
+      tail = (tail + part.subarray(-keptBytes).toString("latin1")).slice(-keptBytes);
+      if (tail.includes(endMark)) resolve(head === tail ? head : `${head} … ${tail}`);
+    };
+    if (socket.destroyed) closed();
+    socket.on("data", received).on("close", closed);
+    this.write(commands);
+    const replies = await promise;
+    socket.off("data", received).off("close", closed);
+    return replies.replaceAll("\r\n", " ").replace(`$${endMark.length} ${endMark} `, "");
+  }
+}
+
+export class Container {
+  readonly aclFile = join(temporaryFolder(), "users.acl");
+  private readonly connections: Connection[] = [];
+  private writes = 0;
+  private readonly server = new Server({
+    // The launcher's settings for V8 and the allocator affect the size of the process.
+    prefix: ["sh", "-c", 'shift; exec sh "$0" "$@"', join(root, "scripts/run.sh")],
+    environment: { NODE_OPTIONS: `--max-old-space-size=${containerBytes / mebibyte / 2}` },
+    flags: [
+      ...["--cache-bytes", cacheBytes, "--value-bytes-max", limits.valueBytesMax],
+      // Without a time limit, a read gets as far on a busy machine as on a fast one.
+      ...["--search-bytes-max", searchBytesFor(containerBytes), "--busy-reply-threshold", 0],
+      ...["--aclfile", this.aclFile],
+    ].map(String),
+  });
+
+  constructor() {
+    writeFileSync(this.aclFile, "", { mode: 0o600 });
+  }
+
+  /** The connection stays open until `disconnect`. */
+  connect(): Connection {
+    const connection = new Connection(this.server.port);
+    this.connections.push(connection);
+    return connection;
+  }
+
+  disconnect(): void {
+    for (const { socket } of this.connections.splice(0)) socket.destroy();
+  }
+
+  /** Sends commands on a connection of their own. See `Connection.send`. */
+  send(commands: readonly Command[]): Promise<string> {
+    const connection = new Connection(this.server.port);
+    return connection.send(commands).finally(() => connection.socket.destroy());
+  }
+
+  /** Checks that the node has stayed within the container, and has lost no write. */
+  async check(step: string): Promise<void> {
+    const { process } = this.server;
+    const reply = await this.send([["INCR", "writes"]]);
+    expect(reply, `${step}\n${process?.output.slice(-3000)}`).toContain(`:${++this.writes} `);
+    const status = readFileSync(`/proc/${process?.child.pid}/status`, "latin1");
+    const peakMib = Math.ceil(Number(/VmHWM:\s+(\d+)/.exec(status)?.[1]) / 1024);
+    expect.soft(peakMib, `MiB for ${step}`).toBeLessThanOrEqual(containerBytes / mebibyte);
+    // See proc_pid_clear_refs(5): this resets the peak.
+    writeFileSync(`/proc/${process?.child.pid}/clear_refs`, "5");
+  }
+
+  /** Kills the node if it is running, starts it, and waits until it has built its indexes. */
+  async restart(): Promise<void> {
+    await this.kill();
+    await this.server.start();
+    await this.indexed();
+  }
+
+  async indexed(): Promise<void> {
+    const client = await this.server.client();
+    for (const name of (await client.call("FT._LIST")) as string[]) {
+      const query = async () => String(await client.send("FT.SEARCH", name, "*", "LIMIT", 0, 0));
+      await expect.poll(query, { timeout: 240_000 }).not.toContain("LOADING");
+    }
+    client.close();
+  }
+
+  kill(): Promise<void> {
+    this.disconnect();
+    return this.server.kill();
+  }
+}
