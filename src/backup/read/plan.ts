@@ -67,13 +67,14 @@ async function restorable(timelines: Timelines, names: readonly TimelineName[]) 
  * Selects one timeline per group. A specified timeline implies those that the other groups were
  * writing at the time.
  * @param isClosed - Use only the specified timelines, if there are any.
+ * @returns also the refusals for groups with several candidates, which may have been removed.
  * @throws BACKUP_NOT_FOUND, BACKUP_TIMELINE_*, and the errors of `overviewOf`.
  */
 async function chooseTimelines(
   timelines: Timelines,
   ids: readonly string[],
   isClosed: boolean,
-): Promise<Overview[]> {
+): Promise<{ overviews: Overview[]; undecided: Map<number, Error> }> {
   const { source } = timelines;
   const all = await timelinesAt(source);
   const named = [...new Set(ids.map((id) => timelineNamed(all, id)))];
@@ -89,13 +90,20 @@ async function chooseTimelines(
   const isAlone = chosen.some(({ base }) => isClosed || base?.generation === 0);
   const partners = chosen.flatMap(({ base }) => base?.others ?? []).map((one) => one.timeline);
   const rest = all.filter(({ group }) => !isAlone && !named.some((one) => one.group === group));
+  const undecided = new Map<number, Error>();
   for (const names of groupsOf(rest)) {
     const known = names.filter(({ timeline }) => partners.includes(timeline));
-    const overview = await restorable(timelines, known.length > 0 ? known : names);
-    if (overview !== null) chosen.push(overview);
+    try {
+      const overview = await restorable(timelines, known.length > 0 ? known : names);
+      if (overview !== null) chosen.push(overview);
+    } catch (error) {
+      if (named.length === 0 || !isStrongroomError(error, "BACKUP_TIMELINE_NEEDED")) throw error;
+      undecided.set(names[0].group, error);
+    }
   }
   if (chosen.length === 0) throw new StrongroomError("BACKUP_NOT_FOUND", source.objects.url);
-  return chosen.sort((one, other) => one.reader.name.group - other.reader.name.group);
+  chosen.sort((one, other) => one.reader.name.group - other.reader.name.group);
+  return { overviews: chosen, undecided };
 }
 
 type Surveys = Map<number, Survey>;
@@ -116,6 +124,12 @@ function keepMembers(surveys: Surveys): void {
           `the backups of groups ${group} and ${other} belong to different clusters`,
         );
     }
+}
+
+function isRemoved(surveys: Surveys, group: number): boolean {
+  return [...surveys.values()].some(
+    ({ steps }) => readGroupList(steps[steps.length - 1].state.rows).get(group)?.removed,
+  );
 }
 
 /** Surveys a group again, starting from the previous base backup. */
@@ -214,7 +228,8 @@ export async function planRestore(timelines: Timelines, request: PlanRequest): P
   const { source } = timelines;
   const { target, expected, partial, foreignErasures = noChoices } = request;
   const ids = "by" in target ? request.timelines : [...target.keys()];
-  const overviews = await chooseTimelines(timelines, ids, partial || !("by" in target));
+  const isClosed = partial || !("by" in target);
+  const { overviews, undecided } = await chooseTimelines(timelines, ids, isClosed);
   for (const head of expected) await requireHead(overviews, head, ids);
   if ("by" in target && target.by === "index" && overviews.length > 1)
     throw new StrongroomError(
@@ -222,6 +237,7 @@ export async function planRestore(timelines: Timelines, request: PlanRequest): P
       "each group has its own indexes: use --time, with the time that `backup find` suggests",
     );
   const { surveys, missed } = await surveyAll(overviews, request);
+  for (const [group, refusal] of undecided) if (!isRemoved(surveys, group)) throw refusal;
   keepMembers(surveys);
   const wanted = new Map(surveys);
   await fitWithEarlierMoves(surveys, partial);

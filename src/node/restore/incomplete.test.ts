@@ -34,8 +34,8 @@ test("the newest state of a backup that ends with a gap is refused", async () =>
   expect(await ended.restored({}, (one) => one.run("get", "k"))).toBe("$1\r\n1\r\n");
 });
 
-test.for([false, true])("group 0 is needed without slots, unless removed (%s)", async (removed) => {
-  const rig = new BackupRig(new MemoryObjects());
+/** Backs up a group 1 that owns all slots and lists a group 0. @returns its timeline. */
+async function backUpGroupOne(rig: BackupRig, removed: boolean): Promise<string> {
   const cluster = new (class extends TestCluster {
     protected override connect() {
       return Object.assign(this.storage.connect(Date.now), { place: { root: "/test", group: 1 } });
@@ -47,8 +47,30 @@ test.for([false, true])("group 0 is needed without slots, unless removed (%s)", 
   const state = await side.state();
   const others = new Map([[0, { cluster: "0".repeat(32), floor: 1, removed }]]);
   await side.change([state.setOwned(parseSlots(allSlots)), ...listChanges(state.rows, others)]);
+  const timeline = node.node.status().backup?.timeline ?? "";
   await node.node.close();
+  return timeline;
+}
+
+test.for([false, true])("group 0 is needed without slots, unless removed (%s)", async (removed) => {
+  const rig = new BackupRig(new MemoryObjects());
+  await backUpGroupOne(rig, removed);
   const groups = (partial: boolean) => rig.planned({ partial }, async (cuts) => cuts.length);
   if (!removed) await expect(groups(false)).rejects.toThrow(/GROUPS_INCOMPLETE.*queues/);
   expect(await groups(!removed)).toBe(1);
+});
+
+test.for([false, true])("a group needs a chosen timeline, unless removed (%s)", async (removed) => {
+  const objects = new MemoryObjects();
+  const rig = new BackupRig(objects);
+  const timelines = [await backUpGroupOne(rig, removed)];
+  for (const other of [new MemoryObjects(), new MemoryObjects()]) {
+    const zero = await new BackupRig(other).open(new MemoryDisk());
+    await shipped(zero);
+    await zero.node.close();
+    for (const [name, bytes] of other.objects) objects.objects.set(name, bytes);
+  }
+  const groups = rig.planned({ timelines }, async (cuts) => cuts.map(({ group }) => group));
+  if (removed) expect(await groups).toEqual([1]);
+  else await expect(groups).rejects.toThrow(/TIMELINE_NEEDED.*group 0/);
 });
