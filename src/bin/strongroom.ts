@@ -1,4 +1,11 @@
 #!/usr/bin/env node
+/**
+ * The main program. It wires the components together and turns signals and crashes into exit
+ * statuses. After a crash it exits immediately, because the state in memory may be wrong; all
+ * acknowledged writes are in the log. The crash report does not contain the error's message, which
+ * may quote data.
+ * @module
+ */
 import { readFileSync } from "node:fs";
 import { flushCompileCache } from "node:module";
 import { constants, homedir } from "node:os";
@@ -24,13 +31,6 @@ import { systemClock } from "../platform/process/clock.ts";
 import { collectorAbove } from "../platform/process/collector.ts";
 import { forbidCoreDumps } from "../platform/process/core-dumps.ts";
 import { exitNow } from "../platform/process/exit.ts";
-/**
- * The main program. It wires the components together and turns signals and crashes into exit
- * statuses. After a crash it exits immediately, because the state in memory may be wrong; all
- * acknowledged writes are in the log. The crash report does not contain the error's message, which
- * may quote data.
- * @module
- */
 import { memoryBytes } from "../platform/process/memory.ts";
 import { isService, notifyReady } from "../platform/process/systemd.ts";
 import type { NodeOptions } from "../replica/api/api.ts";

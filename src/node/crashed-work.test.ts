@@ -62,7 +62,7 @@ async function openRig() {
   };
 }
 
-test("crashes: a user is blocked for two of its own, and never for kills from outside", async () => {
+test("crashes: a user is blocked for two of its own, never for kills from outside", async () => {
   const { client, dieInRead, restart, unblock, alarm } = await openRig();
   for (const isOutOfMemory of [false, false, true, false, true]) await dieInRead(isOutOfMemory);
   expect(await client.send("LCS a b")).toMatch(/^-ERR \[COMMAND_BLOCKED\].*lcs/);
@@ -114,7 +114,8 @@ test("crashes: the job that reports them can be resumed too", async () => {
 });
 
 test("crashes: the jobs of a member are watched while it is still joining", async () => {
-  const [watch, limitTurns] = [vi.fn(), vi.fn()];
+  const watch = vi.fn();
+  const limitTurns = vi.fn();
   const tick = vi.spyOn(ReplicaJobs.prototype, "tick");
   onTestFinished(() => tick.mockRestore());
   const deps = { watchdog: { ...watchdog, watch, limitTurns } };

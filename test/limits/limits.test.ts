@@ -8,7 +8,7 @@ import { clientLoads, dataLoads, type Loads, searchLoads } from "./loads.ts";
 import { fixtures, type Request, requests } from "./requests.ts";
 
 const clients = Object.entries(clientLoads);
-const patient = { timeout: sized(900_000, 3_600_000) };
+const longRun = { timeout: sized(900_000, 3_600_000) };
 
 async function openContainer(): Promise<Container> {
   const node = new Container();
@@ -37,7 +37,7 @@ async function restart(node: Container, step: string): Promise<void> {
   await node.check(`a restart after ${step}`);
 }
 
-test("1 GiB: each request fits alone", patient, async () => {
+test("1 GiB: each request fits alone", longRun, async () => {
   const node = await openContainer();
   for (const request of requests) {
     expect.soft(await run(node, request), request.name).toMatch(request.reply);
@@ -58,7 +58,7 @@ test.for([
   { name: "search", first: searchLoads, second: dataLoads, half: 1 },
 ])(
   "1 GiB: each request and load fits beside full $name",
-  patient,
+  longRun,
   async ({ first, second, half }) => {
     const node = await openContainer();
     await fillAll(node, first);
@@ -76,7 +76,7 @@ test.for([
 );
 
 // From here on, the node may refuse one of the two, so the replies do not matter.
-test("1 GiB: a client load fits beside a request, and beside another one", patient, async () => {
+test("1 GiB: a client load fits beside a request, and beside another one", longRun, async () => {
   const node = await openContainer();
   for (const [n, [name, fill]] of clients.entries()) {
     await fill(node);
@@ -96,7 +96,7 @@ test("1 GiB: a client load fits beside a request, and beside another one", patie
   await restart(node, "the client loads");
 });
 
-test("1 GiB: two requests fit at the same time", patient, async () => {
+test("1 GiB: two requests fit at the same time", longRun, async () => {
   const node = await openContainer();
   for (const [n, one] of requests.entries())
     for (const other of requests.slice(n).filter((_, at) => sized(at === 2 && n % 6 === 3, true))) {
