@@ -6,6 +6,7 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import type { Collector } from "../../base/garbage.ts";
+import { residentBytes } from "./memory.ts";
 
 /** A process that stays above its critical size is shrunk again only after this much growth. */
 const growthBytesMin = 32 << 20;
@@ -28,7 +29,7 @@ export function collectGarbage(shrinks = false): void {
 
 const thisProcess = {
   collect: collectGarbage,
-  residentBytes: (): number => process.memoryUsage.rss(),
+  residentBytes,
   cpuMs: (): number => process.threadCpuUsage().user / 1000,
 };
 

@@ -87,3 +87,15 @@ export function memoryBytes(disk: Files): number {
 export function outOfMemoryKills(disk: Files): number {
   return Number(/^oom_kill (\d+)$/m.exec(textOf(disk, "/proc/vmstat"))?.[1] ?? 0);
 }
+
+let lastResidentBytes = 0;
+
+/** Reading the size needs a file descriptor. While none is free, this is the last known size. */
+export function residentBytes(): number {
+  try {
+    lastResidentBytes = process.memoryUsage.rss();
+  } catch {
+    // The listeners report a shortage of descriptors.
+  }
+  return lastResidentBytes;
+}

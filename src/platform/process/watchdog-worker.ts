@@ -12,13 +12,8 @@ import {
 } from "node:worker_threads";
 import { nestedWorkKindMin, watchdogFinding, workWords } from "../../base/ports.ts";
 import { killProcess } from "./exit.ts";
-import {
-  type FindingsPlace,
-  field,
-  residentBytes,
-  tripped,
-  type WatchdogWords,
-} from "./watchdog.ts";
+import { residentBytes } from "./memory.ts";
+import { type FindingsPlace, field, tripped, type WatchdogWords } from "./watchdog.ts";
 
 const pollMs = 50;
 /**

@@ -14,6 +14,7 @@ import { Worker } from "node:worker_threads";
 import type { Watchdog, WatchdogMark, WatchedWork } from "../../base/ports.ts";
 import { loadNative } from "../native/native.ts";
 import { killProcess } from "./exit.ts";
+import { residentBytes } from "./memory.ts";
 import { followPromises } from "./promise-owners.ts";
 
 /** The memory that both threads share. */
@@ -50,18 +51,6 @@ const heartbeatMs = 250;
 const heapShareMax = 0.6;
 /** Keeps the counter positive, and its lowest bit intact. */
 const turnMask = 0x3fff_ffff;
-
-let lastResidentBytes = 0;
-
-/** Reading the size needs a file descriptor. While none is free, this is the last known size. */
-export function residentBytes(): number {
-  try {
-    lastResidentBytes = process.memoryUsage.rss();
-  } catch {
-    // The listeners report a shortage of descriptors.
-  }
-  return lastResidentBytes;
-}
 
 export class ThreadWatchdog implements Watchdog {
   private readonly turn = new Int32Array(new SharedArrayBuffer(4));
