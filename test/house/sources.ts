@@ -11,6 +11,7 @@ export const root = fileURLToPath(new URL("../..", import.meta.url));
 
 const ignored = new Set([
   ".git",
+  "docs/site/.vitepress/.temp",
   "docs/site/.vitepress/cache",
   "docs/site/.vitepress/dist",
   "coverage",
