@@ -126,6 +126,9 @@ else if (values.only === "queues")
 else if (values.only === "eviction") await (await import("./eviction.ts")).run();
 else if (values.only === "search-writes")
   await (await import("./search.ts")).measureWrites(Number(values.seconds ?? 20));
+else if (values.only === "search-rebuild")
+  for (const count of values.documents)
+    await (await import("./search.ts")).measureRebuild(Number(count));
 else if (values.only === "search") {
   const { measureQueries } = await import("./search.ts");
   for (const count of values.documents)

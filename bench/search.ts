@@ -198,6 +198,28 @@ export async function measureWrites(seconds: number): Promise<void> {
   }
 }
 
+async function load(server: Server, count: number): Promise<void> {
+  await server.start();
+  await connected(server, (client) => client.call("FT.CREATE", ...createIndex));
+  await fill(server, count, (key, { vector, ...fields }) => {
+    return ["HSET", key, ...Object.entries(fields).flat(), "vector", blobOf(vector)];
+  });
+}
+
+/** Measures only the time from a restart to the first answer. */
+export async function measureRebuild(count: number): Promise<void> {
+  const folder = mkdtempSync(join(tmpdir(), "strongroom-bench-"));
+  const server = await makeOurs("Strongroom", folder);
+  print(`\n${count.toLocaleString("en")} documents with ${dimensions} dimensions`);
+  try {
+    await load(server, count);
+    await server.quiet();
+    await restart(server, ["FT.SEARCH", "i", "*", "LIMIT", 0, 0]);
+  } finally {
+    await closeAll([server], folder);
+  }
+}
+
 /** @param hasRedis - Redis needs about 20 minutes to load a million vectors. */
 export async function measureQueries(count: number, hasRedis: boolean): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), "strongroom-bench-"));
@@ -210,11 +232,7 @@ export async function measureQueries(count: number, hasRedis: boolean): Promise<
       await fill(redis, count, (key, { vector }) => ["VADD", "v", "FP32", blobOf(vector), key]);
       await connected(redis, rewriteLog);
     }
-    await ours.start();
-    await connected(ours, (client) => client.call("FT.CREATE", ...createIndex));
-    await fill(ours, count, (key, { vector, ...fields }) => {
-      return ["HSET", key, ...Object.entries(fields).flat(), "vector", blobOf(vector)];
-    });
+    await load(ours, count);
     const expected = trueNeighbours(count);
     await ours.quiet();
     await measureOurs(ours, count, expected);

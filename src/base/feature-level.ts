@@ -14,6 +14,12 @@ const featureLevels = {
   "derived-part-nonces": 2,
   /** A JSONPath condition needs read permission in a script too. */
   "json-condition-needs-read": 2,
+  /** FT.CREATE accepts LANGUAGE_FIELD, and languages other than English. */
+  "search-languages": 2,
+  /** A vector field may have the algorithm SVS-VAMANA. */
+  "search-svs-vamana": 2,
+  /** The groups of a cluster answer FT.HYBRID. */
+  "search-hybrid": 2,
 } as const;
 
 export type Feature = keyof typeof featureLevels;
@@ -45,7 +51,7 @@ export const thisBuild: Build = {
   levelMin: 1,
   levelMax,
   initialLevel: levelMax,
-  commandLevels: new Map(),
+  commandLevels: new Map([["ft.hybrid", 2]]),
 };
 
 /** For code that runs outside of any database. */

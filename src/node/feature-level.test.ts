@@ -206,3 +206,28 @@ test("feature level: a script needs read permission for a condition from level 2
   await raise(node);
   expect(await search()).toContain("No permissions to access a key");
 });
+
+test("feature level: level 1 refuses the new options of an index, before later errors", async () => {
+  const node = await openTestNode(new MemoryDisk(), rareFlushes, notRaised);
+  onTestFinished(() => node.node.close());
+  const client = new SearchClient(node);
+  await client.setUp("FT.CREATE i LANGUAGE English SCHEMA t TEXT");
+  const vector = "v VECTOR SVS-VAMANA 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2";
+  const lines = [
+    ["LANGUAGE German", "FT.CREATE a LANGUAGE German SCHEMA t TEXT"],
+    ["LANGUAGE_FIELD", "FT.CREATE b LANGUAGE_FIELD l SCHEMA t TEXT"],
+    ["SVS-VAMANA", `FT.CREATE c SCHEMA ${vector}`],
+    ["SVS-VAMANA", `FT.ALTER i SCHEMA ADD ${vector}`],
+  ];
+  for (const [option, line] of lines)
+    for (const rest of ["", " x y"])
+      expect(await client.send(line + rest)).toContain(`-ERR ${option} is not supported`);
+  const allowHybrid = () => node.node.engine.users.set("u", ["(+FT.HYBRID)"]);
+  await expect(allowHybrid()).rejects.toThrow("FEATURE_LEVEL_TOO_LOW");
+  await raise(node);
+  await allowHybrid();
+  for (const [, line] of lines) {
+    expect(await client.send(`${line} x y`)).toContain("Invalid field type");
+    expect(await client.send(line)).toBe("OK");
+  }
+});

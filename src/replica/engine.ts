@@ -173,6 +173,7 @@ export class GroupEngine implements Engine {
     const { machine, proposer, observers, primitives } = this.deps;
     const shared = new ReplicatedUsers(machine.databases.users, proposer, this.deps.notePosition);
     this.users = former?.users ?? new UserDirectory(shared, primitives);
+    this.users.hasCommand = (name) => this.deps.hasCommand({ name });
     this.users.onChange = (name) => {
       for (const observer of observers.all) observer.userChanged?.(name);
     };

@@ -119,7 +119,7 @@ export class Replica implements ReplicaParts {
   private attachedBackup: GroupBackup | null = null;
   private attachedRedis: RedisReplicas | null = null;
   /** True if the command exists at the feature level of the last applied entry. */
-  private readonly hasCommand = ({ name }: CommandSpec): boolean =>
+  private readonly hasCommand = ({ name }: Pick<CommandSpec, "name">): boolean =>
     hasCommand(this.node.build, this.control.featureLevel, name);
 
   constructor(node: NodeContext, deps: ReplicaDeps) {

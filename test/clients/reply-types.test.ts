@@ -37,6 +37,8 @@ ft.alter i schema add n numeric;ft.aliasadd a i;ft.aliasupdate a i;ft.aliaslist 
 ft.info i;ft.search i *;ft.aggregate i *;ft.aggregate i * withcursor;ft.cursor help;ft.tagvals i f
 ft.search i * withscores;ft.search i * nocontent
 ft.aggregate i * groupby 0 reduce tolist 1 @f as all
+ft.create v schema v vector flat 6 type int8 dim 1 distance_metric l2
+ft.hybrid v search * vsim @v $q params 2 q x
 ft.explain i *;ft.explaincli i *;ft.dropindex i dd`
   .split(/[;\n]/)
   .map((line) => line.split(" ").map((word) => word.replace("return_", "return ")));

@@ -186,6 +186,7 @@ const packageFolders: Readonly<Record<string, readonly string[]>> = {
   "@connectrpc/connect": ["servers/admin"],
   "@connectrpc/connect-node": ["servers/admin"],
   "@noble/hashes/legacy.js": ["platform/crypto"],
+  "@orama/stemmers/*": ["state/search/text"],
   porter2: ["state/search/text"],
   "prom-client": ["servers/admin"],
   "@aws-sdk/client-kms": ["crypto/kek"],
@@ -199,7 +200,7 @@ const packageFolders: Readonly<Record<string, readonly string[]>> = {
 
 /** True if the module at `path` may import this package. */
 export function mayImportPackage(path: string, name: string): boolean {
-  return isIn(path, packageFolders[name] ?? []);
+  return isIn(path, packageFolders[name] ?? packageFolders[name.replace(/[^/]+$/, "*")] ?? []);
 }
 
 const clocksAndChance: readonly RegExp[] = [

@@ -91,7 +91,7 @@ test("import: the layouts of Redis and Valkey give the same command", () => {
 
 test.each([
   ["GEOSHAPE", infoWith(onHashes, words("identifier a attribute a type GEOSHAPE"))],
-  ["LANGUAGE german", infoWith([...onHashes, "default_language", "german"])],
+  ["LANGUAGE klingon", infoWith([...onHashes, "default_language", "klingon"])],
   ["parameters of its vectors", infoWith(onHashes, words("identifier v attribute v type VECTOR"))],
 ])("import: an index that cannot be created is refused or skipped (%s)", async (reason, info) => {
   const replies: Record<string, Value> = { "FT._LIST": ["i"], "FT.INFO": info };

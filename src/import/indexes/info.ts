@@ -73,13 +73,21 @@ function vectorOf(field: Properties): VectorOptions {
     M: find(field, "m", "maximum_edges"),
     EF_CONSTRUCTION: find(field, "ef_construction"),
     EF_RUNTIME: find(field, "ef_runtime"),
+    GRAPH_MAX_DEGREE: find(field, "graph_max_degree"),
+    CONSTRUCTION_WINDOW_SIZE: find(field, "construction_window_size"),
+    SEARCH_WINDOW_SIZE: find(field, "search_window_size"),
+    TRAINING_THRESHOLD: find(field, "training_threshold"),
+    REDUCE: find(field, "reduced_dim"),
   };
+  // Without Intel's optimizations, Redis reports a fallback that FT.CREATE does not accept.
+  const compression = find(field, "compression")?.replace("GlobalSQ8", "LVQ8");
   return defined({
     algorithm,
     elementType: find(field, "data_type")?.toUpperCase(),
     dimensions,
     metric: find(field, "distance_metric")?.toUpperCase(),
-    tuning: algorithm === "HNSW" ? defined(tuning) : {},
+    tuning: algorithm === "FLAT" ? {} : defined(tuning),
+    compression: unlessDefault(compression, "NO_COMPRESSION"),
   });
 }
 
@@ -103,10 +111,6 @@ const unlessDefault = (name: string | undefined, standard: string): string | und
 
 /** The result has not been validated, and its numbers are still text. */
 function describedBy(info: Properties): IndexDefinition {
-  const language = find(info, "default_language", "language") ?? "english";
-  if (language.toLowerCase() !== "english") throw unsupported(`LANGUAGE ${language}`);
-  if (unlessDefault(find(info, "language_field"), "__language"))
-    throw unsupported("LANGUAGE_FIELD");
   if (find(info, "indexes_all") === "true") throw unsupported("INDEXALL");
   const stopWords = info.get("stopwords_list");
   return defined({
@@ -114,6 +118,8 @@ function describedBy(info: Properties): IndexDefinition {
     prefixes: listOf(info.get("prefixes") ?? info.get("key_prefixes")).map(textOf),
     fields: listOf(info.get("attributes") ?? info.get("fields")).map(fieldOf),
     filter: find(info, "filter"),
+    language: find(info, "default_language", "language"),
+    languageField: unlessDefault(find(info, "language_field"), "__language"),
     score: find(info, "default_score"),
     scoreField: unlessDefault(find(info, "score_field"), "__score"),
     payloadField: unlessDefault(find(info, "payload_field"), "__payload"),

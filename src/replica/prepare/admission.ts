@@ -24,7 +24,7 @@ export interface AdmissionDeps {
   readonly sharedSpace: SharedSpace;
   readonly memory: { readonly isExceeded: boolean };
   /** False for a command that requires a higher feature level. */
-  readonly hasCommand: (spec: CommandSpec) => boolean;
+  readonly hasCommand: (spec: Pick<CommandSpec, "name">) => boolean;
   readonly state: StateView;
 }
 

@@ -196,16 +196,14 @@ test("queries: unsupported options are refused by name, and mistakes change noth
   const refused = {
     SKIPINITIALSCAN: "FT.CREATE x SKIPINITIALSCAN SCHEMA t TEXT",
     TEMPORARY: "FT.CREATE x TEMPORARY 5 SCHEMA t TEXT",
-    "LANGUAGE german": "FT.CREATE x LANGUAGE german SCHEMA t TEXT",
+    "LANGUAGE klingon": "FT.CREATE x LANGUAGE klingon SCHEMA t TEXT",
     PHONETIC: "FT.CREATE x SCHEMA t TEXT PHONETIC dm:en",
     GEOSHAPE: "FT.CREATE x SCHEMA s GEOSHAPE",
-    "SVS-VAMANA": "FT.CREATE x SCHEMA v VECTOR SVS-VAMANA 0",
-    HIGHLIGHT: "FT.SEARCH i * HIGHLIGHT",
     "SCORER HAMMING": "FT.SEARCH i * SCORER HAMMING",
     "DIALECT 4": "FT.SEARCH i * DIALECT 4",
     "The reducer COLLECT": "FT.AGGREGATE i * GROUPBY 0 REDUCE COLLECT 0",
-    "The vector parameter SEARCH_WINDOW_SIZE":
-      "FT.SEARCH v '*=>[KNN 1 @v $q SEARCH_WINDOW_SIZE 5]' DIALECT 2 PARAMS 2 q aaaa",
+    "The vector parameter PROBES":
+      "FT.SEARCH v '*=>[KNN 1 @v $q PROBES 5]' DIALECT 2 PARAMS 2 q aaaa",
   };
   for (const [name, line] of Object.entries(refused))
     expect.soft(await client.send(line)).toMatch(`-ERR ${name} is not supported`);

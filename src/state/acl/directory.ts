@@ -6,6 +6,7 @@
  * @module
  */
 
+import { StrongroomError } from "../../base/errors.ts";
 import { CommandError } from "../keyspace/errors.ts";
 import type { RowChange } from "../keyspace/stored-rows.ts";
 import { isBlank } from "./selector-rules.ts";
@@ -117,6 +118,8 @@ export class UserDirectory {
   hasNotedFile = true;
   /** Set by the engine. Called with the name of a user who was changed or deleted. */
   onChange: (name: string) => void = () => {};
+  /** False for a command that requires a higher feature level. */
+  hasCommand: (name: string) => boolean = () => true;
 
   constructor(shared: SharedUsers, host: Hasher) {
     this.shared = shared;
@@ -503,6 +506,12 @@ export class UserDirectory {
    */
   private rowsOf(users: ReadonlyMap<string, User | null>, reset: string[] = []): RowChange[] {
     const rows = [...users].map(([name, user]) => this.row(name, user?.toString() ?? ""));
+    // A node of an earlier release could not read a user whose rules name a newer command.
+    for (const [, command] of rows.flatMap(({ to }) => [...to.matchAll(/ [+-]([^ |)]+)/g)]))
+      if (!this.hasCommand(command)) {
+        const tooLow = new StrongroomError("FEATURE_LEVEL_TOO_LOW", command);
+        throw new CommandError(`ERR ${tooLow.explain()}`);
+      }
     const revoked = new Set(reset);
     for (const [name, user] of users) if (user === null) revoked.add(name);
     if (revoked.size > 0) {

@@ -137,6 +137,7 @@ const pinned = {
     "ft.aliasdel": 200,
     "ft.aliaslist": 200,
     "ft._list": 200,
+    "ft.hybrid": 200,
     "ft.info": 200,
     "ft.search": 200,
     "ft.aggregate": 200,

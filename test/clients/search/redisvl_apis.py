@@ -1,4 +1,4 @@
-"""RedisVL: indexes, all query classes that do not need FT.HYBRID, and the extensions."""
+"""RedisVL: indexes, all query classes, and the extensions."""
 
 import asyncio
 
@@ -10,7 +10,7 @@ from redisvl.extensions.message_history import MessageHistory, SemanticMessageHi
 from redisvl.extensions.router import Route, SemanticRouter
 from redisvl.index import AsyncSearchIndex, SearchIndex
 from redisvl.query import AggregateHybridQuery, CountQuery, FilterQuery, MultiVectorQuery
-from redisvl.query import TextQuery, Vector, VectorQuery, VectorRangeQuery
+from redisvl.query import HybridQuery, TextQuery, Vector, VectorQuery, VectorRangeQuery
 from redisvl.query.filter import Geo, GeoRadius, Num, Tag, Text, Timestamp
 from redisvl.utils.vectorize import CustomVectorizer
 
@@ -80,6 +80,9 @@ def check_index(storage):
     same(names(TextQuery("senior engineers", "job", **words)), "ann bob")
     same(names(TextQuery("nurse doctor", {"job": 2.0}, text_weights={"doctor": 5}, **words)), "bob cyd")
     same(names(AggregateHybridQuery("doctor", "job", nurse, "v", alpha=0.1, **words)), "bob cyd ann")
+    same(names(HybridQuery("doctor", "job", nurse, "v", num_results=2, **words)), "bob cyd")
+    linear = {"combination_method": "LINEAR", "linear_alpha": 0.01, "vector_search_method": "KNN"}
+    same(names(HybridQuery("doctor", "job", nurse, "v", num_results=1, **linear, **words)), "cyd")
     vectors = [Vector(vector=nurse, field_name="v"), Vector(vector=embed("bob"), field_name="w", weight=3)]
     same(names(MultiVectorQuery(vectors, ["name"], num_results=2)), "bob cyd")
     same([len(page) for page in index.paginate(FilterQuery(None, ["name"]), page_size=2)], [2, 1])

@@ -61,7 +61,44 @@ const searchOptions = [
   ["infields", ...counted(repeated(["w"]))],
   repeated(["filter", "n", "0", "9999"]),
   everyRow,
+  ["highlight", ...everyRow],
+  ["highlight", "return", ...aliased("w"), ...everyRow],
+  ["highlight", "tags", long, long, "return", "1", "w"],
+  ["summarize", "frags", "99999", "len", "99999", "return", ...aliased("w"), ...everyRow],
+  ["summarize", "separator", long, "return", ...aliased("w")],
 ];
+
+/** Texts that are costly to split into words, to fold, or to stem. */
+export const foreignTexts = [
+  ...["天气很好", "アイ", "อากาศ", "天a", "é，", "ıΐ", "\u0301\u0316"].map((part) =>
+    part.repeat(3000),
+  ),
+  times(many, (n) => `${n}${"ларларα".repeat(4)}`).join(" "),
+];
+
+function* hybridLines(): Generator<Line> {
+  const window = ["combine", "rrf", "2", "window", "999999"];
+  const tails = [everyRow, ["load", "*"], ["load", ...aliased("w")], ["sortby", "1", "@w"]];
+  for (const method of [
+    ["knn", "2", "k", "999999"],
+    ["range", "2", "radius", "1e9"],
+    ["filter", "w1"],
+  ])
+    for (const tail of tails)
+      yield [
+        "ft.hybrid",
+        "i",
+        "search",
+        "common",
+        "vsim",
+        "@v",
+        "$q",
+        ...method,
+        ...window,
+        ...tail,
+        ...parameters,
+      ];
+}
 
 const reducers = [
   ...["count_distinct", "tolist", "sum", "stddev"].map((name) => [name, "1", "@w"]),
@@ -106,6 +143,9 @@ export function* readLines(): Generator<Line> {
     for (const name of ["ft.search", "ft.explain"]) yield [name, "i", query, ...parameters];
   for (const options of searchOptions) yield ["ft.search", "i", "common", ...options];
   for (const step of steps()) yield ["ft.aggregate", "i", "*", ...step, ...parameters];
+  yield* hybridLines();
+  for (const text of foreignTexts) yield ["ft.search", "i", text, "language", "greek"];
+  yield ["ft.search", "i", repeated(["*w*"], 20).join("|"), "highlight", "return", "1", "w"];
   yield* [["ft.info", "i"], ["ft.tagvals", "i", "t"], ["ft._list"], ["ft.aliaslist", "i"]];
 }
 
@@ -154,6 +194,13 @@ export const indexedData = (): Line[] => [["hset", shortNames.key, "w", "x"]];
 export const largeDefinitions: readonly (readonly string[])[] = [
   ...[250_000, 16_000].flatMap(denseExpressions).map((filter) => ["filter", filter, ...oneField]),
   ...densePaths(1024).map((path) => ["on", "json", "schema", ...fields(50, () => path)]),
+  [
+    "language",
+    "greek",
+    "stopwords",
+    ...counted(times(400, (n) => `${n}${"ıΐ".repeat(100)}`)),
+    ...oneField,
+  ],
   ["stopwords", ...counted(times(4096, String)), ...oneField],
   ["prefix", ...longNames(256), ...oneField],
   ["schema", ...fields(1024, () => "w")],

@@ -20,6 +20,7 @@ import { describe } from "./commands.ts";
 import type { Line } from "./data.ts";
 import {
   dimensions,
+  foreignTexts,
   fullCatalog,
   indexedData,
   largeDefinitions,
@@ -43,6 +44,7 @@ const shapes: readonly Shape[] = [
   { name: "many documents", documents: 5 * many, words: (n) => ["common", `w${n}`] },
   { name: "many terms", documents: 20, words: (n) => times(many, (at) => `w${n * many + at}`) },
   { name: "repeated words", documents: 20, words: () => times(10 * many, () => "common") },
+  { name: "other scripts", documents: foreignTexts.length, words: (n) => [foreignTexts[n]] },
   { name: "long words", documents: 20, words: (n) => ["common", `${"a".repeat(200_000)}${n}`] },
 ];
 

@@ -3,9 +3,11 @@
  * the indexes, and the others are mutated or extreme.
  * @module
  */
+
 import { queryVector, RandomData, schemas } from "../../../src/replica/search/testing/model.ts";
 import { builtInFunctions } from "../../../src/state/search/expressions/functions.ts";
 import { distanceMetrics, vectorTypes } from "../../../src/state/search/schema/definition.ts";
+import { languages } from "../../../src/state/search/text/languages.ts";
 import type { Choices } from "../../differential/random.ts";
 import { type Command, lastCursor } from "../steps.ts";
 import { JsonInputs } from "./json.ts";
@@ -76,6 +78,19 @@ export class SearchInputs {
   private maintenance(index: string): Command {
     const { c } = this;
     return c.of([
+      [
+        "ft.hybrid",
+        index,
+        "search",
+        this.query()[0],
+        "vsim",
+        "@v",
+        "$q",
+        ...c.of([[], ["knn", "2", "k", integer(c)], ["range", "2", "radius", double(c)]]),
+        ...["combine", c.of(["rrf", "linear"]), "2", "window", integer(c)],
+        ...this.step(),
+        ...queryVector.map(asText),
+      ],
       ["ft.info", index],
       ["ft.tagvals", index, "tags"],
       ["ft._list"],
@@ -142,7 +157,7 @@ export class SearchInputs {
       "distance_metric",
       c.of(distanceMetrics),
     ];
-    if (c.once(5)) return ["vector", c.of(["flat", "hnsw"]), "6", ...vector];
+    if (c.once(5)) return ["vector", c.of(["flat", "hnsw", "svs-vamana"]), "6", ...vector];
     const flags = c.of([[], ["sortable"], ["indexmissing"], ["sortable", "unf", "noindex"]]);
     return [c.of(["text", "tag", "numeric", "geo"]), ...flags];
   }
@@ -169,6 +184,8 @@ export class SearchInputs {
         ["limit", c.of(["0", integer(c)]), integer(c)],
         ["return", "2", c.of(properties), c.of(["$..*", "$.tags[*]", "$["])],
         ["scorer", c.of(["tfidf", "dismax", "bm25std.norm"]), "withscores"],
+        ["highlight", "language", c.of(languages)],
+        ["summarize", "frags", integer(c), "len", integer(c)],
         ["slop", integer(c), "inorder"],
         ["filter", "n", double(c), double(c)],
         [c.of(["nocontent", "withsortkeys", "withpayloads", "verbatim"])],

@@ -80,9 +80,15 @@ export class AggregateOptions {
   /** Null without WITHCURSOR. */
   cursor: CursorOptions | null = null;
 
-  constructor(reader: ArgumentReader) {
-    this.request = new QueryRequest(reader);
-    while (reader.hasMore) if (!this.request.parseOption(reader)) this.parseOption(reader);
+  /** @param parseOther - Reads an option of FT.HYBRID, or returns false if none comes next. */
+  constructor(
+    reader: ArgumentReader,
+    request = new QueryRequest(reader),
+    parseOther = () => false,
+  ) {
+    this.request = request;
+    while (reader.hasMore)
+      if (!parseOther() && !this.request.parseOption(reader)) this.parseOption(reader);
   }
 
   private parseOption(reader: ArgumentReader): void {

@@ -42,16 +42,18 @@ function writeValue(reply: Reply, value: Value): void {
   }
 }
 
+export function writeProperties(reply: Reply, properties: Page["rows"][number]): void {
+  reply.map(properties.length);
+  for (const [name, value] of properties) {
+    replyText(reply, name);
+    writeValue(reply, value);
+  }
+}
+
 function writePage(reply: Reply, { total, rows }: Pick<Page, "total" | "rows">): void {
-  const writeProperties = (properties: Page["rows"][number]): void => {
-    reply.map(properties.length);
-    for (const [name, value] of properties) {
-      replyText(reply, name);
-      writeValue(reply, value);
-    }
-  };
   replyWithResults(reply, { total, rows: rows.length, resp2Length: rows.length }, () => {
-    for (const row of rows) replyWithRow(reply, [["extra_attributes", () => writeProperties(row)]]);
+    for (const row of rows)
+      replyWithRow(reply, [["extra_attributes", () => writeProperties(reply, row)]]);
   });
 }
 

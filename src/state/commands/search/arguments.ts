@@ -2,9 +2,11 @@
  * Reads the arguments of a search command from left to right. Strings have one character per byte.
  * @module
  */
+import { allFeatures, type Feature, type Features } from "../../../base/feature-level.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import type { Projection } from "../../search/aggregation/steps.ts";
 import { searchLimits } from "../../search/schema/definition.ts";
+import { defaultLanguage, type Language, languageNamed } from "../../search/text/languages.ts";
 import { parseNumber } from "../../search/text/numbers.ts";
 import { quote, unsupported } from "../../search/text/scanner.ts";
 import type { Args } from "../args.ts";
@@ -23,6 +25,9 @@ export class ArgumentReader {
   private at = 0;
   private bytes = 0;
   private keywordTests = 0;
+  /** The options so far that lower feature levels refuse, in the order of their first use. */
+  private readonly newOptions = new Map<Feature, string>();
+  private features: Features = allFeatures;
 
   constructor(args: Args) {
     this.args = args;
@@ -100,10 +105,41 @@ export class ArgumentReader {
     return projections;
   }
 
-  /** Reads the value of LANGUAGE. @throws CommandError unless it is English. */
-  language(): void {
-    const language = this.text("LANGUAGE");
-    if (language.toLowerCase() !== "english") throw unsupported(`LANGUAGE ${language}`);
+  /** Notes an option that is unsupported without a feature. See `checkFeatures`. */
+  requireFeature(feature: Feature, option: string): void {
+    if (!this.newOptions.has(feature)) this.newOptions.set(feature, option);
+    this.checkFeatures(this.features);
+  }
+
+  /** Like `take`, for a keyword that needs a feature. It does not count towards any limit. */
+  takeNew(keyword: string, feature: Feature): boolean {
+    if (this.keyword !== keyword) return false;
+    this.requireFeature(feature, keyword);
+    this.at++;
+    return true;
+  }
+
+  get requiresFeatures(): boolean {
+    return this.newOptions.size > 0;
+  }
+
+  /**
+   * Applies the feature level, which is known only when the command runs, to the options that have
+   * been read and to those that follow. @throws CommandError
+   */
+  checkFeatures(features: Features): void {
+    this.features = features;
+    for (const [feature, option] of this.newOptions)
+      if (!features.has(feature)) throw unsupported(option);
+  }
+
+  /** Reads the value of LANGUAGE. */
+  language(): Language {
+    const name = this.text("LANGUAGE");
+    const language = languageNamed(name);
+    if (language === undefined) throw unsupported(`LANGUAGE ${name}`);
+    if (language !== defaultLanguage) this.requireFeature("search-languages", `LANGUAGE ${name}`);
+    return language;
   }
 
   /**

@@ -18,7 +18,8 @@ function vectorWords({ vector }: FieldDefinition): string[] {
   if (vector === undefined) return [];
   const { algorithm, elementType, dimensions, metric, tuning } = vector;
   const parameters = { TYPE: elementType, DIM: dimensions, DISTANCE_METRIC: metric, ...tuning };
-  return counted(algorithm, Object.entries(parameters).flat().map(String));
+  const words = Object.entries(parameters).flat().map(String);
+  return counted(algorithm, [...words, ...option("COMPRESSION", vector.compression)]);
 }
 
 function fieldWords(field: FieldDefinition): string[] {
@@ -42,6 +43,8 @@ export function createWords(name: string, definition: IndexDefinition): string[]
     ...["FT.CREATE", name, "ON", definition.keyType],
     ...counted("PREFIX", definition.prefixes),
     ...option("FILTER", definition.filter),
+    ...option("LANGUAGE", definition.language),
+    ...option("LANGUAGE_FIELD", definition.languageField),
     ...option("SCORE", definition.score),
     ...option("SCORE_FIELD", definition.scoreField),
     ...option("PAYLOAD_FIELD", definition.payloadField),

@@ -1,11 +1,13 @@
 /**
  * FT.CREATE index [ON HASH | JSON] [PREFIX count prefix …] [FILTER expression] [SCORE score]
- *   [SCORE_FIELD field] [PAYLOAD_FIELD field] [STOPWORDS count word …] SCHEMA field type …
+ *   [SCORE_FIELD field] [PAYLOAD_FIELD field] [STOPWORDS count word …] [LANGUAGE language]
+ *   [LANGUAGE_FIELD field] SCHEMA field type …
  *
  * Reply: OK. It only stores the definition. Each node then builds the index in the background.
  * https://redis.io/docs/latest/commands/ft.create/
  * @module
  */
+
 import { CommandError } from "../../keyspace/errors.ts";
 import {
   type IndexDefinition,
@@ -13,6 +15,7 @@ import {
   storageHints,
 } from "../../search/schema/definition.ts";
 import { Schema } from "../../search/schema/schema.ts";
+import { defaultLanguage } from "../../search/text/languages.ts";
 import type { ArgumentReader } from "./arguments.ts";
 import { defineSearchCommand } from "./define.ts";
 import { parseFields } from "./field-syntax.ts";
@@ -20,7 +23,7 @@ import { parseFields } from "./field-syntax.ts";
 type Options = { -readonly [Key in keyof IndexDefinition]: IndexDefinition[Key] };
 
 /** The first two would make an index depend on the history of the node that builds it. */
-const refused = ["SKIPINITIALSCAN", "TEMPORARY", "LANGUAGE_FIELD", "INDEXALL", "ASYNC"];
+const refused = ["SKIPINITIALSCAN", "TEMPORARY", "INDEXALL", "ASYNC"];
 const stopWordsMax = 4096;
 
 function parseOption(reader: ArgumentReader, options: Options): void {
@@ -36,8 +39,12 @@ function parseOption(reader: ArgumentReader, options: Options): void {
   else if (reader.take("SCORE")) options.score = reader.number("SCORE", 0, 1);
   else if (reader.take("SCORE_FIELD")) options.scoreField = reader.name("SCORE_FIELD");
   else if (reader.take("PAYLOAD_FIELD")) options.payloadField = reader.name("PAYLOAD_FIELD");
-  else if (reader.take("LANGUAGE")) reader.language();
-  else if (reader.take("STOPWORDS")) options.stopWords = reader.list("STOPWORDS", stopWordsMax);
+  else if (reader.take("LANGUAGE")) {
+    options.language = reader.language();
+    if (options.language === defaultLanguage) delete options.language;
+  } else if (reader.take("STOPWORDS")) options.stopWords = reader.list("STOPWORDS", stopWordsMax);
+  else if (reader.takeNew("LANGUAGE_FIELD", "search-languages"))
+    options.languageField = reader.name("LANGUAGE_FIELD");
   else throw reader.unexpected(refused);
 }
 

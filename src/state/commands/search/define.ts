@@ -31,7 +31,7 @@ import {
 import { ArgumentReader } from "./arguments.ts";
 
 /** A unit of work takes about 5 ns. */
-const unitsPerMs = 200_000;
+export const unitsPerMs = 200_000;
 const argumentOverheadBytes = 64;
 
 export const unknownIndex = (): CommandError => new CommandError("Unknown index name");
@@ -228,7 +228,29 @@ export function searchCommandNamed(name: string): CommandSpec | undefined {
 /** The result of a search command's `parse`. */
 export interface SearchRequest<Parsed> {
   readonly args: Args;
+  readonly reader: ArgumentReader;
+  /** @throws CommandError for a syntax error that `parseRequest` has deferred. */
   readonly parsed: Parsed;
+}
+
+/** An error after a new option is deferred, because a lower level reports that option instead. */
+function parseRequest<Parsed>(
+  args: Args,
+  parse: (reader: ArgumentReader) => Parsed,
+): SearchRequest<Parsed> {
+  const reader = new ArgumentReader(args);
+  try {
+    return { args, reader, parsed: parse(reader) };
+  } catch (error) {
+    if (!reader.requiresFeatures) throw error;
+    return {
+      args,
+      reader,
+      get parsed(): never {
+        throw error;
+      },
+    };
+  }
 }
 
 export function defineSearchCommand<Parsed>({
@@ -249,13 +271,18 @@ export function defineSearchCommand<Parsed>({
     readKind: "search",
     cost: { argumentUnits: 200 },
     ...(isWrite ? { logsUser: true, changesIndexes: true } : { isLocal: true, touches: false }),
-    parse: (args) => ({ args, parsed: parse(new ArgumentReader(args)) }),
-    run(context, { args, parsed }, reply) {
-      const call = begin(context, args, null);
-      (!isWrite && call.search.groups.areSeveral ? merge : run)(call, parsed, reply);
+    parse: (args) => parseRequest(args, parse),
+    run(context, request, reply) {
+      const call = begin(context, request, null);
+      (!isWrite && call.search.groups.areSeveral ? merge : run)(call, request.parsed, reply);
     },
   });
-  const begin = (context: CommandContext, args: Args, scope: PartScope | null): SearchCall => {
+  const begin = (
+    context: CommandContext,
+    { args, reader }: SearchRequest<Parsed>,
+    scope: PartScope | null,
+  ): SearchCall => {
+    if (isWrite) reader.checkFeatures(context.keyspace);
     const { budget } = context.keyspace;
     for (let n = 0; n < args.count; n++)
       budget.pay(
@@ -265,7 +292,7 @@ export function defineSearchCommand<Parsed>({
     return new SearchCall(context, spec as CommandSpec, args, scope);
   };
   partRunners.set(spec as CommandSpec, (context, request: SearchRequest<Parsed>, scope) => {
-    const call = begin(context, request.args, scope);
+    const call = begin(context, request, scope);
     const out = new PartWriter(context.keyspace.budget, scope.bytesMax);
     if (isWrite) run(call, request.parsed, new ValueReply());
     else part?.(call, request.parsed, out);

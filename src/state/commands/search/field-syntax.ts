@@ -31,8 +31,13 @@ const fieldTypes = Object.keys(flagsByType) as FieldType[];
 const tuningByAlgorithm = {
   FLAT: ["INITIAL_CAP", "BLOCK_SIZE"],
   HNSW: ["INITIAL_CAP", "M", "EF_CONSTRUCTION", "EF_RUNTIME", "EPSILON"],
+  "SVS-VAMANA": [
+    ...["COMPRESSION", "GRAPH_MAX_DEGREE", "CONSTRUCTION_WINDOW_SIZE", "SEARCH_WINDOW_SIZE"],
+    ...["EPSILON", "TRAINING_THRESHOLD", "REDUCE"],
+  ],
 } as const;
 
+const compressions = ["LVQ8", "LVQ4", "LVQ4x4", "LVQ4x8", "LeanVec4x8", "LeanVec8x8"];
 const weightMax = 1e6;
 
 function choice<Word extends string>(
@@ -46,13 +51,15 @@ function choice<Word extends string>(
 }
 
 function parseVectorOptions(reader: ArgumentReader): VectorOptions {
-  if (reader.keyword === "SVS-VAMANA") throw unsupported(reader.keyword);
-  const algorithm = choice(reader, "the vector algorithm", ["FLAT", "HNSW"]);
+  const algorithm = reader.takeNew("SVS-VAMANA", "search-svs-vamana")
+    ? "SVS-VAMANA"
+    : choice(reader, "the vector algorithm", ["FLAT", "HNSW"]);
   const count = reader.integer("the number of vector parameters");
   if (count % 2 !== 0) throw badArguments(algorithm, "Expected an even number of arguments");
   const tuning: Record<string, number> = {};
   let elementType: VectorOptions["elementType"] | undefined;
   let metric: VectorOptions["metric"] | undefined;
+  const optional: { compression?: string } = {};
   let dimensions: number | undefined;
   for (let left = count; left > 0; left -= 2) {
     const name = reader.takeOneOf([
@@ -65,13 +72,14 @@ function parseVectorOptions(reader: ArgumentReader): VectorOptions {
     if (name === "TYPE") elementType = choice(reader, name, vectorTypes);
     else if (name === "DISTANCE_METRIC") metric = choice(reader, name, distanceMetrics);
     else if (name === "DIM") dimensions = reader.integer(name, 1, searchLimits.dimensionsMax);
+    else if (name === "COMPRESSION") optional.compression = choice(reader, name, compressions);
     else tuning[name] = name === "EPSILON" ? reader.number(name, 0, 1e9) : reader.integer(name);
   }
   if (elementType === undefined || metric === undefined || dimensions === undefined)
     throw new CommandError(
       "Missing mandatory parameter: a vector needs TYPE, DIM and DISTANCE_METRIC",
     );
-  return { algorithm, elementType, dimensions, metric, tuning };
+  return { algorithm, elementType, dimensions, metric, tuning, ...optional };
 }
 
 function parseSeparator(reader: ArgumentReader): string {

@@ -2,8 +2,10 @@
  * The results of FT.SEARCH as its reply shows them.
  * @module
  */
+
 import type { Reply } from "../../../resp/reply.ts";
 import { price } from "../../keyspace/budget.ts";
+import { CommandError } from "../../keyspace/errors.ts";
 import {
   type Attribute,
   allAttributes,
@@ -11,8 +13,10 @@ import {
   valueAt,
 } from "../../search/documents/document.ts";
 import { type Scalar, toText } from "../../search/expressions/values.ts";
+import { Highlighter } from "../../search/query/highlighter.ts";
 import type { QueryResults } from "../../search/query/results.ts";
-import type { Location } from "../../search/schema/schema.ts";
+import { searchLimits } from "../../search/schema/definition.ts";
+import type { Field, Location } from "../../search/schema/schema.ts";
 import { replyText } from "./define.ts";
 import { replyWithResults, replyWithRow } from "./query-request.ts";
 import type { SearchOptions } from "./search-syntax.ts";
@@ -39,6 +43,9 @@ export class HitLoader {
   private readonly options: SearchOptions;
   private readonly allMatches: boolean;
   private readonly outputs: readonly Output[];
+  private readonly highlighter: Highlighter | null = null;
+  /** With a highlighter, the TEXT field behind each name in the reply. */
+  private readonly textFields = new Map<string, Field | undefined>();
 
   /** @param allMatches - True in dialect 3. See `valueAt`. */
   constructor(results: QueryResults, options: SearchOptions, allMatches: boolean) {
@@ -54,6 +61,17 @@ export class HitLoader {
       const location = results.hasDistance(name) ? null : schema.locationOf(name, budget);
       return { name, label: Buffer.from(alias, "latin1"), location };
     });
+    if ((options.highlight ?? options.summary) === null || options.flags.has("NOCONTENT")) return;
+    if (schema.definition.keyType === "JSON" && (allMatches || options.returned === null))
+      throw new CommandError(
+        "ERR HIGHLIGHT and SUMMARIZE cannot change JSON text; name the fields " +
+          "with RETURN, and use DIALECT 2",
+      );
+    this.highlighter = new Highlighter(results.view, results.filter, options);
+    const byName = new Map(schema.textFields.map((field) => [field.identifier, field]));
+    this.textFields = new Map(byName);
+    for (const field of schema.textFields) byName.set(field.name, field);
+    for (const [alias, name] of distinct) this.textFields.set(alias, byName.get(name));
   }
 
   prefetch(docs: readonly number[]): void {
@@ -70,7 +88,16 @@ export class HitLoader {
     const payload = flags.has("WITHPAYLOADS") ? this.payloadOf(doc) : null;
     const sortKey = flags.has("WITHSORTKEYS") ? order && results.sortKeyOf(order.name, doc) : null;
     const attributes = flags.has("NOCONTENT") ? [] : this.contentOf(doc);
-    return [key, results.scoreOf(doc), payload, sortKey, attributes];
+    return [key, results.scoreOf(doc), payload, sortKey, this.highlighted(attributes)];
+  }
+
+  private highlighted(attributes: Attribute[]): Attribute[] {
+    const { highlighter } = this;
+    if (highlighter === null) return attributes;
+    return attributes.map(([name, value]) => {
+      const field = this.textFields.get(name.toString("latin1", 0, searchLimits.nameBytesMax + 1));
+      return [name, field === undefined ? value : highlighter.format(field, value)];
+    });
   }
 
   private payloadOf(doc: number): Buffer | null {
@@ -97,7 +124,11 @@ export class HitLoader {
     });
     if (this.options.returned !== null) return attributes;
     const all = allAttributes(document, budget, allMatches);
-    const hidden = [...attributes.map(([name]) => name), schema.payloadLocation];
+    const hidden = [
+      ...attributes.map(([name]) => name),
+      schema.payloadLocation,
+      schema.languageLocation,
+    ];
     budget.pay(all.length * hidden.length * price.comparison);
     const isShown = ([name]: Attribute): boolean =>
       !hidden.some((other) => Buffer.isBuffer(other) && other.equals(name));

@@ -10,6 +10,7 @@ import { ftAlter } from "./alter.ts";
 import { ftCreate } from "./create.ts";
 import { ftDropindex } from "./dropindex.ts";
 import { ftExplain, ftExplaincli } from "./explain.ts";
+import { ftHybrid } from "./hybrid.ts";
 import { ftInfo } from "./info.ts";
 import { ftList } from "./list.ts";
 import { ftSearch } from "./search.ts";
@@ -28,6 +29,7 @@ export const searchCommands: readonly CommandSpec[] = [
   ftSearch,
   ftAggregate,
   ftCursor,
+  ftHybrid,
   ftExplain,
   ftExplaincli,
   ftTagvals,

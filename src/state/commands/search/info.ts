@@ -63,6 +63,16 @@ function describeVector({ vector }: FieldDefinition): Section {
   const { algorithm, elementType, dimensions, metric, tuning } = vector;
   const common = { algorithm, data_type: elementType, dim: dimensions, distance_metric: metric };
   if (algorithm === "FLAT") return common;
+  if (algorithm === "SVS-VAMANA")
+    return {
+      ...common,
+      graph_max_degree: tuning.GRAPH_MAX_DEGREE ?? 32,
+      construction_window_size: tuning.CONSTRUCTION_WINDOW_SIZE ?? 200,
+      compression: vector.compression ?? "NO_COMPRESSION",
+      reduced_dim: tuning.REDUCE,
+      training_threshold: vector.compression && (tuning.TRAINING_THRESHOLD ?? 10_240),
+      search_window_size: tuning.SEARCH_WINDOW_SIZE,
+    };
   const { M = 16, EF_CONSTRUCTION = 200, EF_RUNTIME = defaultEfRuntime } = tuning;
   return { ...common, M, ef_construction: EF_CONSTRUCTION, ef_runtime: EF_RUNTIME };
 }
@@ -86,6 +96,8 @@ function describeDefinition(definition: IndexDefinition): Section {
     key_type: definition.keyType,
     prefixes: definition.prefixes,
     filter: definition.filter,
+    default_language: definition.language,
+    language_field: definition.languageField,
     default_score: new Double(definition.score),
     score_field: definition.scoreField,
     payload_field: definition.payloadField,

@@ -17,6 +17,7 @@ import {
 import { CompiledMemory } from "../../search/schema/compiled-memory.ts";
 import { searchLimits } from "../../search/schema/definition.ts";
 import type { Schema } from "../../search/schema/schema.ts";
+import type { Language } from "../../search/text/languages.ts";
 import { quote, unsupported } from "../../search/text/scanner.ts";
 import { type ArgumentReader, badArguments } from "./arguments.ts";
 import type { SearchCall } from "./define.ts";
@@ -26,20 +27,21 @@ const listMax = 100_000;
 
 /** Options of Redis that this server refuses. */
 export const refusedOptions = [
-  ...["HIGHLIGHT", "SUMMARIZE", "EXPLAINSCORE", "EXPANDER", "PAYLOAD", "WITHSCHEMA"],
+  ...["EXPLAINSCORE", "EXPANDER", "PAYLOAD", "WITHSCHEMA"],
   ...["WITHOUTCOUNT", "FORMAT"],
 ];
 
-const escapeName = (name: string): string => name.replace(/[^\w\x80-\xff]/g, "\\$&");
+export const escapeName = (name: string): string => name.replace(/[^\w\x80-\xff]/g, "\\$&");
 
 export class QueryRequest {
   readonly index: string;
   readonly parameters = new Map<string, string>();
   /** Null unless the command has TIMEOUT. */
   timeoutMs: number | null = null;
+  dialect: number | null = null;
   scorer: Scorer = defaultScorer;
   private readonly text: string;
-  private dialect: number | null = null;
+  private language: Language | null = null;
   private isVerbatim = false;
   private keepsStopWords = false;
   private inFields: string[] | null = null;
@@ -49,9 +51,10 @@ export class QueryRequest {
   /** The FILTER and GEOFILTER options of FT.SEARCH, as clauses of the query language. */
   private readonly filters: string[] = [];
 
-  /** Reads the index and the query. */
-  constructor(reader: ArgumentReader) {
+  /** Reads the index and the query. @param keyword - Must precede the query. */
+  constructor(reader: ArgumentReader, keyword?: string) {
     this.index = reader.name("the index");
+    if (keyword !== undefined && !reader.take(keyword)) throw reader.unexpected();
     this.text = reader.text("the query");
   }
 
@@ -65,7 +68,7 @@ export class QueryRequest {
     else if (reader.take("NOSTOPWORDS")) this.keepsStopWords = true;
     else if (reader.take("SLOP")) this.slop = slopOf(reader.integer("SLOP", -1));
     else if (reader.take("INORDER")) this.isOrdered = true;
-    else if (reader.take("LANGUAGE")) reader.language();
+    else if (reader.take("LANGUAGE")) this.language = reader.language();
     else if (reader.take("INKEYS")) this.inKeys = reader.list("INKEYS", listMax, Infinity);
     else if (reader.take("INFIELDS"))
       this.inFields = reader.list("INFIELDS", searchLimits.fieldsMax);
@@ -105,18 +108,19 @@ export class QueryRequest {
   }
 
   /** Parses the query, and adds the restrictions from the options. @throws CommandError */
-  compile(call: SearchCall, schema: Schema): Query {
+  compile(call: SearchCall, schema: Schema, source = this.text): Query {
     const { parameters, isVerbatim, keepsStopWords, inFields, inKeys, slop, isOrdered } = this;
     const { budget } = call.context.keyspace;
     const options = {
       dialect: this.dialectIn(call),
       parameters,
+      language: this.language ?? schema.language,
       isVerbatim,
       keepsStopWords,
       inFields,
       memory: new CompiledMemory(),
     };
-    const { filter, knn } = parseQuery(this.text, schema, options, budget);
+    const { filter, knn } = parseQuery(source, schema, options, budget);
     const isNear = isOrdered || slop < Infinity;
     const clauses = [isNear ? withProximity(filter, { slop, isOrdered }) : filter];
     for (const text of this.filters) clauses.push(parseQuery(text, schema, options, budget).filter);

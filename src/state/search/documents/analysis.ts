@@ -3,9 +3,11 @@
  * changes nothing, so a document that fails halfway leaves no trace in the index.
  * @module
  */
+
 import type { Budget } from "../../keyspace/budget.ts";
 import { isTrue, type Value } from "../expressions/values.ts";
 import { type Field, hasFlag, type Location, type Schema } from "../schema/schema.ts";
+import { defaultLanguage, type Language, languageNamed, stemUnits } from "../text/languages.ts";
 import { parseNumber, parsePoint } from "../text/numbers.ts";
 import { tokenize, toLowerCase, trimSpaces } from "../text/tokenizer.ts";
 import { type StoredDocument, valueAt } from "./document.ts";
@@ -15,6 +17,10 @@ import { indexedBytesMax, invalidValue, textsOf, tooLarge, vectorsOf } from "./f
 export interface AnalyzedField {
   /** For TEXT and TAG: the terms in order. Null separates the values of a multi-valued field. */
   readonly terms?: readonly (string | null)[];
+  /** For TEXT: terms without a position, which let a pattern span the words of a compound. */
+  readonly compounds?: readonly string[];
+  /** For TEXT: the language in which the terms are stemmed. */
+  readonly language?: Language;
   /** For TEXT and TAG: the first value as it is in the document. */
   readonly original?: string | undefined;
   /** For NUMERIC: the values. For GEO: the longitude and latitude of each point. */
@@ -47,12 +53,27 @@ function tagsOf(field: Field, texts: readonly string[]): string[] {
   return indexed.map((tag) => tagTerm(field, tag));
 }
 
-function wordsOf(schema: Schema, field: Field, texts: readonly string[]): (string | null)[] {
-  return texts.flatMap((text, n) => {
-    const isEmptyTerm = text === "" && hasFlag(field, "INDEXEMPTY");
-    const words = isEmptyTerm ? [""] : tokenize(text, schema.stopWords);
-    return n === 0 ? words : [null, ...words];
-  });
+/** What the fields of one document have in common. */
+interface TextContext {
+  readonly schema: Schema;
+  readonly language: Language;
+  readonly budget: Budget;
+}
+
+function analyzeWords(context: TextContext, field: Field, texts: readonly string[]): AnalyzedField {
+  const { schema, language, budget } = context;
+  const terms: (string | null)[] = [];
+  const compounds: string[] = [];
+  for (const [n, text] of texts.entries()) {
+    if (n > 0) terms.push(null);
+    if (text === "" && hasFlag(field, "INDEXEMPTY")) terms.push("");
+    for (const word of tokenize(text, schema.stopWords, budget, compounds)) terms.push(word);
+  }
+  budget.pay(compounds.length * distinctTermUnits);
+  if (language !== defaultLanguage && !hasFlag(field, "NOSTEM"))
+    for (const term of new Set([...terms, ...compounds]))
+      budget.pay(stemUnits(term ?? "", language));
+  return { terms, compounds, language, original: texts[0] };
 }
 
 function numbersOf(field: Field, texts: readonly string[]): number[] {
@@ -64,11 +85,11 @@ function numbersOf(field: Field, texts: readonly string[]): number[] {
   });
 }
 
-function analyzeTexts(schema: Schema, field: Field, texts: readonly string[]): AnalyzedField {
+function analyzeTexts(context: TextContext, field: Field, texts: readonly string[]): AnalyzedField {
   if (field.type === "NUMERIC" || field.type === "GEO") return { numbers: numbersOf(field, texts) };
   if (hasFlag(field, "NOINDEX")) return { terms: [], original: texts[0] };
-  const terms = field.type === "TAG" ? tagsOf(field, texts) : wordsOf(schema, field, texts);
-  return { terms, original: texts[0] };
+  if (field.type === "TEXT") return analyzeWords(context, field, texts);
+  return { terms: tagsOf(field, texts), original: texts[0] };
 }
 
 function textAt(
@@ -101,6 +122,8 @@ export function analyze(
   budget: Budget,
 ): AnalyzedDocument | null {
   if (!passesFilter(schema, key, document, budget)) return null;
+  const named = textAt(document, schema.languageLocation, budget);
+  const context = { schema, budget, language: (named && languageNamed(named)) || schema.language };
   let bytes = 0;
   const count = (size: number, unitsPerByte: number): void => {
     bytes += size;
@@ -115,7 +138,7 @@ export function analyze(
     }
     const texts = textsOf(document, field, budget);
     for (const text of texts ?? []) count(text.length, textByteUnits);
-    const analyzed = texts === null ? null : analyzeTexts(schema, field, texts);
+    const analyzed = texts === null ? null : analyzeTexts(context, field, texts);
     const terms = analyzed?.terms ?? [];
     // Most terms of a short text are already known, so they are cheaper, and not worth counting.
     if (terms.length > uncountedTermsMax) budget.pay(new Set(terms).size * distinctTermUnits);

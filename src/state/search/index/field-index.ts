@@ -48,7 +48,8 @@ export class FieldIndex {
   }
 
   /** @returns the frequency of the most frequent term, or 0 if there are no terms. */
-  add(doc: number, { terms, original, numbers, vectors }: AnalyzedField): number {
+  add(doc: number, values: AnalyzedField): number {
+    const { terms, compounds, language, original, numbers, vectors } = values;
     assert(!this.present.has(doc), "a field still has the old values of a document");
     this.present.reserve(doc + 1, this.meter);
     this.present.add(doc);
@@ -56,7 +57,7 @@ export class FieldIndex {
     if (vectors !== undefined) this.vectors?.add(doc, vectors);
     if (original !== undefined && original.length <= storedBytesMax)
       this.stored?.setText(doc, original);
-    return this.inverted?.add(doc, terms ?? []) ?? 0;
+    return this.inverted?.add(doc, terms ?? [], compounds, language) ?? 0;
   }
 
   /** @returns the number of postings that were removed. */

@@ -27,7 +27,7 @@ test("inverted index: postings equal a model, and freed memory is reused", () =>
     const expected = [...model].flatMap(([doc, words]) => words.map((each) => `${each} ${doc}`));
     const found: string[] = [];
     for (const each of new Set([...model.values()].flat())) {
-      const [term] = index.termsFor(each, false);
+      const [term] = index.termsFor(each, null);
       const postings = index.postings.view(term).filter((_, at) => at % 2 === 0);
       for (const doc of postings)
         found.push(
@@ -45,7 +45,8 @@ test("inverted index: postings equal a model, and freed memory is reused", () =>
 test("inverted index: a stem finds the forms that remain", () => {
   const index = new InvertedIndex(new BlockAllocator(new MemoryMeter()), hashSecret(1), "stemmed");
   for (const [doc, word] of ["run", "runs", "running"].entries()) index.add(doc, [word]);
-  const forms = () => index.termsFor("runs", true).map((term) => index.terms.strings.text(term));
+  const forms = () =>
+    index.termsFor("runs", "english").map((term) => index.terms.strings.text(term));
   index.remove(1);
   index.add(1, ["other"]);
   expect(forms()).toEqual(["run", "running"]);

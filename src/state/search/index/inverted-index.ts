@@ -10,7 +10,8 @@ import type { HashSecret } from "../../keyspace/pages/hash.ts";
 import type { BlockAllocator } from "../structures/block-allocator.ts";
 import { absent, Dictionary } from "../structures/dictionary.ts";
 import { IntLists } from "../structures/int-lists.ts";
-import { stemOf } from "../text/tokenizer.ts";
+import { defaultLanguage, type Language, stemOf } from "../text/languages.ts";
+import { StemIndex } from "./stem-index.ts";
 
 /** In a sequence of term ids, this separates two values of a multi-valued field. */
 export const valueBoundary = -1;
@@ -24,17 +25,15 @@ export class InvertedIndex {
   private readonly forward: IntLists;
   /** For each document: its term ids in the order of the text, for phrases. Null for tags. */
   readonly sequences: IntLists | null;
-  /** The stems of the terms that differ from their stem. Null if the field is not stemmed. */
-  private readonly stems: Dictionary | null;
-  private readonly termsByStem: IntLists;
+  /** Null if the field is not stemmed. */
+  private readonly stems: StemIndex | null;
 
   constructor(blocks: BlockAllocator, secret: HashSecret, kind: "tags" | "words" | "stemmed") {
     this.terms = new Dictionary(blocks, secret);
     this.postings = new IntLists(blocks);
     this.forward = new IntLists(blocks);
     this.sequences = kind === "tags" ? null : new IntLists(blocks);
-    this.stems = kind === "stemmed" ? new Dictionary(blocks, secret) : null;
-    this.termsByStem = new IntLists(blocks);
+    this.stems = kind === "stemmed" ? new StemIndex(this.terms, blocks, secret) : null;
   }
 
   /** The number of documents that contain a term. */
@@ -50,25 +49,35 @@ export class InvertedIndex {
     return postings.page(term)[postings.start(term) + forward.page(doc)[at + 1] + 1];
   }
 
-  /** The ids of the terms that equal a word, or with `isStemmed` have the same stem. */
-  termsFor(word: string, isStemmed: boolean): number[] {
-    const stems = isStemmed ? this.stems : null;
-    const base = stems === null ? word : stemOf(word);
-    const term = this.terms.findText(base);
-    const stem = stems?.findText(base) ?? absent;
-    const inflected = stem === absent ? [] : [...this.termsByStem.view(stem)];
-    return term === absent ? inflected : [term, ...inflected];
+  /** The ids of the terms that equal a word, or that have its stem in a language. */
+  termsFor(word: string, language: Language | null): number[] {
+    const { terms, stems } = this;
+    const found = new Set([terms.findText(word)]);
+    if (stems !== null && language !== null) {
+      const stem = stemOf(word, language);
+      found.add(terms.findText(stem));
+      for (const term of stems.inflectionsOf(stem)) found.add(term);
+    }
+    found.delete(absent);
+    return [...found];
   }
 
   /**
    * Adds a document that is not in the index.
-   * @param words - See `AnalyzedField.terms`.
+   * @param words - See `AnalyzedField`, which also describes the other parameters.
    * @returns the frequency of its most frequent term.
    */
-  add(doc: number, words: readonly (string | null)[]): number {
+  add(
+    doc: number,
+    words: readonly (string | null)[],
+    compounds: readonly string[] = [],
+    language = defaultLanguage,
+  ): number {
     assert(this.forward.length(doc) === 0, "a document still has its old postings");
-    const ids = words.map((word) => (word === null ? valueBoundary : this.intern(word)));
+    const ids = words.map((word) => (word === null ? valueBoundary : this.terms.addText(word)));
     this.sequences?.set(doc, ids);
+    for (const compound of compounds) ids.push(this.terms.addText(compound));
+    this.stems?.setLanguage(doc, language);
     const sorted = ids.length > 1 ? new Int32Array(ids).sort() : ids;
     const pairs: number[] = [];
     let frequencyMax = 0;
@@ -79,6 +88,7 @@ export class InvertedIndex {
       pairs.push(term, this.postings.length(term));
       this.postings.push(term, doc);
       this.postings.push(term, end - start);
+      this.stems?.add(doc, term);
       frequencyMax = Math.max(frequencyMax, end - start);
     }
     this.forward.set(doc, pairs);
@@ -112,7 +122,8 @@ export class InvertedIndex {
       forward.page(moved)[at + 1] = position;
     }
     postings.resize(term, last);
-    if (last === 0) this.forget(term);
+    this.stems?.remove(doc, term);
+    if (last === 0) this.terms.delete(term);
   }
 
   /** Binary search. @returns the position of the term's pair in the page, or `absent`. */
@@ -130,26 +141,5 @@ export class InvertedIndex {
       else high = middle;
     }
     return absent;
-  }
-
-  private intern(word: string): number {
-    const { terms, stems } = this;
-    const known = terms.ids.size;
-    const term = terms.addText(word);
-    if (stems === null || terms.ids.size === known) return term;
-    const stem = stemOf(word);
-    if (stem !== word) this.termsByStem.push(stems.addText(stem), term);
-    return term;
-  }
-
-  /** Removes a term that no document contains any longer. */
-  private forget(term: number): void {
-    const { terms, stems, termsByStem } = this;
-    const stem = stems?.findText(stemOf(terms.strings.text(term))) ?? absent;
-    terms.delete(term);
-    if (stem === absent) return;
-    const others = termsByStem.view(stem).filter((other) => other !== term);
-    termsByStem.set(stem, others);
-    if (others.length === 0) stems?.delete(stem);
   }
 }

@@ -4,15 +4,20 @@
  */
 import { type Budget, price } from "../../keyspace/budget.ts";
 import type { Schema } from "../schema/schema.ts";
+import { stemOf, stemUnits } from "../text/languages.ts";
 import { formatNumber } from "../text/numbers.ts";
-import { stemOf } from "../text/tokenizer.ts";
 import { childrenOf, type Query, type QueryNode, type TermsNode } from "./syntax-tree.ts";
 
-function termLines({ fields, terms, isStemmed }: TermsNode, schema: Schema): string[] {
+function termLines(
+  { fields, terms, language }: TermsNode,
+  schema: Schema,
+  budget: Budget,
+): string[] {
   const texts = terms.map((term) => (typeof term === "string" ? term : `PATTERN{${term.text}}`));
   const scope = fields === schema.textFields ? "" : `@${fields.map(({ name }) => name).join("|")}`;
   if (fields[0]?.type === "TAG") return [`TAG:${scope} {`, ...texts.map((tag) => `  ${tag}`), "}"];
-  const stem = isStemmed ? ` +${stemOf(texts[0])}(expanded)` : "";
+  budget.pay(stemUnits(texts[0], language));
+  const stem = language ? ` +${stemOf(texts[0], language)}(expanded)` : "";
   return [`${scope === "" ? "" : `${scope}:`}${texts[0]}${stem}`];
 }
 
@@ -59,7 +64,8 @@ export function explainQuery({ filter, knn }: Query, schema: Schema, budget: Bud
   };
   const print = (node: QueryNode, indent: string): void => {
     const children = childrenOf(node);
-    if (node.kind === "terms") for (const line of termLines(node, schema)) add(indent, line);
+    if (node.kind === "terms")
+      for (const line of termLines(node, schema, budget)) add(indent, line);
     else add(indent, titleOf(node) + (children.length > 0 ? " {" : ""));
     for (const child of children) print(child, `${indent}  `);
     if (children.length > 0) add(indent, "}");

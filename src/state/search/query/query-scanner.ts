@@ -8,6 +8,7 @@ import { CommandError } from "../../keyspace/errors.ts";
 import type { CompiledMemory } from "../schema/compiled-memory.ts";
 import type { FieldType } from "../schema/definition.ts";
 import { type Field, hasFlag, type Schema } from "../schema/schema.ts";
+import type { Language } from "../text/languages.ts";
 import { parseNumber, unsignedPattern } from "../text/numbers.ts";
 import { type Parameters, quote, Scanner } from "../text/scanner.ts";
 import { removeEscapes, wordPattern } from "../text/tokenizer.ts";
@@ -17,6 +18,7 @@ export interface QueryOptions {
   /** 1, 2 or 3. Dialect 3 has the grammar of dialect 2. */
   readonly dialect: number;
   readonly parameters: Parameters;
+  readonly language: Language;
   /** VERBATIM: words do not match other words with the same stem. */
   readonly isVerbatim: boolean;
   /** NOSTOPWORDS: stop words are searched for like other words. */

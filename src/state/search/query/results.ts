@@ -10,7 +10,7 @@ import { quote } from "../text/scanner.ts";
 import { type IndexView, sortKeyOf } from "./index-view.ts";
 import { Matcher, type RangeResult } from "./matcher.ts";
 import { ScoreCalculator, type Scorer } from "./scoring.ts";
-import { type Query, someNode } from "./syntax-tree.ts";
+import { type Query, type QueryNode, someNode } from "./syntax-tree.ts";
 import { VectorSearch } from "./vector-search.ts";
 
 /** The SORTBY option of FT.SEARCH. */
@@ -28,6 +28,7 @@ const resultUnits = 2;
 
 export class QueryResults {
   readonly view: IndexView;
+  readonly filter: QueryNode;
   /** The matching documents, in an order that may differ between nodes. */
   readonly docs: Int32Array;
   private readonly found: BitSet;
@@ -43,6 +44,7 @@ export class QueryResults {
   constructor(view: IndexView, { filter, knn }: Query, scorer: Scorer | null) {
     const matcher = new Matcher(view);
     this.view = view;
+    this.filter = filter;
     someNode(filter, (node) => {
       if (node.kind === "vector-range") this.nameDistance(node.distanceName, matcher.rangeOf(node));
       return false;

@@ -2,7 +2,9 @@
  * A parsed query. Field names and parameters have been resolved, and words have been normalized.
  * @module
  */
+
 import type { Field } from "../schema/schema.ts";
+import type { Language } from "../text/languages.ts";
 import type { Point } from "../text/numbers.ts";
 import type { TermPattern } from "../text/term-patterns.ts";
 
@@ -12,8 +14,8 @@ export interface TermsNode {
   /** TEXT fields, or one TAG field. */
   readonly fields: readonly Field[];
   readonly terms: readonly (string | TermPattern)[];
-  /** If true, a word also matches other words with the same stem. */
-  readonly isStemmed: boolean;
+  /** Unless it is null, a word also matches the words that have its stem in this language. */
+  readonly language: Language | null;
 }
 
 /** Restricts the positions of the words of an intersection. */

@@ -3,9 +3,11 @@
  * match a pattern. Unlike Redis, it never cuts the list short, so results are always complete.
  * @module
  */
+
 import { price } from "../../keyspace/budget.ts";
 import type { InvertedIndex } from "../index/inverted-index.ts";
 import type { Field } from "../schema/schema.ts";
+import { stemUnits } from "../text/languages.ts";
 import type { TermPattern } from "../text/term-patterns.ts";
 import type { IndexView } from "./index-view.ts";
 import type { TermsNode } from "./syntax-tree.ts";
@@ -55,8 +57,9 @@ export class TermExpander {
       const inverted = index.of(field).inverted as InvertedIndex;
       const terms = node.terms.flatMap((term) => {
         if (typeof term !== "string") return this.matching(inverted, term);
-        budget.pay(lookupUnits + term.length * price.textByte);
-        const found = inverted.termsFor(term, node.isStemmed);
+        budget.pay(lookupUnits + term.length * price.textByte + stemUnits(term, node.language));
+        const found = inverted.termsFor(term, node.language);
+        budget.pay(found.length * price.visit);
         budget.hold(found.length * termBytes);
         return found;
       });

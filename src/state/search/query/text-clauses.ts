@@ -4,23 +4,26 @@
  * of `{a | b}`.
  * @module
  */
+
 import { price } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import { tagTerm } from "../documents/analysis.ts";
 import { type Field, hasFlag } from "../schema/schema.ts";
+import type { Language } from "../text/languages.ts";
 import {
   escapeWildcards,
   FuzzyPattern,
   type TermPattern,
   WildcardPattern,
 } from "../text/term-patterns.ts";
-import { removeEscapes, tokenize, toLowerCase } from "../text/tokenizer.ts";
+import { foldCase, removeEscapes, tokenize, wordsOfCompound } from "../text/tokenizer.ts";
 import { type QueryScanner, wordToken } from "./query-scanner.ts";
-import type { QueryNode, TermsNode } from "./syntax-tree.ts";
+import type { Proximity, QueryNode, TermsNode } from "./syntax-tree.ts";
 
 type Term = string | TermPattern;
 
 const noStopWords: ReadonlySet<string> = new Set();
+const adjacent: Proximity = { slop: 0, isOrdered: true };
 /** The cost of compiling one byte of a pattern. */
 const patternByteUnits = 30;
 /** The memory of one byte of a compiled pattern, and of a phrase. */
@@ -29,8 +32,12 @@ const phraseByteBytes = 80;
 /** An unquoted tag, without the white space at its end. */
 const tagToken = /(?:[\0- ]*(?:[^\0- |{}\\]+|\\[\s\S]))+/y;
 
-function termsNode(fields: readonly Field[], term: Term, isStemmed = false): TermsNode {
-  return { kind: "terms", fields, terms: [term], isStemmed };
+function termsNode(
+  fields: readonly Field[],
+  term: Term,
+  language: Language | null = null,
+): TermsNode {
+  return { kind: "terms", fields, terms: [term], language };
 }
 
 function wildcard(scanner: QueryScanner, pattern: string): WildcardPattern {
@@ -66,13 +73,30 @@ function phrase(scanner: QueryScanner, fields: readonly Field[], text: string): 
     return termsNode(fields, "");
   }
   scanner.countClause(text.length * phraseByteBytes);
-  const children = tokenize(text, stopWordsOf(scanner)).map((word) => termsNode(fields, word));
-  if (children.length <= 1) return children[0] ?? null;
-  return { kind: "and", children, proximity: { slop: 0, isOrdered: true } };
+  const words = tokenize(text, stopWordsOf(scanner), scanner.budget);
+  return allOf(
+    words.map((word) => termsNode(fields, word)),
+    adjacent,
+  );
+}
+
+function allOf(children: readonly QueryNode[], proximity: Proximity | null): QueryNode | null {
+  return children.length <= 1 ? (children[0] ?? null) : { kind: "and", children, proximity };
+}
+
+/** The words of a compound must be adjacent, except in Chinese, where Redis only requires all. */
+function plainWord(scanner: QueryScanner, fields: readonly Field[], text: string) {
+  const { language, isVerbatim } = scanner.options;
+  const parts = wordsOfCompound(text, scanner.budget);
+  if (parts !== null) scanner.countClause(text.length * phraseByteBytes);
+  const children = (parts ?? [foldCase(text)])
+    .filter((word) => !stopWordsOf(scanner).has(word))
+    .map((word) => termsNode(fields, word, isVerbatim ? null : language));
+  return allOf(children, language === "chinese" ? null : adjacent);
 }
 
 function fuzzy(scanner: QueryScanner, fields: readonly Field[], marks: string): QueryNode {
-  const word = toLowerCase(scanner.word());
+  const word = foldCase(scanner.word());
   scanner.expect(marks);
   scanner.countClause(word.length * patternByteBytes);
   return termsNode(fields, new FuzzyPattern(word, marks.length));
@@ -87,19 +111,19 @@ export function parseText(scanner: QueryScanner, fields: readonly Field[]): Quer
   const marks = scanner.match(/%{1,3}/y);
   if (marks !== null) return fuzzy(scanner, fields, marks);
   const pattern = quotedPattern(scanner);
-  if (pattern !== null) return termsNode(fields, wildcard(scanner, toLowerCase(pattern)));
+  if (pattern !== null) return termsNode(fields, wildcard(scanner, foldCase(pattern)));
   const before = scanner.take("*") ? "*" : "";
   const quoted = scanner.quoted();
   const literal = quoted ?? scanner.match(wordToken);
   const text = literal === null ? scanner.parameter() : removeEscapes(literal);
   if (text === null) throw scanner.error();
   const after = scanner.takeAdjacent("*") ? "*" : "";
-  const word = toLowerCase(text);
+  const word = foldCase(text);
   if (before + after !== "")
     return termsNode(fields, wildcard(scanner, before + escapeWildcards(word) + after));
   if (quoted !== null || word === "") return phrase(scanner, fields, quoted ?? "");
   if (stopWordsOf(scanner).has(word)) return null;
-  return termsNode(fields, word, !scanner.options.isVerbatim);
+  return plainWord(scanner, fields, text);
 }
 
 /** Parses one alternative of a tag list, before its case is folded. */
@@ -134,5 +158,5 @@ export function parseTags(scanner: QueryScanner, field: Field | null): QueryNode
     if (text === "") requireEmptyIndexed(scanner, [field]);
     return isPattern ? wildcard(scanner, tagTerm(field, text)) : tagTerm(field, text);
   });
-  return { kind: "terms", fields: [field], terms, isStemmed: false };
+  return { kind: "terms", fields: [field], terms, language: null };
 }

@@ -13,11 +13,16 @@ import { numberIn, type QueryScanner } from "./query-scanner.ts";
 import type { KnnClause, QueryNode } from "./syntax-tree.ts";
 
 /**
- * Parameters that trade recall for speed. Only EF_RUNTIME and HYBRID_POLICY have an effect, because
+ * Parameters that trade recall for speed. Only those in `effortOf` have an effect, because
  * ranges are exact here, and filters are applied during the scan.
  */
 const tuningChecks: Readonly<Record<string, (value: string) => unknown>> = {
   ef_runtime: (value) => numberIn("EF_RUNTIME", value, 1),
+  search_window_size: (value) => numberIn("SEARCH_WINDOW_SIZE", value, 1),
+  search_buffer_capacity: (value) => numberIn("SEARCH_BUFFER_CAPACITY", value, 1),
+  use_search_history: (value) => {
+    if (!/^(on|off|auto)$/i.test(value)) throw vectorError("invalid search history mode was given");
+  },
   epsilon: (value) => numberIn("EPSILON", value, Number.MIN_VALUE),
   batch_size: (value) => numberIn("BATCH_SIZE", value, 1),
   shard_k_ratio: (value) => numberIn("SHARD_K_RATIO", value, Number.MIN_VALUE, 1),
@@ -100,7 +105,7 @@ function effortOf(field: Field, attributes: ReadonlyMap<string, string>): number
   const { algorithm, tuning } = field.vector as VectorOptions;
   const isBruteForce = attributes.get("hybrid_policy")?.toLowerCase() === "adhoc_bf";
   if (algorithm === "FLAT" || isBruteForce) return Infinity;
-  const requested = attributes.get("ef_runtime");
+  const requested = attributes.get("ef_runtime") ?? attributes.get("search_window_size");
   if (requested !== undefined) return numberIn("EF_RUNTIME", requested, 1);
-  return tuning.EF_RUNTIME || defaultEfRuntime;
+  return tuning.EF_RUNTIME || tuning.SEARCH_WINDOW_SIZE || defaultEfRuntime;
 }

@@ -43,6 +43,7 @@ export function bytesOfDefinition(definition: IndexDefinition): number {
   const { fields, prefixes, stopWords = [], filter, scoreField, payloadField } = definition;
   let bytes = bytesOfFields(fields);
   for (const text of [filter, scoreField, payloadField]) bytes += compiledBytesOf(text ?? "");
+  if (definition.languageField !== undefined) bytes += compiledBytesOf(definition.languageField);
   for (const { length } of prefixes) bytes += prefixBytes + length * copies;
   for (const { length } of stopWords) bytes += stopWordBytes + length * copies;
   return bytes;

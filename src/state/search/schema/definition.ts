@@ -4,6 +4,7 @@
  * docs/formats/search.md. Names have one character per byte.
  * @module
  */
+import type { Language } from "../text/languages.ts";
 
 export const vectorTypes = ["FLOAT32", "FLOAT64", "FLOAT16", "BFLOAT16", "INT8", "UINT8"] as const;
 export type VectorType = (typeof vectorTypes)[number];
@@ -14,12 +15,14 @@ type DistanceMetric = (typeof distanceMetrics)[number];
 export const defaultEfRuntime = 10;
 
 export interface VectorOptions {
-  readonly algorithm: "FLAT" | "HNSW";
+  readonly algorithm: "FLAT" | "HNSW" | "SVS-VAMANA";
   readonly elementType: VectorType;
   readonly dimensions: number;
   readonly metric: DistanceMetric;
   /** Tuning parameters by their upper-case name, such as M and EF_RUNTIME. */
   readonly tuning: Readonly<Record<string, number>>;
+  /** For SVS-VAMANA. It is only reported, because all vectors are quantized in the same way. */
+  readonly compression?: string;
 }
 
 /** In the order in which FT.INFO lists them. */
@@ -59,8 +62,10 @@ export interface IndexDefinition {
   readonly score: number;
   readonly scoreField?: string;
   readonly payloadField?: string;
-  /** Replaces the default stop words. */
-  /** As given to FT.CREATE, because their lower case depends on the version of Node.js. */
+  /** The language of queries and documents that do not name their own. Absent for English. */
+  readonly language?: Language;
+  readonly languageField?: string;
+  /** Replaces the default stop words. Their case is kept, because folding depends on Node.js. */
   readonly stopWords?: readonly string[];
   readonly hints: readonly (typeof storageHints)[number][];
   /** The catalog's version when the definition was stored, which orders the indexes by age. */

@@ -10,8 +10,9 @@ import type { Budget } from "../../keyspace/budget.ts";
 import { commandPrice } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import { compileExpression, type Expression } from "../expressions/expression.ts";
+import { defaultLanguage, type Language } from "../text/languages.ts";
 import { quote } from "../text/scanner.ts";
-import { defaultStopWords, toLowerCase } from "../text/tokenizer.ts";
+import { defaultStopWords, foldCase } from "../text/tokenizer.ts";
 import type { FieldDefinition, FieldFlag, IndexDefinition } from "./definition.ts";
 
 /** The place of a value in a document: the name of a hash field, or a JSON path. */
@@ -31,11 +32,13 @@ export class Schema {
   readonly fields: readonly Field[];
   /** The TEXT fields that a term without a field name searches. */
   readonly textFields: readonly Field[];
-  /** In lower case, according to the Unicode tables of this node. */
+  /** Folded according to the Unicode tables of this node. */
   readonly stopWords: ReadonlySet<string>;
   readonly filter: Expression | null;
   readonly scoreLocation: Location | null;
   readonly payloadLocation: Location | null;
+  readonly language: Language;
+  readonly languageLocation: Location | null;
   private readonly features: Features;
   private readonly byName = new Map<string, Field>();
   /** The locations of the filter's properties. */
@@ -43,7 +46,7 @@ export class Schema {
 
   /** @throws CommandError if the definition is invalid, or if the budget is spent. */
   constructor(definition: IndexDefinition, budget: Budget, features: Features) {
-    const { fields, filter, scoreField, payloadField, stopWords } = definition;
+    const { fields, filter, scoreField, payloadField, languageField, stopWords } = definition;
     const locate = (identifier: string): Location => this.compile(identifier, budget);
     this.features = features;
     this.definition = definition;
@@ -58,9 +61,11 @@ export class Schema {
     this.textFields = this.fields.filter(
       (each) => each.type === "TEXT" && !hasFlag(each, "NOINDEX"),
     );
-    this.stopWords = new Set(stopWords?.map(toLowerCase) ?? defaultStopWords);
+    this.stopWords = new Set(stopWords?.map(foldCase) ?? defaultStopWords);
     this.scoreLocation = scoreField === undefined ? null : locate(scoreField);
     this.payloadLocation = payloadField === undefined ? null : locate(payloadField);
+    this.language = definition.language ?? defaultLanguage;
+    this.languageLocation = languageField === undefined ? null : locate(languageField);
     this.filter = filter === undefined ? null : compileExpression(filter, new Map(), budget);
     for (const name of this.filter?.properties ?? [])
       this.filtered.set(name, this.locationOf(name, budget));
@@ -69,7 +74,8 @@ export class Schema {
   /** The places that indexing reads. A new feature level can compile them differently. */
   get locations(): (Location | null)[] {
     const ofFields = this.fields.map(({ location }) => location);
-    return [...ofFields, this.scoreLocation, this.payloadLocation, ...this.filtered.values()];
+    const special = [this.scoreLocation, this.payloadLocation, this.languageLocation];
+    return [...ofFields, ...special, ...this.filtered.values()];
   }
 
   field(name: string): Field | undefined {

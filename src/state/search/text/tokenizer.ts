@@ -5,7 +5,8 @@
  * @module
  */
 import { isUtf8 } from "node:buffer";
-import { stem } from "porter2";
+import type { Budget } from "../../keyspace/budget.ts";
+import { splitToken } from "./segmentation.ts";
 
 /** Words that are not indexed unless FT.CREATE has STOPWORDS. Redis uses the same list. */
 export const defaultStopWords: readonly string[] = `a an and are as at be but by for if in into is
@@ -19,7 +20,10 @@ export const wordPattern = /(?:[\w\x80-\xff]+|\\[\s\S])+/;
 
 const words = new RegExp(wordPattern, "g");
 const nonAscii = /[\x80-\xff]/;
-const englishWord = /^[a-z]{3,64}$/;
+/** Normalization takes quadratic time for a long sequence of combining marks. */
+const normalizedLengthMax = 256;
+/** The cost of decoding and folding a token that is not ASCII, without its bytes. */
+const foreignTokenUnits = 250;
 
 /**
  * Applies a Unicode conversion to UTF-8 text. Text that is not valid UTF-8 keeps its other bytes.
@@ -42,24 +46,83 @@ export const caseByteUnits = 4;
 export const toLowerCase = (text: string): string => convertCase(text, lower);
 export const toUpperCase = (text: string): string => convertCase(text, upper);
 
+/**
+ * Full case folding (Unicode, section 3.13), which JavaScript lacks. The detour through upper case
+ * unifies forms such as "ß" and "ss". The dotless "ı" is a letter of its own, and "İ" becomes "i".
+ */
+function fold(text: string): string {
+  const folded = lower(lower(text).replace(/[^ı]+/g, upper))
+    .replaceAll("ς", "σ")
+    .replaceAll("i\u0307", "i");
+  return folded.length > normalizedLengthMax ? folded : folded.normalize();
+}
+
+/** The form in which words are compared, without case and with composed accents. */
+export function foldCase(text: string): string {
+  return nonAscii.test(text) ? convertCase(text, fold) : lower(text);
+}
+
 /** Removes the backslash before each escaped character. */
 export function removeEscapes(text: string): string {
   return text.includes("\\") ? text.replace(/\\([\s\S])/g, "$1") : text;
 }
 
-/** Returns the words of a text in order, in lower case, and without the stop words. */
-export function tokenize(text: string, stopWords: ReadonlySet<string>): string[] {
-  const terms: string[] = [];
-  for (const word of text.match(words) ?? []) {
-    const term = toLowerCase(removeEscapes(word));
-    if (!stopWords.has(term)) terms.push(term);
+/** Receives a folded term, and the range of bytes that it comes from. */
+type TermVisitor = (term: string, start: number, end: number) => void;
+
+/**
+ * Visits the words of a text in order, including the stop words.
+ * @param visitCompound - Receives each compound after its words. A compound is a token that only
+ *   `splitToken` divides, and that is a single term in Redis.
+ * @throws OverBudget. The caller pays for the bytes of the text.
+ */
+export function visitWords(
+  text: string,
+  budget: Budget,
+  visit: TermVisitor,
+  visitCompound: TermVisitor,
+): void {
+  for (const { 0: token, index } of text.matchAll(words)) {
+    const isAscii = !nonAscii.test(token);
+    if (!isAscii) budget.pay(foreignTokenUnits);
+    const spans = isAscii ? null : splitToken(token, budget);
+    for (const { start, end } of spans ?? []) {
+      budget.pay(foreignTokenUnits);
+      // A backslash at the end has escaped the first character after the word.
+      const word = token.slice(start, end).replace(/\\([\s\S]?)/g, "$1");
+      if (word !== "") visit(foldCase(word), index + start, index + end);
+    }
+    const term = foldCase(removeEscapes(token));
+    (spans === null ? visit : visitCompound)(term, index, index + token.length);
   }
+}
+
+/**
+ * Returns the folded words of a text in order, without the stop words.
+ * @param compounds - Receives the compounds. See `visitWords`.
+ * @throws OverBudget
+ */
+export function tokenize(
+  text: string,
+  stopWords: ReadonlySet<string>,
+  budget: Budget,
+  compounds?: string[],
+): string[] {
+  const terms: string[] = [];
+  const add = (term: string): void => {
+    if (!stopWords.has(term)) terms.push(term);
+  };
+  if (nonAscii.test(text)) visitWords(text, budget, add, (term) => compounds?.push(term));
+  else for (const token of lower(text).match(words) ?? []) add(removeEscapes(token));
   return terms;
 }
 
-/** The English (Porter2) stem of a term. Other terms, such as identifiers, are their own stem. */
-export function stemOf(term: string): string {
-  return englishWord.test(term) ? stem(term) : term;
+/** Returns the folded words in a token without escapes, or null if it is not a compound. */
+export function wordsOfCompound(token: string, budget: Budget): string[] | null {
+  if (!nonAscii.test(token)) return null;
+  const spans = splitToken(token, budget);
+  budget.pay((1 + (spans?.length ?? 0)) * foreignTokenUnits);
+  return spans?.map(({ start, end }) => foldCase(token.slice(start, end))) ?? null;
 }
 
 const isSpace = (code: number): boolean => code === 0x20 || (code >= 0x09 && code <= 0x0d);

@@ -93,7 +93,7 @@ export class VectorPage {
 
   constructor(center: Float64Array, { options, rowsPerPage }: PageLayout) {
     this.center = center;
-    this.signs = options.algorithm === "HNSW" ? new SignCodes(center.length, rowsPerPage) : null;
+    this.signs = options.algorithm !== "FLAT" ? new SignCodes(center.length, rowsPerPage) : null;
     this.docs = new Int32Array(rowsPerPage).fill(noDocument);
     this.versions = new Float64Array(rowsPerPage);
     this.isEuclidean = options.metric === "L2";
@@ -102,7 +102,7 @@ export class VectorPage {
   }
 
   static bytesPerRow({ algorithm, dimensions }: VectorOptions): number {
-    const signBytes = algorithm === "HNSW" ? SignCodes.bytesPerRow(dimensions) : 0;
+    const signBytes = algorithm !== "FLAT" ? SignCodes.bytesPerRow(dimensions) : 0;
     return dimensions + 8 * numbersPerRow + 12 + signBytes;
   }
 
