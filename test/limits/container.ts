@@ -76,7 +76,8 @@ class Connection {
     this.write(commands);
     const replies = await promise;
     socket.off("data", received).off("close", closed);
-    return replies.replaceAll("\r\n", " ").replace(`$${endMark.length} ${endMark} `, "");
+    // An excerpt may begin or end in the middle of a line break.
+    return replies.replaceAll(/[\r\n]+/g, " ").replace(`$${endMark.length} ${endMark} `, "");
   }
 }
 
