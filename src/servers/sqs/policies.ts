@@ -6,7 +6,7 @@ import { invalidValue, SqsError } from "./errors.ts";
 import { nameInArn } from "./names.ts";
 import { isObject } from "./protocol/shapes.ts";
 import { notXml } from "./protocol/xml.ts";
-import { isDeny, isTlsOnly, listOf } from "./tls-policy.ts";
+import { isDeny, isTlsOnly, listOf, parsePolicy } from "./tls-policy.ts";
 
 export const policyBytesMax = 20_480;
 const bracketsMax = 1000;
@@ -28,7 +28,7 @@ function objectIn(text: string): Record<string, unknown> | null {
   // JSON.stringify would run out of stack for a very deep document.
   if (text.split(/[[{]/).length > bracketsMax) return null;
   try {
-    const value: unknown = JSON.parse(text);
+    const value: unknown = parsePolicy(text);
     return isObject(value) && isShallow(value, depthMax) ? value : null;
   } catch {
     return null;
@@ -83,12 +83,13 @@ export function checkAllowPolicy(text: string): string {
   const isList = Array.isArray(arns) && arns.length > 0 && arns.length <= sourcesMax;
   if (arns !== undefined && !(isList && arns.every((arn) => nameInArn(arn) !== null)))
     throw refusal(`sourceQueueArns must list 1 to ${sourcesMax} queue ARNs.`);
-  return JSON.stringify(policy);
+  // Terraform waits until it reads back the same members, including those that are null.
+  return JSON.stringify(JSON.parse(text));
 }
 
 /** True if a queue with this RedriveAllowPolicy accepts dead letters from `source`. */
 export function allowsSource(policy: string | undefined, source: string): boolean {
-  const { redrivePermission = "allowAll", sourceQueueArns = [] } = JSON.parse(policy ?? "{}");
+  const { redrivePermission = "allowAll", sourceQueueArns = [] } = parsePolicy(policy ?? "{}");
   return redrivePermission === "allowAll" || sourceQueueArns.map(nameInArn).includes(source);
 }
 

@@ -15,6 +15,13 @@ const secureTransport = "aws:securetransport";
 /** Both conditions are false for every request without TLS, because no AWS service calls us. */
 const conditionKeys = [secureTransport, "aws:principalisawsservice"];
 
+/** Parses any kind of policy. Terraform and Pulumi send `null` for a member that is not set. */
+export function parsePolicy(text: string) {
+  return JSON.parse(text, function (this: unknown, _name, value: unknown) {
+    return value === null && !Array.isArray(this) ? undefined : value;
+  });
+}
+
 /** Wherever the grammar allows a list, a single item may be given without one. */
 export const listOf = (value: unknown): unknown[] => [value ?? []].flat();
 
@@ -71,6 +78,6 @@ function appliesTo(statement: Statement, queue: string, action: string): boolean
 
 /** @param policy - A result of `checkPolicy`, so all its Deny statements are TLS-only. */
 export function requiresTls(policy: string, queue: string, action: string): boolean {
-  const statements = listOf(JSON.parse(policy).Statement) as Statement[];
+  const statements = listOf(parsePolicy(policy).Statement) as Statement[];
   return statements.some((one) => isDeny(one) && appliesTo(one, queue, action));
 }

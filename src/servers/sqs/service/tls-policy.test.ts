@@ -41,6 +41,13 @@ test("TLS policy: it applies to the actions and queues that it names", async () 
     [{ Resource: "/111122223333/some*" }, true, true],
     [{ Action: ["sqs:Send*"] }, true, false],
     [{ Action: undefined, NotAction: "sqs:SendMessage" }, false, true],
+    [{ Action: null, NotAction: "sqs:SendMessage" }, false, true],
+    [{ Sid: null, NotAction: null, Resource: null, NotResource: null }, true, true],
+    [
+      { Principal: { AWS: "*", Service: null }, Condition: { Bool: insecure, Null: null } },
+      true,
+      true,
+    ],
     [{ Resource: arnOf("other") }, false, false],
   ];
   for (const [n, [change, ...expected]] of cases.entries()) {
@@ -60,6 +67,9 @@ test("TLS policy: any other Deny statement is refused", async () => {
     { Principal: { AWS: "111122223333" } },
     { NotResource: arnOf("other") },
     { Action: undefined },
+    { Action: null },
+    { Action: [null] },
+    { Condition: { Bool: { "aws:SecureTransport": null } } },
     { Action: [1] },
   ]) {
     const created = await sqs.ask("CreateQueue", { QueueName: "no", Attributes: policyOf(change) });
