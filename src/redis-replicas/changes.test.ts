@@ -51,9 +51,19 @@ test("changes: a large value is sent as edits", async () => {
   expect(await sent("append b y")).toEqual(["SETRANGE b 100001 y"]);
   expect(await sent("expire s 1000")).toEqual([expect.stringMatching(/^PEXPIREAT s \d+$/)]);
   expect(await sent("persist s")).toEqual(["PERSIST s"]);
-  const renamed = (await sent("rename z y")).join().replace(/\w{32}-\d+/g, "TEMP");
-  expect(renamed).toBe("RENAME z TEMP,RENAME TEMP y,UNLINK z");
+  expect(await sent("rename z y")).toEqual(["RENAME z y", "UNLINK z"]);
   expect(await sent("del s")).toEqual(["UNLINK s"]);
+});
+
+test("changes: only a cycle of renames needs a temporary key, which keeps the prefix", async () => {
+  const { node, follower } = await open(["a", "b", "c"].map((key) => ["sadd", key, ...many]));
+  const renames = async (pairs: string): Promise<string> => {
+    await node.exec(...pairs.split(" ").map((pair) => ["rename", ...pair]));
+    const lines = (await follower.commands()).filter((line) => line.startsWith("RENAME"));
+    return lines.join(", ").replace(/\w{32}-\d+/g, "*");
+  };
+  expect(await renames("ct bc ab td")).toBe("RENAME c d, RENAME b c, RENAME a b");
+  expect(await renames("bt cb dc td")).toBe("RENAME b b*, RENAME c b, RENAME d c, RENAME b* d");
 });
 
 test("changes: the fast path hides no change", { tags: "addon" }, async () => {

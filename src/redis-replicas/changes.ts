@@ -27,12 +27,10 @@ const editBytesMax = 256 << 20;
 
 /** A collection with pages that the replica already has. */
 interface KnownCollection {
-  /** The resident entry of the key that held it before the log entry. */
-  readonly entry: number;
+  /** The resident entry of the key that holds it on the replica. */
+  entry: number;
   readonly hadExpiry: boolean;
   readonly edits: ElementEdits;
-  /** Its name on the replica while it is being renamed, otherwise null. */
-  temporaryName: string | null;
 }
 
 function keyOf(entries: EntryTable, id: number): Buffer {
@@ -108,7 +106,7 @@ export class ChangeCollector implements ChangeObserver {
     const id = collectionIdOf(entries, entry);
     const edits = new ElementEdits((entries.flags(entry) & flag.type) === typeList, this.allowance);
     const hadExpiry = entries.expireAt(entry) !== 0;
-    this.collections.set(id, { entry, hadExpiry, edits, temporaryName: null });
+    this.collections.set(id, { entry, hadExpiry, edits });
     this.databases.resident.changeObservers.ofElements.set(id, edits);
   }
 
@@ -143,7 +141,7 @@ export class ChangeCollector implements ChangeObserver {
     out.command("MULTI");
     if (this.isRemapped) this.writeDatabases();
     if (this.hasNewLibraries) this.writeLibraries();
-    if (this.collections.size > 0) this.beginRenames();
+    if (this.collections.size > 0) this.writeRenames();
     for (const [id, keyspace] of this.keys) if (this.select(keyspace)) this.writeKey(id);
     for (const { keyspace, key } of this.discarded) {
       if (!this.select(keyspace)) continue;
@@ -213,17 +211,45 @@ export class ChangeCollector implements ChangeObserver {
     return { db, key, type, expireAt: entries.expireAt(id), pagedBytes };
   }
 
-  /** Moves renamed collections to temporary names first, because renames may form a cycle. */
-  private beginRenames(): void {
+  /** The collections that have a new key, by the entry of that key. */
+  private renamedCollections(): Map<number, KnownCollection> {
+    const renamed = new Map<number, KnownCollection>();
     for (const [id, keyspace] of this.keys) {
       if (this.databases.numberOf(keyspace) < 0 || !this.isAlive(id)) continue;
       const known = this.knownCollectionOf(id);
       if (known === undefined || known.entry === id) continue;
-      this.select(keyspace);
       // The replica lacks a hash whose fields had all expired when it was sent.
-      if ((this.entries.flags(id) & flag.timed) !== 0) continue;
-      known.temporaryName = this.out.uniqueName();
-      this.out.command("RENAME", keyOf(this.entries, known.entry), known.temporaryName);
+      if ((this.entries.flags(id) & flag.timed) === 0) renamed.set(id, known);
+    }
+    return renamed;
+  }
+
+  /**
+   * Renames form chains and cycles. A chain is sent from its end, so that no value is overwritten.
+   * Only a cycle needs a temporary key, whose name begins like the real one, because a bridge may
+   * filter by prefix or route by hash tag.
+   */
+  private writeRenames(): void {
+    const { entries, out } = this;
+    const pending = this.renamedCollections();
+    const sources = new Set([...pending.values()].map(({ entry }) => entry));
+    const chainEnds = [...pending.keys()].filter((id) => !sources.has(id));
+    for (const end of [...chainEnds, ...pending.keys()]) {
+      if (!pending.has(end)) continue;
+      this.select(this.keys.get(end) as number);
+      let savedAs = keyOf(entries, end);
+      if (sources.has(end)) {
+        savedAs = Buffer.concat([savedAs, Buffer.from(out.uniqueName())]);
+        out.command("RENAME", keyOf(entries, end), savedAs);
+      }
+      for (let to = end; pending.has(to); ) {
+        const known = pending.get(to) as KnownCollection;
+        const from = known.entry;
+        out.command("RENAME", from === end ? savedAs : keyOf(entries, from), keyOf(entries, to));
+        pending.delete(to);
+        known.entry = to;
+        to = from;
+      }
     }
   }
 
@@ -253,8 +279,7 @@ export class ChangeCollector implements ChangeObserver {
   private writeKnown(id: number, stored: StoredKey, known: KnownCollection): boolean {
     const { out } = this;
     const { key, expireAt } = stored;
-    if (known.temporaryName !== null) out.command("RENAME", known.temporaryName, key);
-    else if (known.entry !== id) return false;
+    if (known.entry !== id) return false;
     const { length } = out;
     if (!known.edits.isComplete || !writeEdits(out, stored, known.edits)) {
       out.truncate(length);

@@ -11,6 +11,7 @@ import { pause, until } from "../../src/platform/testing/wait.ts";
 import { LocalCluster } from "../support/cluster.ts";
 import { type Follower, infoOf, startFollower, untilCaughtUp } from "../support/redis-replicas.ts";
 import { Client } from "../support/resp.ts";
+import { runProgram } from "../support/server.ts";
 
 const keyCount = Number(process.env.STRONGROOM_TEST_KEYS ?? 200_000);
 const batchKeys = 1000;
@@ -133,6 +134,8 @@ test("redis replicas: Redis follows through a failover and takes over without a 
   const nodes = (await Promise.all(cluster.nodes.map(open))).filter((node) => node !== null);
   application.gapMsMax = 0;
   await cutOver(nodes, followed, follower);
+  const sides = [`redis://127.0.0.1:${follower.port}`, "--to", `redis://127.0.0.1:${port}`];
+  expect((await runProgram(["import", ...sides, "--compare"])).output).toContain("no difference");
   application.stop();
   application.start(follower.port);
   await application.progressed();
