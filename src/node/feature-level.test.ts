@@ -19,6 +19,7 @@ import { submit } from "../replica/api/call.ts";
 import type { Indexer } from "../replica/search/indexer.ts";
 import { SearchClient } from "../replica/search/testing/client.ts";
 import { RespWriter } from "../resp/writer.ts";
+import { listedCommands } from "../state/acl/catalog.ts";
 import { Args } from "../state/commands/args.ts";
 import type { CommandSpec } from "../state/commands/command.ts";
 import { commandNamed } from "../state/commands/table.ts";
@@ -188,23 +189,29 @@ test.each([1, thisBuild.levelMax])(
   },
 );
 
-test("feature level: a script needs read permission for a condition from level 2 on", async () => {
+test("feature level: a script cannot search a write-only document at either level", async () => {
   const node = await openTestNode(new MemoryDisk(), {}, notRaised);
   onTestFinished(() => node.node.close());
   const { engine } = node.node;
   await node.run("json.set", "team", "$", team);
-  await engine.users.set("writer", ["on", "%W~*", "+@all"]);
   const args = Args.of("return redis.call('json.del', 'team', '$[?(@.id>9)]')", "0");
-  const search = async (): Promise<string> => {
+  const search = async (rules: string): Promise<string> => {
+    await engine.users.set("writer", ["reset", ...rules.split(" ")]);
     const reply = new RespWriter();
     await submit(reply, (client) =>
       engine.write(client, commandNamed("eval") as CommandSpec, 0, args, "writer"),
     );
     return reply.take().toString();
   };
-  expect(await search()).toBe(":0\r\n");
+  const querying = listedCommands
+    .map(({ name }) => name)
+    .filter((name) => name.startsWith("json.") && commandNamed(name)?.keyFlags);
+  for (const name of [...querying, "json.del|team"])
+    expect(await search(`+eval (%W~t* +${name})`)).toContain("SCRIPT_NEEDS_UPGRADE");
+  expect(await search(`%W~* +@all -${querying.join(" -")}`)).toContain("no permissions to run");
+  expect(await search("%W~t* %R~* +@all")).toBe(":0\r\n");
   await raise(node);
-  expect(await search()).toContain("No permissions to access a key");
+  expect(await search("%W~* +@all")).toContain("No permissions to access a key");
 });
 
 test("feature level: level 1 refuses the new options of an index, before later errors", async () => {

@@ -6,6 +6,7 @@
  * @module
  */
 
+import { StrongroomError } from "../base/errors.ts";
 import { transactionCode } from "../formats/codec/batch.ts";
 import type { Reply } from "../resp/reply.ts";
 import { type Hasher, UserDirectory } from "../state/acl/directory.ts";
@@ -47,6 +48,7 @@ import {
   type AdmissionDeps,
   admitTransaction,
   admitWrite,
+  commandErrorOf,
   refuseBlocked,
   refuseOversized,
 } from "./prepare/admission.ts";
@@ -244,7 +246,7 @@ export class GroupEngine implements Engine {
     const { search } = this.deps;
     if (spec.changesIndexes && search.takesChange(client, spec, db, args, user, wait)) return;
     if (!search.admitsWrite(spec, db, args, wait)) return;
-    if (spec.runsScripts) this.beginScripts(user);
+    if (spec.runsScripts) this.beginScripts(user, "");
     const isReading =
       spec.preload.readsNothing?.(parsed) !== true &&
       this.proposes &&
@@ -286,7 +288,10 @@ export class GroupEngine implements Engine {
     return false;
   }
 
-  private beginScripts(user: string | null): void {
+  /** @param prefix - Precedes the error if the user's scripts are refused. */
+  private beginScripts(user: string | null, prefix: string): void {
+    if (user !== null && this.reads.inner.permissions.exposesDocumentsTo(user))
+      throw commandErrorOf(new StrongroomError("SCRIPT_NEEDS_UPGRADE"), `${prefix}NOPERM `);
     this.loader.user = user;
     const { machine, catalog } = this.deps;
     // A dry run may happen between the commands of an entry, so each script in the entry sets this
@@ -503,7 +508,7 @@ export class GroupEngine implements Engine {
     if (wait !== undefined && !this.reads.hasRecords(client, commands, [], wait)) return;
     if (this.proposes) {
       if (commands.some(({ spec }) => spec?.runsScripts))
-        this.beginScripts(commands[0]?.user ?? null);
+        this.beginScripts(commands[0]?.user ?? null, transactionRefused);
       if (!this.loadMany(commands, watches, wait)) return;
     }
     const logged = commands.map((command) => {

@@ -352,6 +352,14 @@ export const controlErrors = {
     kept: "the command was not executed",
     todo: "run `strongroom upgrade` once all nodes are running the new version",
   },
+  SCRIPT_NEEDS_UPGRADE: {
+    retryable: false,
+    what: "at feature level 1, a script could read JSON documents that this user may only write",
+    kept: "the script was not executed",
+    todo:
+      "run `strongroom upgrade`, or change the user with " +
+      "`ACL SETUSER name -json.arrtrim -json.clear -json.del -json.forget`",
+  },
   UPGRADE_NEEDS_KEYS: {
     retryable: false,
     what: "an unencrypted database has no key to authenticate a change of its feature level",

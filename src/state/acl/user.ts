@@ -4,8 +4,7 @@
  * @module
  */
 import type { Args } from "../commands/args.ts";
-import type { CommandAccess } from "./access.ts";
-import { reads } from "./access.ts";
+import { type CommandAccess, reads, writes } from "./access.ts";
 import { selectorRules } from "./describe.ts";
 import { type Denial, denials, Selector } from "./selector.ts";
 import { allowAllChannels, changeSelector, syntaxError } from "./selector-rules.ts";
@@ -159,6 +158,17 @@ export class User {
       (selector) =>
         selector.denial(access, args, 0) === null &&
         prefixes.every((prefix) => selector.allowsPrefix(prefix, need)),
+    );
+  }
+
+  /** True if the user may run the command with this id on some keys that it may not read. */
+  writesUnreadableKeys(id: number): boolean {
+    const all = [this.root, ...this.selectors];
+    if (all.some((selector) => selector.allowsAllKeys(reads))) return false;
+    return all.some(
+      ({ commands, firstArguments, keys }) =>
+        (commands[id] === 1 || firstArguments.has(id)) &&
+        keys.some(({ allows }) => allows === writes),
     );
   }
 

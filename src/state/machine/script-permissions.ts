@@ -8,6 +8,7 @@
 
 import type { Features } from "../../base/feature-level.ts";
 import { CommandAccess, reads, readsAndWrites } from "../acl/access.ts";
+import { listedCommands } from "../acl/catalog.ts";
 import { accessNamed, accessOf, deniedOptionText, scriptDenialText } from "../acl/refusal.ts";
 import type { Denial } from "../acl/selector.ts";
 import { ScriptSlots } from "../acl/slots.ts";
@@ -34,6 +35,10 @@ interface DenialLog {
 const objectBytesMax = 1024;
 /** Maximum number of compiled users that are cached. */
 const usersMax = 1000;
+/** The commands that need read permission only if their path has a condition. */
+const queryingWrites = listedCommands.filter(({ name }) =>
+  ["json.arrtrim", "json.clear", "json.del", "json.forget"].includes(name),
+);
 
 export class ScriptPermissions implements CallerPermissions {
   private readonly rules: Pick<TextRows, "all">;
@@ -68,6 +73,16 @@ export class ScriptPermissions implements CallerPermissions {
     if (this.users.size >= usersMax) this.users.clear();
     this.users.set(name, { text, user });
     return user;
+  }
+
+  /**
+   * True if a script would let this user search a document without read permission. The rules for
+   * logged scripts are frozen at feature level 1, so such a script must not enter the log.
+   */
+  exposesDocumentsTo(name: string): boolean {
+    if (this.features.has("json-condition-needs-read")) return false;
+    const user = this.find(name);
+    return queryingWrites.some(({ id }) => user.writesUnreadableKeys(id));
   }
 
   private accessFor(name: string, spec: CommandSpec | null, args: Args): CommandAccess {
