@@ -17,6 +17,11 @@ const ways = 4;
  * Number of entries added to the table on each failed search. This is cheaper than one decryption.
  */
 const stepEntries = 64;
+/**
+ * A step ends after this many keys that are already in the table, or do not fit. Otherwise a scan
+ * of keys on disk would spend most of its time on cache misses in a table that is complete.
+ */
+const uselessEntriesMax = 2;
 
 /** Number of keys in each keyspace, and of those with an expiry. Expired keys are included. */
 export function countKeys(entries: EntryTable): Map<number, { keys: number; expires: number }> {
@@ -77,9 +82,12 @@ export class EntriesByPhysical {
       if (hasPhysical(entries, this.ids[at], physical)) return this.ids[at];
     if (this.ids.length < 2 * entries.top)
       this.ids = new Int32Array(2 ** Math.ceil(Math.log2(2 * entries.top)));
+    let useless = 0;
     for (let left = Math.min(stepEntries, entries.top); left > 0; left--) {
       this.last = (this.last % entries.top) + 1;
-      this.enter(entries, this.last);
+      const home = this.homeOf(entries, this.last);
+      if (home >= 0 && !this.enter(entries, this.last, home) && ++useless === uselessEntriesMax)
+        break;
     }
     return 0;
   }
@@ -94,16 +102,15 @@ export class EntriesByPhysical {
     return this.bucketOf(entries.buffer(id), entries.physicalAt(id));
   }
 
-  /** Uses a free or stale slot. If the bucket is full, the entry is not added. */
-  private enter(entries: EntryTable, id: number): void {
+  /** Uses a free or stale slot. @returns false if there is none, or if the entry has one. */
+  private enter(entries: EntryTable, id: number, bucket: number): boolean {
     const { ids } = this;
-    const bucket = this.homeOf(entries, id);
-    if (bucket < 0) return;
-    for (let at = bucket; at < bucket + ways; at++) if (ids[at] === id) return;
+    for (let at = bucket; at < bucket + ways; at++) if (ids[at] === id) return false;
     for (let at = bucket; at < bucket + ways; at++)
       if (this.homeOf(entries, ids[at]) !== bucket) {
         ids[at] = id;
-        return;
+        return true;
       }
+    return false;
   }
 }

@@ -11,7 +11,14 @@ import { defaultLanguage, type Language, languageNamed, stemUnits } from "../tex
 import { parseNumber, parsePoint } from "../text/numbers.ts";
 import { tokenize, toLowerCase, trimSpaces } from "../text/tokenizer.ts";
 import { type StoredDocument, valueAt } from "./document.ts";
-import { indexedBytesMax, invalidValue, textsOf, tooLarge, vectorsOf } from "./field-values.ts";
+import {
+  indexedBytesMax,
+  invalidValue,
+  textsOf,
+  tooLarge,
+  VectorArena,
+  vectorsOf,
+} from "./field-values.ts";
 
 /** The analyzed values of one field. Only the members for the field's type are present. */
 export interface AnalyzedField {
@@ -25,6 +32,7 @@ export interface AnalyzedField {
   readonly original?: string | undefined;
   /** For NUMERIC: the values. For GEO: the longitude and latitude of each point. */
   readonly numbers?: readonly number[];
+  /** They are valid until the vectors of another document are read. */
   readonly vectors?: readonly Float64Array[];
 }
 
@@ -48,9 +56,13 @@ export function tagTerm(field: Field, tag: string): string {
 
 function tagsOf(field: Field, texts: readonly string[]): string[] {
   const { separator } = field;
-  const tags = separator ? texts.flatMap((text) => text.split(separator).map(trimSpaces)) : texts;
-  const indexed = hasFlag(field, "INDEXEMPTY") ? tags : tags.filter((tag) => tag !== "");
-  return indexed.map((tag) => tagTerm(field, tag));
+  const terms: string[] = [];
+  for (const text of texts)
+    for (const part of separator && text.includes(separator) ? text.split(separator) : [text]) {
+      const tag = separator ? trimSpaces(part) : part;
+      if (tag !== "" || hasFlag(field, "INDEXEMPTY")) terms.push(tagTerm(field, tag));
+    }
+  return terms;
 }
 
 /** What the fields of one document have in common. */
@@ -77,12 +89,14 @@ function analyzeWords(context: TextContext, field: Field, texts: readonly string
 }
 
 function numbersOf(field: Field, texts: readonly string[]): number[] {
-  return texts.flatMap((text) => {
+  const all: number[] = [];
+  for (const text of texts) {
     const numbers = field.type === "GEO" ? parsePoint(text) : [parseNumber(text)];
     if (numbers === null) throw invalidValue(field, "a longitude and a latitude");
     if (Number.isNaN(numbers[0])) throw invalidValue(field, "a number");
-    return numbers;
-  });
+    all.push(...numbers);
+  }
+  return all;
 }
 
 function analyzeTexts(context: TextContext, field: Field, texts: readonly string[]): AnalyzedField {
@@ -124,6 +138,7 @@ export function analyze(
   if (!passesFilter(schema, key, document, budget)) return null;
   const named = textAt(document, schema.languageLocation, budget);
   const context = { schema, budget, language: (named && languageNamed(named)) || schema.language };
+  const arena = new VectorArena();
   let bytes = 0;
   const count = (size: number, unitsPerByte: number): void => {
     bytes += size;
@@ -132,7 +147,7 @@ export function analyze(
   };
   const fields = schema.fields.map((field): AnalyzedField | null => {
     if (field.vector !== undefined) {
-      const vectors = vectorsOf(document, field, budget);
+      const vectors = vectorsOf(document, field, budget, arena);
       count(vectors.length * field.vector.dimensions, elementUnits);
       return vectors.length === 0 ? null : { vectors };
     }

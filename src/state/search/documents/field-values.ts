@@ -87,7 +87,29 @@ export function textsOf(
   return matches.length === 0 ? null : texts;
 }
 
-function jsonVectors(text: Buffer, field: Field, budget: Budget): Float64Array[] {
+const sharedElements = new Float64Array(8192);
+
+/**
+ * Provides the memory for the vectors of one document, because allocating a typed array takes
+ * longer than filling it. Hazard: the vectors are valid only until the next arena is used.
+ */
+export class VectorArena {
+  private used = 0;
+
+  /** The elements are undefined. */
+  take(length: number): Float64Array {
+    this.used += length;
+    if (this.used > sharedElements.length) return new Float64Array(length);
+    return sharedElements.subarray(this.used - length, this.used);
+  }
+}
+
+function jsonVectors(
+  text: Buffer,
+  field: Field,
+  budget: Budget,
+  arena: VectorArena,
+): Float64Array[] {
   const options = field.vector as VectorOptions;
   const ranges = jsonMatches(text, field, budget).flatMap((match) => {
     const isNested = text.toString("latin1", match.start, match.start + 2) === "[[";
@@ -96,33 +118,36 @@ function jsonVectors(text: Buffer, field: Field, budget: Budget): Float64Array[]
   if (ranges.length * options.dimensions > indexedBytesMax) throw tooLarge();
   return ranges.map((range) => {
     budget.pay((range.end - range.start) * numberByteUnits);
-    const vector = new Float64Array(options.dimensions);
+    const vector = arena.take(options.dimensions);
     if (numbersInto(text, range, vector)) return roundVector(vector, options);
     throw invalidValue(field, `an array of ${options.dimensions} numbers`);
   });
 }
 
-function hashVectors(hash: HashView, field: Field): Float64Array[] {
+function hashVectors(hash: HashView, field: Field, arena: VectorArena): Float64Array[] {
   const options = field.vector as VectorOptions;
   const blob = hashValue(hash, field);
   if (blob === null) return [];
   if (blob.length !== blobBytesOf(options))
     throw invalidValue(field, `a vector of ${blobBytesOf(options)} bytes`);
-  return [decodeVector(blob, options)];
+  return [decodeVector(blob, options, arena.take(options.dimensions))];
 }
 
 /**
- * Returns the vectors of a field after `normalize`.
+ * Returns the vectors of a field after `normalize`. See `VectorArena` for their lifetime.
  * @throws CommandError if one has the wrong size, or an element that is not finite.
  */
 export function vectorsOf(
   { content }: StoredDocument,
   field: Field,
   budget: Budget,
+  arena = new VectorArena(),
 ): Float64Array[] {
   const options = field.vector as VectorOptions;
   const isJson = Buffer.isBuffer(content);
-  const vectors = isJson ? jsonVectors(content, field, budget) : hashVectors(content, field);
+  const vectors = isJson
+    ? jsonVectors(content, field, budget, arena)
+    : hashVectors(content, field, arena);
   budget.pay(vectors.length * (price.kept + options.dimensions * elementUnits));
   if (!vectors.every(isFiniteVector))
     throw invalidValue(field, `finite numbers of the type ${options.elementType}`);

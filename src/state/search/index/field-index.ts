@@ -12,11 +12,21 @@ import { ByteStrings } from "../structures/byte-strings.ts";
 import type { MemoryMeter } from "../structures/memory-meter.ts";
 import type { VectorKernels } from "../vectors/kernels.ts";
 import { VectorColumn } from "../vectors/vector-column.ts";
-import { InvertedIndex } from "./inverted-index.ts";
+import { InvertedIndex, type TermKind } from "./inverted-index.ts";
 import { NumberColumn } from "./number-column.ts";
 
 /** Longer values are read from their documents when a query sorts or groups by them. */
 const storedBytesMax = 256;
+
+/** What the fields of an index have in common. */
+interface SharedParts {
+  readonly blocks: BlockAllocator;
+  readonly termBlocks: BlockAllocator;
+  readonly secret: HashSecret;
+  readonly kernels: VectorKernels;
+  /** The kind of a TEXT field without NOSTEM. */
+  readonly stemmed: TermKind;
+}
 
 export class FieldIndex {
   /** The documents that have the field. */
@@ -29,15 +39,20 @@ export class FieldIndex {
   private readonly stored: ByteStrings | null = null;
   private readonly meter: MemoryMeter;
 
-  constructor(field: Field, blocks: BlockAllocator, secret: HashSecret, kernels: VectorKernels) {
+  constructor(field: Field, { blocks, termBlocks, secret, kernels, stemmed }: SharedParts) {
     const { type, vector } = field;
     this.meter = blocks.meter;
     if (vector !== undefined) this.vectors = new VectorColumn(vector, blocks.meter, kernels);
     else if (type === "NUMERIC") this.numbers = new NumberColumn(blocks, 1);
     else if (type === "GEO") this.numbers = new NumberColumn(blocks, 2);
     else {
-      const words = hasFlag(field, "NOSTEM") ? "words" : "stemmed";
-      this.inverted = new InvertedIndex(blocks, secret, type === "TAG" ? "tags" : words);
+      const words = hasFlag(field, "NOSTEM") ? "words" : stemmed;
+      this.inverted = new InvertedIndex(
+        blocks,
+        secret,
+        type === "TAG" ? "tags" : words,
+        termBlocks,
+      );
       if (type === "TAG" || hasFlag(field, "SORTABLE")) this.stored = new ByteStrings(blocks);
     }
   }

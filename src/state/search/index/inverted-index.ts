@@ -16,6 +16,24 @@ import { StemIndex } from "./stem-index.ts";
 /** In a sequence of term ids, this separates two values of a multi-valued field. */
 export const valueBoundary = -1;
 
+/** In a multilingual field, the language of the stems differs between documents. */
+export type TermKind = "tags" | "words" | "stemmed" | "multilingual";
+
+/** Up to this length, an insertion sort is faster than allocating a typed array. */
+const shortLengthMax = 64;
+
+/** May reorder its argument. */
+function inOrder(ids: number[]): ArrayLike<number> {
+  if (ids.length > shortLengthMax) return new Int32Array(ids).sort();
+  for (let end = 1; end < ids.length; end++) {
+    const id = ids[end];
+    let at = end;
+    for (; at > 0 && ids[at - 1] > id; at--) ids[at] = ids[at - 1];
+    ids[at] = id;
+  }
+  return ids;
+}
+
 export class InvertedIndex {
   readonly terms: Dictionary;
   /** For each term: pairs of a document and the term's frequency in it. */
@@ -27,13 +45,18 @@ export class InvertedIndex {
   readonly sequences: IntLists | null;
   /** Null if the field is not stemmed. */
   private readonly stems: StemIndex | null;
+  /** If false, `stems` is told only about the first and the last document of each term. */
+  private readonly isMultilingual: boolean;
 
-  constructor(blocks: BlockAllocator, secret: HashSecret, kind: "tags" | "words" | "stemmed") {
-    this.terms = new Dictionary(blocks, secret);
+  /** @param termBlocks - Keeps the terms apart from the lists, so they stay in the CPU's cache. */
+  constructor(blocks: BlockAllocator, secret: HashSecret, kind: TermKind, termBlocks = blocks) {
+    this.terms = new Dictionary(termBlocks, secret);
     this.postings = new IntLists(blocks);
     this.forward = new IntLists(blocks);
     this.sequences = kind === "tags" ? null : new IntLists(blocks);
-    this.stems = kind === "stemmed" ? new StemIndex(this.terms, blocks, secret) : null;
+    this.isMultilingual = kind === "multilingual";
+    this.stems =
+      kind === "stemmed" || this.isMultilingual ? new StemIndex(this.terms, blocks, secret) : null;
   }
 
   /** The number of documents that contain a term. */
@@ -78,17 +101,16 @@ export class InvertedIndex {
     this.sequences?.set(doc, ids);
     for (const compound of compounds) ids.push(this.terms.addText(compound));
     this.stems?.setLanguage(doc, language);
-    const sorted = ids.length > 1 ? new Int32Array(ids).sort() : ids;
+    const sorted = inOrder(ids);
     const pairs: number[] = [];
     let frequencyMax = 0;
     for (let start = 0, end = 0; start < sorted.length; start = end) {
       const term = sorted[start];
       while (end < sorted.length && sorted[end] === term) end++;
       if (term === valueBoundary) continue;
-      pairs.push(term, this.postings.length(term));
-      this.postings.push(term, doc);
-      this.postings.push(term, end - start);
-      this.stems?.add(doc, term);
+      const position = this.postings.pushPair(term, doc, end - start);
+      pairs.push(term, position);
+      if (position === 0 || this.isMultilingual) this.stems?.add(doc, term);
       frequencyMax = Math.max(frequencyMax, end - start);
     }
     this.forward.set(doc, pairs);
@@ -122,7 +144,7 @@ export class InvertedIndex {
       forward.page(moved)[at + 1] = position;
     }
     postings.resize(term, last);
-    this.stems?.remove(doc, term);
+    if (last === 0 || this.isMultilingual) this.stems?.remove(doc, term);
     if (last === 0) this.terms.delete(term);
   }
 

@@ -37,7 +37,8 @@ export class NumberColumn {
     const { width } = this;
     assert(numbers.length % width === 0, "a point has only one coordinate");
     this.first = this.meter.grow(this.first, (doc + 1) * width, Number.NaN);
-    this.first.set(numbers.slice(0, width), doc * width);
+    for (let n = 0; n < Math.min(width, numbers.length); n++)
+      this.first[doc * width + n] = numbers[n];
     if (numbers.length > width)
       this.others.set(doc, new Int32Array(Float64Array.from(numbers.slice(width)).buffer));
   }

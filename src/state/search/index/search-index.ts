@@ -77,7 +77,11 @@ export class SearchIndex {
     this.schema = schema;
     this.secret = secret;
     this.documents = new DocumentTable(blocks, secret);
-    this.fields = schema.fields.map((field) => new FieldIndex(field, blocks, secret, kernels));
+    const termBlocks = new BlockAllocator(this.memory);
+    const stemmed = schema.languageLocation === null ? "stemmed" : "multilingual";
+    this.fields = schema.fields.map(
+      (field) => new FieldIndex(field, { blocks, termBlocks, secret, kernels, stemmed }),
+    );
     this.memory.bytes += bytesOfDefinition(schema.definition);
     this.budget.memory = documentMemory;
   }

@@ -47,7 +47,9 @@ export class ByteStrings {
 
   /** @param text - One character per byte. */
   setText(id: number, text: string): void {
-    this.reserve(id, text.length).write(text, this.start(id), "latin1");
+    const target = this.reserve(id, text.length);
+    for (let from = 0, to = this.start(id); from < text.length; from++)
+      target[to++] = text.charCodeAt(from);
   }
 
   delete(id: number): void {

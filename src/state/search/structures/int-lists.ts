@@ -51,7 +51,10 @@ export class IntLists {
 
   set(list: number, elements: ArrayLike<number>): void {
     this.resize(list, elements.length);
-    if (elements.length > 0) this.page(list).set(elements, this.start(list));
+    if (elements.length === 0) return;
+    const page = this.page(list);
+    const start = this.start(list);
+    for (let n = 0; n < elements.length; n++) page[start + n] = elements[n];
   }
 
   push(list: number, element: number): void {
@@ -60,13 +63,25 @@ export class IntLists {
     this.page(list)[this.start(list) + length] = element;
   }
 
+  /** @returns the position of the pair in the list. */
+  pushPair(list: number, first: number, second: number): number {
+    const length = this.length(list);
+    this.resize(list, length + 2);
+    const page = this.page(list);
+    const at = this.start(list) + length;
+    page[at] = first;
+    page[at + 1] = second;
+    return length;
+  }
+
   /** Keeps the existing elements that fit. The values of new elements are undefined. */
   resize(list: number, length: number): void {
     assert(list >= 0 && length >= 0, "a list has a negative id or length");
     const oldLength = this.length(list);
     if (length === oldLength) return;
     const at = list * headerWords;
-    this.headers = this.blocks.meter.grow(this.headers, at + headerWords);
+    if (at + headerWords > this.headers.length)
+      this.headers = this.blocks.meter.grow(this.headers, at + headerWords);
     const capacity = oldLength === 0 ? 0 : capacityOf(this.headers[at + 1] >> offsetBits);
     // A list shrinks late, so that adding and removing one element does not copy it each time.
     if (length > capacity || length <= capacity / 4) this.move(at, oldLength, length);

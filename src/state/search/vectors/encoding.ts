@@ -55,10 +55,13 @@ export function blobBytesOf({ elementType, dimensions }: VectorOptions): number 
 }
 
 /** @param blob - Must have the size `blobBytesOf(options)`. */
-export function decodeVector(blob: Buffer, options: VectorOptions): Float64Array {
+export function decodeVector(
+  blob: Buffer,
+  options: VectorOptions,
+  vector: Float64Array = new Float64Array(options.dimensions),
+): Float64Array {
   const { bytes, read } = codecs[options.elementType];
   const view = new DataView(blob.buffer, blob.byteOffset, blob.length);
-  const vector = new Float64Array(options.dimensions);
   for (let n = 0; n < vector.length; n++) vector[n] = read(view, n * bytes);
   return vector;
 }

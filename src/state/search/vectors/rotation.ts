@@ -17,13 +17,25 @@ function transform(vector: Float64Array, start: number, size: number, seed: numb
     bits = (Math.imul(bits, 1_664_525) + 1_013_904_223) | 0;
     vector[at] *= ((bits >> 31) | 1) * scale;
   }
-  for (let half = 1; half < size; half *= 2)
-    for (let block = start; block < end; block += 2 * half)
-      for (let at = block; at < block + half; at++) {
-        const other = vector[at + half];
-        vector[at + half] = vector[at] - other;
-        vector[at] += other;
+  // Each pass does two stages of the transform, which halves the number of loads and stores.
+  let step = 1;
+  for (; 4 * step <= size; step *= 4)
+    for (let block = start; block < end; block += 4 * step)
+      for (let at = block; at < block + step; at++) {
+        const first = vector[at];
+        const second = vector[at + step];
+        const third = vector[at + 2 * step];
+        const fourth = vector[at + 3 * step];
+        vector[at] = first + second + (third + fourth);
+        vector[at + step] = first - second + (third - fourth);
+        vector[at + 2 * step] = first + second - (third + fourth);
+        vector[at + 3 * step] = first - second - (third - fourth);
       }
+  for (let at = start; at + step < end; at++) {
+    const other = vector[at + step];
+    vector[at + step] = vector[at] - other;
+    vector[at] += other;
+  }
 }
 
 /** Writes the rotation of `vector - center` to `rotated`, which must have the `rotatedLength`. */
