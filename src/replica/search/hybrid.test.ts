@@ -29,6 +29,17 @@ async function expectFusion(client: SearchClient): Promise<void> {
   expect(await rows("KNN 2 K 2 COMBINE RRF 2 CONSTANT 1 LIMIT 0 1")).toEqual([
     { __key: "b", __score: (1 / 3 + 1 / 4).toFixed(12), text: "1" },
   ]);
+  const named = await rows("COMBINE RRF 2 YIELD_SCORE_AS both");
+  expect(Object.keys(named[0]).sort()).toEqual(["__key", "both", "text"]);
+  const cursors = fieldsOf(await client.send(`${start} WITHCURSOR COUNT 1 PARAMS 2 q`, float32(0)));
+  for (const [name, key] of [
+    ["SEARCH", "d"],
+    ["VSIM", "a"],
+    ["SEARCH", "c"],
+  ])
+    expect(String(await client.send(`FT.CURSOR READ i ${cursors[name]}`))).toContain(
+      `__key,${key}`,
+    );
   const linear = "COMBINE LINEAR 8 ALPHA 1 BETA 10 WINDOW 2 YIELD_SCORE_AS sum LOAD 1 @n";
   expect(await rows(`RANGE 2 RADIUS 9 FILTER "@n:[1 9]" YIELD_SCORE_AS near ${linear}`)).toEqual([
     { n: "1", near: "0.5", sum: "5" },

@@ -78,7 +78,13 @@ export const foreignTexts = [
 
 function* hybridLines(): Generator<Line> {
   const window = ["combine", "rrf", "2", "window", "999999"];
-  const tails = [everyRow, ["load", "*"], ["load", ...aliased("w")], ["sortby", "1", "@w"]];
+  const tails = [
+    ["load", "*", "withcursor", "maxidle", "1"],
+    everyRow,
+    ["load", "*"],
+    ["load", ...aliased("w")],
+    ["sortby", "1", "@w"],
+  ];
   for (const method of [
     ["knn", "2", "k", "999999"],
     ["range", "2", "radius", "1e9"],

@@ -8,8 +8,10 @@
  * https://redis.io/docs/latest/commands/ft.aggregate/
  * @module
  */
+
 import type { Reply } from "../../../resp/reply.ts";
 import { CommandError } from "../../keyspace/errors.ts";
+import type { CursorOptions } from "../../search/aggregation/cursors.ts";
 import { GatheredRows } from "../../search/aggregation/gathered-rows.ts";
 import {
   type DocumentsRequest,
@@ -93,7 +95,6 @@ function answer(
   { handle, pipeline }: { handle: IndexHandle; pipeline: Pipeline },
   reply: Reply,
 ): void {
-  const { keyspace, db } = call.context;
   const page = call.withinTimeout(timeoutMs, () =>
     cursor === null ? pipeline.read(Infinity) : nextPage(call, index, pipeline, cursor.count),
   );
@@ -105,13 +106,23 @@ function answer(
     return;
   }
   // The cursor is opened last, because a read that fails or waits for the disk leaves no trace.
-  const bytes = cursorBytes + pipeline.bytes + memory.bytes + call.argumentBytes;
-  call.search.requireCursorMemory(bytes);
   page.commit();
-  const state = { pipeline, owner: call.userName, timeoutMs, bytes };
+  reply.integer(openCursor(call, handle, { ...cursor, pipeline, timeoutMs }, memory.bytes));
+}
+
+/** @returns the id of the new cursor. @throws CommandError if there is no room for it. */
+export function openCursor(
+  call: SearchCall,
+  { cursors }: IndexHandle,
+  cursor: CursorOptions & { readonly pipeline: Pipeline; readonly timeoutMs: number | null },
+  compiledBytes: number,
+): number {
+  const { keyspace, db } = call.context;
+  const bytes = cursorBytes + cursor.pipeline.bytes + compiledBytes + call.argumentBytes;
+  call.search.requireCursorMemory(bytes);
   const expiresAt = db.nowMs + cursor.idleMs;
   const newId = (): number => call.search.groups.own * idsPerGroup + 1 + keyspace.random(2 ** 31);
-  reply.integer(handle.cursors.add({ ...cursor, ...state, expiresAt }, newId));
+  return cursors.add({ ...cursor, owner: call.userName, bytes, expiresAt }, newId);
 }
 
 export const ftAggregate = defineSearchCommand({

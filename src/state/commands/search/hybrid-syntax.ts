@@ -3,7 +3,9 @@
  * remaining options are those of FT.AGGREGATE.
  * @module
  */
+
 import { CommandError } from "../../keyspace/errors.ts";
+import type { CursorOptions } from "../../search/aggregation/cursors.ts";
 import type { Fusion, ScoreKind } from "../../search/aggregation/fused-rows.ts";
 import type { Step } from "../../search/aggregation/steps.ts";
 import { quote, unsupported } from "../../search/text/scanner.ts";
@@ -31,8 +33,11 @@ export class HybridOptions implements Fusion {
   /** Has the text query. */
   readonly request: QueryRequest;
   readonly steps: readonly Step[];
-  /** False if LOAD selects the properties, and the combined score is not among them. */
+  /** True if rows have `__score`. An alias replaces it, and with LOAD it must be requested. */
   readonly showsScore: boolean;
+  readonly cursor: CursorOptions | null;
+  /** What the steps take once they are compiled. */
+  readonly memory: { readonly bytes: number };
   readonly vectorField: string;
   /** The query that restricts the vector query. */
   vectorFilter = "*";
@@ -65,15 +70,25 @@ export class HybridOptions implements Fusion {
     this.parseName(reader, "vector");
     if (reader.take("FILTER")) this.parseVectorFilter(reader);
     this.parseName(reader, "vector");
-    const { steps } = new AggregateOptions(reader, request, () => this.parseOption(reader));
+    const { steps, cursor, memory } = new AggregateOptions(reader, request, () =>
+      this.parseOption(reader),
+    );
+    this.cursor = cursor;
+    this.memory = memory;
+    if (steps.some((step) => step.kind === "limit" && step.count === 0 && step.offset > 0))
+      throw badArguments("LIMIT", "The offset must be 0 if the count is 0");
     const loads = steps.filter((step) => step.kind === "load");
     const hasLimit = steps.some(({ kind }) => kind === "limit");
+    const hasAlias = [...this.scoreNames].some(
+      ([name, kind]) => kind === "combined" && name !== scoreName,
+    );
     const names = loads.flatMap(({ projections }) => (projections === "all" ? [] : projections));
-    this.showsScore = loads.length === 0 || names.some(({ alias }) => alias === scoreName);
+    this.showsScore =
+      (loads.length === 0 && !hasAlias) || names.some(({ alias }) => alias === scoreName);
     this.steps = [
       ...(loads.length === 0 ? [defaultLoad] : []),
       ...steps,
-      ...(hasLimit ? [] : [defaultLimit]),
+      ...(hasLimit || cursor !== null ? [] : [defaultLimit]),
     ];
   }
 
@@ -138,8 +153,7 @@ export class HybridOptions implements Fusion {
 
   /** Reads an option in which FT.AGGREGATE differs. @returns false if none comes next. */
   private parseOption(reader: ArgumentReader): boolean {
-    const refused = reader.takeOneOf(["WITHCURSOR", "ADDSCORES"]);
-    if (refused !== undefined) throw unsupported(`${refused} in FT.HYBRID`);
+    if (reader.take("ADDSCORES")) throw unsupported("ADDSCORES in FT.HYBRID");
     // NOSORT permits any order, which includes that of the scores.
     if (!reader.take("COMBINE")) return reader.take("NOSORT");
     const method = reader.takeOneOf(["RRF", "LINEAR"]);

@@ -6,10 +6,12 @@
  * https://redis.io/docs/latest/commands/ft.hybrid/
  * @module
  */
+
 import { StrongroomError } from "../../../base/errors.ts";
 import type { Reply } from "../../../resp/reply.ts";
 import { price, sortingUnits } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
+import type { CursorOptions } from "../../search/aggregation/cursors.ts";
 import { type Candidate, candidateBytes, FusedRows } from "../../search/aggregation/fused-rows.ts";
 import { Pipeline } from "../../search/aggregation/pipeline.ts";
 import { documentLoader } from "../../search/aggregation/row-source.ts";
@@ -18,7 +20,7 @@ import { QueryResults } from "../../search/query/results.ts";
 import { combine, type QueryNode, someNode } from "../../search/query/syntax-tree.ts";
 import type { Schema } from "../../search/schema/schema.ts";
 import { quote } from "../../search/text/scanner.ts";
-import { writeProperties } from "./aggregate.ts";
+import { openCursor, writeProperties } from "./aggregate.ts";
 import { defineSearchCommand, type SearchCall, unitsPerMs } from "./define.ts";
 import { HybridOptions, internalName, scoreName } from "./hybrid-syntax.ts";
 
@@ -34,7 +36,7 @@ function fuse(call: SearchCall, options: HybridOptions, schema: Schema, candidat
   const { secret } = call.search.groups;
   const source = new FusedRows(candidates, {
     schema,
-    budget: keyspace.budget,
+    keyspace,
     secret,
     metric,
     fusion: options,
@@ -93,7 +95,44 @@ function candidatesOf(call: SearchCall, options: HybridOptions): Candidate[] {
   });
 }
 
+/** As in Redis, WITHCURSOR gives each query a cursor of its own, and fuses nothing. */
+function openCursors(
+  call: SearchCall,
+  options: HybridOptions,
+  gather: () => Candidate[],
+): number[] {
+  const { request, memory } = options;
+  const handle = request.handleIn(call);
+  const pipelines = call.withinTimeout(request.timeoutMs, () => {
+    const all = gather();
+    const ofText = all.map(([score, , values]): Candidate => [score, null, values]);
+    const ofVector = all.map(([, distance, values]): Candidate => [null, distance, values]);
+    return [ofText, ofVector].map((each) => fuse(call, options, handle.schema(), each).pipeline);
+  });
+  const cursor = { ...(options.cursor as CursorOptions), timeoutMs: request.timeoutMs };
+  const ids: number[] = [];
+  try {
+    for (const pipeline of pipelines)
+      ids.push(openCursor(call, handle, { ...cursor, pipeline }, memory.bytes));
+    return ids;
+  } catch (error) {
+    for (const id of ids) handle.cursors.close(id);
+    throw error;
+  }
+}
+
+function writeCursors(reply: Reply, [ofText, ofVector]: readonly number[]): void {
+  reply.map(3);
+  reply.simple("SEARCH");
+  reply.integer(ofText);
+  reply.simple("VSIM");
+  reply.integer(ofVector);
+  reply.simple("warnings");
+  reply.array(0);
+}
+
 function answer(call: SearchCall, options: HybridOptions, gather: () => Candidate[], reply: Reply) {
+  if (options.cursor !== null) return writeCursors(reply, openCursors(call, options, gather));
   const { request, showsScore } = options;
   const schema = request.handleIn(call).schema();
   const { total, rows } = call.withinTimeout(request.timeoutMs, () =>

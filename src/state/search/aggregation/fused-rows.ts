@@ -6,7 +6,7 @@
  */
 import { type Budget, price } from "../../keyspace/budget.ts";
 import type { HashSecret } from "../../keyspace/pages/hash.ts";
-import type { Value } from "../expressions/values.ts";
+import { bytesOfValue, type Value } from "../expressions/values.ts";
 import type { VectorOptions } from "../schema/definition.ts";
 import type { Schema } from "../schema/schema.ts";
 import { TopK } from "../structures/top-k.ts";
@@ -42,7 +42,8 @@ export interface Fusion {
 
 export interface FusionContext {
   readonly schema: Schema;
-  readonly budget: Budget;
+  /** Provides the budget of the current read. */
+  readonly keyspace: { readonly budget: Budget };
   readonly secret: HashSecret;
   readonly metric: VectorOptions["metric"];
   readonly fusion: Fusion;
@@ -50,17 +51,15 @@ export interface FusionContext {
 
 export class FusedRows implements RowSource {
   readonly schema: Schema;
-  readonly budget: Budget;
   readonly secret: HashSecret;
   /** A pipeline treats the scores as it treats the distances of other queries. */
   readonly distanceNames: readonly string[];
   readonly docs: Int32Array;
   readonly omitted = 0;
-  /** No cursor keeps these rows. */
-  readonly bytes = 0;
   /** The attributes that a pipeline has asked for, in the order in which candidates have them. */
   readonly attributes = new Map<Attribute, number>();
   private readonly candidates: readonly Candidate[];
+  private readonly keyspace: FusionContext["keyspace"];
   private readonly fusion: Fusion;
   private readonly scores: Record<ScoreKind, Map<number, number>> = {
     text: new Map(),
@@ -72,7 +71,7 @@ export class FusedRows implements RowSource {
   constructor(candidates: readonly Candidate[], context: FusionContext) {
     const { fusion, metric } = context;
     this.schema = context.schema;
-    this.budget = context.budget;
+    this.keyspace = context.keyspace;
     this.secret = context.secret;
     this.candidates = candidates;
     this.fusion = fusion;
@@ -86,6 +85,18 @@ export class FusedRows implements RowSource {
     });
     const { combined } = this.scores;
     this.docs = Int32Array.from(this.best(Infinity, -1, (doc) => combined.get(doc) ?? null));
+  }
+
+  get budget(): Budget {
+    return this.keyspace.budget;
+  }
+
+  get bytes(): number {
+    return this.candidates.reduce(
+      (sum, [, , values]) =>
+        values.reduce<number>((all, value) => all + bytesOfValue(value), sum + candidateBytes),
+      0,
+    );
   }
 
   /** The first of the candidates that have a key, in ascending (1) or descending (-1) order. */

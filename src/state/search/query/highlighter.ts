@@ -49,6 +49,8 @@ export class Highlighter {
   constructor(view: IndexView, filter: QueryNode, options: HighlightOptions) {
     this.view = view;
     this.options = options;
+    if (view.schema.definition.hints.some((hint) => hint === "NOHL" || hint === "NOOFFSETS"))
+      throw new CommandError("HIGHLIGHT and SUMMARIZE need an index without NOHL and NOOFFSETS");
     for (const scope of [options.highlight, options.summary])
       for (const name of scope?.fields ?? [])
         if (view.schema.field(name) === undefined)
