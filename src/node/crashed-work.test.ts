@@ -12,6 +12,7 @@ import type { NodeOptions } from "../replica/api/api.ts";
 import { ReplicaJobs } from "../replica/jobs.ts";
 import { SearchClient } from "../replica/search/testing/client.ts";
 import { lcs } from "../state/commands/strings/lcs.ts";
+import { SearchIndex } from "../state/search/index/search-index.ts";
 import { replicaOf } from "./restore/testing/rig.ts";
 import { openTestNode } from "./testing/harness.ts";
 import { boot } from "./testing/poison.ts";
@@ -146,6 +147,21 @@ test.for([
   expect(replica().search.metrics()).toMatchObject({ suspended: suspended.length, discarded: 0 });
   await unblock();
   expect(await results()).toEqual(fields.map(() => ["k"]));
+});
+
+test("crashes: after the first one, its index is built last", async () => {
+  const { client, dieIn } = await openRig();
+  await client.setUp(...["a", "b", "c"].map((name) => `FT.CREATE ${name} SCHEMA ${name} TAG`));
+  await client.setUp("HSET k a x", "HSET l a x");
+  for (const name of "abc") await client.keys(name, "*");
+  const indexed = vi.spyOn(SearchIndex.prototype, "indexNext");
+  onTestFinished(() => indexed.mockRestore());
+  await dieIn(workKind.index, 0);
+  expect(await client.keys("a", "*")).toHaveLength(2);
+  const order = (indexed.mock.contexts as SearchIndex[]).map(
+    ({ schema }) => schema.definition.version ?? 0,
+  );
+  expect(order.join("")).toMatch(/^[12]{4,}0+$/);
 });
 
 test("with indexing off, queries fail, and an index can be examined and dropped", async () => {

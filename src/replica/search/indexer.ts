@@ -17,14 +17,14 @@ import { IndexCatalog } from "../../state/search/schema/catalog.ts";
 import { Schema } from "../../state/search/schema/schema.ts";
 import type { VectorKernels } from "../../state/search/vectors/kernels.ts";
 import { type Activity, workKind } from "../api/activity.ts";
-import type { ActivityFile } from "../api/activity-file.ts";
+import type { ActivityFile, Crash } from "../api/activity-file.ts";
 import { DefinitionMemory } from "./definition-memory.ts";
 import { FairQueue } from "./fair-queue.ts";
 import { type DeferredKeys, LocalIndex, noteUnits, passLength } from "./local-index.ts";
 import { indexToCompact, indexToDiscard, isNearLimit } from "./memory-policy.ts";
 import { PrefixTable } from "./prefix-table.ts";
 import { StoredDocuments, type StoredDocumentsDeps } from "./stored-documents.ts";
-import { suspensionAfter, suspensionForCost } from "./suspension.ts";
+import { crashesOf, suspensionAfter, suspensionForCost, waitsForOthers } from "./suspension.ts";
 
 export interface IndexerDeps extends StoredDocumentsDeps {
   readonly settings: { readonly searchBytesMax: number };
@@ -196,8 +196,13 @@ export class Indexer implements ChangeObserver {
       const isNew = known?.isNew ?? this.seen.version >= 0;
       return new LocalIndex(name, text, catalog.definitionOf(name), isNew);
     });
+    for (const local of this.all) local.hasCrashed = crashesOf(this.crashes, local, this.all) > 0;
     // If they exhaust memory together, that must happen in a newer one.
-    for (const local of this.all.toSorted((one, other) => one.version - other.version))
+    const inOrder = this.all.toSorted(
+      (one, other) =>
+        Number(one.hasCrashed) - Number(other.hasCrashed) || one.version - other.version,
+    );
+    for (const local of inOrder)
       if (!former.includes(local) || this.suspensionOf(local) !== null) this.restart(local);
     this.seen.version = indexes.version;
     this.seen.level = control.featureLevel;
@@ -230,11 +235,15 @@ export class Indexer implements ChangeObserver {
     else this.workOn(local, () => this.beginBuild(local));
   }
 
+  private get crashes(): Crash[] {
+    const { activityFile, blocks } = this.deps;
+    return activityFile.crashes.filter(({ atMs }) => atMs > blocks.liftedAtMs);
+  }
+
   private suspensionOf(local: LocalIndex): StrongroomError | null {
-    const { options, activityFile, blocks } = this.deps;
+    const { options } = this.deps;
     if (options.searchIndexing === "off") return new StrongroomError("SEARCH_INDEXING_OFF");
-    const crashes = activityFile.crashes.filter(({ atMs }) => atMs > blocks.liftedAtMs);
-    return suspensionAfter(crashes, local, this.all);
+    return suspensionAfter(this.crashes, local, this.all);
   }
 
   private suspend(local: LocalIndex, error: StrongroomError): void {
@@ -301,7 +310,9 @@ export class Indexer implements ChangeObserver {
     this.documents.bypassesCache = true;
     try {
       while (budget.used < unitsMax) {
-        const due = indexes.filter((local) => local.hasWork(nowMs) && !local.isStale);
+        const due = indexes.filter(
+          (local) => local.hasWork(nowMs) && !local.isStale && !waitsForOthers(local, this.all),
+        );
         if (due.length === 0) break;
         const local = this.queue.next(due);
         const { used } = budget;

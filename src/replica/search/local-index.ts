@@ -38,6 +38,8 @@ export class LocalIndex {
   uses = 0;
   /** The error for queries while this node refuses to build the index, otherwise null. */
   suspension: StrongroomError | null = null;
+  /** See `waitsForOthers`. */
+  hasCrashed = false;
   /** The work for its last document, and the number of its last turn. See `FairQueue`. */
   documentUnits = 0;
   lastTurn = 0;

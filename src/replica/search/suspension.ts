@@ -21,6 +21,27 @@ const suspended = ({ version }: LocalIndex, reason: string): StrongroomError =>
 const programOf = ({ definition }: LocalIndex): string =>
   JSON.stringify({ ...definition, version: 0 });
 
+const programsIn = (crashes: readonly Crash[], all: readonly LocalIndex[]): string[] =>
+  crashes
+    .filter(({ kind }) => kind === workKind.index)
+    .flatMap(({ subject }) => all.filter(({ version }) => version === subject).map(programOf));
+
+/** The number of crashes in this index, and in those that do the same work. */
+export const crashesOf = (
+  crashes: readonly Crash[],
+  local: LocalIndex,
+  all: readonly LocalIndex[],
+): number => programsIn(crashes, all).filter((program) => program === programOf(local)).length;
+
+/**
+ * An index that has crashed the node once is built last. The next crash then shows whether it is
+ * the only harmful one.
+ */
+export function waitsForOthers(local: LocalIndex, all: readonly LocalIndex[]): boolean {
+  if (!local.hasCrashed || local.isBuilt) return false;
+  return all.some(({ index, isBuilt, hasCrashed }) => index !== null && !isBuilt && !hasCrashed);
+}
+
 /** The error for an index that this node's crashes forbid it to build, or null. */
 export function suspensionAfter(
   crashes: readonly Crash[],
@@ -32,11 +53,9 @@ export function suspensionAfter(
   const latest = latestOf(inIndexes);
   if (latest.length >= 4 || latestOf(inJob).length >= 2)
     return suspended(local, "indexing keeps crashing the node");
-  const programsIn = (some: readonly Crash[]): string[] =>
-    some.flatMap(({ subject }) => all.filter(({ version }) => version === subject).map(programOf));
-  if (programsIn(inIndexes).filter((program) => program === programOf(local)).length >= 2)
+  if (crashesOf(crashes, local, all) >= 2)
     return suspended(local, "its definition has crashed the node twice");
-  const areSeveral = latest.length >= 3 || new Set(programsIn(latest)).size >= 2;
+  const areSeveral = latest.length >= 3 || new Set(programsIn(latest, all)).size >= 2;
   if (areSeveral && latest.some(({ subject }) => subject <= local.version))
     return suspended(local, "several indexes have crashed the node, and it is no older than they");
   return null;
