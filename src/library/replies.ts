@@ -279,6 +279,11 @@ interface SearchReplies<A extends Words>
   "FT.CURSOR": Sub<A, { READ: CursorPage; DEL: Done }>;
   "FT.EXPLAIN": string;
   "FT.EXPLAINCLI": string[];
+  "FT.HYBRID": If<
+    Has<A, "WITHCURSOR", 2>,
+    Entries<{ SEARCH: number; VSIM: number }>,
+    Results<Map<string, Text | Reply[]>>
+  >;
   "FT.INFO": IndexInfo;
   "FT.SEARCH": Results<SearchHit>;
 }

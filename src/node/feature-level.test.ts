@@ -214,7 +214,7 @@ test("feature level: a script cannot search a write-only document at either leve
   expect(await search("%W~* +@all")).toContain("No permissions to access a key");
 });
 
-test("feature level: level 1 refuses the new options of an index, before later errors", async () => {
+test("feature level: level 1 refuses new search options, before later errors", async () => {
   const node = await openTestNode(new MemoryDisk(), rareFlushes, notRaised);
   onTestFinished(() => node.node.close());
   const client = new SearchClient(node);

@@ -157,7 +157,7 @@ export const ftHybrid = defineSearchCommand({
   arity: -7,
   summary: "Combines the rankings of a text query and a vector query",
   complexity: "O(documents)",
-  arguments: "index query=SEARCH field=VSIM vector option?*",
+  arguments: "index search= query vsim= field vector option?*",
   parse: (reader) => new HybridOptions(reader),
   run(call, options, reply) {
     const candidates = candidatesOf(call, options);

@@ -40,7 +40,7 @@ export interface Fusion {
   readonly scoreNames: ReadonlyMap<string, ScoreKind>;
 }
 
-export interface FusionContext {
+interface FusionContext {
   readonly schema: Schema;
   /** Provides the budget of the current read. */
   readonly keyspace: { readonly budget: Budget };

@@ -1,12 +1,14 @@
 /**
  * Applies HIGHLIGHT and SUMMARIZE to the values that a query returns. The index stores no byte
- * offsets, so each value is split into words again, and these are looked up among the query's terms.
+ * offsets, so each value is split into words again, which are looked up among the query's terms.
  * @module
  */
 import { price } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import type { InvertedIndex } from "../index/inverted-index.ts";
 import type { Field } from "../schema/schema.ts";
+import { quote } from "../text/scanner.ts";
+import { visitWords } from "../text/tokenizer.ts";
 import {
   type Match,
   type MatchedText,
@@ -14,9 +16,7 @@ import {
   summaryOf,
   type Tags,
   withTags,
-} from "../text/excerpts.ts";
-import { quote } from "../text/scanner.ts";
-import { visitWords } from "../text/tokenizer.ts";
+} from "./excerpts.ts";
 import type { IndexView } from "./index-view.ts";
 import { childrenOf, isTextNode, type QueryNode } from "./syntax-tree.ts";
 import { TermExpander } from "./term-expansion.ts";

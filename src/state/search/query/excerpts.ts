@@ -5,7 +5,7 @@
  */
 import { type Budget, price } from "../../keyspace/budget.ts";
 import { TopK } from "../structures/top-k.ts";
-import type { Span } from "./segmentation.ts";
+import type { Span } from "../text/segmentation.ts";
 
 export type Tags = readonly [open: string, close: string];
 
