@@ -7,10 +7,11 @@
 import { writeFileSync } from "node:fs";
 import { serverCommands } from "../src/servers/redis/commands/index.ts";
 import { makeTable } from "../src/servers/redis/server/command-table.ts";
+import { missingCommands } from "../src/state/acl/missing.ts";
 import type { Group } from "../src/state/commands/command.ts";
 import { usageOf } from "../src/state/commands/syntax.ts";
 import { commands } from "../src/state/commands/table.ts";
-import { differentCommands, missingCommands, missingOptions } from "./command-coverage.ts";
+import { differentCommands, missingOptions } from "./command-coverage.ts";
 
 const introduction = `# Commands
 

@@ -83,6 +83,9 @@ function errorOf(reply: ReplyError): Error {
   return parseError(reply.message) ?? reply;
 }
 
+/** The library has no UNWATCH, so a watch lasts until the application drops it. */
+const unreachableWatches = new FinalizationRegistry<WatchToken>((token) => token.release());
+
 /**
  * The client of an embedded node. Commands run in the order of the calls: writes are pipelined, and
  * a read waits for the writes before it. A blocking command delays later reads only until it
@@ -107,6 +110,8 @@ export class LibraryClient implements Client {
    * True while a call runs exclusively, such as a change to a user. Later calls may depend on it.
    */
   private isAlone = false;
+  /** Transactions with watches, which later calls must not overtake if they are proposed again. */
+  private readonly watched = new WeakSet<Call>();
   private readonly diskWait = new DiskWait(
     () => this.pump(),
     () => this.upcoming(),
@@ -189,7 +194,13 @@ export class LibraryClient implements Client {
     if (names.length === 0) throw new ReplyError(arityText("watch"));
     return this.alone(() => {
       if (user !== null) this.server.check(user, { ...this.server.find("watch", names), db });
-      return names.map((key) => this.node.engine.watch(db, key));
+      const tokens: WatchToken[] = [];
+      for (const key of names) {
+        const token = this.node.engine.watch(db, key);
+        tokens.push(token);
+        unreachableWatches.register(tokens, token);
+      }
+      return tokens;
     });
   }
 
@@ -224,9 +235,11 @@ export class LibraryClient implements Client {
     // The size estimate for a copy must take the earlier writes into account.
     const copies = specs.some(({ cost }) => cost.changes === "copies");
     return this.enqueue((call) => {
-      if ((writes && engine.busy) || ((!writes || copies) && !this.idle)) return false;
+      if ((writes && engine.busy) || ((!writes || copies || watches.length > 0) && !this.idle))
+        return false;
       const queued = all.map((each) => this.queued(user, db, each));
       const client = this.clientOf(user);
+      if (watches.length > 0) this.watched.add(call);
       return this.submit(call, () => engine.exec(client, queued, watches, this.diskWait));
     });
   }
@@ -310,6 +323,8 @@ export class LibraryClient implements Client {
     if (this.isPumping || this.diskWait.isWaiting) return;
     this.isPumping = true;
     for (let next = this.waiting.first; next !== undefined; next = this.waiting.first) {
+      const { first } = this.inFlight;
+      if (first !== undefined && this.watched.has(first)) break;
       try {
         if (this.isAlone || this.quickCalls >= quickCallsMax || !next.start(next)) break;
       } catch (error) {

@@ -12,7 +12,7 @@ import type { OnMessage, Subscription } from "./subscription.ts";
  */
 export type BytesReply = Value;
 
-/** The state of some keys at the time of `watch`. It holds no resources. */
+/** The state of some keys at the time of `watch`. It does not have to be closed. */
 export interface Watch {
   /**
    * Like `Database.transaction`, but runs nothing and returns null if any of the keys has changed.

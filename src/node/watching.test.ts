@@ -42,7 +42,7 @@ function setIf({ node }: TestNode, key: string, token: WatchToken): Promise<stri
   });
 }
 
-test("watch: a replay does not run a transaction that was refused", async () => {
+test("watch: removing an already expired key is no change, also in a replay", async () => {
   const disk = new MemoryDisk();
   const clock = new HandClock();
   const node = await open(disk, clock);
@@ -61,10 +61,10 @@ test("watch: a replay does not run a transaction that was refused", async () => 
   const token = engine.watch(0, Buffer.from("lock"));
   resumeExpiry();
   await until(() => engine.counters().expiredKeys === 1);
-  expect(await setIf(node, "lock", token)).toBe("*-1\r\n");
+  expect(await setIf(node, "lock", token)).toBe("*1\r\n+OK\r\n");
   const again = await open(disk.fork({ kind: "dropped" }), clock);
-  expect(await node.run("get", "lock")).toBe("$-1\r\n");
-  expect(await again.run("get", "lock")).toBe("$-1\r\n");
+  expect(await node.run("get", "lock")).toBe("$4\r\nmine\r\n");
+  expect(await again.run("get", "lock")).toBe("$4\r\nmine\r\n");
 });
 
 test.each([

@@ -15,6 +15,8 @@ import { type CommandSpec, isWrite } from "../state/commands/command.ts";
 import { transactionRefused } from "../state/commands/errors.ts";
 import { loggedArgs } from "../state/commands/scripting/limits.ts";
 import { countScripts } from "../state/commands/scripting/stored-scripts.ts";
+import { noSubscribers } from "../state/commands/scripting/subscribers.ts";
+import { CommandError } from "../state/keyspace/errors.ts";
 import type { RequestLimits } from "../state/keyspace/memory-limits.ts";
 import type { AccessPolicy } from "../state/keyspace/resident/access.ts";
 import type { StateMachine } from "../state/machine/machine.ts";
@@ -35,6 +37,7 @@ import type {
   Requester,
   SaveStatus,
   ScriptStats,
+  WatchScope,
   WatchToken,
 } from "./api/engine-api.ts";
 import { entryBytesFor } from "./api/memory-budget.ts";
@@ -55,7 +58,8 @@ import {
 import { ColdReads } from "./prepare/cold-reads.ts";
 import { WritePreloader } from "./prepare/preload.ts";
 import type { Proposer } from "./propose/proposer.ts";
-import { ReadRunner, type ReadRunnerDeps, type Token } from "./read/read-runner.ts";
+import { ReadRunner, type ReadRunnerDeps } from "./read/read-runner.ts";
+import { type Token, watchInterrupted } from "./read/watched-keys.ts";
 import type { ExpiryCycle } from "./records/active-expiry.ts";
 import type { NodeKeyCatalog } from "./records/key-catalog.ts";
 import type { RecordLoader } from "./records/record-loader.ts";
@@ -65,6 +69,7 @@ import { GroupSlots, type InitialSlots } from "./shared/group-slots.ts";
 import { ReplicatedUsers } from "./shared/replicated-users.ts";
 import { ReplicatedSettings } from "./shared/shared-settings.ts";
 import { saveStatus } from "./status.ts";
+import { WatchedTransaction } from "./watched-transaction.ts";
 
 /** Connections stop reading when more than this many proposed bytes are not yet durable. */
 const proposedBytesMax = 32 << 20;
@@ -136,6 +141,7 @@ export class GroupEngine implements Engine {
       deps.proposer,
       deps.initialSlots,
       () => {
+        this.reads.watched.keepSlots(this.slots.table);
         for (const observer of deps.observers.all) observer.slotsChanged?.();
       },
     );
@@ -182,6 +188,9 @@ export class GroupEngine implements Engine {
     observers.onChange = () => {
       this.keyEvents.select();
       this.loader.renames = this.reads.inner.renames = observers.renames;
+      const live = observers.all.find(({ subscribers }) => subscribers)?.subscribers ?? null;
+      this.loader.channels.live = live;
+      this.reads.inner.subscribers = live ?? noSubscribers;
     };
     observers.onChange();
     if (former === undefined) return;
@@ -293,6 +302,7 @@ export class GroupEngine implements Engine {
     if (user !== null && this.reads.inner.permissions.exposesDocumentsTo(user))
       throw commandErrorOf(new StrongroomError("SCRIPT_NEEDS_UPGRADE"), `${prefix}NOPERM `);
     this.loader.user = user;
+    this.loader.channels.beginRequest();
     const { machine, catalog } = this.deps;
     // A dry run may happen between the commands of an entry, so each script in the entry sets this
     // again.
@@ -309,7 +319,7 @@ export class GroupEngine implements Engine {
     if (!spec.runsScripts && !spec.logsUser) return args;
     const { indexRecords } = this.deps.catalog;
     const { isOutOfMemory } = this;
-    const subscribers = this.reads.subscribersFor(args);
+    const subscribers = this.loader.channels.forEntry(args);
     const { renames } = this.observers;
     const limits = { indexRecords, user, lacksReplicas, isOutOfMemory, subscribers, renames };
     return loggedArgs(spec, args, limits);
@@ -485,9 +495,44 @@ export class GroupEngine implements Engine {
       this.reads.exec(client, commands, tokens, wait);
       return;
     }
+    const guard = tokens.length === 0 ? null : this.guardFor(client, commands, tokens);
+    this.writeTransaction(client, commands, guard, wait);
+  }
+
+  private guardFor(client: Client, commands: readonly QueuedCommand[], tokens: readonly Token[]) {
+    const { table } = this.slots;
+    const repeat = (): void => {
+      if (this.defersWrite(repeat, false)) return;
+      try {
+        // The front end has checked the commands against the slots that the group had at the time.
+        const hasLostSlot = this.slots.table?.some((owns, slot) => !owns && table?.[slot] !== 0);
+        if (hasLostSlot === true) throw watchInterrupted();
+        this.writeTransaction(client, commands, guard);
+      } catch (error) {
+        this.failTransaction(client, error);
+      }
+    };
+    const guard = new WatchedTransaction(this.reads.watched, tokens, () => this.deps.defer(repeat));
+    return guard;
+  }
+
+  private failTransaction(client: Client, error: unknown): void {
+    if (!(error instanceof CommandError)) this.observers.failed(error);
+    const text = error instanceof CommandError ? error.message : "ERR internal error";
+    client.failed?.(null, text);
+    if (!client.closed) client.reply.error(text);
+    client.completed(1);
+  }
+
+  private writeTransaction(
+    client: Client,
+    commands: readonly QueuedCommand[],
+    guard: WatchedTransaction | null,
+    wait?: DiskWait,
+  ): void {
     const outer = this.activity.enterCommand(workKind.dryRun, transaction, client.userName);
     try {
-      this.writeMany(client, commands, tokens, wait);
+      this.writeMany(client, commands, guard, wait);
     } finally {
       this.activity.leave(outer);
     }
@@ -497,16 +542,18 @@ export class GroupEngine implements Engine {
   private writeMany(
     client: Client,
     commands: readonly QueuedCommand[],
-    watches: readonly Token[],
+    guard: WatchedTransaction | null,
     wait?: DiskWait,
   ): void {
+    const watches = guard?.watches ?? [];
     admitTransaction(this.deps, commands);
     if (!this.deps.search.admitsTransaction(commands, wait)) return;
     if (this.deps.blocks.mayBlock)
       for (const code of [transactionCode, ...commands.map(({ spec }) => spec?.code ?? 0)])
         refuseBlocked(this.deps.blocks, code, client, transactionRefused);
-    if (wait !== undefined && !this.reads.hasRecords(client, commands, [], wait)) return;
+    if (wait !== undefined && !this.reads.hasRecords(client, commands, watches, wait)) return;
     if (this.proposes) {
+      if (guard !== null && !this.placeWatched(client, guard, wait)) return;
       if (commands.some(({ spec }) => spec?.runsScripts))
         this.beginScripts(commands[0]?.user ?? null, transactionRefused);
       if (!this.loadMany(commands, watches, wait)) return;
@@ -516,7 +563,22 @@ export class GroupEngine implements Engine {
       const logged = spec === null ? args : this.loggedArgs(client, spec, args, user);
       return logged === args ? command : { ...command, logged };
     });
-    this.deps.proposer.transaction(client, logged, watches);
+    this.deps.proposer.transaction(client, logged, guard);
+  }
+
+  /** @returns false if a watched key has already changed, in which case the client is answered. */
+  private placeWatched(client: Client, guard: WatchedTransaction, wait?: DiskWait): boolean {
+    const { proposer } = this.deps;
+    if (guard.holds()) {
+      if (proposer.swapping > 0) guard.awaitPendingWrites();
+      proposer.place(guard.placement);
+      return true;
+    }
+    if (wait !== undefined) wait.rounds = wait.units = 0;
+    if (!client.closed) client.reply.nilArray();
+    client.endsTransaction?.();
+    client.completed(1);
+    return false;
   }
 
   /** The equivalent of `load` for a transaction. */
@@ -535,8 +597,8 @@ export class GroupEngine implements Engine {
     return true;
   }
 
-  watch(db: number, key: Uint8Array): WatchToken {
-    return this.reads.watch(db, key);
+  watch(db: number, key: Uint8Array, scope: WatchScope = "value"): WatchToken {
+    return this.reads.watched.watch(db, key, scope);
   }
 
   status(): NodeStatus {

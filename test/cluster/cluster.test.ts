@@ -214,7 +214,10 @@ test("cluster: messages reach the subscribers of every node", async () => {
     await subscriber.subscribe("news");
   }
   const publishers = cluster.nodes.map(({ port }) => new Redis({ port }));
-  for (const publisher of publishers) await publisher.publish("news", "hello");
+  for (const publisher of publishers) {
+    await expect.poll(() => publisher.pubsub("NUMSUB", "news")).toEqual(["news", 3]);
+    expect(await publisher.publish("news", "hello")).toBe(3);
+  }
   await until(() => received.length >= 9);
   expect(received).toEqual(Array.from({ length: 9 }, () => "hello"));
   const inScript = () =>

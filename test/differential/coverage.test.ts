@@ -4,11 +4,8 @@
 // @module-tag redis8
 // @module-tag valkey
 import { expect, test } from "vitest";
-import {
-  differentCommands,
-  missingCommands,
-  missingOptions,
-} from "../../scripts/command-coverage.ts";
+import { differentCommands, missingOptions } from "../../scripts/command-coverage.ts";
+import { missingCommands } from "../../src/state/acl/missing.ts";
 import type { RawClient } from "./client.ts";
 import { notInRedis, table } from "./known.ts";
 import { Choices } from "./random.ts";

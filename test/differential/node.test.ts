@@ -9,7 +9,7 @@ import { Server } from "../support/server.ts";
 import { RawClient } from "./client.ts";
 import { Choices, seeds } from "./random.ts";
 import { startRedis } from "./redis.ts";
-import { judgeTransactions } from "./transactions.ts";
+import { judgeTransactions, judgeWatches } from "./transactions.ts";
 
 let server: Running;
 let node: Server;
@@ -46,6 +46,12 @@ for (const seed of seeds(11, 12))
         await judgeTransactions(redis, clients, { seed, resp3, commands: sized(1500, 4000) });
       }));
   }
+
+for (const seed of seeds(13))
+  test(`node: the same commands abort EXEC as in Redis, seed ${seed}`, () =>
+    withClients((redis, clients) =>
+      judgeWatches(redis, clients, { seed, resp3: false, commands: sized(3000, 40_000) }),
+    ));
 
 /** K and L are placeholders for keys. */
 const lookUps =

@@ -43,6 +43,27 @@ test("script answers: PUBLISH and PUBSUB NUMSUB count the subscribers", async ()
   expect(counts).toEqual([1, 3, 1, 1, 0, ["news", 2]]);
 });
 
+test("script answers: a script counts the subscribers of a channel that it computes", async () => {
+  const counts = await both(async (open) => {
+    await open().subscribe(...Array.from({ length: 300 }, (_, n) => `room:${n}`));
+    await open().psubscribe("room:2*");
+    const client = open();
+    await client.set("id", 299);
+    const channel = "'room:' .. redis.call('get', 'id')";
+    const publish = `return redis.call('publish', ${channel}, 'm')`;
+    const library = `#!lua name=rooms\nredis.register_function('tell', function() ${publish} end)`;
+    await client.call("function", "load", "replace", library);
+    return [
+      await client.eval(publish, 0),
+      await client.evalsha(String(await client.script("LOAD", publish)), 0),
+      await client.fcall("tell", 0),
+      (await client.multi().eval(publish, 0).exec())?.[0][1],
+      await client.eval_ro(`return redis.call('pubsub', 'numsub', ${channel})[2]`, 0),
+    ];
+  });
+  expect(counts).toEqual([2, 2, 2, 2, 1]);
+});
+
 test("script answers: SCAN returns pages, and its cursor survives tonumber", async () => {
   const step = `local page = redis.call('scan', tonumber(ARGV[1]), 'count', 50)
     if #page[2] > 0 then redis.call('unlink', unpack(page[2])) end return {page[1], #page[2]}`;

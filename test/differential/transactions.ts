@@ -42,17 +42,6 @@ export function queueAfter(queue: Queue, args: readonly Buffer[], reply: Buffer)
   return queue;
 }
 
-const nameOf = (args: readonly Buffer[]): string => String(args[0]).toLowerCase();
-const movesDatabases = (args: readonly Buffer[]): boolean =>
-  /^(swapdb|flushdb|flushall)$/.test(nameOf(args));
-
-/** True if the connection watches keys after this command. */
-function watchesAfter(watches: boolean, args: Buffer[], reply: Buffer): boolean {
-  const isDone = !reply.toString("latin1").startsWith("-ERR");
-  if (nameOf(args) === "watch") return watches || isDone;
-  return watches && !(isDone && /^(exec|discard|unwatch)$/.test(nameOf(args)));
-}
-
 async function prepare(clients: readonly RawClient[], resp3: boolean): Promise<void> {
   for (const client of clients) {
     await client.call("DISCARD");
@@ -71,21 +60,48 @@ export async function judgeTransactions(
   await prepare(node, resp3);
   const choices = new Choices(seed * 2 + Number(resp3));
   const queues: Queue[] = redis.map(() => null);
-  const watching = redis.map(() => false);
   const history: Buffer[][] = [];
   for (let n = 0; n < commands; n++) {
     const at = choices.below(redis.length);
     const queue = queues[at];
     const args = nextStep(choices, queue);
-    // After SWAPDB and FLUSHDB, EXEC of Strongroom may fail although no watched key has changed.
-    const isMoving = queues.some((queued) => queued?.some(movesDatabases));
-    if (nameOf(args) === "watch" ? isMoving : movesDatabases(args) && watching.some(Boolean))
-      continue;
     const [one, other] = await Promise.all([redis[at].send(args), node[at].send(args)]);
     history.push([Buffer.from(`${at}:`), ...args]);
     if (!sameReply(args, one, other, queue ?? []))
       throw new Error(`seed ${seed}:\n${describeDifference(history, one, other)}`);
     queues[at] = queueAfter(queue, args, one);
-    watching[at] = watchesAfter(watching[at] === true, args, one);
+  }
+}
+
+/**
+ * One connection watches the first arguments of a random command, which another one then runs.
+ * @throws if EXEC fails on only one of the servers.
+ */
+export async function judgeWatches(
+  redis: readonly RawClient[],
+  node: readonly RawClient[],
+  { seed, commands, resp3 }: Trial,
+): Promise<void> {
+  await prepare(redis, resp3);
+  await prepare(node, resp3);
+  const choices = new Choices(seed);
+  const history: Buffer[][] = [];
+  for (let n = 0; n < commands; n++) {
+    const args = randomCommand(choices);
+    // A documented difference: Redis does not count its change of the encoding.
+    if (/^pfdebug$/i.test(String(args[0]))) continue;
+    const keys = args.slice(choices.once(4) ? 2 : 1, 10);
+    const watch = [...words("WATCH", "a"), ...keys];
+    const queued = words(choices.once(4) ? "DEL" : "EXISTS", "unused");
+    const outcome = async ([watcher, writer]: readonly RawClient[]): Promise<Buffer> => {
+      await watcher.send(watch);
+      await writer.send(args);
+      const steps = [words("MULTI"), queued, words("EXEC")];
+      return (await Promise.all(steps.map((step) => watcher.send(step))))[2];
+    };
+    const [one, other] = await Promise.all([outcome(redis), outcome(node)]);
+    history.push(watch, args);
+    if (!one.equals(other))
+      throw new Error(`seed ${seed}:\n${describeDifference(history, one, other)}`);
   }
 }

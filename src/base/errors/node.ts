@@ -183,6 +183,12 @@ export const nodeErrors = {
     kept: "this request was not executed",
     todo: "send it again",
   },
+  WATCH_INTERRUPTED: {
+    retryable: true,
+    what: "the node cannot tell whether a watched key has changed, for example after a slot move",
+    kept: "the transaction was not executed",
+    todo: "start again with WATCH",
+  },
   ENTRY_CHANGES_TOO_MUCH: {
     retryable: true,
     what: "the pipelined commands together modify too many bytes in large values",

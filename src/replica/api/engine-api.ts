@@ -17,7 +17,7 @@ import type { Args } from "../../state/commands/args.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
 import type { CommandRenames } from "../../state/commands/renames.ts";
 import type { ScriptCounts } from "../../state/commands/scripting/stored-scripts.ts";
-import type { SubscribersByChannel } from "../../state/commands/scripting/subscribers.ts";
+import type { LiveSubscribers } from "../../state/commands/scripting/subscribers.ts";
 import type { MemoryLimits } from "../../state/keyspace/memory-limits.ts";
 import type { AccessPolicy } from "../../state/keyspace/resident/access.ts";
 import { cachePrefetchKeysMax } from "../../state/keyspace/resident/bulk-entries.ts";
@@ -198,7 +198,15 @@ export interface QueuedCommand {
 export interface WatchToken {
   readonly db: number;
   readonly key: Buffer;
+  /** Stops watching. Must be called eventually, but not before `exec` completes. */
+  release(): void;
 }
+
+/**
+ * `value` detects the same changes as WATCH. `record` detects any difference in what is stored,
+ * including a stream's consumer groups. It may report a change falsely, and needs no `release`.
+ */
+export type WatchScope = "value" | "record";
 
 /** One database in the keyspace section of INFO. */
 export interface DatabaseInfo {
@@ -380,8 +388,8 @@ export interface EngineObserver {
     args: Args,
     by: Client | null,
   ): void;
-  /** Returns the subscribers that are visible to a script with these arguments. */
-  subscribersFor?(args: Args): SubscribersByChannel;
+  /** The subscribers that scripts count. */
+  readonly subscribers?: LiveSubscribers;
   scriptPublished?(message: ScriptMessage): void;
   /** If true, active expiry is paused while the observer is attached. */
   readonly pausesExpiry?: boolean;
@@ -475,7 +483,7 @@ export interface CommandEngine {
    * EXEC. If any command is a write, they all go into the log as one unit; otherwise they run
    * immediately. The reply is an array with one reply or error per command, or nilArray if a
    * watched key has changed. The engine then calls `completed()`. It retains `commands` and
-   * `watches`.
+   * `watches`. With watches, the client must have no other write pending until then.
    * @throws CommandError if a needed record cannot be read. In that case no command has run.
    */
   exec(
@@ -489,7 +497,7 @@ export interface CommandEngine {
    * Returns the current state of a key, for a later `exec`. Copies the key.
    * @throws CommandError if the record of the key cannot be read.
    */
-  watch(db: number, key: Uint8Array): WatchToken;
+  watch(db: number, key: Uint8Array, scope?: WatchScope): WatchToken;
 
   readonly blocked: BlockedClientsApi;
 

@@ -16,6 +16,7 @@ import { CommandError } from "../../state/keyspace/errors.ts";
 import type { ScriptRuntime } from "../../state/lua/runtime.ts";
 import { findCallable } from "../../state/machine/callable.ts";
 import type { ScriptPermissions } from "../../state/machine/script-permissions.ts";
+import { AskedChannels } from "./asked-channels.ts";
 
 /** Needed because a loop that waits for its own changes never finishes in a dry run. */
 const dryRunFuel = 20_000_000;
@@ -29,6 +30,7 @@ export class DryRunCommands implements InnerCommands {
   readonly fuelMax = dryRunFuel;
   readonly find: InnerCommands["find"] = findCallable;
   readonly permissions: ScriptPermissions;
+  readonly subscribers = new AskedChannels();
   renames = CommandRenames.none;
   private readonly keyspace: Keyspace;
   private readonly loadKeys: LoadKeys;

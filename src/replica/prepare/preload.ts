@@ -73,6 +73,7 @@ import type { Waiter } from "../../state/machine/waiting/waiter.ts";
 import type { QueuedCommand } from "../api/engine-api.ts";
 import { type ChangeEstimate, estimateChange } from "../propose/change-estimate.ts";
 import { commandErrorOf } from "./admission.ts";
+import { type AskedChannels, mayCountSubscribers } from "./asked-channels.ts";
 import { DependentWrites } from "./dependent-writes.ts";
 import { DryRunCommands, type LoadKeys } from "./dry-run-commands.ts";
 import { PageCheck } from "./page-check.ts";
@@ -193,6 +194,10 @@ export class WritePreloader implements KeyPreload {
     this.whole = new WholeCollections(databases.resident);
   }
 
+  get channels(): AskedChannels {
+    return this.scripts.subscribers;
+  }
+
   /** See `WriteMemory`. */
   set hasRoom(hasRoom: boolean) {
     this.memory.hasRoom = hasRoom;
@@ -245,6 +250,7 @@ export class WritePreloader implements KeyPreload {
     const { resident, pending } = this;
     const bytes = resident.entries.arena.allocationBytesMax;
     if (!canSkip(spec, parsed, args.count, this.holdsAll, bytes)) return false;
+    if (spec.runsScripts && this.channels.isNeeded) return false;
     if (spec.runsScripts) this.scripts.scripts.prepare();
     else pending.changeEstimate.bytes += bytes;
     pending.keeps();
@@ -349,13 +355,31 @@ export class WritePreloader implements KeyPreload {
   private loadFor(spec: CommandSpec, parsed: unknown, db: number, args: Args): void {
     this.loadKeys(spec, parsed, db, args);
     if (spec.runsScripts) this.scripts.scripts.prepare();
-    const plan = this.plan(spec, args);
+    const isCounting = spec.runsScripts === true && this.findsChannels(spec, parsed, db, args);
+    const plan = isCounting ? "script-dry-run" : this.plan(spec, args);
     if (plan === "script-dry-run") this.runScript(spec, parsed, db);
     else if (plan === "bounded-dry-run") this.runBriefly(spec, args, db);
     else if (plan !== "load-keys") this.run(spec, args, db);
     if (plan === "dry-run-everywhere") this.loadElsewhere(spec, args, db);
     // A script does this for each command that it calls.
     if (!spec.runsScripts) this.loadAfter(spec, args);
+  }
+
+  /** @returns true if the script needs a dry run that records the channels it asks about. */
+  private findsChannels(spec: CommandSpec, parsed: unknown, db: number, args: Args): boolean {
+    const { channels, memory } = this;
+    if (!channels.isNeeded) return false;
+    if (this.holdsAll) this.pending.keeps();
+    if (memory.scriptUnitsLeft <= 0) return false;
+    this.databases.collections.reset();
+    const source = spec.scriptSource?.(this.contexts[db], parsed) ?? null;
+    if (source === null) return false;
+    const units = source.length * price.examinedByte;
+    memory.scriptUnitsLeft -= units;
+    this.turnUnits += units;
+    if (!mayCountSubscribers(source)) return false;
+    channels.beginScript(args);
+    return true;
   }
 
   private plan(spec: CommandSpec, args: Args): WritePlan {

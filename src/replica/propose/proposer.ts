@@ -8,7 +8,6 @@
 import { assert } from "../../base/assert.ts";
 import { equalBytes } from "../../base/bytes.ts";
 import type { Admission } from "../../control/admit.ts";
-import type { Watch } from "../../formats/codec/batch.ts";
 import { droppedEntriesMax } from "../../formats/codec/control.ts";
 import type { Args } from "../../state/commands/args.ts";
 import type { AppendDone } from "../../storage/log/log.ts";
@@ -20,6 +19,8 @@ import {
   BatchPool,
   type PendingBatch,
   type PendingControl,
+  type Placement,
+  type TransactionGuard,
 } from "./pending-batch.ts";
 import type { EntryTap, ProposerDeps } from "./proposer-ports.ts";
 
@@ -239,8 +240,19 @@ export class Proposer {
     this.added(this.open, null, this.open.addExpired(db, keys, code));
   }
 
-  transaction(client: Client, commands: readonly QueuedCommand[], watches: readonly Watch[]): void {
-    this.added(this.open, client, this.open.addTransaction(commands, watches));
+  /** Starts a new batch if the next transaction needs one. Call before it marks the open batch. */
+  place(placement: Placement): void {
+    const { early, writer } = this.open;
+    if (placement === "first" || (placement === "early" && early.length < writer.count))
+      this.close();
+  }
+
+  transaction(
+    client: Client,
+    commands: readonly QueuedCommand[],
+    guard: TransactionGuard | null,
+  ): void {
+    this.added(this.open, client, this.open.addTransaction(commands, guard));
   }
 
   private count(batch: PendingBatch, client: Client | null): void {
@@ -303,6 +315,7 @@ export class Proposer {
       // A control entry may change keys and the session, so it waits until all earlier entries are
       // released, and until the effects of the last control entry are durable.
       if (batch.control !== null && (this.held > 0 || this.deps.applier.settling)) break;
+      if (batch.early.length > 0 && this.held > 0) break;
       if (this.inFlight > 0 && this.sentBytes + batch.counted > sentBytesMax) break;
       if (batch.control === null && (this.holding || this.waits(batch))) break;
       this.queue.shift();
@@ -343,6 +356,7 @@ export class Proposer {
     assert(control === null || this.held === 1, "a control entry must be proposed alone");
     assert(batch.clients.length === batch.writer.count, "each command must have a client or null");
     try {
+      batch.renewConditions();
       if (control !== null)
         control.payload = control.build(batch.session, batch.seq, sealer.previous);
       else this.stamp(batch, Math.max(clock.nowMs(), machine.timeMs));

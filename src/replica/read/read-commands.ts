@@ -8,7 +8,10 @@ import type { Args } from "../../state/commands/args.ts";
 import type { CommandContext, CommandSpec, InnerCommands } from "../../state/commands/command.ts";
 import { runCommand } from "../../state/commands/dispatch.ts";
 import { CommandRenames } from "../../state/commands/renames.ts";
-import { noSubscribers } from "../../state/commands/scripting/subscribers.ts";
+import {
+  noSubscribers,
+  type SubscriberLookup,
+} from "../../state/commands/scripting/subscribers.ts";
 import type { ScriptRuntime } from "../../state/lua/runtime.ts";
 import { findCallable } from "../../state/machine/callable.ts";
 import type { ScriptPermissions } from "../../state/machine/script-permissions.ts";
@@ -19,7 +22,7 @@ export class ReadCommands implements InnerCommands {
   readonly find: InnerCommands["find"] = findCallable;
   readonly permissions: ScriptPermissions;
   isInside = false;
-  subscribers = noSubscribers;
+  subscribers: SubscriberLookup = noSubscribers;
   renames = CommandRenames.none;
   /** Notified of each command that a script calls, and of the error with which a script fails. */
   called: (command: CommandSpec | string, error: string | null, db: number, args: Args) => void =

@@ -7,15 +7,10 @@
  */
 
 import type { Clock, Watchdog } from "../../base/ports.ts";
-import { absentOrdinal, type Watch } from "../../formats/codec/batch.ts";
 import type { Reply } from "../../resp/reply.ts";
 import type { Args } from "../../state/commands/args.ts";
 import { type CommandContext, type CommandSpec, isWrite } from "../../state/commands/command.ts";
 import { changesNothing, payForArguments } from "../../state/commands/dispatch.ts";
-import {
-  noSubscribers,
-  type SubscribersByChannel,
-} from "../../state/commands/scripting/subscribers.ts";
 import type { Budget } from "../../state/keyspace/budget.ts";
 import { databasesMax } from "../../state/keyspace/encoding-limits.ts";
 import type { RequestLimits } from "../../state/keyspace/memory-limits.ts";
@@ -37,6 +32,7 @@ import type { SearchService } from "../search/search-service.ts";
 import type { CommandBlocks } from "../shared/command-blocks.ts";
 import { ReadBudget } from "./read-budget.ts";
 import { ReadCommands } from "./read-commands.ts";
+import { type Token, WatchedKeys } from "./watched-keys.ts";
 
 /** Fraction of the time limit allowed for a run that only determines which records a read needs. */
 const lookShare = 1 / 16;
@@ -63,8 +59,6 @@ interface EngineHooks {
   turnEnded(): void;
 }
 
-export interface Token extends WatchToken, Watch {}
-
 type Look = Omit<QueuedCommand, "local">;
 
 export class ReadRunner implements Reader {
@@ -72,6 +66,7 @@ export class ReadRunner implements Reader {
   readonly contexts: CommandContext[] = [];
   /** Runs the commands of read-only scripts. */
   readonly inner: ReadCommands;
+  readonly watched: WatchedKeys;
   /** Work done by reads in the current event loop tick. */
   turnUnits = 0;
   private readonly deps: ReadRunnerDeps;
@@ -95,6 +90,7 @@ export class ReadRunner implements Reader {
     this.cold = cold;
     this.keyEvents = keyEvents;
     this.hooks = hooks;
+    this.watched = new WatchedKeys(deps.machine, () => this.readTime);
     this.stopwatch = new CommandTimer(deps);
     this.readBudget = new ReadBudget(deps.settings, deps.clock);
     const { scripts, search } = deps;
@@ -169,7 +165,7 @@ export class ReadRunner implements Reader {
     if (wait?.isWaiting) return;
     const attempt = isScript ? undefined : wait;
     this.inner.permissions.begin(user, client);
-    if (isScript) this.beginReadScript(spec, args, client);
+    if (isScript) this.beginReadScript(spec, client);
     else if (spec.readKind === "search") search.beginRead(client, wait);
     const isQuiet = client?.session?.noTouch === true && spec.touches !== "always";
     const mark = reply.mark ?? 0;
@@ -250,8 +246,7 @@ export class ReadRunner implements Reader {
     return true;
   }
 
-  private beginReadScript(spec: CommandSpec, args: Args, client: Client | null): void {
-    this.inner.subscribers = this.subscribersFor(args);
+  private beginReadScript(spec: CommandSpec, client: Client | null): void {
     this.inner.failed = (error) => client?.failed?.(spec, error);
     this.inner.called = (...call) => this.keyEvents.scriptCalled(...call, client);
   }
@@ -299,13 +294,6 @@ export class ReadRunner implements Reader {
     return false;
   }
 
-  /** The subscribers of the channels that a script with these arguments may ask about. */
-  subscribersFor(args: Args): SubscribersByChannel {
-    for (const observer of this.deps.observers.all)
-      if (observer.subscribersFor !== undefined) return observer.subscribersFor(args);
-    return noSubscribers;
-  }
-
   /** Runs a transaction without writes. See `Engine.exec`. */
   exec(
     client: Client,
@@ -315,7 +303,7 @@ export class ReadRunner implements Reader {
   ): void {
     if (wait !== undefined && !this.hasRecords(client, commands, watches, wait)) return;
     if (wait !== undefined) wait.rounds = wait.units = 0;
-    if (watches.every((watch) => this.holds(watch))) {
+    if (this.watched.hold(watches)) {
       client.reply.array(commands.length);
       this.keyEvents.held = true;
       this.transaction = -++this.transactions;
@@ -330,30 +318,5 @@ export class ReadRunner implements Reader {
     } else client.reply.nilArray();
     client.endsTransaction?.();
     client.completed(1);
-  }
-
-  private holds({ db, key, index, ordinal }: Token): boolean {
-    return this.inspect(() => this.deps.machine.watchHolds(db, key, index, ordinal));
-  }
-
-  watch(db: number, key: Uint8Array): WatchToken {
-    const { machine } = this.deps;
-    const modified = this.inspect(() => machine.databases.database(db).modified(key));
-    const token: Token = {
-      db,
-      database: db,
-      key: Buffer.from(key),
-      index: modified?.index ?? machine.appliedIndex,
-      ordinal: modified?.ordinal ?? absentOrdinal,
-    };
-    return token;
-  }
-
-  private inspect<Result>(read: () => Result): Result {
-    try {
-      return this.deps.machine.databases.execution.inspect(this.readTime, read);
-    } catch (error) {
-      throw readError(error);
-    }
   }
 }

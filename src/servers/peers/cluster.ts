@@ -46,7 +46,10 @@ export class ClusterConnections implements ClusterAccess, RelayNetwork {
   /** By incarnation. */
   private readonly publishers = new Map<string, Publisher>();
   private readonly progress: Progress;
-  private report: SubscriptionReport | null = null;
+  /** By incarnation. */
+  private readonly reports = new Map<string, SubscriptionReport>();
+  /** Null before `serve` and after `close`. */
+  private server: RedisServer | null = null;
 
   constructor(network: PeerConnections, view: ClusterMembership) {
     this.network = network;
@@ -66,19 +69,37 @@ export class ClusterConnections implements ClusterAccess, RelayNetwork {
     this.network.serve(serviceNumbers.relay, relayService(server));
     this.network.serve(serviceNumbers.publish, publishService(server.pubsub));
     this.network.serve(serviceNumbers.subscriptions, subscriptionsService(server.pubsub));
-    this.report = new SubscriptionReport(server.pubsub, (leader) => this.connect(leader));
+    this.server = server;
+    server.pubsub.onChange = (kind, name, change) => {
+      for (const report of this.reports.values()) report.changed(kind, name, change);
+    };
     this.update();
     this.peers.serve(server, [appliedCall]);
     this.peers.serve(this.view, [resignCall]);
   }
 
   private update(): void {
-    const { leader, self } = this.view;
-    this.report?.reportTo(leader?.nodeId === self.nodeId ? null : leader);
+    this.updateReports();
     for (const relay of [...this.relays]) relay.leaderChanged();
     const members = [...this.others, ...this.beyond.map(({ member }) => member)];
     const known = new Set(members.map(({ incarnation }) => incarnation));
     for (const name of this.publishers.keys()) if (!known.has(name)) this.publishers.delete(name);
+  }
+
+  private updateReports(): void {
+    const { server, reports, others } = this;
+    for (const [name, report] of reports) {
+      if (server !== null && others.some(({ incarnation }) => incarnation === name)) continue;
+      report.stop();
+      reports.delete(name);
+    }
+    for (const member of others)
+      if (server !== null && !reports.has(member.incarnation))
+        reports.set(member.incarnation, new SubscriptionReport(server, () => this.connect(member)));
+  }
+
+  reportSubscriptions(): Promise<unknown> {
+    return Promise.all([...this.reports.values()].map((report) => report.confirmed()));
   }
 
   private get others(): readonly Member[] {
@@ -146,6 +167,7 @@ export class ClusterConnections implements ClusterAccess, RelayNetwork {
 
   close(): void {
     this.progress.close();
-    this.report?.reportTo(null);
+    this.server = null;
+    this.updateReports();
   }
 }

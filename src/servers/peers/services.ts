@@ -12,7 +12,7 @@ export const serviceNumbers = {
   relay: 5,
   /** Messages for the subscribers of channels. */
   publish: 6,
-  /** Subscriber counts, for the leader. */
+  /** Subscriber counts, for the other nodes of the group. */
   subscriptions: 17,
 } as const;
 

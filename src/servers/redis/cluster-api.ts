@@ -93,6 +93,8 @@ export interface ClusterAccess {
   publish(kind: MessageKind, channel: string, message: Buffer): void;
   /** Sends a message to the subscribers on the nodes of all other groups. */
   publishBeyond(channel: string, message: Buffer): void;
+  /** Resolves once the responsive nodes of the group count the current subscribers of this one. */
+  reportSubscriptions(): Promise<unknown>;
   /** The index of the last entry that another node is known to have applied, or 0 if unknown. */
   appliedBy(member: Member): number;
   /**

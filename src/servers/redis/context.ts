@@ -14,7 +14,7 @@ import type { User } from "../../state/acl/user.ts";
 import type { Args } from "../../state/commands/args.ts";
 import type { CommandDocs, CommandSpec, KeyRange, KeySpec } from "../../state/commands/command.ts";
 import type { CommandRenames } from "../../state/commands/renames.ts";
-import type { SubscribersByChannel } from "../../state/commands/scripting/subscribers.ts";
+import type { LiveSubscribers } from "../../state/commands/scripting/subscribers.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
 import type { AclFile } from "./acl-file.ts";
 import type { AclLog } from "./acl-log.ts";
@@ -64,8 +64,14 @@ export interface Session {
   authenticated: boolean;
   transaction: Transaction | null;
   watches: WatchToken[];
+  /** The watches of an EXEC that has not been answered yet. */
+  execWatches: readonly WatchToken[] | null;
   /** Set by READONLY, so that reads do not wait for a barrier. */
   localReads: boolean;
+  /** The incarnation that led at the first PUBSUB after READONLY. */
+  countingLeader: string | null;
+  /** Whether the other nodes have confirmed the last change to the subscriptions. */
+  subscriptionReport: "due" | "awaited" | "done";
   noEvict: boolean;
   noTouch: boolean;
   /** One letter for each capability announced with CLIENT CAPA. */
@@ -344,6 +350,15 @@ export interface ConfigParameters {
   readonly rewriter: { begin(): void; touch(name: string): void; rewrite(): Promise<void> };
 }
 
+/** What PUBSUB reports. */
+export type Subscriptions = Pick<PubSub, "names" | "count" | "patternCount">;
+
+/** The subscribers on all nodes of the group. */
+export interface GroupSubscribers extends Subscriptions, LiveSubscribers {
+  receivers(channel: string): number;
+}
+
+/** The subscribers on this node. */
 export interface PubSub {
   /**
    * Delivers the message. @returns the number of its subscribers.
@@ -365,8 +380,7 @@ export interface PubSub {
   names(kind: SubscriptionKind): string[];
   count(kind: SubscriptionKind, name: string): number;
   readonly patternCount: number;
-  /** Returns the group-wide subscribers that are visible to a script with these arguments. */
-  forScript(args: Args): SubscribersByChannel;
+  readonly group: GroupSubscribers;
 }
 
 /** The master's names for Sentinel clients. */

@@ -5,6 +5,7 @@
  */
 import { reads, readsAndWrites, writes } from "./access.ts";
 import { findListed, idsIn, type ListedCommand, listedCommands } from "./catalog.ts";
+import { isMissing } from "./missing.ts";
 import { KeyPattern, NamePattern } from "./patterns.ts";
 import type { Selector } from "./selector.ts";
 
@@ -54,7 +55,8 @@ function changeCommands(selector: Selector, word: string): string | null {
   if (name.startsWith("@")) reason = changeCategory(selector, word);
   else if (word.startsWith("-")) reason = changeCommand(selector, name, 0);
   else reason = addCommand(selector, name);
-  if (reason !== null) return reason;
+  // Such a rule is not stored, because earlier releases could not read it.
+  if (reason !== null) return isMissing(name) ? null : reason;
   // The rule replaces earlier ones for the same name, and for its subcommands.
   const stays = (old: string): boolean => !`${old.slice(1)}|`.startsWith(`${name}|`);
   selector.commandRules = [...selector.commandRules.filter(stays), word];

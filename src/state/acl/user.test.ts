@@ -96,3 +96,9 @@ test("user: a selector may consist of several words", () => {
   });
   expect(mergeSelectors(["(~a", "+get"]).open).toContain("(~a");
 });
+
+test("user: rules for missing commands and modules are accepted, and change nothing", () => {
+  const user = userWith("+get", "-@bloom", "+@TimeSeries", "+BF.ADD", "-vadd", "+hotkeys|get");
+  expect(user).toEqual(userWith("+get"));
+  for (const typo of ["-@blom", "-flushal"]) expect(user.change(typo)).toContain("Unknown command");
+});

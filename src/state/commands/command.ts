@@ -12,7 +12,7 @@ import type { ScriptRuntime } from "../lua/runtime.ts";
 import type { SearchContext } from "../search/api.ts";
 import type { Args } from "./args.ts";
 import type { CommandRenames } from "./renames.ts";
-import type { SubscribersByChannel } from "./scripting/subscribers.ts";
+import type { SubscriberLookup } from "./scripting/subscribers.ts";
 
 export type CommandFlag =
   | "write"
@@ -148,7 +148,7 @@ export interface InnerCommands {
   /** True if memory use exceeded `maxmemory` when the leader proposed the script. */
   readonly isOutOfMemory?: boolean;
   /** The subscribers at the time the leader proposed the script. Omitted if there were none. */
-  readonly subscribers?: SubscribersByChannel;
+  readonly subscribers?: SubscriberLookup;
   /** The names by which the script calls commands. */
   readonly renames: CommandRenames;
   /** True while `run` is executing a command. */
@@ -403,6 +403,8 @@ export interface CommandDefinition<Parsed = unknown> extends CommandDocs {
    * has no shebang or does not exist. @throws CommandError
    */
   scriptFlags?(context: CommandContext, parsed: Parsed): readonly string[] | null;
+  /** The source of the script or library that a write runs, or null if it does not exist. */
+  scriptSource?(context: CommandContext, parsed: Parsed): Buffer | null;
   /**
    * Runs the command and writes exactly one reply. Databases and views charge the budget for their
    * work, and the command charges for its own loops. The budget can abort a read at any point, but
@@ -481,6 +483,7 @@ const absentFields: Record<keyof CommandDefinition, undefined> = {
   parse: undefined,
   changesNothing: undefined,
   scriptFlags: undefined,
+  scriptSource: undefined,
   run: undefined,
   waits: undefined,
   blocking: undefined,

@@ -210,5 +210,6 @@ export class Databases implements Keyspace, SharedState {
     deletions.noteAll(this.firstInEntry ? index - 1 : index);
     this.changed = true;
     this.resident.changeObservers.allChanged();
+    this.resident.watches?.remapped();
   }
 }

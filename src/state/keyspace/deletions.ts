@@ -4,8 +4,8 @@
  *
  * Keys hash into 1024 buckets. Each bucket holds the index of the last log entry that deleted one
  * of its keys or gave one an expiry, because an expired key disappears without a log entry. Two
- * keys may share a bucket, so a few transactions abort unnecessarily and their clients retry. The
- * buckets are replicated state: every replica aborts the same transactions.
+ * keys may share a bucket, so a transaction may be skipped unnecessarily, and its node then
+ * proposes it again. The buckets are replicated state: every replica skips the same transactions.
  * @module
  */
 

@@ -50,6 +50,9 @@ const typeNames: readonly (ValueType | null)[] = [
   ...([null, null, "json"] as const),
 ];
 
+/** For WATCH, only these change a stream in place, and LTRIM counts even if it removes nothing. */
+const modifyingEvents = new Set(["xadd", "xdel", "xtrim", "ltrim"]);
+
 const noKey = Buffer.alloc(0);
 
 /** A string shorter than this is charged every time it is replaced, which saves a lookup. */
@@ -502,6 +505,9 @@ export class ResidentDatabase implements Database {
 
   notify(type: EventClass, event: string, key: Uint8Array, fields?: readonly Uint8Array[]): void {
     const { owner } = this;
+    const { watches } = this.resident;
+    if (watches !== null && modifyingEvents.has(event))
+      watches.changed(this.keyspaceId, key, 0, key.length);
     if (owner.listener !== null) owner.implied.announce(type, event, this.number, key, fields);
   }
 

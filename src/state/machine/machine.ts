@@ -441,7 +441,7 @@ export class StateMachine {
     sink.endTransaction(ordinal);
   }
 
-  /** True if a watched key is unchanged. */
+  /** True if a watched key is certainly unchanged. */
   watchHolds(database: number, key: Buffer, index: number, ordinal: number): boolean {
     const db = this.databases.database(database);
     const now = db.modified(key);

@@ -33,7 +33,7 @@ export interface BatchSink {
   replyInBulk(ordinal: number, count: number, replies: BulkReplies): void;
   /** Called before command `ordinal` runs. Returns the destination of its reply. */
   replyFor(ordinal: number): Reply;
-  /** Called before transaction `ordinal` runs. `kept` is false if a watched key has changed. */
+  /** Called before transaction `ordinal` runs. `kept` is false if a watch's condition fails. */
   beginTransaction(ordinal: number, kept: boolean): void;
   /** Called before command `place` of the transaction runs. */
   replyInTransaction(ordinal: number, place: number): Reply;

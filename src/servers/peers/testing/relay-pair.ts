@@ -81,6 +81,8 @@ export class RelayPair {
   /** Frames that are in flight, in both directions. */
   private readonly frames: (() => void)[] = [];
 
+  reportSubscriptions: (node: 0 | 1) => unknown = () => {};
+
   constructor() {
     this.leader = new FakeServer({}, this.access(0));
     this.follower = new FakeServer({}, this.access(1));
@@ -108,7 +110,8 @@ export class RelayPair {
         relays.add(relay);
         return relay;
       },
-      publish: unused,
+      reportSubscriptions: async () => this.reportSubscriptions(node),
+      publish: () => {},
       publishBeyond: unused,
       appliedBy: () => 0,
       applied: unused,
@@ -116,14 +119,19 @@ export class RelayPair {
     };
   }
 
-  private open(request: Uint8Array, events: PeerStream["events"]): PeerStream {
+  /** Opens a stream to a service, by default to the relay of the leader. */
+  open(
+    request: Uint8Array,
+    events: PeerStream["events"],
+    service = relayService(this.leader.redis),
+  ): PeerStream {
     const links = [new FakeLink(this.frames), new FakeLink(this.frames)] as const;
     const near = new PeerStream(links[0], 1);
     const far = new PeerStream(links[1], 1);
     links[0].other = far;
     links[1].other = near;
     near.events = events;
-    far.events = relayService(this.leader.redis)(Buffer.from(request), far);
+    far.events = service(Buffer.from(request), far);
     return near;
   }
 

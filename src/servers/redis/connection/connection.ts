@@ -58,7 +58,9 @@ import {
   needsChecks,
   needsPassword,
   newSession,
+  releaseExecWatches,
 } from "./session.ts";
+import { reportSubscriptions } from "./subscription-report.ts";
 import { noteQueued } from "./transactions.ts";
 import { WaitState } from "./wait-state.ts";
 import { blockedBytesMax, WaitingInput } from "./waiting-input.ts";
@@ -248,6 +250,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   /** A command inside a log entry, such as CLIENT UNPAUSE, may let other connections run. */
   private send(): void {
     if (outputGate.isClosed) return;
+    if (this.session.subscriptionReport === "awaited" && !this.ending) return;
     this.totals.outputBytes += this.writer.pending;
     this.transport.flush();
   }
@@ -328,6 +331,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
 
   completed(count: number): void {
     this.order.completed += count;
+    if (this.session.execWatches !== null) releaseExecWatches(this.session);
     if (this.tracked && this.order.isAnswered) this.server.tracking.noteAnswered(this);
     if (this.order.waiting > 0) this.answerDue();
     if (this.closed) return;
@@ -442,6 +446,9 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
       this.send();
       if (this.transport.unsentBytes > this.input.bytes) this.pause("output");
     }
+    const { cluster } = this.server;
+    if (cluster !== null && this.session.subscriptionReport === "due" && this.wait.isRunning)
+      this.awaitPromise(reportSubscriptions(cluster, this));
     this.parsing = this.confirmed = false;
     this.order.timer.paused(this.wait.kind === "blocked" || this.wait.kind === "output");
     this.server.engine.noteProgress();
@@ -491,7 +498,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
       throw error;
     }
     if (this.diskWait.isWaiting) this.order.submitted--;
-    if (transaction.local) this.awaitOrder();
+    if (transaction.local || watches.length > 0) this.awaitOrder();
     this.pauseIfBusy();
     return !this.diskWait.isWaiting;
   }
@@ -734,7 +741,8 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
 
   private performServer(entry: TableEntry, args: Args): void {
     const reads = isReadingExec(entry, this.session);
-    const waits = reads || this.relay?.inFlight === true;
+    const isWatched = entry.name === "exec" && this.session.watches.length > 0;
+    const waits = reads || isWatched || this.relay?.inFlight === true;
     if (!this.idle && (waits || runsInOrder(this.server, this.session, entry))) {
       this.waitWith("order", entry, args);
       return;

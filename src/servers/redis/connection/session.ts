@@ -20,7 +20,10 @@ export function newSession(users: UserDirectory): Session {
     passwordDigest: null,
     transaction: null,
     watches: [],
+    execWatches: null,
     localReads: false,
+    countingLeader: null,
+    subscriptionReport: "done",
     noEvict: false,
     noTouch: false,
     monitor: false,
@@ -52,11 +55,21 @@ export function needsChecks(session: Session): boolean {
   );
 }
 
+export function unwatchAll(session: Session): void {
+  for (const token of session.watches) token.release();
+  session.watches = [];
+}
+
+export function releaseExecWatches(session: Session): void {
+  for (const token of session.execWatches ?? []) token.release();
+  session.execWatches = null;
+}
+
 /** Frees the queued commands and the watches of a closed connection. */
 export function dropTransaction(session: Session): void {
   for (const { args } of session.transaction?.commands ?? []) detachBuffer(args.buffer);
   session.transaction = null;
-  session.watches = [];
+  unwatchAll(session);
 }
 
 /**
@@ -66,7 +79,7 @@ export function dropTransaction(session: Session): void {
 export function failTransaction(session: Session, isExec: boolean): void {
   if (isExec) {
     session.transaction = null;
-    session.watches = [];
+    unwatchAll(session);
   } else if (session.transaction !== null) session.transaction.aborted = true;
 }
 

@@ -49,7 +49,8 @@ function serverWith({ settings = {}, leads = true, slots = "0-9999", hasLeader =
     view: view as unknown as ClusterView,
     relay: () => relay,
   } as Partial<ClusterAccess>;
-  const server = new FakeServer(settings, access as ClusterAccess);
+  const reportSubscriptions = async (): Promise<unknown> => null;
+  const server = new FakeServer(settings, { ...access, reportSubscriptions } as ClusterAccess);
   const own = (text: string): void => {
     server.engine.slots.table = parseSlots(text);
     server.engine.report((observer) => observer.slotsChanged?.());
@@ -121,10 +122,11 @@ test("slots: with one group there are no checks", () => {
   expect(client.call("select 1")).toBe("+OK\r\n");
 });
 
-test("slots: a subscription to a shard channel ends when its slot moves", () => {
+test("slots: a subscription to a shard channel ends when its slot moves", async () => {
   const { server, own } = serverWith({});
   const client = server.connect();
   client.call("ssubscribe hello", "ssubscribe bar");
+  await expect.poll(() => client.call()).toContain("bar");
   own("0-999");
   expect(client.call("ping")).toMatch(/^\*3\r\n\$12\r\nsunsubscribe\r\n\$3\r\nbar\r\n:1\r\n\*2/);
   expect(server.connect().call("pubsub shardchannels")).toBe("*1\r\n$5\r\nhello\r\n");

@@ -59,7 +59,7 @@ export function serverObserver(server: ObservingServer): EngineObserver {
       if (entry !== null && server.monitors.size > 0) showOfScript(server, db, entry, args);
       if (error !== null) server.countError(entry, error);
     },
-    subscribersFor: (args) => server.pubsub.forScript(args),
+    subscribers: server.pubsub.group,
     scriptPublished: (message) => publish(server, message),
   };
 }

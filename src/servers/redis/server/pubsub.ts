@@ -8,9 +8,7 @@
 
 import { longNameBytesMax, longNamesMax, shortNameBytesMax } from "../../../base/long-names.ts";
 import type { Reply } from "../../../resp/reply.ts";
-import type { Args } from "../../../state/commands/args.ts";
 import { globMatches, type StepMeter } from "../../../state/commands/glob.ts";
-import type { SubscribersByChannel } from "../../../state/commands/scripting/subscribers.ts";
 import { nameOverheadBytes } from "../client-eviction.ts";
 import type { ClientConnection, PubSub, ServerContext, SubscriptionKind } from "../context.ts";
 import { deliverTo } from "../delivery.ts";
@@ -50,7 +48,7 @@ export class PubSubChannels implements PubSub {
     patterns: new Map(),
     shardChannels: new Map(),
   };
-  readonly counts = new SubscriberCounts();
+  readonly group = new SubscriberCounts((job) => this.server.host.tick(job));
   /** Called after a client has subscribed (1) or unsubscribed (-1). */
   onChange: (kind: SubscriptionKind, name: string, change: number) => void = () => {};
   private readonly patterns = new PatternIndex<Pattern>();
@@ -229,12 +227,8 @@ export class PubSubChannels implements PubSub {
     if (client.session.patterns.size > 0) this.patternClients.add(client);
     else this.patternClients.delete(client);
     if (kind === "patterns") this.largest = null;
-    this.counts.add(kind, name, change);
+    this.group.add(kind, name, change);
     this.onChange(kind, name, change);
-  }
-
-  forScript(args: Args): SubscribersByChannel {
-    return this.counts.forScript(args);
   }
 
   dropAll(client: ClientConnection): void {

@@ -179,14 +179,19 @@ export class FakeEngine implements Engine {
     client.completed(1);
   }
 
-  private readonly tokens = new Map<WatchToken, string>();
+  /** The watches that have not been released. */
+  readonly tokens = new Map<WatchToken, string>();
 
   private version({ db, key }: WatchToken): string {
     return JSON.stringify(this.keyspace.database(db).modified(key));
   }
 
   watch(db: number, key: Uint8Array): WatchToken {
-    const token = { db, key: Buffer.from(key) };
+    const token: WatchToken = {
+      db,
+      key: Buffer.from(key),
+      release: () => void this.tokens.delete(token),
+    };
     this.tokens.set(token, this.version(token));
     return token;
   }

@@ -26,6 +26,7 @@ export const evalCommand = defineCommand<ScriptCommand>({
     isReadOnly(script) &&
     findScript(context.keyspace, innerOf(context).scripts.sha1(script)) !== null,
   scriptFlags: (_context, { script }) => declaredFlags(script),
+  scriptSource: (_context, { script }) => script,
   preload: { keys: (context, { values }, needs) => values.preload(context, needs) },
   run: evaluate,
 });

@@ -33,6 +33,7 @@ export const evalsha = defineCommand<ScriptCommand>({
     return source !== null && isReadOnly(source);
   },
   scriptFlags: storedFlags,
+  scriptSource: ({ keyspace }, { script }) => findScript(keyspace, digestIn(script)),
   preload: { keys: (context, { values }, needs) => values.preload(context, needs) },
   run: evaluateStored,
 });

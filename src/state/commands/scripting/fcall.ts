@@ -9,7 +9,7 @@
 import { defineCommand } from "../command.ts";
 import { callFunction, type FunctionCall, functionParts } from "./call-function.ts";
 import { scriptFlags } from "./define.ts";
-import { findFunction } from "./libraries.ts";
+import { findFunction, sourceOfFunction } from "./libraries.ts";
 import { ScriptValues, scriptKeys } from "./values.ts";
 
 export const fcall = defineCommand<FunctionCall>({
@@ -23,6 +23,7 @@ export const fcall = defineCommand<FunctionCall>({
   runsScripts: true,
   changesNothing: ({ keyspace }, { name }) =>
     findFunction(keyspace, name.toString("latin1"))?.isReadOnly === true,
+  scriptSource: ({ keyspace }, { name }) => sourceOfFunction(keyspace, name.toString("latin1")),
   preload: {
     keys(context, { values }, needs) {
       if (values instanceof ScriptValues) values.preload(context, needs);

@@ -80,6 +80,13 @@ export function findFunction({ internal }: Keyspace, name: string): FoundFunctio
   return row === null ? null : { isReadOnly: row[0] === 1, library: nameOf(row.subarray(1)) };
 }
 
+/** The source of the library that defines a function, or null if there is none. */
+export function sourceOfFunction(keyspace: Keyspace, name: string): Buffer | null {
+  const found = findFunction(keyspace, name);
+  const row = found && keyspace.internal.hash(librariesKey).get(bytesOf(found.library));
+  return row?.subarray(digestBytes) ?? null;
+}
+
 /** A stored library, ready to run. */
 export function openLibrary(
   { internal, budget }: Keyspace,

@@ -8,6 +8,7 @@
  * @module
  */
 import type { ByteReader, ByteWriter } from "../../../base/bytes.ts";
+import type { Args } from "../args.ts";
 
 export interface Subscribers {
   readonly direct: number;
@@ -18,6 +19,19 @@ export interface Subscribers {
 
 /** Keyed by channel name, one character per byte. */
 export type SubscribersByChannel = ReadonlyMap<string, Subscribers>;
+
+export type SubscriberLookup = Pick<SubscribersByChannel, "get">;
+
+/** The current subscribers of the group. */
+export interface LiveSubscribers extends SubscriberLookup {
+  /** True if `forScript` returns all of them. */
+  readonly areFew: boolean;
+  /**
+   * Selects the counts for the log entry of a script with these arguments.
+   * @param asked - The counts that its dry run has used, if it may count subscribers.
+   */
+  forScript(args: Args, asked?: SubscribersByChannel): SubscribersByChannel;
+}
 
 export const noSubscribers: SubscribersByChannel = new Map();
 

@@ -69,6 +69,18 @@ export interface ChangeObserver {
   allChanged(): void;
 }
 
+/** Receives the changes that may concern a watched key. It has no effect on replicated state. */
+export interface WatchObserver {
+  /** Called before any change to an entry. */
+  updated(id: number): void;
+  /** Called when an entry gets a new value or expiry. */
+  replaced(id: number): void;
+  /** Called after a write on the fast path, and for the events that always count as a change. */
+  changed(keyspace: number, buffer: Uint8Array, start: number, end: number): void;
+  /** Called after FLUSHDB or SWAPDB. */
+  remapped(): void;
+}
+
 export interface FrozenEntryObserver {
   /** Encodes entry `id`, which belongs to the frozen set and is about to change. */
   beforeChange(id: number): void;

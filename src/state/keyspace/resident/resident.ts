@@ -28,6 +28,7 @@ import type {
   LoadedRoot,
   NamedRoot,
   RecordSource,
+  WatchObserver,
 } from "./ports.ts";
 
 export * from "./entry-types.ts";
@@ -79,6 +80,8 @@ export class ResidentSet {
   private watcher: FrozenEntryObserver | null = null;
   /** Null if no client is blocked. */
   observer: KeyObserver | null = null;
+  /** Null if no client watches a key. */
+  watches: WatchObserver | null = null;
   readonly changeObservers = new ChangeObservers();
   /** The last entry with a long key for which the current command has reported a change, or 0. */
   reportedId = 0;
@@ -270,6 +273,7 @@ export class ResidentSet {
     }
     const kept = flag.dirty | flag.flushing | flag.physical | flag.countedPresent | flag.unseen;
     entries.setFlags(id, (entries.flags(id) & kept) | type | flag.used);
+    this.watches?.replaced(id);
     const { observer } = this;
     if (observer !== null && (type !== typeString || observer.wantsRemovals))
       observer.changed(keyspace, buffer, start, end);
@@ -342,6 +346,7 @@ export class ResidentSet {
       this.watcher.beforeChange(id);
     }
     if (this.changeObservers.size > 0) this.reportChange(id);
+    this.watches?.updated(id);
     entries.setModified(id, this.index, this.ordinal);
     this.changes++;
     entries.version++;
@@ -403,6 +408,7 @@ export class ResidentSet {
   /** Sets the expiry and records a possible deletion, because a key expires without a log entry. */
   setExpiry(id: number, expireAt: number): void {
     this.entries.setExpireAt(id, expireAt);
+    this.watches?.replaced(id);
     if (expireAt !== 0) this.noteDeletion(id);
   }
 

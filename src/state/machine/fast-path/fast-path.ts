@@ -226,7 +226,19 @@ export class FastPath implements BulkReplies, AwaitedCounter {
     resident.sharedBytes += request[field.sharedBytes];
     resident.dirty.append(memory.dirtyIds, 0, request[field.dirtyCount]);
     this.noteDeletions(batch, done);
+    if (resident.watches !== null) this.reportToWatches(batch, done);
     return done;
+  }
+
+  private reportToWatches(batch: Buffer, count: number): void {
+    const { results } = this.memory;
+    const { allIds, resident } = this.databases;
+    for (let at = 0; at < count * result.words; at += result.words) {
+      if ((results[at + result.effects] & effect.changed) === 0) continue;
+      const keyspace = allIds[results[at + result.database]];
+      const start = results[at + result.keyStart];
+      resident.watches?.changed(keyspace, batch, start, results[at + result.keyEnd]);
+    }
   }
 
   private noteDeletions(batch: Buffer, count: number): void {

@@ -13,6 +13,7 @@ export const readonly = command({
   summary: "Lets this connection read local data, which may be stale",
   run: ({ client, reply }) => {
     client.session.localReads = true;
+    client.session.countingLeader = null;
     reply.ok();
   },
 });

@@ -2,7 +2,7 @@
  * RESET. +RESET. Restores the initial state of the connection.
  * @module
  */
-import { newSession } from "../../connection/session.ts";
+import { newSession, unwatchAll } from "../../connection/session.ts";
 import { command, entryFlags } from "../define.ts";
 
 export const reset = command({
@@ -18,6 +18,7 @@ export const reset = command({
     server.tracking.disable(client);
     // After CLIENT REPLY SKIP, the reply to RESET itself is still suppressed.
     if (client.session.replies === "off") client.mute(false);
+    unwatchAll(client.session);
     Object.assign(client.session, newSession(server.users));
     client.protocol = 2;
     client.refresh();

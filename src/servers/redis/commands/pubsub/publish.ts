@@ -1,7 +1,7 @@
 /**
- * PUBLISH and SPUBLISH channel message. Replies with the number of subscribers on this node. In a
- * cluster, subscribers on other nodes also receive the message. A client that receives its own
- * message gets it after the reply, and never inside the reply of EXEC.
+ * PUBLISH and SPUBLISH channel message. Replies with the number of subscribers on all nodes of the
+ * group. A client that receives its own message gets it after the reply, and never inside the reply
+ * of EXEC.
  * @module
  */
 import type { MessageKind } from "../../cluster-api.ts";
@@ -23,13 +23,16 @@ function deliver(server: ServerContext, kind: MessageKind, channel: string, mess
 function send({ server, client, args, reply, isQueued }: Call, kind: MessageKind): void {
   const channel = args.text(0);
   const message = Buffer.from(args.bytes(1));
-  const { pubsub, engine } = server;
-  if (!isQueued && subscriptions(client.session) === 0) {
+  const { pubsub, engine, cluster } = server;
+  const isImmediate = !isQueued && subscriptions(client.session) === 0;
+  if (isImmediate && cluster === null) {
     reply.integer(deliver(server, kind, channel, message));
     return;
   }
-  reply.integer(kind === "channels" ? pubsub.receivers(channel) : pubsub.count(kind, channel));
-  engine.afterTransaction(() => deliver(server, kind, channel, message));
+  const counts = cluster === null ? pubsub : pubsub.group;
+  reply.integer(kind === "channels" ? counts.receivers(channel) : counts.count(kind, channel));
+  if (isImmediate) deliver(server, kind, channel, message);
+  else engine.afterTransaction(() => deliver(server, kind, channel, message));
 }
 
 export const publish = command({

@@ -1,10 +1,12 @@
 /**
- * PUBSUB CHANNELS, NUMSUB, NUMPAT, SHARDCHANNELS, SHARDNUMSUB: the subscriptions on this node.
+ * PUBSUB CHANNELS, NUMSUB, NUMPAT, SHARDCHANNELS, SHARDNUMSUB: the subscriptions of the group.
+ * Hazard: a cluster client adds up the answers of all nodes, so only one of them may count for it.
+ * See docs/decisions/0281-group-wide-subscribers.md.
  * @module
  */
 import { paidMatch } from "../../../../state/commands/glob.ts";
 import { CommandError } from "../../../../state/keyspace/errors.ts";
-import type { Call, ServerCommand, SubscriptionKind } from "../../context.ts";
+import type { Call, ServerCommand, SubscriptionKind, Subscriptions } from "../../context.ts";
 import { serverBudget } from "../budget.ts";
 import { bulkLatin1, command, container } from "../define.ts";
 
@@ -15,6 +17,26 @@ const sinceOf = (kind: SubscriptionKind): string => (kind === "shardChannels" ? 
 
 const tooMany = (name: string): string =>
   `ERR unknown subcommand or wrong number of arguments for '${name}'. Try PUBSUB HELP.`;
+
+const none: Subscriptions = { names: () => [], count: () => 0, patternCount: 0 };
+
+/**
+ * A cluster client sends READONLY to the nodes that it takes for replicas. It may never learn of a
+ * handover, and then still gets the group's answer from the former leader.
+ */
+function answersForGroup({ server, client: { session } }: Call): boolean {
+  if (server.cluster === null) return true;
+  const { leader, self, members, isMaster } = server.cluster.view;
+  // Only cluster clients can use several groups.
+  if (server.engine.slots.table?.includes(0)) return isMaster;
+  if (!session.localReads) return true;
+  if (!members.some(({ alive, incarnation }) => alive && incarnation === session.countingLeader))
+    session.countingLeader = leader?.incarnation ?? null;
+  return session.countingLeader === self.incarnation;
+}
+
+const visibleTo = (call: Call): Subscriptions =>
+  answersForGroup(call) ? call.server.pubsub.group : none;
 
 function names(name: string, kind: SubscriptionKind): ServerCommand {
   return command({
@@ -29,7 +51,7 @@ function names(name: string, kind: SubscriptionKind): ServerCommand {
     run: (call: Call) => {
       const { server, args, reply } = call;
       if (args.count > 1) throw new CommandError(tooMany(args.first > 0 ? args.text(-1) : name));
-      const all = server.pubsub.names(kind);
+      const all = visibleTo(call).names(kind);
       const budget = serverBudget(server);
       const found = all.filter(
         (one) => args.count === 0 || paidMatch(budget, args.bytes(0), Buffer.from(one, "latin1")),
@@ -51,12 +73,13 @@ function counts(name: string, kind: SubscriptionKind): ServerCommand {
     complexity: "O(1) per channel",
     arguments: `${shard(kind).trim()}channel?*`,
     run: (call: Call) => {
-      const { server, args, reply } = call;
+      const { args, reply } = call;
+      const visible = visibleTo(call);
       // Redis replies with an array here, even in RESP3.
       reply.array(args.count * 2);
       for (let i = 0; i < args.count; i++) {
         bulkLatin1(call, args.text(i));
-        reply.integer(server.pubsub.count(kind, args.text(i)));
+        reply.integer(visible.count(kind, args.text(i)));
       }
     },
   });
@@ -69,7 +92,7 @@ const numpat = command({
   group: "pubsub",
   since: "2.8.0",
   summary: "Counts the distinct patterns that have subscribers",
-  run: ({ server, reply }) => reply.integer(server.pubsub.patternCount),
+  run: (call) => call.reply.integer(visibleTo(call).patternCount),
 });
 
 export const pubsub = container({
@@ -78,7 +101,7 @@ export const pubsub = container({
   group: "pubsub",
   since: "2.8.0",
   helpSince: "6.2.0",
-  summary: "Shows the subscriptions on this node",
+  summary: "Shows the subscriptions",
   subcommands: [
     names("channels", "channels"),
     numpat,

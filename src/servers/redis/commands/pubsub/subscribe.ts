@@ -19,6 +19,7 @@ function count({ client }: Call, kind: SubscriptionKind): number {
 }
 
 function confirm(call: Call, word: string, kind: SubscriptionKind, name: string | null): void {
+  call.client.session.subscriptionReport = "due";
   call.reply.unmuted((reply) => {
     reply.push(3);
     reply.bulkText(word);

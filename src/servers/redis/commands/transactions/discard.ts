@@ -3,6 +3,7 @@
  * @module
  */
 import { CommandError } from "../../../../state/keyspace/errors.ts";
+import { unwatchAll } from "../../connection/session.ts";
 import { command } from "../define.ts";
 
 export const discard = command({
@@ -17,7 +18,7 @@ export const discard = command({
   run: ({ client, reply }) => {
     if (client.session.transaction === null) throw new CommandError("ERR DISCARD without MULTI");
     client.session.transaction = null;
-    client.session.watches = [];
+    unwatchAll(client.session);
     client.refresh();
     reply.ok();
   },

@@ -3,6 +3,7 @@
  * @module
  */
 import { CommandError } from "../../../../state/keyspace/errors.ts";
+import { releaseExecWatches, unwatchAll } from "../../connection/session.ts";
 import { prepareExec } from "../../monitor/monitor.ts";
 import { command } from "../define.ts";
 
@@ -20,13 +21,20 @@ export const exec = command({
     const { transaction, watches } = session;
     if (transaction === null) throw new CommandError("ERR EXEC without MULTI");
     session.transaction = null;
-    session.watches = [];
+    if (transaction.aborted) unwatchAll(session);
+    else session.watches = [];
     client.refresh();
     if (transaction.aborted)
       throw new CommandError("EXECABORT Transaction discarded because of previous errors.");
     prepareExec(server, client, args);
-    if (client.submitExec(transaction, watches)) return;
-    Object.assign(session, { transaction, watches });
+    if (watches.length > 0) session.execWatches = watches;
+    try {
+      if (client.submitExec(transaction, watches)) return;
+    } catch (error) {
+      releaseExecWatches(session);
+      throw error;
+    }
+    Object.assign(session, { transaction, watches, execWatches: null });
     client.refresh();
   },
 });

@@ -2,6 +2,7 @@
  * UNWATCH. +OK.
  * @module
  */
+import { unwatchAll } from "../../connection/session.ts";
 import { command } from "../define.ts";
 
 export const unwatch = command({
@@ -14,7 +15,7 @@ export const unwatch = command({
   complexity: "O(watched keys)",
   when: "at-once",
   run: ({ client, reply }) => {
-    client.session.watches = [];
+    unwatchAll(client.session);
     reply.ok();
   },
 });

@@ -37,7 +37,8 @@ export const watch = command({
       if (name !== "" && known.names.has(name)) continue;
       session.watches.push(server.engine.watch(session.db, key));
       known.names.add(name);
-      known.bytes += key.length + name.length + nameOverheadBytes;
+      // Both the connection and the engine keep a table of the keys.
+      known.bytes += key.length + name.length + 2 * nameOverheadBytes;
     }
     reply.ok();
   },

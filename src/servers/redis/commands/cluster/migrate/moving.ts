@@ -111,7 +111,7 @@ export class KeyMover {
   /** Returns null if the key does not exist and the target needs no command. */
   private prepare(key: Buffer, again: boolean): Sent | null {
     const { server, db } = this;
-    const token = server.engine.watch(db, key);
+    const token = server.engine.watch(db, key, "record");
     const payload = readValue(server, dump, db, Args.of(key)) as Buffer | null;
     if (payload === null) return again ? { key, token, command: ["DEL", key] } : null;
     const expireAt = readValue(server, pexpiretime, db, Args.of(key)) as number;
