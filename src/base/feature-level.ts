@@ -10,6 +10,22 @@
 const featureLevels = {
   /** A JSONPath condition tests all matches of a path, instead of treating several as none. */
   "json-condition-any-match": 2,
+  /** In a JSONPath condition, `<=` and `>=` do not hold for equal arrays or objects. */
+  "json-containers-unordered": 2,
+  /** In a JSONPath, a negative index before the start of an array means its first element. */
+  "json-index-clamped": 2,
+  /** JSON arithmetic is exact for integers from 2^63 to 2^64 - 1, instead of using doubles. */
+  "json-unsigned-arithmetic": 2,
+  /** In a search command, the path `$name` means `$.name`, instead of the member "$name". */
+  "search-path-without-dot": 2,
+  /** The parts of a search reply can hold JSON nulls, and values with a separate text. */
+  "search-typed-values": 2,
+  /** In FT.AGGREGATE, SORTBY without MAX or LIMIT keeps ten rows. All groups must agree on it. */
+  "search-sort-keeps-ten": 2,
+  /** FT.CREATE accepts ASYNC and INDEXALL. */
+  "search-index-hints": 2,
+  /** FT.DROPINDEX spells its error for a missing index as FT.ALTER does. */
+  "search-drop-error": 2,
   /** The nonces of a backup part depend on its content. */
   "derived-part-nonces": 2,
   /** A JSONPath condition needs read permission in a script too. */

@@ -238,3 +238,30 @@ test("feature level: level 1 refuses new search options, before later errors", a
     expect(await client.send(line)).toBe("OK");
   }
 });
+
+test("feature level: JSON and search keep their earlier answers until the raise", async () => {
+  const node = await openTestNode(new MemoryDisk(), rareFlushes, notRaised);
+  onTestFinished(() => node.node.close());
+  const client = new SearchClient(node);
+  await client.setUp("FT.CREATE i ON JSON SCHEMA $t AS t TAG");
+  const cases = [
+    ["JSON.NUMINCRBY k big 1", "1.8446744073709552e19", "18446744073709551615"],
+    ["JSON.NUMINCRBY k big 2", "1.8446744073709552e19", "-ERR numeric overflow"],
+    ["JSON.NUMINCRBY k list[0] 9223372036854775808", "9.223372036854776e18", "9223372036854775815"],
+    ["JSON.GET k $.list[-2]", "[]", "[7]"],
+    ["JSON.GET k $[?(@>=$.list)]", "[[7]]", "[]"],
+    ["FT.SEARCH i @t:{x} NOCONTENT", [0], [1, "k"]],
+    ["FT.SEARCH i * RETURN 1 $.no", [1, "k", []], [1, "k", ["$.no", null]]],
+    ["FT.CREATE j ASYNC SCHEMA t TAG", expect.stringMatching(/ASYNC is not supported/), "OK"],
+    ["FT.DROPINDEX none", "-Unknown Index name", "-Unknown index name"],
+  ] as const;
+  for (const level of [1, 2]) {
+    if (level === 2) await raise(node);
+    for (const row of cases) {
+      await client.setUp(
+        `JSON.SET k $ '{"big":18446744073709551614,"list":[7],"t":"x","no":null}'`,
+      );
+      expect.soft(await client.send(row[0]), row[0]).toEqual(row[level]);
+    }
+  }
+});

@@ -19,7 +19,7 @@ const readMsDefault = 5000;
 /** The search parameters: the property that holds each one, and its range. */
 const searchParameters = {
   "search-bytes-max": { property: "searchBytesMax", min: 1 << 20, max: Number.MAX_SAFE_INTEGER },
-  "search-default-dialect": { property: "searchDialect", min: 1, max: 3 },
+  "search-default-dialect": { property: "searchDialect", min: 1, max: 4 },
   "search-timeout": { property: "searchTimeoutMs", min: 1, max: 10_000 },
   "search-timeout-max": { property: "searchTimeoutMsMax", min: 1, max: 10_000 },
 } as const;

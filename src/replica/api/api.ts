@@ -66,7 +66,7 @@ export interface NodeOptions extends BucketOptions {
   readonly searchTimeoutMax?: number;
   /** With `off`, the node builds no search index, and queries fail. Default: `on`. */
   readonly searchIndexing?: "on" | "off";
-  /** The dialect of a query without DIALECT, from 1 (the default) to 3. */
+  /** The dialect of a query without DIALECT, from 1 (the default) to 4. */
   readonly searchDefaultDialect?: number;
   /**
    * With `guarded` (the default), the node refuses writes while its clock differs from the last

@@ -216,7 +216,9 @@ test("vectors: a long scan lets other clients run, and its query sees their writ
     ["k2", "k3"],
     ["k2"],
   ]);
-  expect(await during("FT.DROPINDEX i")).toEqual(Array(2).fill("-i: no such index"));
+  expect(await during("FT.DROPINDEX i")).toEqual(
+    Array(2).fill(expect.stringMatching(/^-.* i: no such index$/)),
+  );
 });
 
 test("vectors: an overloaded node refuses queries, and a stopping one answers all", {

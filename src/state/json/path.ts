@@ -14,7 +14,12 @@ import { doubleText, quoted } from "./values.ts";
 
 export type Step =
   /** Members by their quoted canonical names, and elements by their indexes. */
-  | { readonly kind: "pick"; readonly picks: readonly (Buffer | number)[] }
+  | {
+      readonly kind: "pick";
+      readonly picks: readonly (Buffer | number)[];
+      /** If true, a negative index before the start means the first element. */
+      readonly clamps?: true;
+    }
   | { readonly kind: "slice"; readonly from: number; readonly to: number; readonly by: number }
   | { readonly kind: "all" }
   /** The value itself, and all values inside it. */
@@ -35,7 +40,15 @@ export type Operator = "==" | "!=" | "<" | "<=" | ">" | ">=";
 export type Test =
   | { readonly kind: "and" | "or"; readonly tests: readonly Test[] }
   | { readonly kind: "exists"; readonly operand: Operand }
-  | { readonly kind: Operator; readonly left: Operand; readonly right: Operand };
+  | Comparison;
+
+export interface Comparison {
+  readonly kind: Operator;
+  readonly left: Operand;
+  readonly right: Operand;
+  /** True if it never holds for arrays and objects. */
+  readonly needsScalars: boolean;
+}
 
 export interface JsonPath {
   /** The path with a leading `$`, one character per byte. Error replies show it. */
@@ -90,6 +103,7 @@ const unsupportedMatch =
 class PathParser {
   private readonly text: string;
   private readonly allowsSeveral: boolean;
+  private readonly features: Features;
   private at = 1;
   private depth = 0;
   private rootDepth = 0;
@@ -98,6 +112,7 @@ class PathParser {
   constructor(text: string, features: Features) {
     this.text = text;
     this.allowsSeveral = features.has("json-condition-any-match");
+    this.features = features;
   }
 
   path(): Step[] {
@@ -183,7 +198,9 @@ class PathParser {
     const picks: (Buffer | number)[] = [];
     do picks.push(this.string() ?? this.integer() ?? this.fail("a quoted name or an index"));
     while (this.takes(","));
-    return { kind: "pick", picks };
+    const isFromEnd = picks.some((pick) => typeof pick === "number" && pick < 0);
+    const clamps = isFromEnd && this.features.has("json-index-clamped");
+    return clamps ? { kind: "pick", picks, clamps } : { kind: "pick", picks };
   }
 
   /** A whole condition. `&&` binds more tightly than `||`. */
@@ -210,7 +227,9 @@ class PathParser {
     if (this.takes("=~")) throw new CommandError(unsupportedMatch);
     const kind = this.token(tokens.operator) as Operator | null;
     if (kind === null) return { kind: "exists", operand: left };
-    return { kind, left, right: this.operand() };
+    const needsScalars =
+      this.features.has("json-containers-unordered") && kind !== "==" && kind !== "!=";
+    return { kind, left, right: this.operand(), needsScalars };
   }
 
   private operand(): Operand {

@@ -8,7 +8,7 @@ import { type Budget, price } from "../keyspace/budget.ts";
 import { compareValues } from "./compare.ts";
 import { limitError, matchesMax } from "./limits.ts";
 import type { Member } from "./members.ts";
-import type { JsonPath, Operand, Operator, PathOperand, Step, Test } from "./path.ts";
+import type { Comparison, JsonPath, Operand, Operator, PathOperand, Step, Test } from "./path.ts";
 import {
   Children,
   countOf,
@@ -93,7 +93,7 @@ class Search {
     const step = steps[n];
     if (step.kind === "pick") {
       for (const pick of step.picks) {
-        const child = this.child(start, pick);
+        const child = this.child(start, pick, step.clamps);
         if (child !== null) this.walk(steps, n + 1, child, depth + 1, visit);
       }
     } else if (step.kind === "slice") {
@@ -108,13 +108,13 @@ class Search {
   }
 
   /** @param pick - A quoted name, or an index. A negative index counts from the end. */
-  private child(parent: number, pick: Buffer | number): Position | null {
+  private child(parent: number, pick: Buffer | number, clamps = false): Position | null {
     const { text, budget } = this;
     const children = new Children(text, parent, budget);
     if (typeof pick === "number") {
       if (text[parent] !== openArray) return null;
       const index = pick < 0 ? countOf(text, parent, budget) + pick : pick;
-      return index >= 0 && children.skip(index + 1) ? children : null;
+      return (index >= 0 || clamps) && children.skip(Math.max(0, index) + 1) ? children : null;
     }
     if (text[parent] !== openObject) return null;
     while (children.next()) {
@@ -147,14 +147,13 @@ class Search {
       this.release(test.operand, values);
       return values.length > 0;
     }
-    if (test.kind === "!=") return !this.anyPair(test.left, test.right, current, holds["=="]);
-    return this.anyPair(test.left, test.right, current, holds[test.kind]);
+    if (test.kind === "!=") return !this.anyPair(test, current, holds["=="]);
+    return this.anyPair(test, current, holds[test.kind]);
   }
 
   /** As in Redis, a comparison holds if it holds for any value on the left and any on the right. */
   private anyPair(
-    left: Operand,
-    right: Operand,
+    { left, right, needsScalars }: Comparison,
     current: Position,
     accepts: (order: number) => boolean,
   ): boolean {
@@ -169,6 +168,7 @@ class Search {
       for (const other of others) {
         // The price of a test covers a single pair.
         if (pairs > 1) budget.pay(price.visit);
+        if (needsScalars && opens(this.textOf(left)[one.start])) continue;
         const order = compareValues(this.textOf(left), one, this.textOf(right), other, budget);
         if (accepts(order)) return true;
       }

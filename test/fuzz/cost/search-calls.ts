@@ -147,6 +147,15 @@ function steps(): string[][] {
 export function* readLines(): Generator<Line> {
   for (const query of queries())
     for (const name of ["ft.search", "ft.explain"]) yield [name, "i", query, ...parameters];
+  for (const query of [
+    "*w*",
+    "common w1*",
+    repeated(["common"], 200).join("|"),
+    "@t:{*1*|*2*|*3*}",
+  ])
+    for (const scorer of ["bm25", "dismax"]) yield ["ft.search", "i", query, "scorer", scorer];
+  yield ["ft.search", "i", "@t:{$p} ".repeat(20), "params", "2", "p", "\\-".repeat(100_000)];
+  yield ["ft.aggregate", "i", "*", "load", ...aliased("w"), "groupby", "1", "@w", "dialect", "3"];
   for (const options of searchOptions) yield ["ft.search", "i", "common", ...options];
   for (const step of steps()) yield ["ft.aggregate", "i", "*", ...step, ...parameters];
   yield* hybridLines();

@@ -55,6 +55,7 @@ export function jsonCommands(c: Choices): Command[] {
       ["JSON.GET", "j", `$[?(${test})]`],
       ["JSON.DEL", "j", `$[?(${test})]`],
     ]),
+    ...lines("JSON.SET j $ [18446744073709551614]; JSON.NUMINCRBY j $[0] 1; JSON.DEL j $[-2]"),
     ...c.list(600, () => utf8(random.command(() => c.of(["j1", "j2"])))),
   ];
 }

@@ -211,3 +211,24 @@ test("groups: the part of another group can wait for a vector scan", async () =>
   const rows = await drain([cluster.at(1)], opened);
   expect(rows.map((row) => fieldsOf(row).d)).toEqual(["36", "49"]);
 });
+
+test("groups: JSON arrays and nulls keep their meaning between groups", async () => {
+  const cluster = await SearchCluster.open();
+  const { client: single } = await openSearchNode();
+  const create = "FT.CREATE i ON JSON SCHEMA $.n AS n NUMERIC";
+  const writes = [null, 100, 9, 20, 9, 100, 20, 9].map((n, key) => [
+    "JSON.SET",
+    `${key}`,
+    "$",
+    `{"n":${n}}`,
+  ]);
+  await cluster.at(0).setUp(create);
+  await Promise.all(writes.map((words) => cluster.route(words)));
+  await single.setUp(create, ...writes);
+  for (const line of [
+    "FT.AGGREGATE i * LOAD 1 n SORTBY 1 @n MAX 1 LIMIT 2 4 DIALECT 3",
+    "FT.AGGREGATE i * GROUPBY 1 @n REDUCE SUM 1 @n REDUCE TOLIST 1 @n SORTBY 1 @n DIALECT 3",
+    "FT.SEARCH i * SORTBY n RETURN 1 n LIMIT 0 1",
+  ])
+    expect(await cluster.at(1).send(line), line).toEqual(await single.send(line));
+});

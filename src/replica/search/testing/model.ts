@@ -111,7 +111,7 @@ export class RandomData {
     return this.pick<RandomQuery>([
       { text: word, matches: (d) => inTitle(d) || termsOf(d.body).includes(word) },
       { text: `@title:${word}`, matches: inTitle },
-      { text: `"${word} ${next}"`, matches: (d) => follows(d.title, 0) || follows(d.body, 0) },
+      { text: `"${word} ${next}"`, matches: (d) => follows(`${d.title ?? ""} ${d.body ?? ""}`, 0) },
       {
         text: `(@body:(${word} ${next})=>{$slop: 1; $inorder: true})`,
         matches: (d) => follows(d.body, 1),
@@ -139,7 +139,7 @@ export class RandomData {
       { text: "@tags:{bl*}", matches: hasTag((tag) => tag.startsWith("bl")) },
       { text: "ismissing(@tags)", matches: (d) => d.tags === undefined },
       { text: `@n:[(${low} ${high}]`, matches: (d) => Number(d.n) > low && Number(d.n) <= high },
-      { text: `@n!=${low}`, matches: (d) => d.n !== undefined && d.n !== low },
+      { text: `@n!=${low}`, matches: (d) => d.n !== low },
       { text: `@place:[${high} 0 250 km]`, matches: (d) => kilometres(d) <= 250 },
       {
         text: `@v:[VECTOR_RANGE ${high + 4} $q]`,

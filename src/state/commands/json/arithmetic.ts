@@ -1,8 +1,8 @@
 /**
  * JSON.NUMINCRBY, JSON.NUMMULTBY and JSON.NUMPOWBY key path number
  *
- * Reply: the new numbers, as JSON text in RESP2 and as an array in RESP3. Two signed 64-bit
- * integers give an integer, and all other operands give a double.
+ * Reply: the new numbers, as JSON text in RESP2 and as an array in RESP3. Two integers give an
+ * exact integer or an error, and all other operands give a double.
  * https://redis.io/docs/latest/commands/json.numincrby/
  * @module
  */
@@ -39,9 +39,21 @@ export function jsonNumberOf(text: Buffer, value: Range): JsonNumber {
   return integer !== null && fitsInt64(integer) ? integer : numberOf(text, value);
 }
 
+/** A bigint for any integer, which the canonical text limits to less than 2^64. */
+function exactNumberOf(text: Buffer, value: Range): JsonNumber {
+  return kindOf(text, value) === "integer" ? integerOf(text, value) : numberOf(text, value);
+}
+
 export function replyWithNumber(reply: Reply, value: JsonNumber): void {
-  if (typeof value === "bigint") reply.integer(value);
-  else reply.double(value);
+  if (typeof value !== "bigint") reply.double(value);
+  else if (fitsInt64(value)) reply.integer(value);
+  else reply.bigNumber(String(value));
+}
+
+/** As in Redis, signed operands overflow at 2^63. With an unsigned one, the limit is 2^64. */
+function overflows(result: bigint, left: JsonNumber, right: JsonNumber): boolean {
+  const isUnsigned = left >= 2n ** 63n || right >= 2n ** 63n;
+  return !fitsInt64(result) && !(isUnsigned && BigInt.asUintN(64, result) === result);
 }
 
 const textOf = (value: JsonNumber): string =>
@@ -53,7 +65,8 @@ function compute(operation: Operation, left: JsonNumber, right: JsonNumber, budg
   budget.pay(3 * jsonPrice.conversion);
   const areIntegers = typeof left === "bigint" && typeof right === "bigint";
   const integer = areIntegers ? operation.ofIntegers(left, right) : null;
-  if (integer !== null && !fitsInt64(integer)) throw new CommandError("ERR numeric overflow");
+  if (integer !== null && overflows(integer, left, right))
+    throw new CommandError("ERR numeric overflow");
   const result = integer ?? operation.ofDoubles(Number(left), Number(right), budget);
   if (!Number.isFinite(Number(result))) throw new CommandError("ERR result is not a number");
   return result;
@@ -83,14 +96,15 @@ const define = (
     run({ db }, parsed, reply) {
       const given = canonicalText(parsed.values[0], db.budget);
       if (!startsNumber(given[0])) throw new CommandError("ERR bad input number");
-      const operand = jsonNumberOf(given, wholeOf(given));
+      const read = db.has("json-unsigned-arithmetic") ? exactNumberOf : jsonNumberOf;
+      const operand = read(given, wholeOf(given));
       const edited = editMatches<JsonNumber>(db, parsed, {
         event: own.name,
         kinds: ["integer", "number"],
         // The grammatical error is part of Redis's reply.
         mismatch: "does not contains a number",
         edit(out, text, value) {
-          const result = compute(operation, jsonNumberOf(text, value), operand, out.budget);
+          const result = compute(operation, read(text, value), operand, out.budget);
           out.ascii(textOf(result));
           return result;
         },

@@ -45,15 +45,12 @@ function parseSort(reader: ArgumentReader): SortStep {
     else if (last === undefined) throw badArguments("SORTBY", "A direction must follow a property");
     else last.isDescending = word.toUpperCase() === "DESC";
   }
-  return { kind: "sort", keys, max: (reader.take("MAX") && reader.integer("MAX")) || Infinity };
+  return { kind: "sort", keys };
 }
 
 function parseStep(reader: ArgumentReader): Step {
   if (reader.take("GROUPBY")) return parseGroup(reader);
-  if (reader.take("SORTBY")) return parseSort(reader);
   if (reader.take("FILTER")) return { kind: "filter", expression: reader.text("FILTER") };
-  if (reader.take("LIMIT"))
-    return { kind: "limit", offset: reader.integer("LIMIT"), count: reader.integer("LIMIT") };
   if (reader.take("LOAD"))
     return { kind: "load", projections: reader.take("*") ? "all" : reader.projections("LOAD") };
   if (!reader.take("APPLY")) throw reader.unexpected(refusedOptions);
@@ -79,6 +76,11 @@ export class AggregateOptions {
   addsScores = false;
   /** Null without WITHCURSOR. */
   cursor: CursorOptions | null = null;
+  /**
+   * The position of the last SORTBY or LIMIT since GROUPBY, or -1. As in Redis, the two form one
+   * step in the place of the earlier one, which sorts first, and has the last LIMIT or MAX.
+   */
+  private arrangedAt = -1;
 
   /** @param parseOther - Reads an option of FT.HYBRID, or returns false if none comes next. */
   constructor(
@@ -99,15 +101,34 @@ export class AggregateOptions {
         idleMs: cursorIdleMsMax,
         ...parseCursorOptions(reader),
       };
+    else if (reader.take("SORTBY")) this.parseSort(reader);
+    else if (reader.take("LIMIT")) this.setLimit(reader.integer("LIMIT"), reader.integer("LIMIT"));
     else this.addStep(parseStep(reader));
   }
 
-  private addStep(step: Step): void {
+  private parseSort(reader: ArgumentReader): void {
+    const { steps, arrangedAt: at } = this;
+    const step = parseSort(reader);
+    const earlier = steps[at];
+    const joinsLimit = earlier?.kind === "limit" && steps[at - 1]?.kind !== "sort";
+    if (step.keys.length > 0) this.addStep(step, joinsLimit ? at : steps.length);
+    const max = reader.take("MAX") ? reader.integer("MAX") : 0;
+    if (max > 0) this.setLimit(joinsLimit ? earlier.offset : 0, max);
+  }
+
+  private setLimit(offset: number, count: number): void {
+    const { steps, arrangedAt: at } = this;
+    const step: Step = { kind: "limit", offset, count };
+    if (steps[at]?.kind === "limit") steps[at] = step;
+    else this.addStep(step, at < 0 ? steps.length : at + 1);
+  }
+
+  private addStep(step: Step, at = this.steps.length): void {
     const { steps } = this;
     if (steps.length === stepsMax) throw new CommandError(`ERR more than ${stepsMax} steps`);
     this.memory.add(bytesOfStep(step));
-    // Redis merges an adjacent LIMIT and SORTBY into one step, which sorts first.
-    const precedesLimit = step.kind === "sort" && steps.at(-1)?.kind === "limit";
-    steps.splice(precedesLimit ? -1 : steps.length, 0, step);
+    steps.splice(at, 0, step);
+    const last = steps.findLastIndex(({ kind }) => ["sort", "limit", "group"].includes(kind));
+    this.arrangedAt = steps[last]?.kind === "group" ? -1 : last;
   }
 }

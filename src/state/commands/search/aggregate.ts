@@ -59,12 +59,22 @@ function writePage(reply: Reply, { total, rows }: Pick<Page, "total" | "rows">):
   });
 }
 
-function pipelineOptions(call: SearchCall, { request, steps, addsScores }: AggregateOptions) {
+function pipelineOptions(
+  call: SearchCall,
+  { request, steps, addsScores, cursor }: AggregateOptions,
+) {
   // A cursor keeps this function, so it must not refer to the call and its connection's buffers.
   const { keyspace } = call.context;
   const random = (bound: number): number => keyspace.random(bound);
-  const allMatches = request.dialectIn(call) === 3;
-  return { steps, parameters: request.parameters, addsScores, allMatches, random };
+  const allMatches = request.dialectIn(call) >= 3;
+  return {
+    steps,
+    parameters: request.parameters,
+    addsScores,
+    allMatches,
+    random,
+    isPaged: cursor !== null,
+  };
 }
 
 /** Computes the next page of a cursor. The groups may first have to send its documents. */
@@ -145,14 +155,13 @@ export const ftAggregate = defineSearchCommand({
     answer(call, parsed, { handle, pipeline }, reply);
   },
   part(call, parsed, out) {
-    const { request, addsScores, cursor } = parsed;
+    const { request, addsScores } = parsed;
     if (writeFetched(call, request.index, out)) return;
     const view = call.open(request.handleIn(call));
     call.withinTimeout(request.timeoutMs, () => {
       const query = request.compile(call, view.schema);
       const results = new QueryResults(view, query, addsScores ? request.scorer : null);
-      const share = { knn: query.knn, isPaged: cursor !== null };
-      writeShare(results, { ...pipelineOptions(call, parsed), ...share }, out);
+      writeShare(results, { ...pipelineOptions(call, parsed), knn: query.knn }, out);
     });
   },
   merge(call, parsed, reply) {

@@ -22,8 +22,8 @@ import { parseFields } from "./field-syntax.ts";
 
 type Options = { -readonly [Key in keyof IndexDefinition]: IndexDefinition[Key] };
 
-/** The first two would make an index depend on the history of the node that builds it. */
-const refused = ["SKIPINITIALSCAN", "TEMPORARY", "INDEXALL", "ASYNC"];
+/** These would make an index depend on the history of the node that builds it. */
+const refused = ["SKIPINITIALSCAN", "TEMPORARY"];
 const stopWordsMax = 4096;
 
 function parseOption(reader: ArgumentReader, options: Options): void {
@@ -45,7 +45,10 @@ function parseOption(reader: ArgumentReader, options: Options): void {
   } else if (reader.take("STOPWORDS")) options.stopWords = reader.list("STOPWORDS", stopWordsMax);
   else if (reader.takeNew("LANGUAGE_FIELD", "search-languages"))
     options.languageField = reader.name("LANGUAGE_FIELD");
-  else throw reader.unexpected(refused);
+  // Every index lists all its documents, and is built in the background.
+  else if (reader.takeNew("INDEXALL", "search-index-hints")) {
+    if (reader.takeOneOf(["ENABLE", "DISABLE"]) === undefined) throw reader.unexpected();
+  } else if (!reader.takeNew("ASYNC", "search-index-hints")) throw reader.unexpected(refused);
 }
 
 function parseDefinition(reader: ArgumentReader): IndexDefinition {

@@ -21,6 +21,7 @@ import type { IndexView } from "../../search/query/index-view.ts";
 import { PartReader, PartWriter } from "../../search/query/parts.ts";
 import { IndexCatalog } from "../../search/schema/catalog.ts";
 import type { IndexDefinition } from "../../search/schema/definition.ts";
+import { quote } from "../../search/text/scanner.ts";
 import type { Args } from "../args.ts";
 import {
   type CommandContext,
@@ -34,6 +35,14 @@ import { ArgumentReader } from "./arguments.ts";
 export const unitsPerMs = 200_000;
 const argumentOverheadBytes = 64;
 
+/** Libraries look for the words of Redis 8.8 and Valkey, or for those of an earlier Redis. */
+export function indexNotFound(name: string, earlierWords = "Unknown index name"): CommandError {
+  return new CommandError(
+    `SEARCH_INDEX_NOT_FOUND Index not found: ${quote(name)}: ${earlierWords}`,
+  );
+}
+
+/** The same for a logged command. */
 export const unknownIndex = (): CommandError => new CommandError("Unknown index name");
 
 /** The conditions under which a group's leader computes its part of a command. */
@@ -141,7 +150,7 @@ export class SearchCall {
    * Finds an index by its name or alias, for a read.
    * @throws CommandError if it does not exist, or if the user may not read its keys.
    */
-  handleOf(nameOrAlias: string, missing = unknownIndex): IndexHandle {
+  handleOf(nameOrAlias: string, missing = () => indexNotFound(nameOrAlias)): IndexHandle {
     const name = this.catalog.resolve(nameOrAlias);
     if (name === undefined) throw missing();
     const handle = this.search.handleOf(name);

@@ -12,10 +12,14 @@ import { IndexCatalog } from "../../search/schema/catalog.ts";
 import { Args } from "../args.ts";
 import { type CommandSpec, defineCommand } from "../command.ts";
 import { keysFrom } from "../key-args.ts";
-import { defineSearchCommand, SearchCall } from "./define.ts";
+import { defineSearchCommand, SearchCall, unknownIndex } from "./define.ts";
 
-/** redis-om compares this text, which differs in case from that of the other commands. */
-const unknownIndexToDrop = (): CommandError => new CommandError("Unknown Index name");
+/** redis-om needs exactly one of these texts, and mem0 needs the first. */
+function unknownIndexToDrop({ context }: SearchCall): CommandError {
+  return context.keyspace.has("search-drop-error")
+    ? unknownIndex()
+    : new CommandError("Unknown Index name");
+}
 
 export const ftDropindex = defineSearchCommand({
   name: "ft.dropindex",
@@ -36,7 +40,7 @@ export const ftDropindex = defineSearchCommand({
   },
   run(call, index, reply) {
     const name = call.catalog.resolve(index);
-    if (name === undefined) throw unknownIndexToDrop();
+    if (name === undefined) throw unknownIndexToDrop(call);
     call.definitionToChange(name);
     call.catalog.drop(name);
     reply.ok();
@@ -58,7 +62,7 @@ export function checkForDeletion(found: (name: string) => void): CommandSpec {
     ...ftDropindex,
     run(context, { args, parsed: index }) {
       const call = new SearchCall(context, ftDropindex as CommandSpec, args, null);
-      const handle = call.handleOf(index, unknownIndexToDrop);
+      const handle = call.handleOf(index, () => unknownIndexToDrop(call));
       handle.open();
       found(handle.name);
     },

@@ -12,6 +12,8 @@ import {
   type StoredDocument,
   valueAt,
 } from "../../search/documents/document.ts";
+import { loadValue, returnedText } from "../../search/documents/loading.ts";
+import { valueOfCell } from "../../search/expressions/cells.ts";
 import { type Scalar, toText } from "../../search/expressions/values.ts";
 import { Highlighter } from "../../search/query/highlighter.ts";
 import type { QueryResults } from "../../search/query/results.ts";
@@ -47,7 +49,7 @@ export class HitLoader {
   /** With a highlighter, the TEXT field behind each name in the reply. */
   private readonly textFields = new Map<string, Field | undefined>();
 
-  /** @param allMatches - True in dialect 3. See `valueAt`. */
+  /** @param allMatches - True in dialects 3 and 4. */
   constructor(results: QueryResults, options: SearchOptions, allMatches: boolean) {
     const { schema, budget } = results.view;
     this.results = results;
@@ -88,7 +90,13 @@ export class HitLoader {
     const payload = flags.has("WITHPAYLOADS") ? this.payloadOf(doc) : null;
     const sortKey = flags.has("WITHSORTKEYS") ? order && results.sortKeyOf(order.name, doc) : null;
     const attributes = flags.has("NOCONTENT") ? [] : this.contentOf(doc);
-    return [key, results.scoreOf(doc), payload, sortKey, this.highlighted(attributes)];
+    return [
+      key,
+      results.scoreOf(doc),
+      payload,
+      valueOfCell(sortKey) as Scalar,
+      this.highlighted(attributes),
+    ];
   }
 
   private highlighted(attributes: Attribute[]): Attribute[] {
@@ -96,7 +104,10 @@ export class HitLoader {
     if (highlighter === null) return attributes;
     return attributes.map(([name, value]) => {
       const field = this.textFields.get(name.toString("latin1", 0, searchLimits.nameBytesMax + 1));
-      return [name, field === undefined ? value : highlighter.format(field, value)];
+      return [
+        name,
+        field === undefined || value === null ? value : highlighter.format(field, value),
+      ];
     });
   }
 
@@ -117,16 +128,22 @@ export class HitLoader {
   private attributesOf(document: StoredDocument, distances: readonly (number | null)[]) {
     const { outputs, allMatches } = this;
     const { budget, schema } = this.results.view;
-    const attributes = outputs.flatMap(({ label, location }, n): Attribute[] => {
-      const distance = distances[n] === null ? null : Buffer.from(toText(distances[n]));
-      const value = location === null ? distance : valueAt(document, location, budget, allMatches);
-      return value === null ? [] : [[label, value]];
+    const showsNull = schema.features.has("search-typed-values");
+    // Without RETURN, the fields of a hash appear as they are stored.
+    const isConverted = this.options.returned !== null || schema.definition.keyType === "JSON";
+    const attributes = outputs.flatMap(({ name, label, location }, n): Attribute[] => {
+      if (distances[n] !== null) return [[label, Buffer.from(toText(distances[n]))]];
+      const field = isConverted ? schema.field(name) : undefined;
+      const loaded = location && loadValue(document, { location, field, allMatches }, budget);
+      if (loaded === null || (loaded.text === null && !showsNull)) return [];
+      return [[label, returnedText(loaded, budget)]];
     });
     if (this.options.returned !== null) return attributes;
     const all = allAttributes(document, budget, allMatches);
     const hidden = [
       ...attributes.map(([name]) => name),
       schema.payloadLocation,
+      schema.scoreLocation,
       schema.languageLocation,
     ];
     budget.pay(all.length * hidden.length * price.comparison);
@@ -149,7 +166,8 @@ function writeHit(reply: Reply, hit: Hit, { flags }: SearchOptions): void {
     reply.map(attributes.length);
     for (const [name, value] of attributes) {
       reply.bulk(name);
-      reply.bulk(value);
+      if (value === null) reply.nil();
+      else reply.bulk(value);
     }
   };
   const parts: [string, () => void][] = [["id", () => reply.bulk(key)]];

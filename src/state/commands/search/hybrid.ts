@@ -62,7 +62,7 @@ function runQueries(call: SearchCall, options: HybridOptions, view: IndexView) {
   // This query comes first, because the command is repeated if it has to wait for a scan.
   const near = new QueryResults(view, { ...vector, filter }, null);
   const nearest = near.first(options.vectorWindow, { name: internalName, isDescending: false });
-  const found = new QueryResults(view, text, request.scorer);
+  const found = new QueryResults(view, text, { ...request.scorer, ignoresFilters: true });
   const best = found.first(options.window, null);
   view.budget.hold((best.length + nearest.length) * candidateBytes);
   return {

@@ -7,7 +7,7 @@ import type { Reply } from "../../../resp/reply.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import type { IndexHandle } from "../../search/api.ts";
 import { parseQuery, slopOf } from "../../search/query/parser.ts";
-import { defaultScorer, type Scorer, scorers } from "../../search/query/scoring.ts";
+import { defaultScorer, type Scorer, scorers, tanhScorer } from "../../search/query/scorers.ts";
 import {
   combine,
   type Query,
@@ -20,16 +20,34 @@ import type { Schema } from "../../search/schema/schema.ts";
 import type { Language } from "../../search/text/languages.ts";
 import { quote, unsupported } from "../../search/text/scanner.ts";
 import { type ArgumentReader, badArguments } from "./arguments.ts";
-import type { SearchCall } from "./define.ts";
+import { indexNotFound, type SearchCall } from "./define.ts";
 
-const dialectMax = 3;
+const dialectMax = 4;
 const listMax = 100_000;
 
 /** Options of Redis that this server refuses. */
-export const refusedOptions = [
-  ...["EXPLAINSCORE", "EXPANDER", "PAYLOAD", "WITHSCHEMA"],
-  ...["WITHOUTCOUNT", "FORMAT"],
+export const refusedOptions = ["EXPLAINSCORE", "WITHSCHEMA"];
+
+/** With these options, Redis and Valkey may skip work. Here, every answer is complete anyway. */
+const hints = [
+  "WITHCOUNT",
+  "WITHOUTCOUNT",
+  "ALLSHARDS",
+  "SOMESHARDS",
+  "CONSISTENT",
+  "INCONSISTENT",
 ];
+
+/** Reads an option that cannot change a result. @returns false if none comes next. */
+function skipHint(reader: ArgumentReader): boolean {
+  const { keyword } = reader;
+  if (hints.includes(keyword)) return reader.take(keyword);
+  if (!["PAYLOAD", "FORMAT", "EXPANDER"].includes(keyword) || !reader.take(keyword)) return false;
+  // Only the scorer HAMMING would read the payload.
+  const option = `${keyword} ${quote(reader.text(keyword))}`;
+  if (/^(PAYLOAD |FORMAT STRING$|EXPANDER (DEFAULT|SBSTEM)$)/i.test(option)) return true;
+  throw unsupported(option);
+}
 
 export const escapeName = (name: string): string => name.replace(/[^\w\x80-\xff]/g, "\\$&");
 
@@ -39,7 +57,8 @@ export class QueryRequest {
   /** Null unless the command has TIMEOUT. */
   timeoutMs: number | null = null;
   dialect: number | null = null;
-  scorer: Scorer = defaultScorer;
+  private namedScorer: Scorer = defaultScorer;
+  private tanhFactor: number | undefined;
   private readonly text: string;
   private language: Language | null = null;
   private isVerbatim = false;
@@ -63,7 +82,7 @@ export class QueryRequest {
     if (reader.take("PARAMS")) this.parseParameters(reader);
     else if (reader.take("DIALECT")) this.dialect = parseDialect(reader);
     else if (reader.take("TIMEOUT")) this.timeoutMs = reader.number("TIMEOUT", 0, Infinity);
-    else if (reader.take("SCORER")) this.scorer = parseScorer(reader);
+    else if (reader.take("SCORER")) this.namedScorer = parseScorer(reader);
     else if (reader.take("VERBATIM")) this.isVerbatim = true;
     else if (reader.take("NOSTOPWORDS")) this.keepsStopWords = true;
     else if (reader.take("SLOP")) this.slop = slopOf(reader.integer("SLOP", -1));
@@ -72,8 +91,9 @@ export class QueryRequest {
     else if (reader.take("INKEYS")) this.inKeys = reader.list("INKEYS", listMax, Infinity);
     else if (reader.take("INFIELDS"))
       this.inFields = reader.list("INFIELDS", searchLimits.fieldsMax);
-    // The total is always exact.
-    else return reader.take("WITHCOUNT");
+    else if (reader.take("BM25STD_TANH_FACTOR"))
+      this.tanhFactor = reader.integer("BM25STD_TANH_FACTOR", 1, 10_000);
+    else return skipHint(reader);
     return true;
   }
 
@@ -100,7 +120,12 @@ export class QueryRequest {
 
   /** @throws CommandError if the index does not exist, or if the user may not read its keys. */
   handleIn(call: SearchCall): IndexHandle {
-    return call.handleOf(this.index, () => new CommandError(`${quote(this.index)}: no such index`));
+    return call.handleOf(this.index, () => indexNotFound(this.index, "no such index"));
+  }
+
+  get scorer(): Scorer {
+    const { namedScorer } = this;
+    return namedScorer === scorers.get("BM25STD.TANH") ? tanhScorer(this.tanhFactor) : namedScorer;
   }
 
   dialectIn(call: SearchCall): number {
@@ -117,7 +142,8 @@ export class QueryRequest {
       language: this.language ?? schema.language,
       isVerbatim,
       keepsStopWords,
-      inFields,
+      inFields: inFields?.length === 0 ? null : inFields,
+      isDialectImplied: this.dialect === null,
       memory: new CompiledMemory(),
     };
     const { filter, knn } = parseQuery(source, schema, options, budget);

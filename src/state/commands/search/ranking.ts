@@ -9,7 +9,7 @@
  */
 import type { Reply } from "../../../resp/reply.ts";
 import { price } from "../../keyspace/budget.ts";
-import { compareSortKeys, type Scalar } from "../../search/expressions/values.ts";
+import { type Cell, compareCells } from "../../search/expressions/cells.ts";
 import type { PartWriter } from "../../search/query/parts.ts";
 import type { QueryResults } from "../../search/query/results.ts";
 import type { Query } from "../../search/query/syntax-tree.ts";
@@ -21,7 +21,7 @@ import type { SearchOptions } from "./search-syntax.ts";
 /** The first value of a part. Each result then has a `Rank`, and a `Hit` or null. */
 type Header = readonly [group: number, total: number, k: number | null];
 /** The key is that of SORTBY, or else the score. The distance is 0 without KNN. */
-type Rank = readonly [key: Scalar, distance: number];
+type Rank = readonly [key: Cell, distance: number];
 /** The positions of the results that a group must load. */
 type Window = readonly [group: number, start: number, end: number];
 
@@ -63,7 +63,7 @@ export function writeRanking(
     return { knn: query.knn, results: found, docs: found.first(count && needed, order) };
   });
   call.withinTimeout(request.timeoutMs, () => {
-    const hits = new HitLoader(results, options, request.dialectIn(call) === 3);
+    const hits = new HitLoader(results, options, request.dialectIn(call) >= 3);
     const [start, end] = windowOf(call, docs.length, count);
     hits.prefetch(docs.slice(start, end));
     out.write([call.search.groups.own, results.docs.length, knn?.k ?? null] satisfies Header);
@@ -81,7 +81,7 @@ function pageOf(call: SearchCall, options: SearchOptions, parts: readonly Buffer
   const { budget } = call.context.keyspace;
   const byDistance: Comparator<Ranked> = (one, other) => one.rank[1] - other.rank[1] || 0;
   const compare: Comparator<Ranked> = (one, other) =>
-    compareSortKeys(one.rank[0], other.rank[0], order?.isDescending ?? true, budget) ||
+    compareCells(one.rank[0], other.rank[0], order?.isDescending ?? true, budget) ||
     (order === null ? byDistance(one, other) : 0) ||
     one.group - other.group ||
     one.position - other.position;

@@ -39,7 +39,7 @@ export const ftSearch = defineSearchCommand({
     });
     // Loading the documents of the page has a time limit of its own.
     call.withinTimeout(request.timeoutMs, () => {
-      const hits = new HitLoader(results, options, request.dialectIn(call) === 3);
+      const hits = new HitLoader(results, options, request.dialectIn(call) >= 3);
       hits.prefetch(page);
       replyWithHits(reply, options, { total: results.docs.length, page }, (doc) => hits.load(doc));
     });

@@ -114,7 +114,7 @@ export class RandomJson {
     const findOne = (origin: Place, pick: string | number): Place | undefined =>
       typeof pick === "string"
         ? childrenOf(origin).find(({ key }) => key === pick)
-        : elementsOf(origin).at(pick);
+        : elementsOf(origin).at(Math.max(pick, -elementsOf(origin).length));
     return {
       text: `[${texts.join(this.of([",", " , "]))}]`,
       find: (origin) => picks.flatMap((pick) => findOne(origin, pick) ?? []),
@@ -159,6 +159,7 @@ export class RandomJson {
         const others = right.read(...places);
         const holds = left
           .read(...places)
+          .filter((one) => n < 2 || one === null || typeof one !== "object")
           .flatMap((one) => others.map((other) => orderOf(one, other)))
           .some((by) => [by === 0, by === 0, by < 0, by <= 0, by > 0, by >= 0][n]);
         return operators[n] === "!=" ? !holds : holds;

@@ -3,13 +3,15 @@
  * for each element.
  * @module
  */
+
 import { type Budget, price } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
-import { elementsOf, type Scalar, type Value } from "../expressions/values.ts";
+import { type Cell, cellOf, cellsIn, identityOf } from "../expressions/cells.ts";
+import type { Scalar } from "../expressions/values.ts";
 import { quote } from "../text/scanner.ts";
 import { type Accumulator, type ReducerContext, reducerNamed } from "./reducers.ts";
 import type { PartialGroup, RowSource } from "./row-source.ts";
-import { type Column, noDocument, type Row, RowLayout, valueIn } from "./rows.ts";
+import { type Column, cellIn, noDocument, type Row, RowLayout } from "./rows.ts";
 import type { GroupStep } from "./steps.ts";
 import { ValueTable } from "./value-table.ts";
 
@@ -21,15 +23,15 @@ const reduceUnits = 12;
 const keyPartBytes = 24;
 
 /** The Cartesian product of the values' elements. An empty list counts as a missing value. */
-function keysOf(values: readonly Value[], budget: Budget): Scalar[][] {
-  const count = values.reduce<number>((all, value) => all * (elementsOf(value).length || 1), 1);
+function keysOf(values: readonly Cell[], budget: Budget): Cell[][] {
+  const count = values.reduce<number>((all, value) => all * (cellsIn(value).length || 1), 1);
   if (count > 1) {
     budget.pay(count * values.length);
     budget.holdBriefly(count * (accumulatorBytes + values.length * keyPartBytes));
   }
-  let keys: Scalar[][] = [[]];
+  let keys: Cell[][] = [[]];
   for (const value of values) {
-    const elements = elementsOf(value);
+    const elements = cellsIn(value);
     if (elements.length <= 1) for (const key of keys) key.push(elements[0] ?? null);
     else {
       budget.pay(keys.length * elements.length * (price.kept + values.length));
@@ -45,7 +47,7 @@ export class Grouping {
   private readonly budget: Budget;
   private readonly ids: ValueTable;
   /** In the order in which the groups first appear. */
-  private readonly groups: { key: readonly Scalar[]; accumulators: Accumulator[] }[] = [];
+  private readonly groups: { key: readonly Cell[]; accumulators: Accumulator[] }[] = [];
   private readonly columns: readonly Column[];
   private readonly reducers: readonly (() => Accumulator)[];
 
@@ -70,9 +72,9 @@ export class Grouping {
     }
   }
 
-  private accumulatorsOf(key: readonly Scalar[]): Accumulator[] {
+  private accumulatorsOf(key: readonly Cell[]): Accumulator[] {
     const { budget, groups, reducers } = this;
-    const id = this.ids.idOf(key);
+    const id = this.ids.idOf(key.map(identityOf) as Scalar[]);
     if (id === groups.length) {
       budget.pay(reducers.length * accumulatorUnits);
       budget.hold((reducers.length + 1) * accumulatorBytes + key.length * keyPartBytes);
@@ -84,7 +86,7 @@ export class Grouping {
 
   add(rows: Iterable<Row>): void {
     for (const row of rows) {
-      const values = this.columns.map((column) => valueIn(row, column));
+      const values = this.columns.map((column) => cellIn(row, column));
       for (const key of keysOf(values, this.budget))
         for (const accumulator of this.accumulatorsOf(key)) accumulator.add(row);
     }
@@ -93,7 +95,7 @@ export class Grouping {
   /** Adds the rows that another instance has seen, from its `partialGroups`. */
   merge(partialGroups: Iterable<PartialGroup>): void {
     for (const [key, ...states] of partialGroups)
-      for (const [n, accumulator] of this.accumulatorsOf(key as Scalar[]).entries())
+      for (const [n, accumulator] of this.accumulatorsOf(key).entries())
         accumulator.merge(states[n]);
   }
 
@@ -105,7 +107,10 @@ export class Grouping {
   /** Returns one row per group. */
   results(): Row[] {
     return this.groups.map(({ key, accumulators }) => {
-      return { doc: noDocument, values: [...key, ...accumulators.map((each) => each.result())] };
+      return {
+        doc: noDocument,
+        values: [...key, ...accumulators.map((each) => each.result())].map(cellOf),
+      };
     });
   }
 }

@@ -4,23 +4,17 @@
  * document only when it returns it.
  * @module
  */
+
 import { price } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
+import { type Cell, cellOf, compareCells, operandOf, valueOfCell } from "../expressions/cells.ts";
 import { compileExpression } from "../expressions/expression.ts";
-import {
-  bytesOfValue,
-  compareSortKeys,
-  isList,
-  isTrue,
-  payForValue,
-  type Value,
-} from "../expressions/values.ts";
-import { sortKeyOf } from "../query/index-view.ts";
+import { bytesOfValue, isList, isTrue, payForValue, type Value } from "../expressions/values.ts";
 import { type Comparator, TopK } from "../structures/top-k.ts";
 import type { Parameters } from "../text/scanner.ts";
 import { Grouping } from "./grouping.ts";
 import type { Attribute, PartialGroup, RowSource } from "./row-source.ts";
-import { type Column, noDocument, type Row, RowLayout, valueIn } from "./rows.ts";
+import { type Column, cellIn, noDocument, type Row, RowLayout } from "./rows.ts";
 import type { GroupStep, SortStep, Step, StreamingStep } from "./steps.ts";
 
 export interface PipelineOptions {
@@ -28,6 +22,8 @@ export interface PipelineOptions {
   readonly parameters: Parameters;
   /** ADDSCORES: rows have the property `__score`. */
   readonly addsScores: boolean;
+  /** True for a cursor, for which SORTBY keeps all rows by default. */
+  readonly isPaged?: boolean;
   /** Returns an integer in [0, bound). */
   readonly random: (bound: number) => number;
 }
@@ -191,37 +187,35 @@ export class Pipeline {
   }
 
   /** @param next - If it is a LIMIT, only the rows up to its end are kept. */
-  private sort({ keys, max }: SortStep, next: Step | undefined): void {
+  private sort({ keys }: SortStep, next: Step | undefined): void {
     const { source } = this;
     const { budget } = source;
     const columns = keys.map(({ name }) => this.layout.use(name));
+    const endsDescending = keys.at(-1)?.isDescending === true;
     const compare: Comparator<{ row: Row; values: Value[] }> = (one, other) => {
       for (const [n, { isDescending }] of keys.entries()) {
-        const order = compareSortKeys(one.values[n], other.values[n], isDescending, budget);
+        const order = compareCells(one.values[n], other.values[n], isDescending, budget);
         if (order !== 0) return order;
         budget.pay(price.comparison);
       }
-      return one.row.doc === noDocument ? 0 : source.compare(one.row.doc, other.row.doc);
+      return one.row.doc === noDocument
+        ? 0
+        : source.compare(one.row.doc, other.row.doc, endsDescending);
     };
-    const needed = next?.kind === "limit" ? next.offset + next.count : Infinity;
-    const best = new TopK(Math.min(max, needed), compare, budget);
+    const keepsTen = !this.options.isPaged && source.schema.features.has("search-sort-keeps-ten");
+    const byDefault = keepsTen ? 10 : Infinity;
+    const needed = next?.kind === "limit" ? next.offset + next.count : byDefault;
+    const best = new TopK(needed, compare, budget);
     let total = 0;
     for (const row of this.allRows()) {
       budget.pay(columns.length * price.visit);
-      const values = columns.map((column) => this.sortKeyOf(row, column));
+      const values = columns.map((column) => cellIn(row, column));
       const bytes = 2 * rowBytes + slotBytes * (row.values.length + values.length);
-      if (total++ < Math.min(max, needed)) budget.hold(bytes);
+      if (total++ < needed) budget.hold(bytes);
       best.add({ row, values });
     }
     const rows = best.sorted().map(({ row }) => row);
     this.restart(rows, total + this.omitted);
-  }
-
-  private sortKeyOf(row: Row, column: Column): Value {
-    const value = valueIn(row, column);
-    const { field } = column;
-    if (field === undefined || isList(value)) return value;
-    return sortKeyOf(field, value, this.source.budget);
   }
 
   private addStreaming(step: StreamingStep): void {
@@ -240,7 +234,7 @@ export class Pipeline {
     } else if (step.kind === "filter") {
       const evaluate = this.compile(step.expression);
       this.total = null;
-      operators.push((row) => (isTrue(evaluate(row)) ? "keep" : "drop"));
+      operators.push((row) => (isTrue(valueOfCell(evaluate(row))) ? "keep" : "drop"));
     } else {
       const evaluate = this.compile(step.expression);
       const { slot } = layout.define(step.alias);
@@ -251,13 +245,19 @@ export class Pipeline {
     }
   }
 
-  private compile(text: string): (row: Row) => Value {
+  private compile(text: string): (row: Row) => Cell {
     const { source, layout, options } = this;
-    const { properties, evaluate } = compileExpression(text, options.parameters, source.budget);
+    const { properties, isProperty, evaluate } = compileExpression(
+      text,
+      options.parameters,
+      source.budget,
+    );
     const columns = new Map(properties.values().map((name) => [name, layout.use(name)]));
+    const [first] = columns.values();
+    if (isProperty) return (row) => cellIn(row, first);
     return (row) => {
-      const get = (name: string): Value => valueIn(row, columns.get(name) as Column);
-      return evaluate({ budget: source.budget, get });
+      const get = (name: string) => operandOf(cellIn(row, columns.get(name) as Column));
+      return cellOf(evaluate({ budget: source.budget, get }));
     };
   }
 }

@@ -1,11 +1,13 @@
 /**
  * The functions of REDUCE. Each one folds the rows of a group into one value. They skip missing
- * values, and treat each element of a list as a value of its own. COUNT_DISTINCTISH and QUANTILE
- * are exact, whereas Redis estimates them.
+ * values, and most treat each element of a list as a value of its own. COUNT_DISTINCTISH and
+ * QUANTILE are exact, whereas Redis estimates them.
  * @module
  */
+
 import { type Budget, price, sortingUnits } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
+import { type Cell, cellsIn, identityOf, shownValue, valueOfCell } from "../expressions/cells.ts";
 import {
   compareSortKeys,
   elementsOf,
@@ -16,7 +18,7 @@ import {
 } from "../expressions/values.ts";
 import { parseNumber } from "../text/numbers.ts";
 import { unsupported } from "../text/scanner.ts";
-import { type Row, type RowLayout, valueIn } from "./rows.ts";
+import { cellIn, type Row, type RowLayout } from "./rows.ts";
 import type { ValueTable } from "./value-table.ts";
 
 /** The state of one reducer for one group. */
@@ -57,7 +59,8 @@ export const propertyName = (text: string): string => text.replace(/^@/, "");
 /** A reducer of the values of its first argument. @param count - The number of its arguments. */
 function ofValues(
   count: number,
-  create: (args: readonly string[], context: ReducerContext) => () => Fold<Scalar>,
+  create: (args: readonly string[], context: ReducerContext) => () => Fold<Cell>,
+  split = cellsIn,
 ): Reducer {
   return (args, context) => {
     if (args.length !== count) throw badArguments();
@@ -67,9 +70,9 @@ function ofValues(
       context.budget.hold(foldBytes);
       const { add, result, state, merge } = createFold();
       const addRow = (row: Row): void => {
-        const value = valueIn(row, column);
+        const value = cellIn(row, column);
         payForValue(context.budget, value);
-        for (const element of elementsOf(value)) if (element !== null) add(element);
+        for (const element of split(value)) if (valueOfCell(element) !== null) add(element);
       };
       return { add: addRow, result, state, merge };
     };
@@ -85,8 +88,8 @@ class Statistics {
   mean = 0;
   squares = 0;
 
-  readonly add = (value: Scalar): void => {
-    const number = numberOrNaN(value);
+  readonly add = (value: Cell): void => {
+    const number = numberOrNaN(valueOfCell(value));
     if (Number.isNaN(number)) return;
     const difference = number - this.mean;
     this.count++;
@@ -128,23 +131,33 @@ function statistic(read: (statistics: Statistics) => number): Reducer {
 }
 
 /** The state and the merge of a reducer that keeps all its values. */
-function keeping(values: readonly Scalar[], add: (value: Scalar) => void) {
+function keeping(values: readonly Cell[], add: (value: Cell) => void) {
   const merge = (state: readonly Value[]): void => {
-    for (const value of state) add(value as Scalar);
+    for (const value of state) add(value);
   };
   return { add, state: () => values, merge };
 }
 
-function distinct(finish: (values: Scalar[]) => Value): Reducer {
-  return ofValues(1, (_, context) => () => {
-    const scope = context.newScope();
-    const values: Scalar[] = [];
-    const add = (value: Scalar): void => {
-      if (context.seen.add([scope, value])) values.push(value);
-    };
-    return { ...keeping(values, add), result: () => finish(values) };
-  });
+function distinct(finish: (values: Cell[]) => Value, split = cellsIn): Reducer {
+  return ofValues(
+    1,
+    (_, context) => () => {
+      const scope = context.newScope();
+      const values: Cell[] = [];
+      const add = (value: Cell): void => {
+        if (context.seen.add([scope, ...elementsOf(identityOf(value))])) values.push(value);
+      };
+      return { ...keeping(values, add), result: () => finish(values) };
+    },
+    split,
+  );
 }
+
+/** A list counts as one value. */
+const countDistinct = distinct(
+  (values) => values.length,
+  (cell) => [cell],
+);
 
 /** The nearest-rank method. */
 const quantile = ofValues(2, (args, { budget }) => {
@@ -158,9 +171,9 @@ const quantile = ofValues(2, (args, { budget }) => {
       const sorted = Float64Array.from(numbers.filter((number) => !Number.isNaN(number))).sort();
       return sorted[Math.max(0, Math.ceil(fraction * sorted.length) - 1)] ?? Number.NaN;
     };
-    const add = (value: Scalar): void => {
+    const add = (value: Cell): void => {
       budget.hold(keptBytes);
-      numbers.push(numberOrNaN(value));
+      numbers.push(numberOrNaN(valueOfCell(value)));
     };
     return { ...keeping(numbers, add), result };
   };
@@ -174,10 +187,10 @@ const randomSample = ofValues(2, (args, { random, budget }) => {
   return () => {
     let sample: Scalar[] = [];
     let count = 0;
-    const add = (value: Scalar): void => {
+    const add = (value: Cell): void => {
       const at = count < size ? count : random(count + 1);
       if (count < size) budget.hold(keptBytes);
-      if (at < size) sample[at] = value;
+      if (at < size) sample[at] = shownValue(value) as Scalar;
       count++;
     };
     // Each draw comes from a side in proportion to the number of values that it has left.
@@ -220,8 +233,8 @@ const firstValue: Reducer = (args, { layout, budget }) => {
     const isBetter = (key: Value): boolean =>
       best === null || compareSortKeys(key, best.key, isDescending, budget) < 0;
     const add = (row: Row): void => {
-      const key = sortColumn === null ? null : valueIn(row, sortColumn);
-      if (isBetter(key)) best = { key, value: () => valueIn(row, column) };
+      const key = sortColumn === null ? null : valueOfCell(cellIn(row, sortColumn));
+      if (isBetter(key)) best = { key, value: () => cellIn(row, column) };
     };
     const merge = ([key, value]: readonly Value[]): void => {
       if (isBetter(key)) best = { key, value: () => value };
@@ -234,10 +247,10 @@ const firstValue: Reducer = (args, { layout, budget }) => {
 const reducers: ReadonlyMap<string, Reducer> = new Map(
   Object.entries({
     COUNT: count,
-    COUNT_DISTINCT: distinct((values) => values.length),
-    COUNT_DISTINCTISH: distinct((values) => values.length),
-    TOLIST: distinct((values) => values),
-    SUM: statistic(({ sum }) => sum),
+    COUNT_DISTINCT: countDistinct,
+    COUNT_DISTINCTISH: countDistinct,
+    TOLIST: distinct((values) => values.map(shownValue) as Scalar[]),
+    SUM: statistic(({ sum, count }) => (count === 0 ? Number.NaN : sum)),
     MIN: statistic(({ min }) => min),
     MAX: statistic(({ max }) => max),
     AVG: statistic(({ sum, count }) => sum / count),

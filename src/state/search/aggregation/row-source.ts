@@ -3,13 +3,16 @@
  * a cluster (gathered-rows.ts).
  * @module
  */
+
 import type { Budget } from "../../keyspace/budget.ts";
 import type { HashSecret } from "../../keyspace/pages/hash.ts";
-import { allAttributes, scalarAt, valueAt } from "../documents/document.ts";
+import { allAttributes } from "../documents/document.ts";
+import { type Loaded, loadValue } from "../documents/loading.ts";
+import { type Cell, labeled, nullCell, shownValue } from "../expressions/cells.ts";
 import type { Value } from "../expressions/values.ts";
 import { type IndexView, textOf } from "../query/index-view.ts";
 import type { QueryResults } from "../query/results.ts";
-import type { Field, Schema } from "../schema/schema.ts";
+import { type Field, hasFlag, type Schema } from "../schema/schema.ts";
 
 /**
  * Names a value that each document provides. `field:` is the indexed value of a field, `stored:` is
@@ -17,7 +20,7 @@ import type { Field, Schema } from "../schema/schema.ts";
  */
 export type Attribute = "key" | "score" | "all" | `${"distance" | "field" | "stored"}:${string}`;
 
-export type Loader = (doc: number) => Value;
+export type Loader = (doc: number) => Cell;
 
 /** The key of a group of GROUPBY, and the state of each reducer after some of its rows. */
 export type PartialGroup = readonly [key: readonly Value[], ...states: (readonly Value[])[]];
@@ -29,6 +32,8 @@ export interface RowSource {
   readonly schema: Schema;
   /** The budget of the current read. */
   readonly budget: Budget;
+  /** True if JSON values are read from the documents with all their matches. */
+  readonly allMatches?: boolean;
   /** Keys the hash tables. */
   readonly secret: HashSecret;
   readonly distanceNames: readonly string[];
@@ -47,8 +52,8 @@ export interface RowSource {
    * @param upcoming - This document, and those that the pipeline will ask for next.
    */
   exists(doc: number, upcoming: () => Iterable<number>): boolean;
-  /** Breaks ties. */
-  compare(one: number, other: number): number;
+  /** Breaks ties. @param isDescending - The direction of the last key of SORTBY. */
+  compare(one: number, other: number, isDescending: boolean): number;
   /** Announces documents whose stored values will be loaded. */
   prefetch(docs: Iterable<number>): void;
 }
@@ -59,9 +64,24 @@ function partsOf(attribute: Attribute): [kind: string, name: string] {
   return [kind, attribute.slice(kind.length + 1)];
 }
 
+function cellOfLoaded({ value, text, isArray }: Loaded): Cell {
+  const scalar = typeof value === "number" ? value : textOf(value);
+  const isLarge = typeof value === "number" && Math.abs(value) >= 2 ** 53;
+  const isLargeInteger = isLarge && /^-?\d+$/.test(textOf(text) as string);
+  return isArray || isLargeInteger ? labeled(scalar, textOf(text)) : (scalar ?? nullCell);
+}
+
+/** True if a field shows all its JSON matches without LOAD, which only its document can provide. */
+export function showsMatches(field: Field, allMatches: boolean): boolean {
+  const { location } = field;
+  return (
+    allMatches && !Buffer.isBuffer(location) && !(hasFlag(field, "SORTABLE") && location.isSingle)
+  );
+}
+
 /**
  * Loads an attribute that does not depend on the query.
- * @param allMatches - True in dialect 3. See `valueAt`.
+ * @param allMatches - True in dialects 3 and 4.
  */
 export function documentLoader(view: IndexView, attribute: Attribute, allMatches: boolean): Loader {
   const [kind, name] = partsOf(attribute);
@@ -71,10 +91,11 @@ export function documentLoader(view: IndexView, attribute: Attribute, allMatches
     return value;
   };
   if (kind === "key") return (doc) => held(view.documents.keys.strings.text(doc));
-  if (kind === "field") {
-    const field = view.schema.field(name) as Field;
-    return (doc) => held(view.valueOf(field, doc));
-  }
+  const field = view.schema.field(name);
+  const isTyped = view.schema.features.has("search-typed-values");
+  if (kind === "field" && !showsMatches(field as Field, allMatches && isTyped))
+    return (doc) =>
+      held(view.valueOf(field as Field, doc)) ?? view.emptyCellOf(field as Field, doc);
   if (kind === "all")
     return (doc) =>
       view.read(doc, (stored) => allAttributes(stored, view.budget, allMatches).flat().map(textOf));
@@ -82,9 +103,9 @@ export function documentLoader(view: IndexView, attribute: Attribute, allMatches
   if (location === null) return () => null;
   return (doc) =>
     view.read(doc, (document) => {
-      if (allMatches) return textOf(valueAt(document, location, view.budget, true));
-      const value = scalarAt(document, location, view.budget);
-      return typeof value === "number" ? value : textOf(value);
+      const loaded = loadValue(document, { location, field, allMatches }, view.budget);
+      const cell = loaded && cellOfLoaded(loaded);
+      return isTyped ? cell : shownValue(cell);
     });
 }
 
@@ -96,7 +117,7 @@ export class LocalRows implements RowSource {
   readonly docs: Int32Array;
   readonly omitted = 0;
   private readonly results: QueryResults;
-  private readonly allMatches: boolean;
+  readonly allMatches: boolean;
   /** Documents with a higher serial number were created after the query. */
   private readonly serial: number;
 
@@ -138,8 +159,8 @@ export class LocalRows implements RowSource {
     return this.results.view.documents.existedAt(doc, this.serial);
   }
 
-  compare(one: number, other: number): number {
-    return this.results.view.documents.compare(one, other);
+  compare(one: number, other: number, isDescending: boolean): number {
+    return (isDescending ? -1 : 1) * this.results.view.documents.compare(one, other);
   }
 
   prefetch(docs: Iterable<number>): void {

@@ -4,10 +4,13 @@
  * reads only the documents that it needs.
  * @module
  */
+
+import { type Cell, shownValue } from "../expressions/cells.ts";
 import type { Scalar, Value } from "../expressions/values.ts";
+import { sortKeyOf } from "../query/index-view.ts";
 import { unknownProperty } from "../query/results.ts";
-import { type Field, hasFlag } from "../schema/schema.ts";
-import type { Attribute, Loader, RowSource } from "./row-source.ts";
+import { hasFlag } from "../schema/schema.ts";
+import { type Attribute, type Loader, type RowSource, showsMatches } from "./row-source.ts";
 
 /** The `doc` of a row that GROUPBY has produced. */
 export const noDocument = -1;
@@ -15,7 +18,7 @@ export const noDocument = -1;
 export interface Row {
   readonly doc: number;
   /** By the slot of each column. Undefined until the value is loaded or computed. */
-  readonly values: (Value | undefined)[];
+  readonly values: (Cell | undefined)[];
 }
 
 export interface Column {
@@ -25,11 +28,11 @@ export interface Column {
   /** What `load` loads. */
   readonly attribute?: Attribute;
   readonly readsDocument?: boolean;
-  /** The field of the schema that the column shows, if any. */
-  readonly field?: Field | undefined;
+  /** True if the value may have lost its case, which a later LOAD restores. */
+  readonly isSortKey?: true;
 }
 
-export function valueIn(row: Row, { slot, load }: Column): Value {
+export function cellIn(row: Row, { slot, load }: Column): Cell {
   const known = row.values[slot];
   if (known !== undefined) return known;
   const value = load?.(row.doc) ?? null;
@@ -84,13 +87,15 @@ export class RowLayout {
   /** Adds a column for LOAD. */
   load(name: string, alias: string): void {
     const computed = this.columns.get(name);
-    if (computed === undefined) this.define(alias, this.sourceOf(name, true));
+    if (computed === undefined || computed.isSortKey) this.define(alias, this.sourceOf(name, true));
     else this.columns.set(alias, computed);
   }
 
   /** Implements `LOAD *`. */
   loadAll(): void {
+    if (this.all !== null) return;
     this.all = this.from("all").load;
+    for (const [name, { isSortKey }] of this.columns) if (isSortKey) this.load(name, name);
   }
 
   /** Describes a column that shows an attribute of the documents. */
@@ -99,19 +104,24 @@ export class RowLayout {
     return { attribute, load: (this.source as RowSource).loader(attribute) };
   }
 
-  /** @param isExplicit - True for LOAD, which shows a JSON value as it is in the document. */
+  /** @param isExplicit - True for LOAD, which shows a value as it is in the document. */
   private sourceOf(name: string, isExplicit: boolean): Omit<Column, "slot"> {
-    if (this.source === null) throw unknownProperty(name);
-    const { schema, budget } = this.source;
+    const { source } = this;
+    if (source === null) throw unknownProperty(name);
+    const { schema, budget } = source;
     if (name === "__key") return this.from("key");
     const field = schema.field(name);
     const isJson = schema.definition.keyType === "JSON";
     if (field !== undefined && !(isJson && isExplicit)) {
       const isStored = ["NUMERIC", "TAG"].includes(field.type) || hasFlag(field, "SORTABLE");
-      return { field, readsDocument: !isStored, ...this.from(`field:${name}`) };
+      const readsDocument = !isStored || showsMatches(field, source.allMatches === true);
+      const { attribute, load } = this.from(`field:${name}`);
+      if (isJson || isExplicit || this.all !== null) return { readsDocument, attribute, load };
+      const sortKey: Loader = (doc) => sortKeyOf(field, load(doc) as Scalar, source.budget);
+      return { readsDocument, attribute, load: sortKey, isSortKey: true };
     }
     if (schema.locationOf(name, budget) === null) return {};
-    return { field, readsDocument: true, ...this.from(`stored:${name}`) };
+    return { readsDocument: true, ...this.from(`stored:${name}`) };
   }
 
   /** True if `propertiesOf` reads the row's document. */
@@ -121,16 +131,20 @@ export class RowLayout {
 
   /** The names and values of a row in a reply. A document's missing values are left out. */
   propertiesOf(row: Row): [name: string, value: Value][] {
-    const properties: [string, Value][] = [];
+    const properties = new Map<string, Value>();
+    const others: [string, Value][] = [];
     for (const [name, column] of this.columns) {
-      const value = valueIn(row, column);
-      if (value !== null || column.load === undefined) properties.push([name, value]);
+      const value = cellIn(row, column);
+      if (value !== null || column.load === undefined) properties.set(name, shownValue(value));
     }
     const all = (this.all?.(row.doc) ?? []) as readonly Scalar[];
     for (let at = 0; at < all.length; at += 2) {
       const name = all[at] as string;
-      if (!this.columns.has(name)) properties.push([name, all[at + 1]]);
+      const column = this.columns.get(name);
+      if (column === undefined) others.push([name, all[at + 1]]);
+      // A step has used the field, perhaps as a rounded number.
+      else if (column.attribute === `field:${name}`) properties.set(name, all[at + 1]);
     }
-    return properties;
+    return [...properties, ...others];
   }
 }

@@ -19,8 +19,6 @@ export interface ReduceClause {
 export interface SortStep {
   readonly kind: "sort";
   readonly keys: readonly { readonly name: string; readonly isDescending: boolean }[];
-  /** The number of rows to keep. May be Infinity. */
-  readonly max: number;
 }
 
 /** A value that RETURN or LOAD requests, and its name in the reply. */

@@ -5,12 +5,13 @@
  */
 
 import type { Budget } from "../../keyspace/budget.ts";
-import { isTrue, type Value } from "../expressions/values.ts";
+import { isTrue, type Operand } from "../expressions/values.ts";
 import { type Field, hasFlag, type Location, type Schema } from "../schema/schema.ts";
 import { defaultLanguage, type Language, languageNamed, stemUnits } from "../text/languages.ts";
 import { parseNumber, parsePoint } from "../text/numbers.ts";
 import { tokenize, toLowerCase, trimSpaces } from "../text/tokenizer.ts";
 import { type StoredDocument, valueAt } from "./document.ts";
+
 import {
   indexedBytesMax,
   invalidValue,
@@ -19,6 +20,8 @@ import {
   VectorArena,
   vectorsOf,
 } from "./field-values.ts";
+
+import { loadValue } from "./loading.ts";
 
 /** The analyzed values of one field. Only the members for the field's type are present. */
 export interface AnalyzedField {
@@ -117,10 +120,14 @@ function textAt(
 }
 
 function passesFilter(schema: Schema, key: Buffer, document: StoredDocument, budget: Budget) {
-  const get = (name: string): Value => {
+  const get = (name: string): Operand => {
     if (name === "__key") return key.toString("latin1");
-    const text = textAt(document, schema.locationOf(name, budget), budget);
-    return text !== null && schema.field(name)?.type === "NUMERIC" ? parseNumber(text) : text;
+    const location = schema.locationOf(name, budget);
+    const source = location && { location, field: schema.field(name), allMatches: false };
+    const value = (source && loadValue(document, source, budget))?.value;
+    if (!Buffer.isBuffer(value)) return value;
+    if (value.length > indexedBytesMax) throw tooLarge();
+    return value.toString("latin1");
   };
   return schema.filter === null || isTrue(schema.filter.evaluate({ budget, get }));
 }
@@ -151,13 +158,16 @@ export function analyze(
       count(vectors.length * field.vector.dimensions, elementUnits);
       return vectors.length === 0 ? null : { vectors };
     }
-    const texts = textsOf(document, field, budget);
-    for (const text of texts ?? []) count(text.length, textByteUnits);
-    const analyzed = texts === null ? null : analyzeTexts(context, field, texts);
-    const terms = analyzed?.terms ?? [];
+    const values = textsOf(document, field, budget);
+    if (values === null) return null;
+    for (const text of values.texts) count(text.length, textByteUnits);
+    const analyzed = analyzeTexts(context, field, values.texts);
+    const terms = analyzed.terms ?? [];
     // Most terms of a short text are already known, so they are cheaper, and not worth counting.
     if (terms.length > uncountedTermsMax) budget.pay(new Set(terms).size * distinctTermUnits);
-    return analyzed;
+    if (values.isString || field.type !== "TAG" || hasFlag(field, "SORTABLE")) return analyzed;
+    // Redis sorts and groups such a tag by what LOAD returns: 1 for true, or the whole array.
+    return { ...analyzed, original: textAt(document, field.location, budget) ?? undefined };
   });
   const score = parseNumber(textAt(document, schema.scoreLocation, budget) ?? "");
   return { fields, score: Number.isFinite(score) ? score : schema.definition.score };

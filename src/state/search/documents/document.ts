@@ -5,7 +5,7 @@
 import type { JsonPath } from "../../json/path.ts";
 import { select } from "../../json/select.ts";
 import type { Range } from "../../json/text.ts";
-import { isTrue, kindOf, numberOf, stringOf } from "../../json/values.ts";
+import { isTrue, kindOf, stringOf } from "../../json/values.ts";
 import type { Modified } from "../../keyspace/api.ts";
 import { type Budget, price } from "../../keyspace/budget.ts";
 import type { HashView } from "../../keyspace/collections.ts";
@@ -39,7 +39,7 @@ export interface DocumentReader {
 }
 
 /** A named value in a reply. */
-export type Attribute = readonly [name: Buffer, value: Buffer];
+export type Attribute = readonly [name: Buffer, value: Buffer | null];
 
 const rootName = Buffer.from("$");
 const trueText = Buffer.from("1");
@@ -53,7 +53,7 @@ function copyOf(bytes: Buffer, budget: Budget): Buffer {
 }
 
 /** Strings lose their quotes, and Booleans become 1 or 0, as in Redis. */
-function plainValue(text: Buffer, range: Range, budget: Budget): Buffer | null {
+export function plainValue(text: Buffer, range: Range, budget: Budget): Buffer | null {
   const kind = kindOf(text, range);
   if (kind === "null") return null;
   if (kind === "boolean") return isTrue(text, range) ? trueText : falseText;
@@ -62,7 +62,7 @@ function plainValue(text: Buffer, range: Range, budget: Budget): Buffer | null {
   return copyOf(bytes, budget);
 }
 
-function arrayOfMatches(text: Buffer, matches: readonly Range[], budget: Budget): Buffer {
+export function arrayOfMatches(text: Buffer, matches: readonly Range[], budget: Budget): Buffer {
   const length = matches.reduce((sum, { start, end }) => sum + end - start + 1, 1);
   budget.pay(length * price.copiedByte);
   budget.hold(length);
@@ -75,16 +75,13 @@ function arrayOfMatches(text: Buffer, matches: readonly Range[], budget: Budget)
 }
 
 /**
- * Returns a copy of the value at a location, or null if there is none.
- * @param allMatches - If true, the result for a JSON path is the JSON array of all its matches, as
- *   in dialect 3. Otherwise it is the first match.
+ * Returns a copy of the first value at a location, or null if there is none.
  * @throws OverBudget
  */
 export function valueAt(
   { content }: StoredDocument,
   location: Location,
   budget: Budget,
-  allMatches = false,
 ): Buffer | null {
   if (!Buffer.isBuffer(content)) {
     const value = content.get(location as Buffer);
@@ -92,25 +89,12 @@ export function valueAt(
   }
   const matches = select(content, location as JsonPath, budget);
   if (matches.length === 0) return null;
-  if (allMatches) return arrayOfMatches(content, matches, budget);
   return plainValue(content, matches[0], budget);
-}
-
-/** Like `valueAt`, but returns a JSON number as a number, unless it is an integer beyond 2^53. */
-export function scalarAt(document: StoredDocument, location: Location, budget: Budget) {
-  const { content } = document;
-  if (!Buffer.isBuffer(content)) return valueAt(document, location, budget);
-  const [match] = select(content, location as JsonPath, budget);
-  if (match === undefined) return null;
-  const kind = kindOf(content, match);
-  const number = kind === "number" || kind === "integer" ? numberOf(content, match) : null;
-  const isExact = kind === "number" || Number.isSafeInteger(number);
-  return isExact ? number : plainValue(content, match, budget);
 }
 
 /**
  * Returns copies of all fields of a hash, or of a whole JSON document under the name `$`.
- * @param allMatches - See `valueAt`.
+ * @param allMatches - If true, a JSON document is enclosed in an array, as in dialect 3.
  * @throws OverBudget
  */
 export function allAttributes(

@@ -51,22 +51,24 @@ const acceptedKinds: Readonly<Record<string, readonly string[]>> = {
   GEO: ["string"],
 };
 
+interface Texts {
+  readonly texts: string[];
+  /** False if the first JSON match has another type, such as an array of strings. */
+  readonly isString: boolean;
+}
+
 /**
  * Returns the values of a field that is not a vector, as text.
- * @returns null if the field is missing. An empty JSON array is not missing.
+ * @returns null if the field is missing. A JSON null or an empty array is not missing.
  * @throws CommandError if a value is too large or has the wrong JSON type.
  */
-export function textsOf(
-  { content }: StoredDocument,
-  field: Field,
-  budget: Budget,
-): string[] | null {
+export function textsOf({ content }: StoredDocument, field: Field, budget: Budget): Texts | null {
   if (!Buffer.isBuffer(content)) {
     const value = hashValue(content, field);
     budget.pay((value?.length ?? 0) * price.examinedByte);
-    return value === null ? null : [value.toString("latin1")];
+    return value === null ? null : { texts: [value.toString("latin1")], isString: true };
   }
-  const matches = jsonMatches(content, field, budget);
+  const matches = select(content, field.location as JsonPath, budget);
   const accepted = acceptedKinds[field.type];
   const texts: string[] = [];
   let bytes = 0;
@@ -84,7 +86,9 @@ export function textsOf(
     }
   }
   budget.pay(bytes * price.examinedByte);
-  return matches.length === 0 ? null : texts;
+  return matches.length === 0
+    ? null
+    : { texts, isString: kindOf(content, matches[0]) === "string" };
 }
 
 const sharedElements = new Float64Array(8192);

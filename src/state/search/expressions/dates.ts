@@ -32,6 +32,16 @@ export function dayOfYear(date: Date): number {
   return Math.floor((date.getTime() - Date.UTC(date.getUTCFullYear(), 0)) / 86_400_000);
 }
 
+/** The week of the year, where week 1 begins on the first Sunday (0) or Monday (1). */
+function weekOf(date: Date, firstDay: number): number {
+  return Math.floor((dayOfYear(date) + 7 - ((date.getUTCDay() + 7 - firstDay) % 7)) / 7);
+}
+
+/** In ISO 8601, a week belongs to the year of its Thursday. */
+function thursdayOf(date: Date): Date {
+  return new Date(date.getTime() + (4 - (date.getUTCDay() || 7)) * 86_400_000);
+}
+
 const conversions: Readonly<Record<string, (date: Date) => string | number>> = {
   Y: (date) => date.getUTCFullYear(),
   y: (date) => padded(date.getUTCFullYear() % 100),
@@ -45,6 +55,10 @@ const conversions: Readonly<Record<string, (date: Date) => string | number>> = {
   a: (date) => dayNames[date.getUTCDay()].slice(0, 3),
   w: (date) => date.getUTCDay(),
   u: (date) => date.getUTCDay() || 7,
+  U: (date) => padded(weekOf(date, 0)),
+  W: (date) => padded(weekOf(date, 1)),
+  V: (date) => padded(Math.floor(dayOfYear(thursdayOf(date)) / 7) + 1),
+  G: (date) => thursdayOf(date).getUTCFullYear(),
   H: (date) => padded(date.getUTCHours()),
   I: (date) => padded(date.getUTCHours() % 12 || 12),
   p: (date) => (date.getUTCHours() < 12 ? "AM" : "PM"),

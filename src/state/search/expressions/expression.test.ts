@@ -10,7 +10,7 @@ const row: Record<string, Value> = { n: 7, text: "Hello", numeric: "10", time: 1
 function evaluate(source: string): string | null {
   const budget = new Budget();
   const expression = compileExpression(source, new Map([["p", "3"]]), budget);
-  const value = expression.evaluate({ budget, get: (name) => row[name] ?? null });
+  const value = expression.evaluate({ budget, get: (name) => row[name] }) ?? null;
   return value === null ? null : toText(value);
 }
 
@@ -24,7 +24,13 @@ test.each([
   ["!@n || @text != 'Hello'", "0"],
   ["@missing + 1", null],
   ["@missing < 1 || @missing >= 1", "0"],
-  ["@missing == NULL && !exists(@missing)", "1"],
+  ["@missing != 1 || @missing == NULL || @missing == @other || exists(@missing)", "0"],
+  ["!startswith(@missing, 'a')", null],
+  ["exists(NULL) && NULL == NULL && NULL < -1", "1"],
+  ["@text > 1 || @text <= 1 || sqrt(-1) > 1", "0"],
+  ["!@n == 2 && ! !@n == 7 && 1 == !0", "1"],
+  ["'c:\\dir\\.'", "c:\\dir."],
+  ["timefmt(1609632000, '%F %U %W %G-%V')", "2021-01-03 01 00 2020-53"],
   ["case(@n > 5, 'big', @text + 1)", "big"],
   ["floor(sqrt(@n)) + ceil(log2(@n)) + abs(-1)", "6"],
   ["format('%s: %s%% %s', upper(@text), @n, @missing)", "HELLO: 7% (null)"],

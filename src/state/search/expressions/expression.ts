@@ -2,11 +2,11 @@
  * Compiles the expressions of APPLY and FILTER in FT.AGGREGATE, and of FILTER in FT.CREATE. The
  * grammar, from the lowest precedence to the highest:
  *
- *     ||    &&    == != < <= > >=    + -    * / %    ! - (unary)    ^
+ *     ||    &&    !    == != < <= > >=    + -    * / %    - (unary)    ^
  *     number, "string", null, @property, $parameter, function(…), (…)
  *
- * An arithmetic operation on a missing value yields a missing value, and a comparison with one is
- * false, except that null equals null.
+ * A comparison with a missing value is false, even with `!=`. For `&&` and `||` a missing value
+ * counts as false, and the other operators yield a missing value.
  * @module
  */
 
@@ -14,13 +14,21 @@ import type { Budget } from "../../keyspace/budget.ts";
 import { commandPrice } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import { parseNumber, unsignedPattern } from "../text/numbers.ts";
-import { type Parameters, quote, Scanner, unsupported } from "../text/scanner.ts";
+import {
+  type Parameters,
+  quote,
+  Scanner,
+  unescapePunctuation,
+  unsupported,
+} from "../text/scanner.ts";
 import { removeEscapes, wordPattern } from "../text/tokenizer.ts";
 import { builtInFunctions } from "./functions.ts";
 import {
   bytesOfValue,
   compareValues,
   isTrue,
+  numberOrNaN,
+  type Operand,
   payForValue,
   toNumber,
   type Value,
@@ -29,20 +37,22 @@ import {
 /** The row or document on which an expression is evaluated. */
 interface Scope {
   readonly budget: Budget;
-  get(property: string): Value;
+  get(property: string): Operand;
 }
 
 /** @throws CommandError if a value has the wrong type, or if the budget is spent. */
-type Evaluator = (scope: Scope) => Value;
+type Evaluator = (scope: Scope) => Operand;
 
 export interface Expression {
   /** The names of the properties that it reads, without the `@`. */
   readonly properties: ReadonlySet<string>;
+  /** True if it consists of one property. */
+  readonly isProperty: boolean;
   readonly evaluate: Evaluator;
 }
 
 /** The right operand is passed unevaluated, so that `&&` and `||` can skip it. */
-type Operator = (left: Value, right: Evaluator, scope: Scope) => Value;
+type Operator = (left: Operand, right: Evaluator, scope: Scope) => Operand;
 
 const expressionBytesMax = 256 * 1024;
 /** The cost of applying an operator, and of calling a function. */
@@ -51,19 +61,31 @@ const callUnits = 80;
 
 const numberToken = new RegExp(unsignedPattern, "iy");
 const nameToken = new RegExp(wordPattern, "y");
+const negations = /[!\0- ]*/y;
+
+const hasValue = (value: Operand): value is NonNullable<Value> =>
+  value !== undefined && value !== null;
+
+/** A number has no order with text that does not spell a number. */
+function orderOf(left: Value, right: Value): number {
+  const isNumeric = typeof left === "number" || typeof right === "number";
+  if (!isNumeric || left === null || right === null) return compareValues(left, right);
+  const one = numberOrNaN(left);
+  const other = numberOrNaN(right);
+  return one === other ? 0 : one - other;
+}
 
 function arithmetic(compute: (left: number, right: number) => number): Operator {
   return (left, evaluateRight, scope) => {
     const right = evaluateRight(scope);
-    return left === null || right === null ? null : compute(toNumber(left), toNumber(right));
+    return hasValue(left) && hasValue(right) ? compute(toNumber(left), toNumber(right)) : undefined;
   };
 }
 
 function comparison(holds: (order: number) => boolean): Operator {
   return (left, evaluateRight, scope) => {
     const right = evaluateRight(scope);
-    if (left === null || right === null) return Number(holds(left === right ? 0 : Number.NaN));
-    return Number(holds(compareValues(left, right)));
+    return Number(left !== undefined && right !== undefined && holds(orderOf(left, right)));
   };
 }
 
@@ -92,28 +114,50 @@ const precedence: readonly Readonly<Record<string, Operator>>[] = [
   },
 ];
 const levels = precedence.map((operators) => Object.entries(operators));
+const comparisonLevel = precedence.findIndex((operators) => "==" in operators);
 const power = arithmetic((base, exponent) => base ** exponent);
 
 /** An operand whose every use is charged by its size. */
 function operand(read: Evaluator): Evaluator {
   return (scope) => {
     const value = read(scope);
-    payForValue(scope.budget, value);
+    payForValue(scope.budget, value ?? null);
     return value;
   };
 }
 
+function negated(inner: Evaluator, count: number): Evaluator {
+  return operand((scope) => {
+    const value = inner(scope);
+    return value === undefined ? value : (Number(isTrue(value)) + count) % 2;
+  });
+}
+
 class ExpressionParser {
   readonly properties = new Set<string>();
+  lastProperty: Evaluator | null = null;
   private readonly scanner: Scanner;
+  /** The end of the `!` signs that `binary` applies to a whole comparison. */
+  private negationsEnd = 0;
 
   constructor(scanner: Scanner) {
     this.scanner = scanner;
   }
 
-  /** A chain of operators is evaluated in a loop, so its length does not deepen the stack. */
+  /** `unary` consumes each `!`, because the nesting limit of FT.CREATE's FILTER is frozen. */
   binary(level = 0): Evaluator {
-    if (level === levels.length) return this.scanner.nested(() => this.unary());
+    const { scanner } = this;
+    if (level === levels.length) return scanner.nested(() => this.unary());
+    if (level !== comparisonLevel || scanner.peek() !== "!") return this.chain(level);
+    const { at } = scanner;
+    const count = (scanner.match(negations) as string).replace(/[^!]+/g, "").length;
+    this.negationsEnd = scanner.at;
+    scanner.at = at;
+    return negated(this.chain(level), count);
+  }
+
+  /** A chain of operators is evaluated in a loop, so its length does not deepen the stack. */
+  private chain(level: number): Evaluator {
     const first = this.binary(level + 1);
     const rest: { operator: Operator; right: Evaluator }[] = [];
     for (;;) {
@@ -132,11 +176,12 @@ class ExpressionParser {
     const { scanner } = this;
     const sign = scanner.match(/[!+-]/y);
     if (sign === null) return this.exponentiation();
+    const isLeading = scanner.at <= this.negationsEnd;
     const inner = scanner.nested(() => this.unary());
+    if (sign === "!") return isLeading ? inner : negated(inner, 1);
     return operand((scope) => {
       const value = inner(scope);
-      if (sign === "!") return Number(!isTrue(value));
-      return value === null ? null : toNumber(value) * (sign === "-" ? -1 : 1);
+      return hasValue(value) ? toNumber(value) * (sign === "-" ? -1 : 1) : undefined;
     });
   }
 
@@ -168,7 +213,8 @@ class ExpressionParser {
     if (word === null) throw this.scanner.error();
     const name = removeEscapes(word);
     this.properties.add(name);
-    return operand((scope) => scope.get(name));
+    this.lastProperty = operand((scope) => scope.get(name));
+    return this.lastProperty;
   }
 
   private constant(): Value | undefined {
@@ -177,7 +223,7 @@ class ExpressionParser {
     const number = scanner.match(numberToken);
     if (number !== null) return parseNumber(number);
     const text = scanner.quoted();
-    return text === null ? (scanner.parameter() ?? undefined) : removeEscapes(text);
+    return text === null ? (scanner.parameter() ?? undefined) : unescapePunctuation(text);
   }
 
   private call(name: string): Evaluator {
@@ -198,8 +244,14 @@ class ExpressionParser {
     return operand((scope) => {
       scope.budget.pay(callUnits);
       const values = parts.map((part) => part(scope));
-      if (builtIn.acceptsNull !== true && values.includes(null)) return null;
-      const result = builtIn.call(values, scope.budget);
+      // The function sees a missing value as null, so only this code can tell them apart.
+      if (name === "exists" && values[0] === null) return 1;
+      if (builtIn.acceptsNull !== true && !values.every(hasValue))
+        return values.includes(undefined) ? undefined : null;
+      const result = builtIn.call(
+        values.map((value) => value ?? null),
+        scope.budget,
+      );
       if (typeof result !== "number") scope.budget.hold(bytesOfValue(result));
       return result;
     });
@@ -219,5 +271,5 @@ export function compileExpression(
   const parser = new ExpressionParser(scanner);
   const evaluate = parser.binary();
   if (scanner.peek() !== "") throw scanner.error();
-  return { properties: parser.properties, evaluate };
+  return { properties: parser.properties, isProperty: evaluate === parser.lastProperty, evaluate };
 }

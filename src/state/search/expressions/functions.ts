@@ -1,5 +1,5 @@
 /**
- * The functions of APPLY and FILTER. Unless noted otherwise, a function returns null if one of its
+ * The functions of APPLY and FILTER. Unless noted otherwise, a result is missing if one of the
  * arguments is missing. See https://redis.io/docs/latest/develop/ai/search-and-query/advanced-concepts/aggregations/
  * @module
  */

@@ -6,9 +6,11 @@ import { type Budget, price } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import { formatNumber, parseNumber } from "../text/numbers.ts";
 
-/** Null stands for a missing value. A string has one character per byte. Lists are not nested. */
+/** A string has one character per byte. Lists are not nested. */
 export type Value = Scalar | readonly Scalar[];
 export type Scalar = null | number | string;
+/** In an expression, a missing value is undefined, and differs from null. */
+export type Operand = Value | undefined;
 
 export const isList = (value: Value): value is readonly Scalar[] => Array.isArray(value);
 
@@ -34,8 +36,8 @@ export function toText(value: Value): string {
   return typeof value === "number" ? formatNumber(value) : (value ?? "");
 }
 
-export function isTrue(value: Value): boolean {
-  return typeof value === "number" ? value !== 0 : value !== null && value.length > 0;
+export function isTrue(value: Operand): boolean {
+  return typeof value === "number" ? value !== 0 : (value?.length ?? 0) > 0;
 }
 
 /** The approximate memory of a value in bytes, which also measures the work to process it. */
@@ -50,10 +52,11 @@ export function payForValue(budget: Budget, value: Value): void {
 }
 
 /**
- * Compares two values that are not null. A number is compared with a numeric string as a number,
- * and with any other string as text.
+ * Null is less than any other value. A number is compared with a numeric string as a number, and
+ * with any other string as text.
  */
 export function compareValues(one: Value, other: Value): number {
+  if (one === null || other === null) return Number(other === null) - Number(one === null);
   if (typeof one === "number" || typeof other === "number") {
     const left = numberOrNaN(one);
     const right = numberOrNaN(other);

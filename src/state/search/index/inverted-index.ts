@@ -64,12 +64,21 @@ export class InvertedIndex {
     return this.postings.length(term) >> 1;
   }
 
+  hasTerms(doc: number): boolean {
+    return this.forward.length(doc) > 0;
+  }
+
   /** The number of occurrences of a term in a document. */
   termFrequency(term: number, doc: number): number {
     const { forward, postings } = this;
     const at = this.findInForward(doc, term);
     if (at === absent) return 0;
     return postings.page(term)[postings.start(term) + forward.page(doc)[at + 1] + 1];
+  }
+
+  /** The ids of the terms that have a stem, and differ from it. */
+  inflectionsOf(stem: string): number[] {
+    return [...(this.stems?.inflectionsOf(stem) ?? [])];
   }
 
   /** The ids of the terms that equal a word, or that have its stem in a language. */

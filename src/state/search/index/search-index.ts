@@ -16,13 +16,15 @@ import type { HashSecret } from "../../keyspace/pages/hash.ts";
 import { type AnalyzedDocument, analyze } from "../documents/analysis.ts";
 import type { DocumentReader } from "../documents/document.ts";
 import { bytesOfDefinition } from "../schema/compiled-memory.ts";
-import type { Field, Schema } from "../schema/schema.ts";
+import { type Field, occurrenceWeight, type Schema } from "../schema/schema.ts";
 import { BitSet } from "../structures/bit-set.ts";
 import { BlockAllocator } from "../structures/block-allocator.ts";
+import { absent } from "../structures/dictionary.ts";
 import { MemoryMeter } from "../structures/memory-meter.ts";
 import type { VectorKernels } from "../vectors/kernels.ts";
 import { DocumentTable } from "./document-table.ts";
 import { FieldIndex } from "./field-index.ts";
+import type { InvertedIndex } from "./inverted-index.ts";
 
 /** Keys with longer names are not indexed. */
 export const keyBytesMax = 64 * 1024;
@@ -145,13 +147,39 @@ export class SearchIndex {
   private add(doc: number, { fields, score }: AnalyzedDocument, modified: Modified): void {
     let length = 0;
     let frequencyMax = 0;
-    for (const { position, weight = 0 } of this.schema.fields) {
+    for (const field of this.schema.fields) {
+      const { position } = field;
+      const weight = occurrenceWeight(field);
       const values = fields[position];
       if (values === null) continue;
       frequencyMax = Math.max(frequencyMax, weight * this.fields[position].add(doc, values));
       for (const term of values.terms ?? []) if (term !== null) length += weight;
     }
+    frequencyMax = Math.max(frequencyMax, this.frequencyAcrossFields(doc, fields));
     this.documents.show(doc, modified, { score, length, frequencyMax });
+  }
+
+  /** The highest total frequency of a word that occurs outside of the document's longest field. */
+  private frequencyAcrossFields(doc: number, values: AnalyzedDocument["fields"]): number {
+    const { textFields } = this.schema;
+    if (textFields.length < 2) return 0;
+    const wordsOf = ({ position }: Field) => values[position]?.terms ?? [];
+    const longest = textFields.reduce((one, other) =>
+      wordsOf(other).length > wordsOf(one).length ? other : one,
+    );
+    const frequencies = new Map<string, number>();
+    for (const field of textFields)
+      for (const word of field === longest ? [] : wordsOf(field))
+        if (word !== null)
+          frequencies.set(word, (frequencies.get(word) ?? 0) + occurrenceWeight(field));
+    const inverted = this.of(longest).inverted as InvertedIndex;
+    let highest = 0;
+    for (const [word, frequency] of frequencies) {
+      const term = inverted.terms.findText(word);
+      const count = term === absent ? 0 : inverted.termFrequency(term, doc);
+      highest = Math.max(highest, frequency + count * occurrenceWeight(longest));
+    }
+    return highest;
   }
 
   /** @returns the number of postings that were removed. */

@@ -2,10 +2,12 @@
  * An index that is up to date, together with access to its documents.
  * @module
  */
+
 import { assert } from "../../../base/assert.ts";
 import { type Budget, price } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import { type DocumentReader, type StoredDocument, valueAt } from "../documents/document.ts";
+import { type Cell, nullCell } from "../expressions/cells.ts";
 import type { Scalar } from "../expressions/values.ts";
 import type { DocumentTable } from "../index/document-table.ts";
 import type { SearchIndex } from "../index/search-index.ts";
@@ -65,6 +67,14 @@ export class IndexView {
     return new BitSet(capacity);
   }
 
+  /** Creates a zero for each document id. @throws OverBudget */
+  newColumn(): Float64Array {
+    const { end } = this.documents.keys.ids;
+    this.budget.pay(end / 2);
+    this.budget.hold(8 * end);
+    return new Float64Array(end);
+  }
+
   /** Calls `use` with a searchable document. @returns null if the key no longer exists. */
   read<Result>(doc: number, use: (document: StoredDocument) => Result): Result | null {
     this.budget.pay(documentUnits);
@@ -87,13 +97,25 @@ export class IndexView {
     this.budget.pay(storedTextUnits);
     const fromDocument = (document: StoredDocument): string | null =>
       textOf(valueAt(document, field.location, this.budget));
-    return indexed.storedText(doc) ?? this.read(doc, fromDocument);
+    const stored = indexed.storedText(doc);
+    if (stored !== undefined) return stored;
+    const isIndexedTag = field.type === "TAG" && !hasFlag(field, "NOINDEX");
+    const isNull =
+      isIndexedTag && !Buffer.isBuffer(field.location) && !indexed.inverted?.hasTerms(doc);
+    return isNull ? null : this.read(doc, fromDocument);
+  }
+
+  /** The cell for a field without a value. A JSON null is missing only if the field is SORTABLE. */
+  emptyCellOf(field: Field, doc: number): Cell {
+    const isNull = this.index.of(field).present.has(doc) && !hasFlag(field, "SORTABLE");
+    return isNull && this.schema.features.has("search-typed-values") ? nullCell : null;
   }
 }
 
-/** The value by which a field is sorted. As in Redis, SORTABLE ignores case unless it has UNF. */
+/** The value by which a field is sorted. In a hash, SORTABLE ignores case unless it has UNF. */
 export function sortKeyOf(field: Field, value: Scalar, budget: Budget): Scalar {
-  const keepsCase = hasFlag(field, "UNF") || hasFlag(field, "CASESENSITIVE");
+  const isJson = !Buffer.isBuffer(field.location);
+  const keepsCase = isJson || hasFlag(field, "UNF") || hasFlag(field, "CASESENSITIVE");
   const isFolded = typeof value === "string" && hasFlag(field, "SORTABLE") && !keepsCase;
   if (!isFolded) return value;
   budget.pay(value.length * caseByteUnits);

@@ -119,10 +119,17 @@ export class Matcher {
     return found;
   }
 
+  /** The order in which the operands of an intersection are evaluated. */
+  rarestFirst(children: readonly QueryNode[]): QueryNode[] {
+    const ranked = children.map((child) => ({ child, rank: this.rankOf(child) }));
+    return ranked.sort((one, other) => one.rank - other.rank).map(({ child }) => child);
+  }
+
   private intersection(node: AndNode, candidates: BitSet): BitSet {
-    const ranked = node.children.map((child) => ({ child, rank: this.rankOf(child) }));
-    ranked.sort((one, other) => one.rank - other.rank);
-    const found = ranked.reduce((left, { child }) => this.match(child, left), candidates);
+    const found = this.rarestFirst(node.children).reduce(
+      (left, child) => this.match(child, left),
+      candidates,
+    );
     if (node.proximity === null) return found;
     const check = new ProximityCheck(this.view, this.expander, node, node.proximity);
     return this.filter(found, numberUnits, (doc) => check.holdsFor(doc));

@@ -1,5 +1,5 @@
 /**
- * Parses the query language of FT.SEARCH and FT.AGGREGATE. In dialects 2 and 3:
+ * Parses the query language of FT.SEARCH and FT.AGGREGATE. In dialects 2 to 4:
  *
  *     query        = union [ "=>[" KNN clause "]" ]
  *     union        = intersection { "|" intersection }
@@ -13,14 +13,14 @@
  * https://redis.io/docs/latest/develop/ai/search-and-query/advanced-concepts/query_syntax/
  * @module
  */
-import type { Budget } from "../../keyspace/budget.ts";
+import { type Budget, OverBudget } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import { type Field, hasFlag, type Schema } from "../schema/schema.ts";
 import { quote, unsupported } from "../text/scanner.ts";
 import { numberIn, type QueryOptions, QueryScanner } from "./query-scanner.ts";
 import { parseComparison, parseRange } from "./range-clauses.ts";
 import { combine, type Proximity, type Query, type QueryNode } from "./syntax-tree.ts";
-import { parseTags, parseText } from "./text-clauses.ts";
+import { parseNumeral, parseTags, parseText } from "./text-clauses.ts";
 import { parseKnn, parseVectorRange } from "./vector-clauses.ts";
 
 /** Null stands for a clause that has only stop words. */
@@ -91,6 +91,8 @@ class QueryParser {
     const sign = this.next();
     scanner.countClause();
     return scanner.nested(() => {
+      const number = sign === "-" ? parseNumeral(scanner, fields) : null;
+      if (number !== null) return this.withAttributes(number);
       if (sign !== "-" && sign !== "~") return this.withAttributes(this.primary(fields));
       scanner.take(sign);
       const stops = sign === "-" ? '-~"' : "~";
@@ -170,7 +172,7 @@ class QueryParser {
     let weight: number | null = null;
     let proximity: Proximity | null = null;
     for (const [name, value] of this.scanner.attributes()) {
-      const before: Proximity = proximity ?? { slop: Infinity, isOrdered: false };
+      const before: Proximity = proximity ?? { slop: Infinity };
       if (name === "weight") weight = numberIn(name, value, 0, weightMax);
       else if (name === "slop") proximity = { ...before, slop: slopOf(numberIn(name, value, -1)) };
       else if (name === "inorder") proximity = { ...before, isOrdered: isEnabled(name, value) };
@@ -178,7 +180,9 @@ class QueryParser {
         throw unsupported(`The attribute $${name} in this position`);
     }
     const child = proximity !== null && clause?.kind === "and" ? { ...clause, proximity } : clause;
-    return weight === null || child === null ? child : { kind: "weighted", child, weight };
+    if (weight === null || child === null) return child;
+    // A second weight for the same clause replaces the first.
+    return { kind: "weighted", child: child.kind === "weighted" ? child.child : child, weight };
   }
 }
 
@@ -191,12 +195,22 @@ function isEnabled(name: string, value: string): boolean {
   return /^(true|1)$/i.test(value);
 }
 
-/** @throws CommandError if the query is invalid for this schema, or if the budget is spent. */
+/**
+ * Without DIALECT, a query that is invalid in dialect 1 is read in dialect 2, the only one that
+ * Valkey has.
+ * @throws CommandError if the query is invalid for this schema, or if the budget is spent.
+ */
 export function parseQuery(
   source: string,
   schema: Schema,
   options: QueryOptions,
   budget: Budget,
 ): Query {
-  return new QueryParser(new QueryScanner(source, schema, options, budget)).query();
+  try {
+    return new QueryParser(new QueryScanner(source, schema, options, budget)).query();
+  } catch (error) {
+    const isInvalid = error instanceof CommandError && !(error instanceof OverBudget);
+    if (!isInvalid || options.dialect !== 1 || !options.isDialectImplied) throw error;
+    return parseQuery(source, schema, { ...options, dialect: 2 }, budget);
+  }
 }

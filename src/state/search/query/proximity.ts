@@ -1,11 +1,9 @@
 /**
- * Checks the positions of words, for phrases and for SLOP and INORDER. The index keeps the term ids
- * of each document in order, so no document has to be read.
+ * Checks the positions of words, for phrases and for SLOP and INORDER.
  * @module
  */
+
 import { type Budget, price } from "../../keyspace/budget.ts";
-import { valueBoundary } from "../index/inverted-index.ts";
-import type { Field } from "../schema/schema.ts";
 import type { IndexView } from "./index-view.ts";
 import {
   childrenOf,
@@ -15,15 +13,7 @@ import {
   type TermsNode,
 } from "./syntax-tree.ts";
 import type { FieldTerms, TermExpander } from "./term-expansion.ts";
-
-/**
- * The distance between two fields, and between two values of a field. Redis uses 100 for values.
- */
-const gap = 100;
-/** The cost of looking up one word of a document. */
-const wordUnits = 4;
-/** The heap memory of the list of operands for one term. */
-const termBytes = 256;
+import { WordPositions } from "./word-positions.ts";
 
 /** True if one position can be chosen from each list, in ascending order and close enough. */
 function fitsInOrder(lists: readonly number[][], slop: number): boolean {
@@ -51,7 +41,9 @@ function fitsInAnyOrder(lists: readonly number[][], slop: number): boolean {
       if (lists[n][next[n]] < lists[lowest][next[lowest]]) lowest = n;
       last = Math.max(last, lists[n][next[n]]);
     }
-    if (last - lists[lowest][next[lowest]] + 1 - lists.length <= slop) return true;
+    // A single word does not satisfy all operands.
+    const span = last - lists[lowest][next[lowest]];
+    if (span > 0 && span + 1 - lists.length <= slop) return true;
     next[lowest]++;
   }
 }
@@ -83,11 +75,9 @@ function operandsOf(root: QueryNode, budget: Budget): TermsNode[][] {
 }
 
 export class ProximityCheck {
-  private readonly view: IndexView;
   private readonly proximity: Proximity;
-  private readonly operandCount: number;
-  /** For each field in schema order, and for each term: the operands that the term satisfies. */
-  private readonly operandsByTerm: [Field, Map<number, number[]>][];
+  /** Null if there are no two operands to compare. */
+  private readonly positions: WordPositions | null;
 
   /** @param node - The intersection. @throws OverBudget */
   constructor(view: IndexView, expander: TermExpander, node: QueryNode, proximity: Proximity) {
@@ -95,45 +85,15 @@ export class ProximityCheck {
       view.budget.pay(price.search);
       return expander.expand(clause).fields;
     };
-    const operands = operandsOf(node, view.budget);
-    const byField = new Map<Field, Map<number, number[]>>();
-    for (const [operand, clauses] of operands.entries())
-      for (const { field, terms } of clauses.flatMap(termsIn)) {
-        view.budget.pay(terms.length * price.kept);
-        view.budget.hold(terms.length * termBytes);
-        const byTerm = byField.get(field) ?? new Map<number, number[]>();
-        byField.set(field, byTerm);
-        for (const term of terms) {
-          if (!byTerm.has(term)) byTerm.set(term, []);
-          byTerm.get(term)?.push(operand);
-        }
-      }
-    this.view = view;
+    const operands = operandsOf(node, view.budget).map((clauses) => clauses.flatMap(termsIn));
     this.proximity = proximity;
-    this.operandCount = operands.length;
-    this.operandsByTerm = [...byField].sort(([one], [other]) => one.position - other.position);
+    this.positions = operands.length < 2 ? null : new WordPositions(view, operands);
   }
 
   /** @throws OverBudget */
   holdsFor(doc: number): boolean {
-    const { operandCount } = this;
-    const { index, budget } = this.view;
-    if (operandCount < 2) return true;
-    budget.pay(operandCount * price.visit);
-    const lists = Array.from({ length: operandCount }, (): number[] => []);
-    let position = 0;
-    for (const [field, byTerm] of this.operandsByTerm) {
-      const words = index.of(field).inverted?.sequences?.view(doc) ?? [];
-      budget.pay(price.visit + words.length * wordUnits);
-      for (const term of words) {
-        position += term === valueBoundary ? gap : 1;
-        const operands = byTerm.get(term);
-        if (operands === undefined) continue;
-        budget.pay(operands.length * (price.visit + operandCount));
-        for (const operand of operands) lists[operand].push(position);
-      }
-      position += gap;
-    }
+    if (this.positions === null) return true;
+    const lists = this.positions.in(doc);
     const { slop, isOrdered } = this.proximity;
     return isOrdered ? fitsInOrder(lists, slop) : fitsInAnyOrder(lists, slop);
   }

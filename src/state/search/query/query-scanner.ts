@@ -10,13 +10,15 @@ import type { FieldType } from "../schema/definition.ts";
 import { type Field, hasFlag, type Schema } from "../schema/schema.ts";
 import type { Language } from "../text/languages.ts";
 import { parseNumber, unsignedPattern } from "../text/numbers.ts";
-import { type Parameters, quote, Scanner } from "../text/scanner.ts";
+import { type Parameters, quote, Scanner, unescapePunctuation } from "../text/scanner.ts";
 import { removeEscapes, wordPattern } from "../text/tokenizer.ts";
 
 /** The options of a command that affect how its query is parsed. */
 export interface QueryOptions {
-  /** 1, 2 or 3. Dialect 3 has the grammar of dialect 2. */
+  /** From 1 to 4. Dialects 3 and 4 have the grammar of dialect 2. */
   readonly dialect: number;
+  /** True if the command has no DIALECT. See `parseQuery`. */
+  readonly isDialectImplied: boolean;
   readonly parameters: Parameters;
   readonly language: Language;
   /** VERBATIM: words do not match other words with the same stem. */
@@ -68,9 +70,22 @@ export class QueryScanner extends Scanner {
     return value;
   }
 
+  /** Consumes a parameter that stands for a word or a tag. It may have escapes, but needs none. */
+  term(): string | null {
+    const value = this.parameter();
+    if (value === null || !value.includes("\\")) return value;
+    this.budget.pay(value.length * queryByteUnits);
+    return unescapePunctuation(value);
+  }
+
+  /** Call for syntax that Redis lacks in dialect 1. It selects dialect 2 if none was named. */
+  preferDialect2(): void {
+    if (this.isDialect1 && this.options.isDialectImplied) throw this.error();
+  }
+
   /** Consumes a word or a parameter. @throws CommandError if neither comes next. */
   word(): string {
-    const word = this.parameter() ?? removeEscapes(this.match(wordToken) ?? "");
+    const word = this.term() ?? removeEscapes(this.match(wordToken) ?? "");
     if (word === "") throw this.error();
     return word;
   }
@@ -87,19 +102,17 @@ export class QueryScanner extends Scanner {
   /**
    * Looks up a field that the query searches.
    * @param at - The position of its name, for errors.
-   * @returns null for an unknown field in dialect 1, where it matches nothing.
-   * @throws CommandError if the field is unknown, is not indexed, or has another type.
+   * @returns null if a condition on the field matches nothing, as with NOINDEX.
+   * @throws CommandError if the field is unknown or has another type, except in dialect 1.
    */
   resolve(name: string, type: FieldType | null, at: number): Field | null {
     const field = this.schema.field(name);
-    if (field === undefined && this.isDialect1) return null;
+    if (this.isDialect1 && field?.type !== type) return null;
     if (field === undefined)
       throw new CommandError(`Unknown field at offset ${at} near ${quote(name)}`);
     if (type !== null && field.type !== type)
       throw new CommandError(`Expected a ${type} field at offset ${at} near ${quote(name)}`);
-    if (hasFlag(field, "NOINDEX"))
-      throw new CommandError(`ERR the field ${quote(name)} has NOINDEX, so it cannot be searched`);
-    return field;
+    return type !== null && hasFlag(field, "NOINDEX") ? null : field;
   }
 
   /**

@@ -48,6 +48,7 @@ function parseCircle(scanner: QueryScanner, field: Field | null, center: [number
 export function parseRange(scanner: QueryScanner, name: string, at: number): QueryNode {
   const first = parseBound(scanner);
   const second = scanner.peek() === "]" && !first.isExclusive ? first : parseBound(scanner);
+  if (second === first) scanner.preferDialect2();
   if (scanner.take("]")) return numericNode(scanner.resolve(name, "NUMERIC", at), first, second);
   return parseCircle(scanner, scanner.resolve(name, "GEO", at), [first.value, second.value]);
 }
@@ -58,12 +59,10 @@ export function parseComparison(
   field: Field | null,
   operator: string,
 ): QueryNode {
+  scanner.preferDialect2();
   const bound = { value: scanner.number(), isExclusive: operator === "<" || operator === ">" };
   if (operator[0] === "<") return numericNode(field, lowest, bound);
   if (operator[0] === ">") return numericNode(field, bound, highest);
-  if (operator === "==") return numericNode(field, bound, bound);
-  // Unlike a negation, this does not match documents without the field.
-  const excluded = { ...bound, isExclusive: true };
-  const children = [numericNode(field, lowest, excluded), numericNode(field, excluded, highest)];
-  return { kind: "or", children };
+  const child = numericNode(field, bound, bound);
+  return operator === "==" ? child : { kind: "not", child };
 }

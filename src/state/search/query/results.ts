@@ -2,15 +2,17 @@
  * Runs a query, and orders its results.
  * @module
  */
+
 import { CommandError } from "../../keyspace/errors.ts";
-import { compareSortKeys, type Scalar } from "../expressions/values.ts";
+import { type Cell, compareCells } from "../expressions/cells.ts";
 import type { BitSet } from "../structures/bit-set.ts";
 import { type Comparator, TopK } from "../structures/top-k.ts";
 import { quote } from "../text/scanner.ts";
 import { type IndexView, sortKeyOf } from "./index-view.ts";
 import { Matcher, type RangeResult } from "./matcher.ts";
-import { ScoreCalculator, type Scorer } from "./scoring.ts";
-import { type Query, type QueryNode, someNode } from "./syntax-tree.ts";
+import type { Scorer } from "./scorers.ts";
+import { ScoreCalculator } from "./scoring.ts";
+import { isTextNode, type Query, type QueryNode, someNode } from "./syntax-tree.ts";
 import { VectorSearch } from "./vector-search.ts";
 
 /** The SORTBY option of FT.SEARCH. */
@@ -60,7 +62,11 @@ export class QueryResults {
     view.budget.pay(found.count() * resultUnits);
     this.found = found;
     this.docs = found.toArray();
-    if (scorer !== null) this.scores = new ScoreCalculator(matcher, scorer).scores(filter, found);
+    if (scorer === null) return;
+    // Programs for Valkey filter by a tag, and expect the nearest vector first without SORTBY.
+    const isByDistance = knn !== null && !someNode(filter, isTextNode);
+    const chosen: Scorer = isByDistance ? { ...scorer, ignoresFilters: true } : scorer;
+    this.scores = new ScoreCalculator(matcher, chosen).scores(filter, found);
   }
 
   private nameDistance(name: string | null, range: RangeResult): void {
@@ -105,11 +111,11 @@ export class QueryResults {
     this.view.documents.compare(one, other);
 
   /** The value that SORTBY compares. @throws CommandError if the name is unknown. */
-  sortKeyOf(name: string, doc: number): Scalar {
+  sortKeyOf(name: string, doc: number): Cell {
     const { view } = this;
     const field = view.schema.field(name);
     if (field === undefined) return this.distanceOf(name, doc);
-    return sortKeyOf(field, view.valueOf(field, doc), view.budget);
+    return sortKeyOf(field, view.valueOf(field, doc), view.budget) ?? view.emptyCellOf(field, doc);
   }
 
   /** Returns the first `count` documents. @throws CommandError */
@@ -127,9 +133,9 @@ export class QueryResults {
     // This reads only the nearest documents, instead of all that lie in the range.
     if (range && range.search !== this.knn && !isDescending && this.allLieIn(range))
       return range.search.nearest(this.found, count, Infinity);
-    const compare: Comparator<{ doc: number; key: Scalar }> = (one, other) =>
-      compareSortKeys(one.key, other.key, isDescending, budget) ||
-      documents.compare(one.doc, other.doc);
+    const compare: Comparator<{ doc: number; key: Cell }> = (one, other) =>
+      compareCells(one.key, other.key, isDescending, budget) ||
+      (isDescending ? -1 : 1) * documents.compare(one.doc, other.doc);
     const best = new TopK(count, compare, budget);
     for (const doc of this.docs) best.add({ doc, key: this.sortKeyOf(name, doc) });
     return best.sorted().map(({ doc }) => doc);

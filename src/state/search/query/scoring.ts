@@ -1,84 +1,39 @@
 /**
- * Computes relevance scores. A document's score is the sum of the scores of the text clauses that
- * it matches. All statistics come from the searchable documents of the one index, so a score
- * reveals nothing about other keys, and is the same on every node.
- * https://redis.io/docs/latest/develop/ai/search-and-query/advanced-concepts/scoring/
+ * Computes relevance scores. A document's score is the sum of the scores of the clauses that it
+ * matches. All statistics come from the searchable documents of the one index, so a score reveals
+ * nothing about other keys, and is the same on every node.
  * @module
  */
 import { price } from "../../keyspace/budget.ts";
-import type { DocumentTable } from "../index/document-table.ts";
+import { type Field, occurrenceWeight } from "../schema/schema.ts";
 import type { BitSet } from "../structures/bit-set.ts";
 import type { Matcher } from "./matcher.ts";
+import { type ScoredTerm, termsOfPattern, termsOfWord } from "./scored-terms.ts";
+import type { Scorer } from "./scorers.ts";
 import { childrenOf, isTextNode, type QueryNode, someNode, type TermsNode } from "./syntax-tree.ts";
+import { divideByDistance } from "./word-distance.ts";
 
-export interface Scorer {
-  /** The weight of a term that occurs in `frequency` of `count` documents. */
-  inverseFrequency(frequency: number, count: number): number;
-  /** The weight of a term's frequency in one document. */
-  termWeight(frequency: number, doc: number, documents: DocumentTable): number;
-  /** If true, a union scores as its best alternative instead of their sum. */
-  readonly takesBest?: true;
-  /** Computes the final score from the sum, the document's own score, and the highest product. */
-  finish(sum: number, documentScore: number, best: number): number;
-}
-
-/** Okapi BM25 with the usual k1 = 1.2. @param b - The influence of the document's length. */
-function saturated(b: number): Scorer["termWeight"] {
-  return (frequency, doc, documents) => {
-    const relativeLength = documents.lengthOf(doc) / documents.averageLength || 1;
-    return (frequency * 2.2) / (frequency + 1.2 * (1 - b + b * relativeLength));
-  };
-}
-
-const bm25: Scorer = {
-  inverseFrequency: (frequency, count) =>
-    Math.log(1 + (count - frequency + 0.5) / (frequency + 0.5)),
-  termWeight: saturated(0.75),
-  finish: (sum, documentScore) => sum * documentScore,
-};
-
-const tfIdf: Scorer = {
-  inverseFrequency: (frequency, count) => Math.floor(Math.log2(1 + (count + 1) / frequency)),
-  termWeight: (frequency, doc, documents) => frequency / documents.frequencyMaxOf(doc),
-  finish: bm25.finish,
-};
-
-export const defaultScorer = bm25;
-
-/** The values of SCORER. */
-export const scorers: ReadonlyMap<string, Scorer> = new Map(
-  Object.entries<Scorer>({
-    BM25STD: bm25,
-    "BM25STD.NORM": { ...bm25, finish: (sum, score, best) => (sum * score) / best || 0 },
-    "BM25STD.TANH": { ...bm25, finish: (sum, score) => Math.tanh((sum * score) / 4) },
-    BM25: { ...tfIdf, termWeight: saturated(0.5) },
-    TFIDF: tfIdf,
-    "TFIDF.DOCNORM": {
-      ...tfIdf,
-      termWeight: (frequency, doc, documents) => frequency / documents.lengthOf(doc),
-    },
-    DISMAX: {
-      inverseFrequency: () => 1,
-      termWeight: (frequency) => frequency,
-      takesBest: true,
-      finish: (sum) => sum,
-    },
-    DOCSCORE: { ...bm25, finish: (_, documentScore) => documentScore },
-  }),
-);
+/** Receives a part of a document's score. */
+type Sink = (doc: number, score: number) => void;
 
 /**
- * The weighted frequency of the current clause in each document, which is zero between clauses. All
- * queries share it, because allocating it takes longer than scoring.
+ * The weighted frequency of the current term in each document, which is zero between terms, and the
+ * documents for which it is not. All queries share them, because allocating them takes longer than
+ * scoring.
  */
 let sharedFrequencies = new Float64Array(0);
+let sharedDocs = new Int32Array(0);
 
 /** The cost of scoring one posting or one result. */
 const scoreUnits = 6;
+/** A field's weight counts this much for a word that matches through its stem. */
+const stemFactor = 0.2;
 
 export class ScoreCalculator {
   private readonly matcher: Matcher;
   private readonly scorer: Scorer;
+  /** Columns of zeros that `addBest` can use again. */
+  private readonly spareColumns: Float64Array[] = [];
 
   constructor(matcher: Matcher, scorer: Scorer) {
     this.matcher = matcher;
@@ -91,11 +46,14 @@ export class ScoreCalculator {
    * @throws OverBudget
    */
   scores(node: QueryNode, docs: BitSet): Float64Array | null {
-    const { scorer } = this;
-    const { documents, budget } = this.matcher.view;
-    if (scorer.finish(0, 1, 1) === 0 && !this.hasText(node)) return null;
-    const sums = this.newColumn();
-    this.add(node, docs, 1, sums);
+    const { scorer, matcher } = this;
+    const { documents, budget } = matcher.view;
+    if (scorer.finish(0, 1, 1) === 0 && !this.contributes(node)) return null;
+    const sums = matcher.view.newColumn();
+    this.add(node, docs, 1, (doc, score) => {
+      sums[doc] += score;
+    });
+    if (scorer.prefersNearWords) divideByDistance(matcher, node, docs, sums);
     const results = docs.toArray();
     budget.pay(results.length * scoreUnits);
     let best = 0;
@@ -106,82 +64,173 @@ export class ScoreCalculator {
     return sums;
   }
 
-  private hasText(root: QueryNode): boolean {
+  /** True for a leaf of the query that has a score. */
+  private isScored(node: QueryNode): boolean {
+    const { kind } = node;
+    const { ignoresFilters, scoresRanges = false } = this.scorer;
+    if (isTextNode(node)) return true;
+    if (ignoresFilters) return false;
+    if (kind === "numeric" || kind === "geo") return scoresRanges;
+    const canRank = scoresRanges || this.matcher.view.documents.averageLength > 0;
+    return canRank && (kind === "terms" || kind === "all");
+  }
+
+  private contributes(root: QueryNode): boolean {
     const { budget } = this.matcher.view;
     return someNode(root, (node) => {
       budget.pay(price.visit);
-      return isTextNode(node);
+      return this.isScored(node);
     });
   }
 
-  private newColumn(): Float64Array {
-    const { documents, budget } = this.matcher.view;
-    const { end } = documents.keys.ids;
-    budget.pay(end / 2);
-    budget.hold(8 * end);
-    return new Float64Array(end);
-  }
-
-  /** Adds the node's score to `sums` for `docs`, which must match it unless it is a single term. */
-  private add(node: QueryNode, docs: BitSet, weight: number, sums: Float64Array): void {
-    if (isTextNode(node)) this.addTerms(node, docs, weight, sums);
-    else if (node.kind === "weighted") this.add(node.child, docs, weight * node.weight, sums);
+  /** Scores a node for `docs`, which must match it unless it consists of terms. */
+  private add(node: QueryNode, docs: BitSet, weight: number, sink: Sink): void {
+    if (node.kind === "weighted") this.add(node.child, docs, weight * node.weight, sink);
     else if (node.kind === "and")
-      for (const child of node.children) this.add(child, docs, weight, sums);
-    else if (node.kind === "or" && this.scorer.takesBest) this.addBest(node, docs, weight, sums);
+      for (const child of node.children) this.add(child, docs, weight, sink);
     else if (node.kind === "or" || node.kind === "optional")
-      for (const child of childrenOf(node)) this.addWhereMatching(child, docs, weight, sums);
-  }
-
-  private addWhereMatching(node: QueryNode, docs: BitSet, weight: number, sums: Float64Array) {
-    if (isTextNode(node)) this.addTerms(node, docs, weight, sums);
-    else if (this.hasText(node)) this.add(node, this.matcher.match(node, docs), weight, sums);
-  }
-
-  private addBest(union: QueryNode, docs: BitSet, weight: number, sums: Float64Array): void {
-    const results = docs.toArray();
-    const best = this.newColumn();
-    const current = this.newColumn();
-    for (const child of childrenOf(union)) {
-      this.matcher.view.budget.pay(results.length * scoreUnits);
-      this.addWhereMatching(child, docs, weight, current);
-      for (const doc of results) {
-        best[doc] = Math.max(best[doc], current[doc]);
-        current[doc] = 0;
-      }
+      this.addUnion(childrenOf(node), sink, (child, into) => {
+        if (!this.contributes(child)) return;
+        const matching = child.kind === "terms" ? docs : this.matcher.match(child, docs);
+        this.add(child, matching, weight, into);
+      });
+    else if (!this.isScored(node)) return;
+    else if (node.kind === "terms") this.addTerms(node, docs, weight, sink);
+    else {
+      const { documents, budget } = this.matcher.view;
+      budget.pay(docs.capacity / 32 + docs.count() * scoreUnits);
+      for (const doc of docs.toArray())
+        sink(doc, weight * this.scorer.termWeight(1, doc, documents));
     }
-    for (const doc of results) sums[doc] += best[doc];
   }
 
-  /**
-   * All terms and fields of a clause count as one term, so their frequencies are added up first.
-   */
-  private addTerms(node: TermsNode, docs: BitSet, weight: number, sums: Float64Array): void {
+  private addUnion<Part>(parts: Iterable<Part>, sink: Sink, add: (part: Part, into: Sink) => void) {
+    if (this.scorer.takesBest) this.addBest(parts, sink, add);
+    else for (const part of parts) add(part, sink);
+  }
+
+  /** Passes on only the highest score that one of the parts gives to each document. */
+  private addBest<Part>(parts: Iterable<Part>, sink: Sink, add: (part: Part, into: Sink) => void) {
+    const highest = this.collect(Math.max);
+    const current = this.collect((sum, score) => sum + score);
+    for (const part of parts) {
+      add(part, current.add);
+      current.moveTo(highest.add);
+    }
+    highest.moveTo(sink);
+    this.spareColumns.push(highest.column, current.column);
+  }
+
+  /** Combines the scores of each document, in time proportional to their number. */
+  private collect(combine: (before: number, score: number) => number) {
+    const { view } = this.matcher;
+    // The list of documents can become as large as the column.
+    if (this.spareColumns.length === 0) view.budget.hold(8 * view.documents.count);
+    view.budget.pay(price.kept);
+    const column = this.spareColumns.pop() ?? view.newColumn();
+    const docs: number[] = [];
+    const add: Sink = (doc, score) => {
+      if (!(score > 0)) return;
+      if (column[doc] === 0) docs.push(doc);
+      column[doc] = combine(column[doc], score);
+    };
+    const moveTo = (sink: Sink): void => {
+      view.budget.pay(price.visit + docs.length * scoreUnits);
+      for (const doc of docs.splice(0)) {
+        sink(doc, column[doc]);
+        column[doc] = 0;
+      }
+    };
+    return { column, add, moveTo };
+  }
+
+  /** Of the words that match a pattern, only one counts for each document. */
+  private addTerms(node: TermsNode, docs: BitSet, weight: number, sink: Sink): void {
+    const { matcher } = this;
+    const searched = new Set(node.fields);
+    matcher.view.budget.pay(price.kept + searched.size * price.visit);
+    const add = (term: ScoredTerm, into: Sink): void => {
+      if (node.fields[0]?.type === "TAG") this.addTag(term, docs, weight, into);
+      else this.addWord(term, searched, docs, weight, into);
+    };
+    this.addUnion(node.terms, sink, (term, into) => {
+      if (typeof term === "string") this.addUnion(termsOfWord(matcher, node, term), into, add);
+      else this.addBest(termsOfPattern(matcher, node, term), into, add);
+    });
+  }
+
+  /** A tag counts once, however often a document repeats it. */
+  private addTag({ fields }: ScoredTerm, docs: BitSet, weight: number, sink: Sink): void {
     const { scorer } = this;
-    const { view, expander } = this.matcher;
-    const { fields, postingCount } = expander.expand(node);
-    view.budget.pay(price.visit + postingCount * scoreUnits);
-    const { capacity } = view.documents.searchable;
-    if (sharedFrequencies.length < capacity) sharedFrequencies = new Float64Array(capacity);
-    const frequencies = sharedFrequencies;
-    const containing = new Int32Array(postingCount);
-    let count = 0;
-    for (const { field, inverted, terms } of fields) {
-      const { weight: fieldWeight = 0 } = field;
-      for (const term of fieldWeight === 0 ? [] : terms) {
-        const postings = inverted.postings.view(term);
-        for (let at = 0; at < postings.length; at += 2) {
-          if (frequencies[postings[at]] === 0) containing[count++] = postings[at];
-          frequencies[postings[at]] += postings[at + 1] * fieldWeight;
-        }
-      }
+    const { documents, budget } = this.matcher.view;
+    for (const { inverted, terms } of fields) {
+      const postings = inverted.postings.view(terms[0]);
+      const factor = weight * scorer.inverseFrequency(postings.length / 2, documents.count);
+      const add = (doc: number): void => {
+        budget.pay(scoreUnits);
+        sink(doc, factor * scorer.termWeight(1, doc, documents));
+      };
+      const isCommon = postings.length > docs.capacity / 8 && postings.length > 32 * docs.count();
+      budget.pay(postings.length / 2);
+      // It is faster to look a common tag up in each of a few results.
+      if (isCommon) {
+        for (const doc of docs.toArray()) if (inverted.termFrequency(terms[0], doc) > 0) add(doc);
+      } else
+        for (let at = 0; at < postings.length; at += 2)
+          if (docs.has(postings[at])) add(postings[at]);
     }
-    const factor = weight * scorer.inverseFrequency(count, view.documents.count);
+  }
+
+  /** Scores the documents that have a word in a searched field, by its frequency in all fields. */
+  private addWord(
+    word: ScoredTerm,
+    searched: Set<Field>,
+    docs: BitSet,
+    weight: number,
+    sink: Sink,
+  ) {
+    const { scorer } = this;
+    const { documents, budget } = this.matcher.view;
+    // Nothing may throw while the shared frequencies are in use.
+    for (const { inverted, terms } of word.fields)
+      for (const term of terms) budget.pay(inverted.documentFrequency(term) * scoreUnits);
+    const { capacity } = documents.searchable;
+    if (sharedFrequencies.length < capacity) {
+      sharedDocs = new Int32Array(capacity);
+      sharedFrequencies = new Float64Array(capacity);
+    }
+    const frequencies = sharedFrequencies;
+    const containing = sharedDocs;
+    const matchCount = addFrequencies(word, (field) => searched.has(field), 0);
+    const count = addFrequencies(word, (field) => !searched.has(field), matchCount);
+    const factor = weight * scorer.inverseFrequency(count, documents.count);
     for (let n = 0; n < count; n++) {
       const doc = containing[n];
-      if (docs.has(doc))
-        sums[doc] += factor * scorer.termWeight(frequencies[doc], doc, view.documents);
+      if (n < matchCount && docs.has(doc))
+        sink(doc, factor * scorer.termWeight(frequencies[doc], doc, documents));
       frequencies[doc] = 0;
     }
   }
+}
+
+/**
+ * Adds the occurrences of a word in some fields to the shared arrays.
+ * @param known - The number of documents that they already hold.
+ * @returns the new number.
+ */
+function addFrequencies(word: ScoredTerm, includes: (field: Field) => boolean, known: number) {
+  const frequencies = sharedFrequencies;
+  const containing = sharedDocs;
+  let count = known;
+  for (const { field, inverted, terms } of word.fields) {
+    const weight = occurrenceWeight(field, word.isStem ? stemFactor : 1);
+    for (const term of includes(field) ? terms : []) {
+      const postings = inverted.postings.view(term);
+      for (let at = 0; at < postings.length; at += 2) {
+        if (frequencies[postings[at]] === 0) containing[count++] = postings[at];
+        frequencies[postings[at]] += postings[at + 1] * weight;
+      }
+    }
+  }
+  return count;
 }

@@ -22,7 +22,8 @@ export interface TermsNode {
 export interface Proximity {
   /** The number of other words that may lie between them in total. May be Infinity. */
   readonly slop: number;
-  readonly isOrdered: boolean;
+  /** Absent if INORDER decides. */
+  readonly isOrdered?: boolean;
 }
 
 export interface AndNode {
@@ -101,13 +102,15 @@ export function combine(
   return kind === "or" ? { kind, children } : { kind, children, proximity: null };
 }
 
-/** Applies SLOP and INORDER to the intersections that do not have their own attributes. */
+/** Applies SLOP and INORDER to the intersections, unless their own attributes override them. */
 export function withProximity(node: QueryNode, proximity: Proximity): QueryNode {
   if ("child" in node) return { ...node, child: withProximity(node.child, proximity) };
   if (!("children" in node)) return node;
   const children = node.children.map((child) => withProximity(child, proximity));
   if (node.kind === "or") return { ...node, children };
-  return { ...node, children, proximity: node.proximity ?? proximity };
+  const own = { ...proximity, ...node.proximity };
+  const slop = own.slop === Infinity ? proximity.slop : own.slop;
+  return { ...node, children, proximity: { ...own, slop } };
 }
 
 export function childrenOf(node: QueryNode): readonly QueryNode[] {
@@ -120,7 +123,7 @@ export function someNode(node: QueryNode, test: (node: QueryNode) => boolean): b
   return test(node) || childrenOf(node).some((child) => someNode(child, test));
 }
 
-/** True for a search in TEXT fields. Only these have positions and contribute to scores. */
+/** True for a search in TEXT fields. Only these have positions. */
 export function isTextNode(node: QueryNode): node is TermsNode {
   return node.kind === "terms" && node.fields[0]?.type !== "TAG";
 }

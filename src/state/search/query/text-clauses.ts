@@ -10,6 +10,7 @@ import { CommandError } from "../../keyspace/errors.ts";
 import { tagTerm } from "../documents/analysis.ts";
 import { type Field, hasFlag } from "../schema/schema.ts";
 import type { Language } from "../text/languages.ts";
+import { unescapePunctuation } from "../text/scanner.ts";
 import {
   escapeWildcards,
   FuzzyPattern,
@@ -18,7 +19,7 @@ import {
 } from "../text/term-patterns.ts";
 import { foldCase, removeEscapes, tokenize, wordsOfCompound } from "../text/tokenizer.ts";
 import { type QueryScanner, wordToken } from "./query-scanner.ts";
-import type { Proximity, QueryNode, TermsNode } from "./syntax-tree.ts";
+import { combine, type Proximity, type QueryNode, type TermsNode } from "./syntax-tree.ts";
 
 type Term = string | TermPattern;
 
@@ -29,8 +30,8 @@ const patternByteUnits = 30;
 /** The memory of one byte of a compiled pattern, and of a phrase. */
 const patternByteBytes = 16;
 const phraseByteBytes = 80;
-/** An unquoted tag, without the white space at its end. */
-const tagToken = /(?:[\0- ]*(?:[^\0- |{}\\]+|\\[\s\S]))+/y;
+/** One word of an unquoted tag. */
+const tagToken = /(?:[^\0- |{}\\]+|\\[\s\S])+/y;
 
 function termsNode(
   fields: readonly Field[],
@@ -103,11 +104,25 @@ function fuzzy(scanner: QueryScanner, fields: readonly Field[], marks: string): 
 }
 
 /**
+ * Parses a number with a minus sign or a decimal point, which is a single word even without
+ * escapes. A document needs them, so `3.14` also matches the phrase "3 14".
+ * @returns null if none comes next.
+ */
+export function parseNumeral(scanner: QueryScanner, fields: readonly Field[]): QueryNode | null {
+  const text = scanner.match(/(?:-\d+(?:\.\d+)?|\d+\.\d+)(?![\w\x80-\xff\\*.])/y);
+  if (text === null) return null;
+  const parts = text.startsWith("-") ? null : phrase(scanner, fields, text);
+  return combine("or", [termsNode(fields, text), parts]);
+}
+
+/**
  * Parses one clause for the given TEXT fields.
  * @returns null if it has only stop words.
  */
 export function parseText(scanner: QueryScanner, fields: readonly Field[]): QueryNode | null {
   scanner.countClause();
+  const number = parseNumeral(scanner, fields);
+  if (number !== null) return number;
   const marks = scanner.match(/%{1,3}/y);
   if (marks !== null) return fuzzy(scanner, fields, marks);
   const pattern = quotedPattern(scanner);
@@ -115,7 +130,7 @@ export function parseText(scanner: QueryScanner, fields: readonly Field[]): Quer
   const before = scanner.take("*") ? "*" : "";
   const quoted = scanner.quoted();
   const literal = quoted ?? scanner.match(wordToken);
-  const text = literal === null ? scanner.parameter() : removeEscapes(literal);
+  const text = literal === null ? scanner.term() : removeEscapes(literal);
   if (text === null) throw scanner.error();
   const after = scanner.takeAdjacent("*") ? "*" : "";
   const word = foldCase(text);
@@ -134,16 +149,31 @@ function parseTag(scanner: QueryScanner): { text: string; isPattern: boolean } {
   const { at } = scanner;
   const before = scanner.take("*") ? "*" : "";
   const quoted = scanner.quoted();
+  if (quoted !== null) scanner.preferDialect2();
   const isParameter = !scanner.isDialect1 || scanner.options.parameters.size > 0;
-  const text = quoted === null ? isParameter && scanner.parameter() : removeEscapes(quoted);
+  const text = quoted === null ? isParameter && scanner.term() : unescapePunctuation(quoted);
   if (typeof text === "string") {
     const after = scanner.takeAdjacent("*") ? "*" : "";
-    if (before + after === "") return { text, isPattern: false };
-    return { text: before + escapeWildcards(text) + after, isPattern: true };
+    if (before + after !== "")
+      return { text: before + escapeWildcards(text) + after, isPattern: true };
+    if (quoted !== null || "|}".includes(scanner.peek())) return { text, isPattern: false };
   }
   scanner.at = at;
-  const plain = scanner.match(tagToken);
-  if (plain === null) throw scanner.error();
+  return parseTagWords(scanner);
+}
+
+/** Parses an unquoted tag, whose words and parameters are joined by single spaces. */
+function parseTagWords(scanner: QueryScanner): { text: string; isPattern: boolean } {
+  const words: string[] = [];
+  do {
+    if (words.length > 0) scanner.countClause();
+    const value = scanner.options.parameters.size > 0 ? scanner.term() : null;
+    if (value !== null) scanner.budget.pay(value.length * patternByteUnits);
+    const word = value === null ? scanner.match(tagToken) : escapeWildcards(value);
+    if (word === null) throw scanner.error();
+    words.push(word);
+  } while (!"|}".includes(scanner.peek()));
+  const plain = words.join(" ");
   const isPattern = plain.replace(/\\[\s\S]/g, "").includes("*");
   return { text: isPattern ? plain : removeEscapes(plain), isPattern };
 }

@@ -23,6 +23,8 @@ const tuningChecks: Readonly<Record<string, (value: string) => unknown>> = {
   use_search_history: (value) => {
     if (!/^(on|off|auto)$/i.test(value)) throw vectorError("invalid search history mode was given");
   },
+  // A vector clause has no score to multiply.
+  weight: (value) => numberIn("weight", value, 0),
   epsilon: (value) => numberIn("EPSILON", value, Number.MIN_VALUE),
   batch_size: (value) => numberIn("BATCH_SIZE", value, 1),
   shard_k_ratio: (value) => numberIn("SHARD_K_RATIO", value, Number.MIN_VALUE, 1),

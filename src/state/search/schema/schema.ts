@@ -27,6 +27,11 @@ export interface Field extends FieldDefinition {
 export const hasFlag = (field: FieldDefinition, flag: FieldFlag): boolean =>
   field.flags.includes(flag);
 
+/** How often a word in a field counts, or 0 without text. Redis counts in whole numbers from 1. */
+export function occurrenceWeight({ weight }: FieldDefinition, factor = 1): number {
+  return weight === undefined ? 0 : Math.max(1, Math.floor(weight * factor));
+}
+
 export class Schema {
   readonly definition: IndexDefinition;
   readonly fields: readonly Field[];
@@ -39,7 +44,7 @@ export class Schema {
   readonly payloadLocation: Location | null;
   readonly language: Language;
   readonly languageLocation: Location | null;
-  private readonly features: Features;
+  readonly features: Features;
   private readonly byName = new Map<string, Field>();
   /** The locations of the filter's properties. */
   private readonly filtered = new Map<string, Location | null>();
@@ -99,6 +104,8 @@ export class Schema {
     const bytes = Buffer.from(identifier, "latin1");
     if (this.definition.keyType === "HASH") return bytes;
     budget.pay(commandPrice.indexPath + bytes.length * commandPrice.indexPathByte);
-    return compilePath(bytes, this.features);
+    const lacksDot = /^\$[^.[]/.test(identifier) && this.features.has("search-path-without-dot");
+    const path = lacksDot ? Buffer.from(`$.${identifier.slice(1)}`, "latin1") : bytes;
+    return compilePath(path, this.features);
   }
 }

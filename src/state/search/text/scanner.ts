@@ -14,6 +14,11 @@ const quotedMax = 128;
 /** Shortens a part of a request for an error message. */
 export const quote = (text: string): string => text.slice(0, quotedMax);
 
+/** Removes each backslash before punctuation or white space. Others are ordinary characters. */
+export function unescapePunctuation(text: string): string {
+  return text.replace(/\\([\t-\r -/:-@[-`{-~])/g, "$1");
+}
+
 /** The error for a feature of Redis that this server does not have. */
 export function unsupported(feature: string): CommandError {
   return new CommandError(
