@@ -14,7 +14,7 @@ import { defaultLanguage, type Language, stemOf } from "../text/languages.ts";
 import { StemIndex } from "./stem-index.ts";
 
 /** In a sequence of term ids, this separates two values of a multi-valued field. */
-export const valueBoundary = -1;
+export const valueBoundary = absent;
 
 /** In a multilingual field, the language of the stems differs between documents. */
 export type TermKind = "tags" | "words" | "stemmed" | "multilingual";
@@ -48,10 +48,10 @@ export class InvertedIndex {
   /** If false, `stems` is told only about the first and the last document of each term. */
   private readonly isMultilingual: boolean;
 
-  /** @param termBlocks - Keeps the terms apart from the lists, so they stay in the CPU's cache. */
+  /** @param termBlocks - Holds the data of terms, which is accessed at random, in few pages. */
   constructor(blocks: BlockAllocator, secret: HashSecret, kind: TermKind, termBlocks = blocks) {
     this.terms = new Dictionary(termBlocks, secret);
-    this.postings = new IntLists(blocks);
+    this.postings = new IntLists(termBlocks);
     this.forward = new IntLists(blocks);
     this.sequences = kind === "tags" ? null : new IntLists(blocks);
     this.isMultilingual = kind === "multilingual";
@@ -106,10 +106,11 @@ export class InvertedIndex {
     language = defaultLanguage,
   ): number {
     assert(this.forward.length(doc) === 0, "a document still has its old postings");
-    const ids = words.map((word) => (word === null ? valueBoundary : this.terms.addText(word)));
+    const ids = this.terms.addTexts(words);
     this.sequences?.set(doc, ids);
     for (const compound of compounds) ids.push(this.terms.addText(compound));
     this.stems?.setLanguage(doc, language);
+    this.postings.prefetch(ids);
     const sorted = inOrder(ids);
     const pairs: number[] = [];
     let frequencyMax = 0;

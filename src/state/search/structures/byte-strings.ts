@@ -30,6 +30,11 @@ export class ByteStrings {
     return this.start(id) + this.lists.page(id)[this.lists.start(id)];
   }
 
+  /** See `IntLists.prefetch`. */
+  prefetch(ids: ArrayLike<number>): void {
+    this.lists.prefetch(ids);
+  }
+
   /** A view that is valid until the string changes. */
   bytes(id: number): Buffer {
     return this.buffer(id).subarray(this.start(id), this.end(id));
@@ -38,6 +43,15 @@ export class ByteStrings {
   /** The string with one character per byte. */
   text(id: number): string {
     return this.buffer(id).toString("latin1", this.start(id), this.end(id));
+  }
+
+  equalsText(id: number, text: string): boolean {
+    const buffer = this.buffer(id);
+    const start = this.start(id);
+    if (this.end(id) - start !== text.length) return false;
+    for (let at = 0; at < text.length; at++)
+      if (buffer[start + at] !== text.charCodeAt(at)) return false;
+    return true;
   }
 
   set(id: number, source: Buffer, start: number, end: number): void {

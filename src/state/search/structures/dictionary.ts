@@ -68,6 +68,26 @@ export class Dictionary {
     return this.add(bytesOf(text), 0, text.length);
   }
 
+  /**
+   * Like `addText` for each text, with `absent` for null. It is faster, because most texts are in
+   * their first slot, and those are fetched from memory together.
+   */
+  addTexts(texts: readonly (string | null)[]): number[] {
+    const { slots, strings, secret } = this;
+    const mask = slots.length - 1;
+    const ids: number[] = [];
+    for (const text of texts)
+      ids.push(text === null ? 0 : hashKey(secret, 0, bytesOf(text), 0, text.length) & mask);
+    for (let n = 0; n < ids.length; n++) ids[n] = slots[ids[n]];
+    strings.prefetch(ids);
+    for (let n = 0; n < ids.length; n++) {
+      const text = texts[n];
+      if (text === null) ids[n] = absent;
+      else if (ids[n] === absent || !strings.equalsText(ids[n], text)) ids[n] = this.addText(text);
+    }
+    return ids;
+  }
+
   /** Removes an existing string. Its id may be assigned again. */
   delete(id: number): void {
     const { slots, hashes } = this;

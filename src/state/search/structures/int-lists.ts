@@ -12,6 +12,8 @@ const headerWords = 3;
 const offsetBits = 16;
 const offsetMask = (1 << offsetBits) - 1;
 const noWords = new Int32Array(0);
+/** Keeps the compiler from removing the loads of `prefetch`. */
+const prefetched = new Int32Array(1);
 
 export class IntLists {
   private readonly blocks: BlockAllocator;
@@ -39,6 +41,21 @@ export class IntLists {
   /** The position of a list's first element in its `page`. */
   start(list: number): number {
     return this.headers[list * headerWords + 1] & offsetMask;
+  }
+
+  /**
+   * Loads the ends of several lists into the CPU's cache. The loops are so short that their cache
+   * misses overlap, instead of occurring one after another. Negative ids are ignored.
+   */
+  prefetch(lists: ArrayLike<number>): void {
+    let sum = 0;
+    for (let n = 0; n < lists.length; n++) if (lists[n] >= 0) sum ^= this.length(lists[n]);
+    for (let n = 0; n < lists.length; n++) {
+      const list = lists[n];
+      const length = list < 0 ? 0 : this.length(list);
+      if (length > 0) sum ^= this.page(list)[this.start(list) + length - 1];
+    }
+    prefetched[0] = sum;
   }
 
   /** Returns a view of the elements. */
