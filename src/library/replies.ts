@@ -281,7 +281,7 @@ interface SearchReplies<A extends Words>
   "FT.EXPLAINCLI": string[];
   "FT.HYBRID": If<
     Has<A, "WITHCURSOR", 2>,
-    Entries<{ SEARCH: number; VSIM: number }>,
+    Map<string, number | string[]>,
     Results<Map<string, Text | Reply[]>>
   >;
   "FT.INFO": IndexInfo;

@@ -8,10 +8,11 @@ import { CommandError } from "../../keyspace/errors.ts";
 import type { CursorOptions } from "../../search/aggregation/cursors.ts";
 import type { Fusion, ScoreKind } from "../../search/aggregation/fused-rows.ts";
 import type { Step } from "../../search/aggregation/steps.ts";
+import { defaultScorer, type Scorer } from "../../search/query/scorers.ts";
 import { quote, unsupported } from "../../search/text/scanner.ts";
 import { AggregateOptions } from "./aggregate-syntax.ts";
 import { type ArgumentReader, badArguments } from "./arguments.ts";
-import { escapeName, QueryRequest } from "./query-request.ts";
+import { escapeName, parseScorer, QueryRequest } from "./query-request.ts";
 
 /** The name of the distance in the vector query, and of a vector that is not in PARAMS. */
 export const internalName = "__hybrid_vector";
@@ -19,6 +20,8 @@ export const scoreName = "__score";
 
 const defaultLimit: Step = { kind: "limit", offset: 0, count: 10 };
 const defaultLoad: Step = { kind: "load", projections: [{ name: "__key", alias: "__key" }] };
+/** HAMMING compares payloads. FT.HYBRID has none, so every document scores 0, as in Redis. */
+const hamming: Scorer = { ...defaultScorer, finish: () => 0 };
 const numberMax = Number.MAX_VALUE;
 const clauseWordsMax = 32;
 
@@ -58,8 +61,9 @@ export class HybridOptions implements Fusion {
     this.request = request;
     request.dialect = 2;
     while (!reader.take("VSIM"))
-      if (!this.parseName(reader, "text") && !request.parseOption(reader))
-        throw reader.unexpected();
+      if (reader.take("SCORER"))
+        request.namedScorer = reader.take("HAMMING") ? hamming : parseScorer(reader);
+      else if (!this.parseName(reader, "text")) throw reader.unexpected();
     this.vectorField = reader.name("VSIM").replace(/^@/, "");
     this.vector = reader.text("VSIM");
     if (!/^\$\w+$/.test(this.vector)) {
@@ -153,7 +157,8 @@ export class HybridOptions implements Fusion {
 
   /** Reads an option in which FT.AGGREGATE differs. @returns false if none comes next. */
   private parseOption(reader: ArgumentReader): boolean {
-    if (reader.take("ADDSCORES")) throw unsupported("ADDSCORES in FT.HYBRID");
+    const refused = reader.takeOneOf(["ADDSCORES", "PAYLOAD"]);
+    if (refused !== undefined) throw unsupported(`${refused} in FT.HYBRID`);
     // NOSORT permits any order, which includes that of the scores.
     if (!reader.take("COMBINE")) return reader.take("NOSORT");
     const method = reader.takeOneOf(["RRF", "LINEAR"]);

@@ -70,6 +70,8 @@ function describeVector({ vector }: FieldDefinition): Section {
       construction_window_size: tuning.CONSTRUCTION_WINDOW_SIZE ?? 200,
       compression: vector.compression ?? "NO_COMPRESSION",
       reduced_dim: tuning.REDUCE,
+      // RedisVL looks for this name.
+      reduce: tuning.REDUCE,
       training_threshold: vector.compression && (tuning.TRAINING_THRESHOLD ?? 10_240),
       search_window_size: tuning.SEARCH_WINDOW_SIZE,
     };

@@ -57,7 +57,7 @@ export class QueryRequest {
   /** Null unless the command has TIMEOUT. */
   timeoutMs: number | null = null;
   dialect: number | null = null;
-  private namedScorer: Scorer = defaultScorer;
+  namedScorer: Scorer = defaultScorer;
   private tanhFactor: number | undefined;
   private readonly text: string;
   private language: Language | null = null;
@@ -161,7 +161,7 @@ function parseDialect(reader: ArgumentReader): number {
   return dialect;
 }
 
-function parseScorer(reader: ArgumentReader): Scorer {
+export function parseScorer(reader: ArgumentReader): Scorer {
   const name = reader.name("SCORER");
   const scorer = scorers.get(name.toUpperCase());
   if (scorer === undefined) throw unsupported(`SCORER ${name}`);
