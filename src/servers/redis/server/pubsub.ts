@@ -39,8 +39,10 @@ function latin1(text: string): Buffer {
   return Buffer.from(text, "latin1");
 }
 
-/** A pattern is kept as text and as bytes. */
-const subscriptionBytes = ({ length }: string): number => 2 * (length + nameOverheadBytes);
+/** A name is kept for this node and for the group, and a pattern also in the index of each. */
+function subscriptionBytes(kind: SubscriptionKind, { length }: string): number {
+  return (kind === "patterns" ? 4 : 2) * (length + nameOverheadBytes);
+}
 
 export class PubSubChannels implements PubSub {
   private readonly listeners: Record<SubscriptionKind, Listeners> = {
@@ -203,7 +205,7 @@ export class PubSubChannels implements PubSub {
     client.session[kind].add(name);
     const clients = this.listeners[kind].get(name) ?? new Set();
     if (clients.has(client)) return;
-    client.session.subscribedBytes += subscriptionBytes(name);
+    client.session.subscribedBytes += subscriptionBytes(kind, name);
     this.listeners[kind].set(name, clients.add(client));
     this.changed(client, kind, name, 1);
     if (clients.size > 1) return;
@@ -215,7 +217,7 @@ export class PubSubChannels implements PubSub {
     client.session[kind].delete(name);
     const clients = this.listeners[kind].get(name);
     if (clients?.delete(client) !== true) return;
-    client.session.subscribedBytes -= subscriptionBytes(name);
+    client.session.subscribedBytes -= subscriptionBytes(kind, name);
     this.changed(client, kind, name, -1);
     if (clients.size > 0) return;
     this.listeners[kind].delete(name);
