@@ -45,6 +45,7 @@ test("scores: tags and the wildcard contribute, and ranges only with older score
   });
   await check("*", { a: inLength(6), b: inLength(3), c: inLength(2), d: inLength(1) });
   await check("@n:[1 1]", { a: 0 });
+  await check("*", { a: 0 }, "BM25STD FILTER n 1 1");
   await check("@n:[1 1]", { a: 1 / 3 }, "TFIDF");
   await check("@g:{one|two} (red|pear)", { a: 4, b: 2 }, "DISMAX");
   const c = Math.tanh((rarity(1) * inLength(2)) / 9);

@@ -97,8 +97,10 @@ export function combine(
   kind: "and" | "or",
   clauses: readonly (QueryNode | null)[],
 ): QueryNode | null {
-  const children = clauses.filter((clause) => clause !== null);
-  if (children.length <= 1) return children[0] ?? null;
+  const given = clauses.filter((clause) => clause !== null);
+  // In an intersection, `*` does not contribute to the score either.
+  const children = kind === "and" ? given.filter((clause) => clause.kind !== "all") : given;
+  if (children.length <= 1) return children[0] ?? given[0] ?? null;
   return kind === "or" ? { kind, children } : { kind, children, proximity: null };
 }
 
