@@ -117,3 +117,25 @@ test("values: nested replies become nested values", () => {
   expect((map.get("k")?.[1] as ReplyError | undefined)?.code).toBe("ERR");
   expect(reply.take()).toEqual([]);
 });
+
+test("writer: the output of writers that take turns is joined into few regions", () => {
+  const pool = new BufferPool(1 << 20);
+  const writers = [0, 1, 2].map(() => new RespWriter(pool));
+  const textOf = (writer: number, n: number): string =>
+    `${writer} ${n}`.padEnd(n % 400 ? 90 : 70_000);
+  for (const count of [2, 1000, 1000]) {
+    const numbers = Array.from({ length: count }, (_, n) => n + 1);
+    for (const n of numbers)
+      for (const [at, writer] of writers.entries()) writer.simple(textOf(at, n));
+    for (const [at, writer] of writers.entries()) {
+      const sent: string[] = [];
+      writer.joinRegions();
+      writer.drain((chunk, from, to) => {
+        sent.push(chunk.buffer.toString("latin1", from, to));
+        pool.give(chunk);
+      });
+      expect(sent.join("")).toBe(numbers.map((n) => `+${textOf(at, n)}\r\n`).join(""));
+      expect(sent.length).toBeLessThanOrEqual(Math.ceil(count / 100));
+    }
+  }
+});

@@ -19,6 +19,9 @@ const lineBytesMax = 32;
 /** Only a single long value or text needs more contiguous space than this. */
 const smallBytesMax = headersCachedMax + lineBytesMax;
 
+/** Regions are joined up to this size. Beyond it, a copy costs more than a system call. */
+const joinedBytesMax = 32 * 1024;
+
 const CR = 13;
 const LF = 10;
 
@@ -42,6 +45,8 @@ interface Region {
   readonly from: number;
   readonly to: number;
 }
+
+const sizeOf = ({ from, to }: Region): number => to - from;
 
 /** Takes ownership of a region. It must return the chunk to the pool after use. */
 type Receive = (chunk: Chunk, from: number, to: number) => void;
@@ -129,6 +134,35 @@ export class RespWriter implements Reply, ChunkHolder {
       this.pool.give(chunk);
     });
     return parts.length === 1 ? parts[0] : Buffer.concat(parts);
+  }
+
+  /**
+   * Copies runs of short regions into one, because each region needs its own system call and TLS
+   * record. They arise when several writers take turns, as the subscribers of a channel do.
+   */
+  joinRegions(): void {
+    if (this.fullBytes === 0) return;
+    this.endRegion();
+    const { full } = this;
+    let count = 0;
+    for (let first = 0, end = 0; first < full.length; first = end) {
+      let bytes = sizeOf(full[end++]);
+      while (end < full.length && bytes + sizeOf(full[end]) <= joinedBytesMax)
+        bytes += sizeOf(full[end++]);
+      full[count++] = end - first === 1 ? full[first] : this.joined(first, end, bytes);
+    }
+    full.length = count;
+  }
+
+  private joined(first: number, end: number, bytes: number): Region {
+    const target = this.pool.take(this, bytes);
+    for (let n = first; n < end; n++) {
+      const { chunk, from, to } = this.full[n];
+      target.at += chunk.buffer.copy(target.buffer, target.at, from, to);
+      this.pool.give(chunk);
+    }
+    this.pool.release(this, target);
+    return { chunk: target, from: target.at - bytes, to: target.at };
   }
 
   /** Passes all pending output to `receive`, in order. */

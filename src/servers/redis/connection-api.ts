@@ -119,6 +119,8 @@ export interface ConnectionServer extends ServerContext {
   resumeAtTickEnd(connection: ParkedConnection): void;
   /** Calls `connection.flush()` at the end of the tick. */
   flushAtTickEnd(connection: ParkedConnection): void;
+  /** Limits how long output can wait for a later reply, in case the log stalls. */
+  flushSoon(connection: ParkedConnection): void;
   /** Calls `connection.resume("engine-busy")` when the engine accepts writes again. */
   awaitEngine(connection: ParkedConnection): void;
   readonly pause: PauseState & {

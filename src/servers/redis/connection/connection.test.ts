@@ -3,7 +3,7 @@
 // memory.
 
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { sized } from "../../../platform/testing/sized.ts";
 import { CommandError } from "../../../state/keyspace/errors.ts";
 import { outputBytesHigh } from "../output-limits.ts";
@@ -19,6 +19,19 @@ test("connection: reads wait for earlier writes and see the state right after th
   client.server.engine.apply(1);
   client.server.host.settle();
   expect(client.transport.sent()).toBe("+OK\r\n$1\r\n2\r\n+OK\r\n$-1\r\n");
+});
+
+test("connection: replies leave together with that of a write, unless the log stalls", () => {
+  const client = new FakeServer().connect();
+  const flush = vi.spyOn(client.transport, "flush");
+  expect(client.call("multi", "incr n", "exec")).toBe("+OK\r\n+QUEUED\r\n*1\r\n:1\r\n");
+  expect(flush).toHaveBeenCalledOnce();
+  for (const n of [1, 2]) {
+    client.send("get n", "incr n");
+    client.server.host.advance(25);
+    expect(client.transport.sent()).toBe(`$1\r\n${n}\r\n`);
+    expect(client.call()).toBe(`:${n + 1}\r\n`);
+  }
 });
 
 const step = fc.constantFrom(

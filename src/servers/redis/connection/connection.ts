@@ -65,6 +65,8 @@ import { noteQueued } from "./transactions.ts";
 import { WaitState } from "./wait-state.ts";
 import { blockedBytesMax, WaitingInput } from "./waiting-input.ts";
 
+const delayedBytesMax = 16 * 1024;
+
 export class Connection implements Client, RelayedConnection, ParkedConnection, OutputGuard {
   readonly id: number;
   readonly writer: RespWriter;
@@ -219,7 +221,15 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     this.listed = true;
     this.proceed();
     this.listed = false;
-    if (this.writer.pending > 0 || this.wait.hasEnded) this.flush();
+    if (this.wait.hasEnded) this.flush();
+    else if (this.writer.pending > 0) this.flushOrDelay();
+  }
+
+  /** Short output is sent together with the reply to a write that is being logged. */
+  private flushOrDelay(): void {
+    const isReplyNear = !this.order.isAnswered && this.relay?.inFlight !== true;
+    if (isReplyNear && this.writer.pending <= delayedBytesMax) this.server.flushSoon(this);
+    else this.flush();
   }
 
   /**
@@ -252,6 +262,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     if (outputGate.isClosed) return;
     if (this.session.subscriptionReport === "awaited" && !this.ending) return;
     this.totals.outputBytes += this.writer.pending;
+    this.writer.joinRegions();
     this.transport.flush();
   }
 
@@ -514,6 +525,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   }
 
   parked(): void {
+    this.wake();
     if (this.restricted) recheckWait(this.server, this);
   }
 

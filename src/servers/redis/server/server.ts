@@ -64,6 +64,8 @@ import { announceFollowers, announceLeaders, SentinelNames, sentinelUsers } from
 const sampleMs = 1000;
 /** How long a pipeline of server commands may run in one tick before it yields to other clients. */
 const turnMsMax = 100;
+/** The longest time for which a reply waits to be sent together with a later one. */
+const outputDelayMsMax = 25;
 /** The memory budget of the sentinel port's clients, which may be unauthenticated. */
 const sentinelBytesMax = 16 << 20;
 
@@ -136,6 +138,7 @@ export class RedisServer implements ConnectionServer {
   readonly buffers = new BufferPool();
   private ready: ParkedConnection[] = [];
   private toFlush: ParkedConnection[] = [];
+  private delayed = new Set<ParkedConnection>();
   private ticking = false;
   /** True if the clock has been read in this tick. */
   private touched = false;
@@ -315,6 +318,17 @@ export class RedisServer implements ConnectionServer {
     this.toFlush.push(connection);
     this.scheduleTick();
   }
+
+  flushSoon(connection: ParkedConnection): void {
+    if (this.delayed.size === 0) this.host.later(outputDelayMsMax, this.flushDelayed);
+    this.delayed.add(connection);
+  }
+
+  private readonly flushDelayed = (): void => {
+    const { delayed } = this;
+    this.delayed = new Set();
+    for (const connection of delayed) connection.flush();
+  };
 
   /** Closes the connections whose output is waiting for the end of the tick. */
   discardOutput(): void {
