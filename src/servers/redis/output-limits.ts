@@ -13,6 +13,8 @@ import { parseMemory } from "./memory-size.ts";
 
 /** Unread output in bytes at which the connection stops serving commands until the client reads. */
 export const outputBytesHigh = 1024 * 1024;
+/** More output than this does not wait for the reply to a later write. */
+export const delayedBytesMax = 16 * 1024;
 
 interface OutputLimit {
   /** A value of 0 disables the limit. */

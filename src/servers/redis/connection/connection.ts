@@ -27,7 +27,7 @@ import type {
 import type { ClientMemory, Session, TableEntry, Transaction } from "../context.ts";
 import type { Client, DiskWait, QueuedCommand, WaitEnd, WatchToken } from "../engine-api.ts";
 import { showExec, showWrite } from "../monitor/monitor.ts";
-import { outputBytesHigh, UnreadOutput } from "../output-limits.ts";
+import { delayedBytesMax, outputBytesHigh, UnreadOutput } from "../output-limits.ts";
 import { endCaching, notes } from "../tracking.ts";
 import { ClientRelay, noLeader, type RelayedConnection } from "./client-relay.ts";
 import {
@@ -64,8 +64,6 @@ import { reportSubscriptions } from "./subscription-report.ts";
 import { noteQueued } from "./transactions.ts";
 import { WaitState } from "./wait-state.ts";
 import { blockedBytesMax, WaitingInput } from "./waiting-input.ts";
-
-const delayedBytesMax = 16 * 1024;
 
 export class Connection implements Client, RelayedConnection, ParkedConnection, OutputGuard {
   readonly id: number;
@@ -105,8 +103,6 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   private listed = false;
   private readonly unread: UnreadOutput;
   private readonly input = new WaitingInput();
-  /** The transport's `sentMark` at the last check, at most a second ago. */
-  private sentMark = 0;
 
   constructor(server: ConnectionServer, transport: Transport, id: number, pool: BufferPool) {
     this.server = server;
@@ -394,18 +390,9 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     return this.closed;
   }
 
-  /**
-   * Called once per second. Closes the connection if no bytes were received or sent since
-   * `sinceMs`. A client that waits for a reply, or slowly reads a long one, is not idle.
-   */
-  endIfIdle(sinceMs: number): void {
-    const { wait, transport } = this;
-    const waits = !this.idle || !(wait.awaitsClient || wait.hasEnded);
-    if (transport.sentMark !== this.sentMark) {
-      this.sentMark = transport.sentMark;
-      this.activeMs = this.server.nowMs;
-    }
-    if (!waits && !this.listens && this.activeMs < sinceMs) this.kill();
+  /** True if a command is waiting for its reply, or for its turn. */
+  get awaitsServer(): boolean {
+    return !this.idle || !(this.wait.awaitsClient || this.wait.hasEnded);
   }
 
   get listens(): boolean {

@@ -55,6 +55,7 @@ import { ReadLatency } from "../read-latency.ts";
 import { ClientTracking } from "../tracking.ts";
 import { ClientPause } from "./client-pause.ts";
 import { makeTable } from "./command-table.ts";
+import { IdleTimeout } from "./idle-timeout.ts";
 import { followLeadership, lacksReplicas } from "./leadership.ts";
 import { keyEventObserver, serverObserver } from "./observers.ts";
 import { PubSubChannels } from "./pubsub.ts";
@@ -147,6 +148,7 @@ export class RedisServer implements ConnectionServer {
   private expires = true;
   /** The functions that detach the observers, by purpose. */
   private readonly observers = new Map<string, () => void>();
+  private readonly idleTimeout = new IdleTimeout();
   private lastId = 0;
   private slowId = 0;
   /** Values of `stats` at the last sample. */
@@ -524,6 +526,6 @@ export class RedisServer implements ConnectionServer {
     const seconds = Number(this.settings.get("timeout"));
     if (seconds === 0) return;
     this.refreshClock();
-    for (const client of [...this.clients.values()]) client.endIfIdle(this.nowMs - seconds * 1000);
+    this.idleTimeout.enforce([...this.clients.values()], this.nowMs, seconds * 1000);
   }
 }
