@@ -220,7 +220,8 @@ test("limits: the parameters and expressions of a cursor count as its memory", a
 test("limits: nested proximity clauses pay for the clauses that they visit", async () => {
   const { client } = await openSearchNode({ searchTimeout: 3 });
   await client.send("FT.CREATE i SCHEMA t TEXT");
-  const query = `${"(".repeat(100)}${"* ".repeat(1000)}${"* )=>{$slop:1}".repeat(100)}`;
+  const query = `${"(".repeat(100)}${"-* ".repeat(500)}${"-* )=>{$slop:1}".repeat(100)}`;
+  expect(await client.keys("i", query.replaceAll("=>{$slop:1}", ""))).toEqual([]);
   expect(await client.keys("i", query)).toMatch(/SEARCH_TIMED_OUT/);
 });
 

@@ -10,7 +10,7 @@ from redisvl.query import CountQuery, FilterQuery, VectorQuery
 from redisvl.query.filter import Num, Tag
 
 COUNT = 200
-client = RedisCluster.from_url(URL, protocol=2)
+client = RedisCluster.from_url(URL, protocol=2, socket_timeout=None)
 vector = {"dims": DIMENSIONS, "distance_metric": "l2", "algorithm": "flat"}
 fields = [
     {"name": "team", "type": "tag"},
