@@ -39,7 +39,7 @@ export class HybridOptions implements Fusion {
   /** True if rows have `__score`. An alias replaces it, and with LOAD it must be requested. */
   readonly showsScore: boolean;
   readonly cursor: CursorOptions | null;
-  /** What the steps take once they are compiled. */
+  /** The memory of the compiled steps. */
   readonly memory: { readonly bytes: number };
   readonly vectorField: string;
   /** The query that restricts the vector query. */

@@ -38,7 +38,7 @@ function jsonValue(content: Buffer, range: Range, budget: Budget): Loaded {
   return { value: isNumber ? numberOf(content, range) : text, text, isArray: false };
 }
 
-/** As in Redis, a SORTABLE field with one value is no array, and an empty array is missing. */
+/** As in Redis, a single SORTABLE value is not wrapped, and an empty array is missing. */
 function allJsonValues(
   content: Buffer,
   matches: readonly Range[],

@@ -33,7 +33,7 @@ export const operandOf = (cell: Cell): Operand => (cell === null ? undefined : v
 
 export const shownValue = (cell: Cell): Value => (isLabeled(cell) ? cell[2] : cell);
 
-/** What tells groups apart. Integers above 2^53 stay distinct, although their doubles are not. */
+/** The key for grouping. Integers above 2^53 stay distinct, although their doubles are not. */
 export function identityOf(cell: Cell): Value {
   const value = valueOfCell(cell);
   return typeof value === "number" && Math.abs(value) >= 2 ** 53 ? shownValue(cell) : value;

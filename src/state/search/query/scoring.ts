@@ -144,7 +144,7 @@ export class ScoreCalculator {
     return { column, add, moveTo };
   }
 
-  /** Of the words that match a pattern, only one counts for each document. */
+  /** If several words in a document match a pattern, only the best one is scored. */
   private addTerms(node: TermsNode, docs: BitSet, weight: number, sink: Sink): void {
     const { matcher } = this;
     const searched = new Set(node.fields);

@@ -77,7 +77,7 @@ export function stemUnits({ length }: string, language: Language | null): number
   return length > stemmedBytesMax ? 0 : 400 + 40 * length;
 }
 
-/** The stem of a folded term. Other terms than words, such as binary data, are their own stem. */
+/** The stem of a folded term. A term that is not a word, such as binary data, is its own stem. */
 export function stemOf(term: string, language: Language): string {
   if (language === "english") return englishWord.test(term) ? english(term) : term;
   const stemmer = stemmers[language];

@@ -23,7 +23,7 @@ const nonAscii = /[\x80-\xff]/;
 /** Normalization takes quadratic time for a long sequence of combining marks. */
 const normalizedLengthMax = 256;
 /** The cost of decoding and folding a token that is not ASCII, without its bytes. */
-const foreignTokenUnits = 250;
+const nonAsciiTokenUnits = 250;
 
 /**
  * Applies a Unicode conversion to UTF-8 text. Text that is not valid UTF-8 keeps its other bytes.
@@ -84,10 +84,10 @@ export function visitWords(
 ): void {
   for (const { 0: token, index } of text.matchAll(words)) {
     const isAscii = !nonAscii.test(token);
-    if (!isAscii) budget.pay(foreignTokenUnits);
+    if (!isAscii) budget.pay(nonAsciiTokenUnits);
     const spans = isAscii ? null : splitToken(token, budget);
     for (const { start, end } of spans ?? []) {
-      budget.pay(foreignTokenUnits);
+      budget.pay(nonAsciiTokenUnits);
       // A backslash at the end has escaped the first character after the word.
       const word = token.slice(start, end).replace(/\\([\s\S]?)/g, "$1");
       if (word !== "") visit(foldCase(word), index + start, index + end);
@@ -121,7 +121,7 @@ export function tokenize(
 export function wordsOfCompound(token: string, budget: Budget): string[] | null {
   if (!nonAscii.test(token)) return null;
   const spans = splitToken(token, budget);
-  budget.pay((1 + (spans?.length ?? 0)) * foreignTokenUnits);
+  budget.pay((1 + (spans?.length ?? 0)) * nonAsciiTokenUnits);
   return spans?.map(({ start, end }) => foldCase(token.slice(start, end))) ?? null;
 }
 
