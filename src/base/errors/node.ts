@@ -185,7 +185,7 @@ export const nodeErrors = {
   },
   WATCH_INTERRUPTED: {
     retryable: true,
-    what: "the node cannot tell whether a watched key has changed, for example after a slot move",
+    what: "the node cannot tell whether a watched key has changed, for example after a failover",
     kept: "the transaction was not executed",
     todo: "start again with WATCH",
   },

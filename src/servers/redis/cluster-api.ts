@@ -60,7 +60,7 @@ export interface RelayEvents {
    * Not called after `close`.
    * @param error - Null if the leader closed this client's connection, as after QUIT or a limit.
    *   CLUSTER_NO_LEADER if no leader was found in time. Any other error means that the leader was
-   *   lost or replaced.
+   *   lost or replaced. With NODE_NOT_LEADER, it has answered every transaction that it ran.
    */
   closed(error: StrongroomError | null): void;
 }

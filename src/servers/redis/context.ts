@@ -64,6 +64,8 @@ export interface Session {
   authenticated: boolean;
   transaction: Transaction | null;
   watches: WatchToken[];
+  /** True if the client was watching keys when the leader changed. Its next EXEC must fail. */
+  hasLostWatches: boolean;
   /** The watches of an EXEC that has not been answered yet. */
   execWatches: readonly WatchToken[] | null;
   /** Set by READONLY, so that reads do not wait for a barrier. */

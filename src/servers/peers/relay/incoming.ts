@@ -91,7 +91,11 @@ class IncomingRelay implements Transport, StreamEvents {
     if (this.answered === received || this.unsent.bytes > 0 || !connection.quiet) return;
     this.answered = received;
     this.stream.send(encodeAnswered(received, connection.session.db));
+    const { relays, cluster, host } = this.server;
+    if (relays && cluster?.view.isStalled === false) host.tick(this.kill);
   }
+
+  private readonly kill = (): void => this.connection.kill();
 
   private report(): void {
     this.stream.consumed(this.owed);
@@ -164,7 +168,9 @@ class IncomingRelay implements Transport, StreamEvents {
   destroy(): void {
     // The client itself stays connected if only the leader has changed.
     const deposed = this.server.relays;
-    this.stream.close(deposed ? new StrongroomError("PEER_UNREACHABLE", "not the leader") : null);
+    const { idle, ending, unreadBytes } = this.connection;
+    const code = idle && !ending && unreadBytes === 0 ? "NODE_NOT_LEADER" : "PEER_UNREACHABLE";
+    this.stream.close(deposed ? new StrongroomError(code, "not the leader") : null);
   }
 
   closed(): void {

@@ -180,7 +180,7 @@ test("relay: messages never come in the middle of a long reply", async () => {
   expect(sent.replaceAll(message, "")).toBe(`$300000\r\n${"x".repeat(300_000)}\r\n`);
 });
 
-test.each([["set a 1"], ["multi"], ["watch a"], ["blpop l 0"]])(
+test.each([["set a 1"], ["multi"], ["blpop l 0"]])(
   "relay: %s closes the client when the leader changes",
   async (command) => {
     const pair = new RelayPair();
@@ -312,7 +312,7 @@ test("relay: a transaction survives a short stall, but not the next leader", asy
   expect(sent).toBe("+OK\r\n+QUEUED\r\n*1\r\n:1\r\n+OK\r\n");
   pair.views[0].stall(true);
   pair.views[0].lead(1);
-  expect(client.transport.destroyed).toBe(true);
+  expect(client.call("multi", "incr a", "exec")).toContain("WATCH_INTERRUPTED");
 });
 
 test("relay: a read that the leader cannot confirm gets CLUSTERDOWN", async () => {

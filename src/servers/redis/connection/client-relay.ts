@@ -18,6 +18,7 @@ import type { ConnectionServer, PauseReason } from "../connection-api.ts";
 import type { ClientConnection, TableEntry } from "../context.ts";
 import { showCommand } from "../monitor/monitor.ts";
 import { specFor } from "./command-checks.ts";
+import { interruptedReplies, loseWatches } from "./lost-watches.ts";
 
 /** Commands are sent at the end of a tick, or earlier if they reach this size. */
 const collectedBytesMax = 64 * 1024;
@@ -63,6 +64,8 @@ export class ClientRelay implements RelayEvents {
   private transaction = false;
   /** True if the leader is watching keys for the client. */
   private watches = false;
+  /** Counts the commands in flight if they form one unanswered, watched transaction. */
+  private watchedCommands = 0;
   /** True while an EXEC is in flight, which may change the selected database. */
   private executes = false;
   /** The session on the leader. */
@@ -200,6 +203,10 @@ export class ClientRelay implements RelayEvents {
     }
     // The name precedes `args`.
     requests.addParsed(args.buffer, args.starts, args.ends, args.first + args.count);
+    if (this.transaction && this.watchedCommands > 0) this.watchedCommands++;
+    else
+      this.watchedCommands =
+        this.watches && !this.inFlight && !this.transaction && entry?.name === "multi" ? 1 : 0;
     this.begin();
     if (entry !== null) {
       // The commands of a transaction have not been checked, and may contain passwords.
@@ -229,8 +236,9 @@ export class ClientRelay implements RelayEvents {
   private note(name: string): void {
     if (name === "multi") this.transaction = true;
     else if (name === "watch") this.watches = true;
-    else if (name === "exec" || name === "discard") {
-      this.executes ||= this.transaction;
+    else if (this.transaction && (name === "exec" || name === "discard")) {
+      if (name === "discard") this.watchedCommands = 0;
+      this.executes = true;
       this.transaction = this.watches = false;
     } else if (name === "unwatch" && !this.transaction) this.watches = false;
   }
@@ -254,6 +262,7 @@ export class ClientRelay implements RelayEvents {
 
   replies(bytes: Buffer, isWhole: boolean): void {
     this.unread += bytes.length;
+    this.watchedCommands = 0;
     if (this.client.forward(bytes, isWhole)) this.drained();
   }
 
@@ -283,9 +292,11 @@ export class ClientRelay implements RelayEvents {
   closed(error: StrongroomError | null): void {
     // Otherwise the client's cached values would become stale without notice.
     const tracks = this.isOpen && this.client.session.tracking !== null;
-    const holdsState = this.inFlight || this.transaction || this.watches || tracks;
+    if (isStrongroomError(error, "NODE_NOT_LEADER")) this.failWatchedTransaction();
+    const holdsState = this.inFlight || this.transaction || tracks;
+    if (this.watches) loseWatches(this.client.session);
     this.relay = null;
-    this.isOpen = false;
+    this.isOpen = this.watches = false;
     this.unread = 0;
     if (error === null || holdsState) this.client.kill();
     else {
@@ -293,6 +304,13 @@ export class ClientRelay implements RelayEvents {
       this.client.resume("leader");
     }
     this.wake();
+  }
+
+  /** Answers a watched transaction that reached the leader after it had resigned. */
+  private failWatchedTransaction(): void {
+    if (this.watchedCommands === 0 || this.transaction) return;
+    this.replies(interruptedReplies(this.watchedCommands - 2), true);
+    this.answered(this.client.session.db);
   }
 
   /** Ends the session on the leader, as RESET and closing the connection do. */

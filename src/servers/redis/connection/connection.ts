@@ -47,6 +47,7 @@ import {
 import { copyArgs } from "./copy-args.ts";
 import { FastCommands } from "./fast-commands.ts";
 import { LookAhead } from "./look-ahead.ts";
+import { needsLostWatches, watchesLost } from "./lost-watches.ts";
 import { ConnectionMemory } from "./memory.ts";
 import { checkedAgain, noteScriptDenial, recheckWait } from "./permissions.ts";
 import { ReplyQueue, waitingCommand } from "./reply-queue.ts";
@@ -123,6 +124,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   }
 
   abandon(): void {
+    releaseExecWatches(this.session);
     this.kill();
   }
 
@@ -166,7 +168,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     this.guarded = isUnknown || needsChecks(session);
   }
 
-  private get idle(): boolean {
+  get idle(): boolean {
     return this.order.idle;
   }
 
@@ -602,8 +604,11 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     this.lastCommand = found.name;
     if (session.replies === "skip" && !this.beginSkip(found, args)) return;
     const { transaction } = session;
-    if (server.relays) this.relay ??= new ClientRelay(this, server);
-    if (server.relays && this.relay?.needs(found, args)) this.sendToLeader(this.relay, found, args);
+    const isLost = needsLostWatches(session, found);
+    const relays = server.relays && !isLost;
+    if (relays) this.relay ??= new ClientRelay(this, server);
+    if (relays && this.relay?.needs(found, args)) this.sendToLeader(this.relay, found, args);
+    else if (isLost && found.name === "exec") this.refuse(found, watchesLost);
     else if (transaction !== null && isQueued(found)) this.queue(transaction, found, args);
     else if (found.spec !== null) this.performData(found, args, session.db);
     else this.performServer(found, args);

@@ -20,6 +20,7 @@ export function newSession(users: UserDirectory): Session {
     passwordDigest: null,
     transaction: null,
     watches: [],
+    hasLostWatches: false,
     execWatches: null,
     localReads: false,
     countingLeader: null,
@@ -58,6 +59,7 @@ export function needsChecks(session: Session): boolean {
 export function unwatchAll(session: Session): void {
   for (const token of session.watches) token.release();
   session.watches = [];
+  session.hasLostWatches = false;
 }
 
 export function releaseExecWatches(session: Session): void {

@@ -7,6 +7,7 @@ import type { UserDirectory } from "../../../state/acl/directory.ts";
 import { User } from "../../../state/acl/user.ts";
 import { type ClusterAccess, countFollowers, type RelayedSession } from "../cluster-api.ts";
 import type { Connection } from "../connection/connection.ts";
+import { loseWatches } from "../connection/lost-watches.ts";
 import type { Transport } from "../connection-api.ts";
 import type { TrackingTable } from "../context.ts";
 
@@ -37,7 +38,7 @@ export function followLeadership(server: LedServer): void {
     // On a stalled leader, new commands wait for a leader, as they do on a follower.
     server.relays = !leads || isStalled;
     if (isCutOff || isDeposed) close(awaitsChanges);
-    if (isDeposed) close(holdsState);
+    if (isDeposed) for (const client of [...server.clients.values()]) dropLeaderState(client);
   };
   cluster.view.onChange(update);
   update();
@@ -54,9 +55,16 @@ function awaitsChanges(client: Connection): boolean {
   return client.blocked || client.session.tracking !== null;
 }
 
-/** True if the client needs state that is valid only while this node is the leader. */
-function holdsState({ relayed, session }: Connection): boolean {
-  return relayed || session.transaction !== null || session.watches.length > 0;
+/** Ends the state that is valid only while this node is the leader. */
+function dropLeaderState(client: Connection): void {
+  const { relayed, session } = client;
+  // A watched transaction gets its reply first. If it was relayed, the relay then closes itself.
+  if (session.execWatches !== null) return;
+  if (!relayed && (session.watches.length > 0 || session.hasLostWatches)) loseWatches(session);
+  else if (relayed || session.transaction !== null) {
+    client.flush();
+    client.kill();
+  }
 }
 
 /** The components of the server that hold client state. */
