@@ -76,3 +76,21 @@ test("subscribers: the answers for a cluster client add up, also after a handove
   pair.views[1].members.shift();
   expect(answers()[1]).toBe(counted(2));
 });
+
+test("subscribers: new names are refused while those of other nodes fill the memory", async () => {
+  const { pair, reports } = group();
+  const { engine } = pair.leader;
+  Object.assign(engine, { memoryLimits: { ...engine.memoryLimits, temporaryMax: 10_000 } });
+  pair.follower.connect().send(`subscribe c ${"x".repeat(10_000)}`);
+  const client = pair.leader.connect();
+  const subscribe = async (name: string): Promise<string> => {
+    await pair.settle();
+    client.send(`subscribe ${name}`);
+    await pair.settle();
+    return client.transport.sent();
+  };
+  expect(await subscribe("new")).toContain("too many subscriptions");
+  expect(await subscribe("c")).toContain(":1");
+  reports[1].stop();
+  expect(await subscribe("new")).toContain(":2");
+});

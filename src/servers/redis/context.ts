@@ -357,6 +357,8 @@ export type Subscriptions = Pick<PubSub, "names" | "count" | "patternCount">;
 
 /** The subscribers on all nodes of the group. */
 export interface GroupSubscribers extends Subscriptions, LiveSubscribers {
+  /** The memory that the names of the whole group take on this node. */
+  readonly bytes: number;
   receivers(channel: string): number;
 }
 

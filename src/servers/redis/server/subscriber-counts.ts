@@ -12,6 +12,7 @@ import {
   type Subscribers,
   type SubscribersByChannel,
 } from "../../../state/commands/scripting/subscribers.ts";
+import { nameOverheadBytes } from "../client-eviction.ts";
 import type { GroupSubscribers, SubscriptionKind } from "../context.ts";
 import { PatternIndex } from "./pattern-index.ts";
 import { switchChannel } from "./sentinel.ts";
@@ -25,6 +26,7 @@ const tickStepsMax = 200_000_000;
 const scriptStepsMax = 1_000_000;
 
 export class SubscriberCounts implements GroupSubscribers {
+  bytes = 0;
   /** Subscribers on this node and on the nodes that report to it. */
   private readonly sums: Record<SubscriptionKind, Map<string, number>> = {
     channels: new Map(),
@@ -48,6 +50,8 @@ export class SubscriberCounts implements GroupSubscribers {
     const sum = before + change;
     if (sum > 0) this.sums[kind].set(name, sum);
     else this.sums[kind].delete(name);
+    const added = Number(sum > 0) - Number(before > 0);
+    this.bytes += added * (kind === "patterns" ? 2 : 1) * (name.length + nameOverheadBytes);
     if (kind !== "patterns") return;
     if (sum <= 0) this.patterns.delete(name);
     else if (before === 0) this.patterns.add(name, { name, bytes: Buffer.from(name, "latin1") });

@@ -63,6 +63,11 @@ function join(word: string, kind: SubscriptionKind, syntax: string): ServerComma
       const names = Array.from({ length: args.count }, (_, i) => args.text(i));
       if (!server.pubsub.hasRoomFor(kind, names))
         throw new CommandError(`ERR for subscriptions, ${longNamesText}`);
+      // Every node keeps all names, but can evict only its own clients.
+      const { group } = server.pubsub;
+      const isFull = group.bytes > server.engine.memoryLimits.temporaryMax;
+      if (isFull && names.some((name) => group.count(kind, name) === 0))
+        throw new CommandError("ERR too many subscriptions on the nodes of this group");
       for (const name of names) {
         server.pubsub.subscribe(client, kind, name);
         confirm(call, word, kind, name);
