@@ -48,6 +48,8 @@ test("upgrade: a new command needs the new level, and the level needs all nodes"
 test("upgrade: a cluster without keys refuses it before anything is logged", async () => {
   const cluster = new TestCluster();
   const node = await cluster.open("a", { encryption: "off" }, { build: newBuild });
+  // The node logs its own registration when it becomes the leader.
+  await leaderOf([node]);
   const { last } = cluster.group;
   await expect(raise(node)).rejects.toThrow("UPGRADE_NEEDS_KEYS");
   expect(cluster.group.last).toBe(last);
