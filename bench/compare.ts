@@ -7,10 +7,10 @@
 import { writeFileSync } from "node:fs";
 import { chart, type Panel } from "./chart.ts";
 import { commonKeys, commonLoads } from "./common-loads.ts";
-import { runJobs } from "./jobs.ts";
 import { benchmark, benchmarkFor, fill, type Load, loads, type Measured, prepare } from "./load.ts";
 import { enterProduction, productionClient } from "./production.ts";
 import { makeBeside, type Rivals, type Server } from "./servers.ts";
+import { geometricMean, median } from "./statistics.ts";
 
 /** Both profiles measure restarted servers. production.ts describes the second one. */
 export const profiles = ["plain", "production"] as const;
@@ -39,29 +39,18 @@ interface Result extends Measured {
   readonly rssBytes: number;
 }
 
-const jobs: Load = { name: "BullMQ job", command: [], pipeline: 1, requests: 0 };
-
-const median = (values: readonly number[]): number =>
-  values.toSorted((a, b) => a - b)[Math.floor(values.length / 2)];
-const meanOf = (ratios: readonly number[]): number =>
-  Math.exp(ratios.reduce((sum, ratio) => sum + Math.log(ratio), 0) / ratios.length);
 const chosen = (all: readonly Load[], { names }: CompareOptions): Load[] =>
   all.filter(({ name }) => names.length === 0 || names.includes(name));
 
-function send(server: Server, load: Load, keys: number, seconds: number): Promise<Measured> {
-  if (load.name === jobs.name) return runJobs(server.port, 3 * seconds);
-  return benchmarkFor(server.port, load, keys, seconds);
-}
-
 /** V8 compiles the code of a load after a few tens of thousands of requests. */
 function warmUp(server: Server, load: Load, keys: number): Promise<Measured> {
-  return send(server, { ...load, pipeline: 16 }, keys, 1);
+  return benchmarkFor(server.port, { ...load, pipeline: 16 }, keys, 1);
 }
 
 async function measure(server: Server, load: Load, keys: number, seconds: number): Promise<Result> {
   const begin = performance.now();
   const before = server.cpuSeconds();
-  const measured = await send(server, load, keys, seconds);
+  const measured = await benchmarkFor(server.port, load, keys, seconds);
   const requests = (measured.rate * (performance.now() - begin)) / 1000;
   const cpuUs = ((server.cpuSeconds() - before) * 1e6) / requests;
   return { ...measured, cpuUs, rssBytes: server.rssBytes() };
@@ -100,7 +89,7 @@ async function fillAndRestart(server: Server, load: Load): Promise<void> {
   await prepare(server.port, load, commonKeys);
   // Without any data, a restarted node would be the same as a new one.
   await fill(server.port, bystanderKeys, bystanderBytes);
-  if (load !== jobs && load.before === undefined)
+  if (load.before === undefined)
     await benchmark(server.port, { ...load, pipeline: 16, requests: commonKeys }, commonKeys);
   await server.stop();
   await server.start();
@@ -143,7 +132,7 @@ async function compareForms(forms: readonly Load[], profile: Profile, options: C
 async function compareProfile(profile: Profile, options: CompareOptions): Promise<Panel[]> {
   const { fsync, rounds } = options;
   console.log(`\nCommon loads, ${profile}, 50 clients, appendfsync ${fsync}, ${rounds} rounds`);
-  const all = chosen(profile === "production" ? commonLoads : [...commonLoads, jobs], options);
+  const all = chosen(commonLoads, options);
   const panels = new Map<string, Map<string, number>>();
   for (const [name, forms] of Map.groupBy(all, (load) => load.name.split(" -P")[0]))
     for (const [{ pipeline }, ratios] of await compareForms(forms, profile, options))
@@ -164,9 +153,8 @@ export async function compareCommon(options: CompareOptions): Promise<void> {
 }
 
 function printMean({ title, ratios }: Panel): void {
-  const all = [...ratios].filter(([name]) => name !== jobs.name).map(([, ratio]) => ratio);
-  if (all.length === 0) return;
-  const [mean, least] = [meanOf(all), Math.min(...all)].map((ratio) => ratio.toFixed(2));
+  const all = [...ratios.values()];
+  const [mean, least] = [geometricMean(all), Math.min(...all)].map((ratio) => ratio.toFixed(2));
   console.log(`  geometric mean: ${mean} of ${title}; the lowest is ${least}`);
 }
 

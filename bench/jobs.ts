@@ -3,25 +3,23 @@
  * several scripts.
  * @module
  */
-import { Queue, Worker } from "bullmq";
-import type { Measured } from "./load.ts";
+import { type ConnectionOptions, Queue, Worker } from "bullmq";
 
 const slots = 50;
 
-/** @returns Completed jobs per second. Latency is measured from `add` to the end of the job. */
-export async function runJobs(port: number, seconds: number): Promise<Measured> {
-  const connection = { host: "127.0.0.1", port };
-  const options = { connection, skipVersionCheck: true };
+/** @returns the number of completed jobs. */
+export async function runJobs(connection: ConnectionOptions, seconds: number): Promise<number> {
+  const options = { connection, prefix: "app", skipVersionCheck: true };
   const queue = new Queue("bench", { ...options, defaultJobOptions: { removeOnComplete: true } });
   const worker = new Worker("bench", async () => {}, { ...options, concurrency: slots });
-  const latenciesMs: number[] = [];
+  let completed = 0;
   const begin = performance.now();
-  const add = () => queue.add("job", { to: "ada@example.com", atMs: performance.now() });
+  const add = () => queue.add("job", { to: "ada@example.com" });
   try {
     await new Promise<void>((resolve, reject) => {
       worker.on("error", reject);
-      worker.on("completed", (job) => {
-        latenciesMs.push(performance.now() - job.data.atMs);
+      worker.on("completed", () => {
+        completed++;
         if (performance.now() - begin > seconds * 1000) resolve();
         else add().catch(reject);
       });
@@ -31,6 +29,5 @@ export async function runJobs(port: number, seconds: number): Promise<Measured> 
     await worker.close();
     await queue.close();
   }
-  const p99Ms = latenciesMs.sort((a, b) => a - b)[Math.floor(latenciesMs.length * 0.99)];
-  return { rate: latenciesMs.length / seconds, p99Ms };
+  return completed;
 }

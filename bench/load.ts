@@ -10,7 +10,7 @@ import { promisify } from "node:util";
 import { condaProgram } from "./servers.ts";
 
 export const valueBytes = 1024;
-const clients = 50;
+export const clients = 50;
 const fillBatch = 500;
 
 export interface Load {

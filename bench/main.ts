@@ -9,6 +9,7 @@ import { type CompareOptions, compareCommon, compareLarge, profiles } from "./co
 import { fill, type Load, loads, prepare } from "./load.ts";
 import { makeServers } from "./servers.ts";
 import { comparison, takeTurns } from "./turns.ts";
+import { compareApplications } from "./applications.ts";
 
 function print(line: string): void {
   process.stdout.write(`${line}\n`);
@@ -72,6 +73,8 @@ const { values } = parseArgs({
   options: {
     keys: { type: "string", multiple: true, default: ["1000000"] },
     rounds: { type: "string", default: "3" },
+    nodes: { type: "string", multiple: true, default: ["1", "3"] },
+    rate: { type: "string", default: "1000" },
     megabytes: { type: "string", default: "1000" },
     only: { type: "string" },
     seconds: { type: "string" },
@@ -97,6 +100,11 @@ const options: CompareOptions = {
 };
 if (options.profiles.length === 0) throw new Error(`--profile must be ${profiles.join(" or ")}`);
 const parts: Record<string, () => Promise<unknown> | unknown> = {
+  applications: async () => {
+    const own = { seconds: Number(values.seconds ?? 1), rate: Number(values.rate) };
+    for (const nodes of values.nodes)
+      await compareApplications(Number(nodes), { ...options, ...own });
+  },
   primitives: async () => import("./primitives.ts"),
   log: async () => (await import("./log.ts")).run(),
   store: async () => (await import("./store.ts")).run(),

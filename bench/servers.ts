@@ -13,6 +13,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 /** This checkout. */
 const root = new URL("..", import.meta.url).pathname;
 const readyMsMax = 120_000;
+const healthRequest = "GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n";
 
 /** A server that uses at most this share of a CPU has no background work. */
 const quietShare = 0.05;
@@ -175,9 +176,10 @@ export async function makeOurs(
   folder: string,
   checkout = root,
   flags: readonly string[] = [],
+  kekBytes = randomBytes(32),
 ): Promise<Server> {
   const kek = join(folder, "kek");
-  writeFileSync(kek, randomBytes(32), { mode: 0o600 });
+  writeFileSync(kek, kekBytes, { mode: 0o600 });
   const port = await freePort();
   return new ChildServer(name, port, [
     ...programIn(folder, checkout),
@@ -192,6 +194,7 @@ export async function makeRedis(
   folder: string,
   fsync: string,
   program: string,
+  flags: readonly string[] = [],
 ): Promise<ChildServer> {
   mkdirSync(join(folder, name));
   const port = await freePort();
@@ -199,7 +202,28 @@ export async function makeRedis(
     program,
     ...["--port", String(port), "--bind", "127.0.0.1", "--dir", join(folder, name)],
     ...["--appendonly", "yes", "--appendfsync", fsync, "--save", ""],
+    ...flags,
   ]);
+}
+
+/** Creates the members of an etcd, which must be started together. */
+export async function makeEtcd(folder: string, count: number): Promise<Server[]> {
+  const urlOf = (port: number): string => `http://127.0.0.1:${port}`;
+  const members: { name: string; port: number; peerUrl: string }[] = [];
+  for (let n = 0; n < count; n++)
+    members.push({ name: `etcd${n}`, port: await freePort(), peerUrl: urlOf(await freePort()) });
+  const cluster = members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",");
+  return members.map(({ name, port, peerUrl }) => {
+    const server = new ChildServer(name, port, [
+      join(root, ".etcd/etcd"),
+      ...["--name", name, "--data-dir", join(folder, name), "--log-level", "fatal"],
+      ...["--listen-client-urls", urlOf(port), "--advertise-client-urls", urlOf(port)],
+      ...["--listen-peer-urls", peerUrl, "--initial-advertise-peer-urls", peerUrl],
+      ...["--initial-cluster", cluster],
+    ]);
+    server.probe = healthRequest;
+    return server;
+  });
 }
 
 /** The path of a program that `scripts/conda.sh` has installed. */
@@ -233,7 +257,7 @@ export async function makeElasticMq(): Promise<Server> {
   const main = ["-cp", join(root, ".elasticmq/lib/*"), "org.elasticmq.server.Main"];
   const command = ["java", ...settings.map((one) => `-D${one}`), ...main];
   const server = new ChildServer("ElasticMQ", port, command);
-  server.probe = "GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n";
+  server.probe = healthRequest;
   return server;
 }
 

@@ -7,5 +7,5 @@ sh "$here/apt.sh" redis-server redis-tools
 sh "$here/conda.sh" valkey-server=9.1.0 kvrocks=2.14.0 redis-server=8.8.0 ||
   echo "strongroom: the comparisons with Valkey, kvrocks and Redis 8.8 cannot run" >&2
 sh "$here/build.sh"
-case "$*" in *cluster* | *scale*) sh "$here/etcd.sh" ;; esac
+sh "$here/etcd.sh" || echo "strongroom: the benchmarks of clusters cannot run" >&2
 exec sh "$here/run.sh" "$here/../bench/main.ts" "$@"

@@ -1,0 +1,198 @@
+/**
+ * Compares Strongroom with durable Valkey, and with other commits, on the requests of applications.
+ * The deployments alternate, and each result is the median of the rounds. A slow disk hides a
+ * server's own work, so every throughput is reported together with its CPU time.
+ * @module
+ */
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
+import { text } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
+import { connect, type TLSSocket } from "node:tls";
+import { promisify } from "node:util";
+import {
+  type ApplicationLoad,
+  applicationKeys,
+  applicationLoads,
+  bullMq,
+  type Command,
+  mainLoads,
+  newsChannel,
+} from "./application-loads.ts";
+import type { CompareOptions } from "./compare.ts";
+import { clientOptions, type Deployment, Deployments, login } from "./deployment.ts";
+import { latenciesAt } from "./fixed-rate.ts";
+import { runJobs } from "./jobs.ts";
+import { clients } from "./load.ts";
+import { closeAll, condaProgram } from "./servers.ts";
+import { geometricMean, median, quantile } from "./statistics.ts";
+
+const benchmark = condaProgram("valkey-server", "valkey-benchmark");
+/** Time for the clients' TLS handshakes. */
+const connectMs = 500;
+/** Time for V8 to compile the code of a load. */
+const warmUpSeconds = 2;
+
+export interface ApplicationOptions extends CompareOptions {
+  /** Operations per second at which latency is measured, or 0 to skip that. */
+  readonly rate: number;
+}
+
+interface Result {
+  /** Operations per second. */
+  readonly rate: number;
+  /** CPU time per operation in microseconds: of the serving thread, and of all processes. */
+  readonly threadUs: number;
+  readonly totalUs: number;
+}
+
+function commandsFor({ needsWait }: Deployment, load: ApplicationLoad): readonly Command[] {
+  return needsWait && !load.isRead ? [...load.commands, ["WAITAOF", "1", "1", "0"]] : load.commands;
+}
+
+function benchmarkArgs({ tlsPort }: Deployment): string[] {
+  const address = ["-h", "127.0.0.1", "-p", tlsPort, "--tls", "--insecure"];
+  const user = ["--user", login.username, "-a", login.password];
+  return [...address, ...user, "-c", clients, "-r", applicationKeys, "--csv"].map(String);
+}
+
+/** @param run - Resolves with the number of operations that were completed in the meantime. */
+async function timed({ primary, processes }: Deployment, run: () => Promise<number>) {
+  const totalSeconds = (): number => processes.reduce((sum, each) => sum + each.cpuSeconds(), 0);
+  const before = { total: totalSeconds(), thread: primary.mainThreadMs(), ms: performance.now() };
+  const count = await run();
+  return {
+    rate: (count * 1000) / (performance.now() - before.ms),
+    threadUs: ((primary.mainThreadMs() - before.thread) * 1000) / count,
+    totalUs: ((totalSeconds() - before.total) * 1e6) / count,
+  };
+}
+
+async function callsOf({ admin }: Deployment, [name]: Command): Promise<number> {
+  const line = new RegExp(`cmdstat_${name}:calls=(\\d+)`, "i");
+  return Number(line.exec(await admin.info("commandstats"))?.[1] ?? 0);
+}
+
+/** The server counts the operations, because the client's own figure includes its handshakes. */
+async function saturate(deployment: Deployment, load: ApplicationLoad, seconds: number) {
+  if (load === bullMq)
+    return timed(deployment, () => runJobs(clientOptions(deployment), 3 * seconds));
+  const commands = commandsFor(deployment, load);
+  const words = commands.flatMap((command) => [";", ...command]).slice(1);
+  const mode = ["-k", load.reconnects ? "0" : "1", "--duration", String(Math.ceil(seconds) + 60)];
+  const args = [...benchmarkArgs(deployment), ...mode, "--", ...words];
+  const client = spawn(benchmark, args, { stdio: ["ignore", "ignore", "pipe"] });
+  const errors = text(client.stderr);
+  try {
+    await sleep(connectMs);
+    const result = await timed(deployment, async () => {
+      const before = await callsOf(deployment, commands[0]);
+      await sleep(seconds * 1000);
+      return (await callsOf(deployment, commands[0])) - before;
+    });
+    if (client.exitCode !== null) throw new Error(`${load.name} failed: ${await errors}`);
+    return result;
+  } finally {
+    client.kill("SIGKILL");
+    await errors;
+  }
+}
+
+/** The subscriber discards its messages, because parsing them would make it the bottleneck. */
+async function subscribe(deployment: Deployment): Promise<TLSSocket> {
+  const { host, port, tls, username, password } = clientOptions(deployment);
+  const socket = connect({ host, port, ...tls });
+  socket.write(`AUTH ${username} ${password}\r\nSUBSCRIBE ${newsChannel}\r\n`);
+  await once(socket, "data");
+  return socket.resume();
+}
+
+/** Writes the keys that a load reads, and connects its subscribers. */
+async function prepare(deployment: Deployment, { before, subscribers = 0 }: ApplicationLoad) {
+  const eachKey = ["-n", String(applicationKeys), "--sequential", "--"];
+  if (before !== undefined)
+    await promisify(execFile)(benchmark, [...benchmarkArgs(deployment), ...eachKey, ...before]);
+  return Promise.all(Array.from({ length: subscribers }, () => subscribe(deployment)));
+}
+
+/** Measures and prints one load. @returns the result of each deployment. */
+async function compareLoad(
+  deployments: readonly Deployment[],
+  load: ApplicationLoad,
+  { rounds, seconds, rate }: ApplicationOptions,
+): Promise<Result[]> {
+  const subscribers: TLSSocket[] = [];
+  for (const deployment of deployments) {
+    subscribers.push(...(await prepare(deployment, load)));
+    await saturate(deployment, load, warmUpSeconds);
+  }
+  const all = deployments.map((of) => ({ of, results: [] as Result[], ms: [] as number[][] }));
+  const turns = Array.from({ length: rounds }, (_, n) => (n % 2 ? all.toReversed() : all)).flat();
+  for (const { of, results } of turns) results.push(await saturate(of, load, seconds));
+  if (rate > 0 && load !== bullMq && !load.reconnects)
+    for (const { of, ms } of turns)
+      ms.push(await latenciesAt(of, commandsFor(of, load), rate, seconds));
+  for (const socket of subscribers) socket.destroy();
+  const medians = all.map(({ results }) => ({
+    rate: median(results.map((result) => result.rate)),
+    threadUs: median(results.map((result) => result.threadUs)),
+    totalUs: median(results.map((result) => result.totalUs)),
+  }));
+  console.log(`  ${load.name}`);
+  for (const [n, { of, ms }] of all.entries()) print(of, medians[n], medians[0], ms);
+  return medians;
+}
+
+/** @param latenciesMs - Those of each round. */
+function print({ name }: Deployment, result: Result, ours: Result, latenciesMs: number[][]): void {
+  const at = (share: number) => median(latenciesMs.map((ms) => quantile(ms, share))).toFixed(1);
+  const cells = [
+    `${(ours.rate / result.rate).toFixed(2)} of ${name.padEnd(10)}`,
+    `${Math.round(result.rate).toLocaleString("en")}/s`.padStart(9),
+    `thread ${result.threadUs.toFixed(1).padStart(6)} µs`,
+    `all ${result.totalUs.toFixed(1).padStart(6)} µs`,
+    ...(latenciesMs.length === 0 ? [] : [`p50 ${at(0.5)} ms`, `p99 ${at(0.99)} ms`]),
+  ];
+  console.log(`    ${cells.join("  ")}`);
+}
+
+/** @param rows - For each load, the result of each deployment. */
+function printMeans(deployments: readonly Deployment[], rows: readonly Result[][]): void {
+  for (let n = 1; n < deployments.length && rows.length > 0; n++) {
+    const rates = rows.map((row) => row[0].rate / row[n].rate);
+    const thread = geometricMean(rows.map((row) => row[0].threadUs / row[n].threadUs));
+    console.log(
+      `  geometric mean of ${rows.length} loads: ${geometricMean(rates).toFixed(2)} of ` +
+        `${deployments[n].name} (lowest ${Math.min(...rates).toFixed(2)}), with ` +
+        `${thread.toFixed(2)} times the CPU time in the serving thread`,
+    );
+  }
+}
+
+export async function compareApplications(nodes: number, options: ApplicationOptions) {
+  const { names, rounds, rate } = options;
+  const loads = applicationLoads.filter(({ name }) => names.length === 0 || names.includes(name));
+  if (loads.length === 0) return;
+  const size = nodes === 1 ? "one node" : `${nodes} nodes`;
+  const latency = rate > 0 ? `, latency at ${rate}/s` : "";
+  console.log(`\nApplications, ${size}, TLS, ${clients} clients, ${rounds} rounds${latency}`);
+  const folder = mkdtempSync(join(tmpdir(), "strongroom-bench-"));
+  const deployments = new Deployments(folder, nodes);
+  try {
+    await deployments.addStrongroom("strongroom");
+    await deployments.addValkey();
+    for (const other of options.beside) await deployments.addStrongroom(basename(other), other);
+    const rows: Result[][] = [];
+    for (const load of loads) {
+      const row = await compareLoad(deployments.all, load, options);
+      if (mainLoads.includes(load)) rows.push(row);
+    }
+    printMeans(deployments.all, rows);
+  } finally {
+    for (const { admin } of deployments.all) admin.disconnect();
+    await closeAll(deployments.processes, folder);
+  }
+}

@@ -1,0 +1,122 @@
+/**
+ * Starts Strongroom or Valkey as it runs in production: with TLS, an ACL user who is limited to a
+ * key pattern, and either one node or three.
+ * @module
+ */
+import { execFileSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { mkdtempSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Redis } from "ioredis";
+import { storedScript } from "./application-loads.ts";
+import { condaProgram, freePort, makeEtcd, makeOurs, makeRedis, type Server } from "./servers.ts";
+
+export const login = { username: "app", password: "benchmark" };
+const host = "127.0.0.1";
+const electionAttempts = 300;
+
+export interface Deployment {
+  readonly name: string;
+  /** The node that takes writes, its TLS port, and an administrator's connection to it. */
+  readonly primary: Server;
+  readonly tlsPort: number;
+  readonly admin: Redis;
+  /** All nodes and etcd members. */
+  readonly processes: readonly Server[];
+  /** True if a client must send WAITAOF to learn that its write is on two disks. */
+  readonly needsWait: boolean;
+}
+
+/** The options with which an application connects, for ioredis and `node:tls`. */
+export function clientOptions({ tlsPort }: Deployment) {
+  return { host, port: tlsPort, tls: { rejectUnauthorized: false }, ...login };
+}
+
+/** The deployments of one comparison, which share a folder and a certificate. */
+export class Deployments {
+  readonly all: Deployment[] = [];
+  /** Every process that was created, for the caller to end. */
+  readonly processes: Server[] = [];
+  private readonly folder: string;
+  private readonly nodeCount: number;
+  private readonly certificate: string;
+  private readonly key: string;
+
+  constructor(folder: string, nodeCount: number) {
+    this.folder = folder;
+    this.nodeCount = nodeCount;
+    this.certificate = join(folder, "tls.crt");
+    this.key = join(folder, "tls.key");
+    const request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=bench";
+    const files = ["-keyout", this.key, "-out", this.certificate];
+    execFileSync("openssl", [...request.split(" "), ...files], { stdio: "pipe" });
+  }
+
+  /** @param checkout - A built checkout, or undefined for this one. */
+  async addStrongroom(name: string, checkout?: string): Promise<void> {
+    const etcd = this.nodeCount === 1 ? [] : await makeEtcd(this.newFolder(), this.nodeCount);
+    await this.start(etcd);
+    const kek = randomBytes(32);
+    const nodes = new Map<Server, number>();
+    while (nodes.size < this.nodeCount) {
+      const tlsPort = await freePort();
+      const flags = ["--tls-port", tlsPort, "--tls-cert", this.certificate, "--tls-key", this.key];
+      if (etcd.length > 0) flags.push("--founders", etcd.length, "--peer-port", await freePort());
+      for (const { port } of etcd) flags.push("--etcd", `http://${host}:${port}`);
+      nodes.set(await makeOurs(name, this.newFolder(), checkout, flags.map(String), kek), tlsPort);
+    }
+    await this.add(nodes, etcd, false);
+  }
+
+  async addValkey(): Promise<void> {
+    const nodes = new Map<Server, number>();
+    while (nodes.size < this.nodeCount) {
+      const tlsPort = await freePort();
+      const [primary] = nodes.keys();
+      const flags = [
+        ...["--tls-port", tlsPort, "--tls-auth-clients", "no"],
+        ...["--tls-cert-file", this.certificate, "--tls-key-file", this.key],
+        ...["--repl-diskless-sync-delay", 0],
+        ...(primary === undefined ? [] : ["--replicaof", host, primary.port]),
+      ].map(String);
+      const program = condaProgram("valkey-server");
+      nodes.set(await makeRedis("Valkey", this.newFolder(), "always", program, flags), tlsPort);
+    }
+    await this.add(nodes, [], this.nodeCount > 1);
+  }
+
+  private newFolder(): string {
+    return mkdtempSync(join(this.folder, "server-"));
+  }
+
+  private async start(servers: readonly Server[]): Promise<void> {
+    this.processes.push(...servers);
+    await Promise.all(servers.map((server) => server.start()));
+  }
+
+  /** @param nodes - The TLS port of each node. */
+  private async add(nodes: Map<Server, number>, etcd: readonly Server[], needsWait: boolean) {
+    await this.start([...nodes.keys()]);
+    const { primary, admin } = await findPrimary([...nodes.keys()]);
+    const tlsPort = nodes.get(primary) as number;
+    const processes = [...nodes.keys(), ...etcd];
+    this.all.push({ name: primary.name, primary, tlsPort, admin, processes, needsWait });
+    const rules = ["on", `>${login.password}`, "~app:*", "&app:*", "+@all", "-@dangerous", "+info"];
+    await admin.call("ACL", "SETUSER", login.username, ...rules);
+    await admin.call("SCRIPT", "LOAD", storedScript);
+  }
+}
+
+async function findPrimary(nodes: readonly Server[]): Promise<{ primary: Server; admin: Redis }> {
+  for (let attempt = 0; attempt < electionAttempts; attempt++) {
+    const primary = nodes[attempt % nodes.length];
+    const admin = new Redis({ host, port: primary.port });
+    const info = await admin.info("replication");
+    if (info.includes("role:master") && info.includes(`connected_slaves:${nodes.length - 1}`))
+      return { primary, admin };
+    admin.disconnect();
+    await sleep(100);
+  }
+  throw new Error(`${nodes[0].name} has no primary`);
+}
