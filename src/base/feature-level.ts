@@ -36,6 +36,8 @@ const featureLevels = {
   "search-svs-vamana": 2,
   /** The groups of a cluster answer FT.HYBRID. */
   "search-hybrid": 2,
+  /** ACKED and CLAIM do not examine the same backlog of pending entries again. */
+  "stream-backlog-skipping": 2,
 } as const;
 
 export type Feature = keyof typeof featureLevels;

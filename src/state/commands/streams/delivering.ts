@@ -6,11 +6,15 @@
 
 import type { Database } from "../../keyspace/api.ts";
 import { bytePrice, commandPrice, price, storedBytes } from "../../keyspace/budget.ts";
-import { type Consumer, type Group, oneMore } from "../../keyspace/streams/groups.ts";
+import { type Consumer, type Group, oneMore, type Part } from "../../keyspace/streams/groups.ts";
 import { idAfter, maxId, zeroId } from "../../keyspace/streams/ids.ts";
 import { ReadCounter } from "../../keyspace/streams/reads.ts";
 import type { Claimed, Found } from "./replying.ts";
 import { part, readRange } from "./writing.ts";
+
+/** The number of records that one call removes. See `obsoleteAges`. */
+const obsoleteAgesMin = 64;
+const obsoleteAgesMax = 65_536;
 
 /** The consumer of a command. It is created if it does not exist. */
 export function consumerOf(db: Database, key: Buffer, group: Group, name: Buffer): Consumer {
@@ -62,12 +66,25 @@ function idleIds({ group, count, claimMs }: Delivery, nowMs: number): Buffer[] {
   return ids;
 }
 
+/**
+ * A deleted entry stays pending, but CLAIM never delivers it. A long run of them is therefore
+ * removed from the order of delivery, in which every call would have to pass it.
+ * @returns the records to remove, or null.
+ */
+function obsoleteAges(db: Database, group: Group): Part | null {
+  if (!group.hasAges || !db.has("stream-backlog-skipping")) return null;
+  const deleted = group.deletedAges(obsoleteAgesMax);
+  return deleted.count < obsoleteAgesMin ? null : deleted;
+}
+
 function claimIdle(db: Database, delivery: Delivery, consumer: number): Claimed[] {
   const { group } = delivery;
   if (!group.hasAges) {
     group.addAges();
     group.save();
   }
+  const obsolete = obsoleteAges(db, group);
+  if (obsolete !== null) group.stream.records.deleteRange(obsolete.from, obsolete.count);
   return idleIds(delivery, db.nowMs).flatMap((id) => {
     const old = group.pending(id);
     if (old === null) return [];
@@ -150,6 +167,8 @@ export function requireBudgetForAll(db: Database, deliveries: readonly Delivery[
       const repeats = earlier.get(group) ?? 0;
       earlier.set(group, repeats + 1);
       count += repeats === 0 ? readFirst(delivery, db.nowMs) : readRepeated(delivery, repeats);
+      const obsolete = delivery.claimMs === null ? null : obsoleteAges(db, group);
+      if (obsolete !== null) group.stream.records.requireRemovalBudget(obsolete.count);
       nameBytes += nameWrites * (storedBytes(group.name.length) + storedBytes(consumer.length));
     }
   });

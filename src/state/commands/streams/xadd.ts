@@ -110,12 +110,12 @@ function run({ db, keyspace }: CommandContext, parsed: Parsed, reply: Reply): vo
   const id = nextId(stream.header.lastId, given, db.nowMs);
   const entry = newEntry(fields);
   if (entry.contentBytes > contentBytesMax) throw tooLarge();
-  const untouched = trim && requireTrimBudget(db.budget, stream, trim, 1);
+  const plan = trim && requireTrimBudget(db, stream, trim, 1);
   if (message && production) production.record(db.budget, { ...message, id });
   stream.append(id, entry, keyspace.limits);
   reply.bulkText(idText(id));
   db.notify("t", "xadd", key);
-  if (trim && untouched && trimStream(stream, trim, untouched) > 0) {
+  if (trim && plan && trimStream(stream, trim, plan) > 0) {
     db.notify("t", "xtrim", key);
     stream.save();
   }

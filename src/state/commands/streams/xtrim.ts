@@ -49,7 +49,7 @@ export const xtrim = defineCommand<Parsed>({
     const trim = withLimit(given, keyspace.limits);
     const stream = openStream(db.stream(key));
     if (stream === null) return reply.integer(0);
-    const removed = trimStream(stream, trim, requireTrimBudget(db.budget, stream, trim, 0));
+    const removed = trimStream(stream, trim, requireTrimBudget(db, stream, trim, 0));
     if (removed > 0) {
       stream.save();
       db.notify("t", "xtrim", key);

@@ -9,10 +9,12 @@ import { Slices } from "../byte-strings.ts";
 import { Members } from "../members.ts";
 import { copyBytes } from "../pages/page/layout.ts";
 import { compareIds, copyId, idBytes, zeroId } from "./ids.ts";
+import { excludeFromPendingRange, forgetPendingRange } from "./pending-range.ts";
 import { noKey, section } from "./records.ts";
 import type { Stream } from "./stream.ts";
 
 const numberBytes = 4;
+const groupFlag = { hasAges: 1, isInRange: 2 } as const;
 /** Added to a group's number for the records that map consumer numbers to names. */
 const namesBase = 2 ** 31;
 export const unknownReads = -1n;
@@ -108,6 +110,8 @@ export class Group {
    * cost.
    */
   hasAges = false;
+  /** True if the stream's `PendingRange` may rely on this group's pending entries. */
+  isInRange = false;
   /** Id of the last entry that was delivered. */
   lastId: Buffer;
   /** Number of entries read (i64), or -1 if unknown. */
@@ -128,7 +132,8 @@ export class Group {
     const group = new Group(stream, name, bytes.readUInt32BE(0), lastId, entriesRead);
     group.lastConsumer = bytes.readUInt32BE(4);
     group.lastTurn = getSafe64(bytes, 16 + idBytes);
-    group.hasAges = bytes[24 + idBytes] === 1;
+    group.hasAges = (bytes[24 + idBytes] & groupFlag.hasAges) !== 0;
+    group.isInRange = (bytes[24 + idBytes] & groupFlag.isInRange) !== 0;
     return group;
   }
 
@@ -140,7 +145,8 @@ export class Group {
     // A client may have set the starting value to the maximum.
     bytes.writeBigInt64BE(BigInt.asIntN(64, this.entriesRead), 8 + idBytes);
     putSafe64(bytes, this.lastTurn, 16 + idBytes);
-    bytes[24 + idBytes] = this.hasAges ? 1 : 0;
+    bytes[24 + idBytes] =
+      (this.hasAges ? groupFlag.hasAges : 0) | (this.isInRange ? groupFlag.isInRange : 0);
     this.stream.records.set(section.groups, this.name, bytes);
   }
 
@@ -229,6 +235,7 @@ export class Group {
     });
     records.deleteRange(from, count);
     records.deleteAll(section.pending, keys);
+    if (this.isInRange && count > 0) forgetPendingRange(this.stream);
     records.delete(section.consumers, keyOf(this.number, null, name));
     records.delete(section.consumers, keyOf(this.number + namesBase, number));
     return count;
@@ -244,6 +251,7 @@ export class Group {
     const names = this.part(section.consumers, null, this.number + namesBase);
     records.deleteRange(names.from, names.count);
     records.delete(section.groups, this.name);
+    if (this.isInRange) forgetPendingRange(this.stream);
   }
 
   /** Number of pending entries of the group or of one consumer. */
@@ -353,6 +361,26 @@ export class Group {
     }
   }
 
+  /** Returns up to `countMax` of the first `ages` records, as far as their entries are deleted. */
+  deletedAges(countMax: number): Part {
+    const { stream } = this;
+    const { from, count } = this.part(section.ages);
+    const end = Math.min(count, countMax);
+    let deleted = 0;
+    while (deleted < end) {
+      const ids: Buffer[] = [];
+      const wanted = Math.min(deleted + 1, end - deleted);
+      stream.records.visit(from + deleted, wanted, (_key, _start, _end, value, at) =>
+        ids.push(copyId(value, at)),
+      );
+      const { firstId } = stream;
+      const existing = ids.findIndex((id) => compareIds(id, firstId) >= 0 && stream.has(id));
+      if (existing >= 0) return { from, count: deleted + existing };
+      deleted += wanted;
+    }
+    return { from, count: deleted };
+  }
+
   private forgetAge(old: Pending | null): void {
     if (old !== null) this.stream.records.delete(section.ages, ageKeyOf(this.number, old));
   }
@@ -388,6 +416,7 @@ export class Group {
     records.delete(section.pending, keyOf(this.number, null, id));
     records.delete(section.owned, keyOf(this.number, old.consumer, id));
     if (this.hasAges) this.forgetAge(old);
+    if (this.isInRange) excludeFromPendingRange(this.stream, id);
     return true;
   }
 }

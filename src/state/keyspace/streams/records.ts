@@ -21,7 +21,7 @@ export const section = {
   owned: 5,
   /**
    * Pending entries, keyed by group and age. Maintained only for groups that have been read with
-   * CLAIM.
+   * CLAIM. The section also holds the `PendingRange`.
    */
   ages: 6,
   /** Settings and counters for idempotent producers. */

@@ -7,6 +7,7 @@
 import { commandPrice } from "../budget.ts";
 import { type Group, groupsOf } from "./groups.ts";
 import { maxId } from "./ids.ts";
+import { type PendingRange, savePendingRange } from "./pending-range.ts";
 import type { Stream } from "./stream.ts";
 
 export const referenceRules = ["keepref", "delref", "acked"] as const;
@@ -47,6 +48,16 @@ export class References {
   hasPending(count: number, first: Buffer, last: Buffer): boolean {
     if (this.rule !== "acked") return false;
     return this.groups.some((group) => group.pendingBetween(first, last).count === count);
+  }
+
+  /** Stores the range, and makes each group keep it up to date. */
+  remember(stream: Stream, range: PendingRange): void {
+    savePendingRange(stream, range);
+    for (const group of this.groups) {
+      if (group.isInRange) continue;
+      group.isInRange = true;
+      group.save();
+    }
   }
 
   /** Call for each entry that is deleted. */

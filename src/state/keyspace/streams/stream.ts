@@ -23,6 +23,12 @@ export interface EntryRange {
   readonly count: number;
 }
 
+/** The first nodes of a stream, and their number of entries. */
+export interface StreamPrefix {
+  readonly nodes: number;
+  readonly entries: number;
+}
+
 const batchNodesMax = 256;
 
 export class Stream {
@@ -143,6 +149,15 @@ export class Stream {
       yield* batch;
     }
     if (header.tail !== null) yield header.tail;
+  }
+
+  /** Counts the nodes and the entries before the last node that begins at or before an id. */
+  prefixBefore(id: Buffer): StreamPrefix {
+    const { records, length, header } = this;
+    const node = this.nodeOf(id);
+    if (node === null) return { nodes: 0, entries: 0 };
+    const nodes = node === header.tail ? this.fullNodes : this.positionOf(node) - 1;
+    return { nodes, entries: this.range(node.id).from - (records.length - length) };
   }
 
   /** The node that contains an id. */

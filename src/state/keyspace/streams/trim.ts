@@ -3,12 +3,15 @@
  * look at the references to each entry.
  * @module
  */
-import { type Budget, commandPrice, price } from "../budget.ts";
+
+import type { Database } from "../api.ts";
+import { commandPrice, price } from "../budget.ts";
 import { FreeEntries } from "./free-entries.ts";
-import { compareIds } from "./ids.ts";
+import { compareIds, idAfter, zeroId } from "./ids.ts";
+import { containsId, type PendingRange, pendingRangeOf } from "./pending-range.ts";
 import { type StreamNode, section } from "./records.ts";
 import { type ReferenceRule, References } from "./references.ts";
-import type { Stream } from "./stream.ts";
+import type { Stream, StreamPrefix } from "./stream.ts";
 
 export interface Trim {
   /** Number of entries to keep. If null, `minId` is used instead. */
@@ -21,22 +24,24 @@ export interface Trim {
   readonly rule: ReferenceRule;
 }
 
-/** The first nodes of a stream, from which a trim removes nothing, and their number of entries. */
-interface Untouched {
-  readonly nodes: number;
-  readonly entries: number;
+/** What `requireTrimBudget` passes to `trimStream`. */
+interface TrimPlan {
+  /** The trim removes nothing from these nodes. */
+  readonly untouched: StreamPrefix;
+  /** True if the trim uses and maintains the stream's `PendingRange`. */
+  readonly skipsBacklog: boolean;
 }
 
-const noNodes: Untouched = { nodes: 0, entries: 0 };
+const noNodes: StreamPrefix = { nodes: 0, entries: 0 };
+const fromStart: TrimPlan = { untouched: noNodes, skipsBacklog: false };
+/** A trim stores a new `PendingRange` if it has examined this many nodes of pending entries. */
+const keptNodesMin = 3;
 
-/**
- * @param untouched - The result of `requireTrimBudget`.
- * @returns the number of removed entries.
- */
-export function trimStream(stream: Stream, trim: Trim, untouched: Untouched): number {
+/** @returns the number of removed entries. */
+export function trimStream(stream: Stream, trim: Trim, plan: TrimPlan): number {
   const { maxLength, approximate } = trim;
   if (maxLength !== null && stream.length <= maxLength) return 0;
-  if (trim.rule !== "keepref") return trimSingly(stream, trim, untouched);
+  if (trim.rule !== "keepref") return trimSingly(stream, trim, plan);
   let nodes = 0;
   let entries = 0;
   let partial: StreamNode | null = null;
@@ -69,52 +74,103 @@ interface Loss {
   readonly isWhole: boolean;
 }
 
-/**
- * @param length - Number of entries when the trim runs.
- * @returns the nodes that change, and the nodes that another search need not examine.
- */
-function lossesOf(
-  stream: Stream,
-  trim: Trim,
-  references: References,
-  length: number,
-  skipped: Untouched,
-): { losses: Loss[]; untouched: Untouched } {
-  const { maxLength, minId, limit } = trim;
-  const losses: Loss[] = [];
-  const untouched = { ...skipped };
-  const free = new FreeEntries(stream, references, skipped.entries);
-  let left = length;
-  const isDone = (id: Buffer): boolean =>
-    (maxLength === null ? compareIds(id, minId) >= 0 : left <= maxLength) ||
-    compareIds(id, references.lastFreeId) > 0;
-  for (const node of stream.nodes(skipped.nodes)) {
-    if (isDone(node.id) || (limit > 0 && length - left + node.live > limit)) break;
-    const isWhole = isRemoved(node, trim, left);
-    const ids: Buffer[] = [];
-    for (const id of free.among(node.live)) {
-      if (isDone(id)) break;
-      ids.push(id);
-      left--;
-    }
-    if (ids.length > 0 || node.live <= 0) losses.push({ node, ids, isWhole });
-    if (!isWhole) break;
-    // XADD may still add an entry to the last node.
-    if (losses.length > 0 || node === stream.header.tail) continue;
-    untouched.nodes++;
-    untouched.entries += node.live;
+/** Finds the entries that a trim with DELREF or ACKED removes. It changes nothing. */
+class LossSearch {
+  readonly losses: Loss[] = [];
+  /** The nodes that another search need not examine. */
+  readonly untouched: { nodes: number; entries: number };
+  /** The first entries that remain because they are pending, and how many nodes were examined. */
+  private readonly kept = { after: zeroId, before: zeroId, nodeEntriesMax: 0, nodes: 0 };
+  private readonly stream: Stream;
+  private readonly trim: Trim;
+  private readonly references: References;
+  private readonly length: number;
+  private readonly backlog: PendingRange | null;
+  private left: number;
+
+  /** @param length - Number of entries when the trim runs. */
+  constructor(stream: Stream, trim: Trim, references: References, length: number, plan: TrimPlan) {
+    this.stream = stream;
+    this.trim = trim;
+    this.references = references;
+    this.length = this.left = length;
+    this.untouched = { ...plan.untouched };
+    this.backlog = plan.skipsBacklog ? pendingRangeOf(stream) : null;
+    const backlog = this.search(plan.untouched, this.backlog);
+    if (backlog === null) return;
+    this.keep(backlog.before, backlog.nodeEntriesMax);
+    this.search(stream.prefixBefore(backlog.before), null);
   }
-  return { losses, untouched };
+
+  /** The range that the next trim should skip, or null if the stored one is as good. */
+  get newBacklog(): PendingRange | null {
+    const { kept, backlog } = this;
+    if (kept.nodes < keptNodesMin) return null;
+    return backlog !== null && containsId(backlog, kept.before) ? null : kept;
+  }
+
+  /** @returns the backlog if the search has reached it, and must continue at its end. */
+  private search(skipped: StreamPrefix, backlog: PendingRange | null): PendingRange | null {
+    const { stream, losses, untouched } = this;
+    const free = new FreeEntries(stream, this.references, skipped.entries);
+    for (const node of stream.nodes(skipped.nodes)) {
+      if (this.isDone(node.id) || this.exceedsLimit(node.live)) break;
+      if (backlog !== null && this.maySkip(backlog, node)) return backlog;
+      const isWhole = isRemoved(node, this.trim, this.left);
+      const ids: Buffer[] = [];
+      for (const id of free.among(node.live)) {
+        if (this.isDone(id)) break;
+        ids.push(id);
+        this.left--;
+      }
+      if (ids.length > 0 || node.live <= 0) losses.push({ node, ids, isWhole });
+      // XADD may still add an entry to the last node.
+      if (!isWhole || node === stream.header.tail) break;
+      if (ids.length < node.live && compareIds(node.lastId, this.references.lastFreeId) <= 0) {
+        this.keep(idAfter(node.lastId) ?? node.lastId, node.live - ids.length);
+        this.kept.nodes++;
+      }
+      if (losses.length > 0) continue;
+      untouched.nodes++;
+      untouched.entries += node.live;
+    }
+    return null;
+  }
+
+  private isDone(id: Buffer): boolean {
+    const { maxLength, minId } = this.trim;
+    if (compareIds(id, this.references.lastFreeId) > 0) return true;
+    return maxLength === null ? compareIds(id, minId) >= 0 : this.left <= maxLength;
+  }
+
+  private exceedsLimit(entries: number): boolean {
+    return this.trim.limit > 0 && this.length - this.left + entries > this.trim.limit;
+  }
+
+  /** As in Redis, a trim ends at a node that has more entries than it may still remove. */
+  private maySkip(backlog: PendingRange, node: StreamNode): boolean {
+    const { nodeEntriesMax } = backlog;
+    if (node.live <= 0 || !containsId(backlog, node.id) || !containsId(backlog, node.lastId))
+      return false;
+    const excess = this.left - (this.trim.maxLength ?? Number.NEGATIVE_INFINITY);
+    return excess >= nodeEntriesMax && !this.exceedsLimit(nodeEntriesMax);
+  }
+
+  private keep(before: Buffer, nodeEntries: number): void {
+    this.kept.before = before;
+    this.kept.nodeEntriesMax = Math.max(this.kept.nodeEntriesMax, nodeEntries);
+  }
 }
 
-function trimSingly(stream: Stream, trim: Trim, untouched: Untouched): number {
+function trimSingly(stream: Stream, trim: Trim, plan: TrimPlan): number {
   const { length } = stream;
   const references = new References(stream, trim.rule);
-  const { losses } = lossesOf(stream, trim, references, length, untouched);
+  const { losses, newBacklog } = new LossSearch(stream, trim, references, length, plan);
   for (const { node, ids, isWhole } of losses) {
     for (const id of ids) references.drop(id);
     stream.trimNode(node, ids, isWhole);
   }
+  if (plan.skipsBacklog && newBacklog !== null) references.remember(stream, newBacklog);
   return length - stream.length;
 }
 
@@ -138,34 +194,31 @@ function shrinkNode(stream: Stream, node: StreamNode, entries: number): void {
 /**
  * Call before the first change of a command that trims.
  * @param added - Number of entries that the command adds first.
- * @returns the nodes that `trimStream` can skip.
  * @throws OverBudget if the request cannot afford the removal.
  */
 export function requireTrimBudget(
-  budget: Budget,
+  db: Database,
   stream: Stream,
   trim: Trim,
   added: number,
-): Untouched {
+): TrimPlan {
+  const { budget } = db;
   if (trim.rule !== "keepref")
     return budget.reading(() => {
       const { used } = budget;
       const references = new References(stream, trim.rule);
-      const { losses, untouched } = lossesOf(
-        stream,
-        trim,
-        references,
-        stream.length + added,
-        noNodes,
-      );
+      const skipsBacklog = trim.rule === "acked" && db.has("stream-backlog-skipping");
+      const plan = { untouched: noNodes, skipsBacklog };
+      const length = stream.length + added;
+      const { losses, untouched } = new LossSearch(stream, trim, references, length, plan);
       const count = losses.reduce((sum, { ids }) => sum + ids.length, added);
       // Finding the entries again costs about as much as it just did, at most.
       const units = count * (references.units + 4 * price.search + price.change);
       budget.need(budget.used - used + units + losses.length * commandPrice.streamNode, 0);
       stream.records.requireChangeBudget(count);
-      return untouched;
+      return skipsBacklog ? plan : { untouched, skipsBacklog };
     });
   const count = Math.min(wanted(stream, trim), trim.limit > 0 ? trim.limit : stream.length);
   stream.records.requireRemovalBudget(count);
-  return noNodes;
+  return fromStart;
 }
