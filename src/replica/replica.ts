@@ -58,6 +58,7 @@ import type { NodeContext } from "./node-context.ts";
 import type { ReplicaParts } from "./parts.ts";
 import { SharedSpace } from "./prepare/shared-space.ts";
 import { ClockGuard } from "./propose/clock-guard.ts";
+import { CommitDelay } from "./propose/commit-delay.ts";
 import type { LogSession } from "./propose/log-session.ts";
 import { Proposer } from "./propose/proposer.ts";
 import { ExpiryCycle } from "./records/active-expiry.ts";
@@ -261,6 +262,7 @@ export class Replica implements ReplicaParts {
       machine: this.machine,
       flusher: this.flusher,
       defer: (run) => void setImmediate(run),
+      commitDelay: this.cluster && new CommitDelay(this.node.clock, this.node.scheduler),
       probe: this.node.probe,
       settings: this.node.settings,
     });

@@ -7,6 +7,7 @@ import type { Clock } from "../../base/ports.ts";
 import type { RequestLimits } from "../../state/keyspace/memory-limits.ts";
 import type { ReplicatedLog } from "../../storage/log/log.ts";
 import type { CommandProbe } from "../counters/latency-probe.ts";
+import type { CommitDelay } from "./commit-delay.ts";
 import type { PendingBatch } from "./pending-batch.ts";
 
 /** Turns a batch into an entry of the node's current session. */
@@ -62,6 +63,8 @@ export interface ProposerDeps {
   readonly flusher: { readonly backpressure: boolean };
   /** Runs a function at the end of the current event loop tick. */
   readonly defer: (run: () => void) => void;
+  /** Only a log in etcd has one. */
+  readonly commitDelay?: CommitDelay | null;
   readonly probe: CommandProbe;
   /** The limits for each request in a new batch. */
   readonly settings: RequestLimits;

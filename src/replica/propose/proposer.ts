@@ -308,7 +308,7 @@ export class Proposer {
       return;
     }
     while (!this.recovering && !this.exclusive && this.held < inFlightMax) {
-      if (this.queue.length === 0 && !this.holding) this.close();
+      if (this.queue.length === 0 && !this.holding && !this.isDelayed) this.close();
       if (this.holding) this.preferControl();
       const batch = this.queue[0];
       if (batch === undefined) break;
@@ -323,6 +323,11 @@ export class Proposer {
       this.propose(batch);
     }
     if (this.quiet) this.idle();
+  }
+
+  private get isDelayed(): boolean {
+    const { clients, counted } = this.open;
+    return this.deps.commitDelay?.holds(clients.length, counted, this.held > 0, this.turn) === true;
   }
 
   /** Limits the unflushed data, which must fit into one run, even after a restart. */
@@ -453,6 +458,7 @@ export class Proposer {
     this.held--;
     assert(this.held >= this.inFlight, "a batch was released twice, or while it was in flight");
     this.growing -= batch.growth.bytes;
+    this.deps.commitDelay?.answered(batch.clients.length, this.writes, batch.sentMs);
     if (batch.control !== null) this.exclusive = false;
     if (this.toRetry.at(-1) !== batch) this.recycle(batch);
     this.failUnsealed();
