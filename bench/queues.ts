@@ -12,6 +12,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { benchmarkFor, fill, loads, type Measured, valueBytes } from "./load.ts";
 import { closeAll, freePort, makeElasticMq, makeOurs, programIn, type Server } from "./servers.ts";
 import { SqsClient, type SqsTarget } from "./sqs-client.ts";
+import { median } from "./statistics.ts";
 
 const clients = 50;
 const batches = [1, 10];
@@ -68,7 +69,6 @@ async function load(rival: Rival, batch: number, end: Promise<unknown>) {
 }
 
 const whole = (value: number): string => Math.round(value).toLocaleString("en").padStart(7);
-const median = (all: readonly number[]): number => all.toSorted((a, b) => a - b)[all.length >> 1];
 
 async function compare(rivals: readonly Rival[], rounds: number, seconds: number): Promise<void> {
   for (const batch of batches) {

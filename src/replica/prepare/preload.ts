@@ -46,7 +46,7 @@ import { transactionRefused } from "../../state/commands/errors.ts";
 import { stringBytesMax } from "../../state/commands/limits.ts";
 import type { CommandRenames } from "../../state/commands/renames.ts";
 import type { Database } from "../../state/keyspace/api.ts";
-import { Budget, budgetMax, OverBudget, price } from "../../state/keyspace/budget.ts";
+import { Budget, budgetMax, bytePrice, OverBudget, price } from "../../state/keyspace/budget.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
 import { DryRunKeyspace } from "../../state/keyspace/dry-run/database.ts";
 import type { Pending } from "../../state/keyspace/dry-run/renamed.ts";
@@ -271,6 +271,7 @@ export class WritePreloader implements KeyPreload {
   loadMany(commands: readonly QueuedCommand[], watches: readonly Watch[], nowMs: number): void {
     const writes = commands.filter(({ spec }) => isWrite(spec)) as readonly Write[];
     const bytes = writes.reduce((sum, { args }) => sum + argumentBytes(args), 0);
+    if (watches.length === 0 && this.skipsAll(writes, bytes)) return;
     const outer = this.begin(nowMs, transactionShare, bytes);
     let light = false;
     try {
@@ -294,6 +295,27 @@ export class WritePreloader implements KeyPreload {
     eachParsed(writes, ({ spec, db, args }, parsed) =>
       estimateChange(this.pending.changeEstimate, this.databases, spec, db, args, parsed),
     );
+  }
+
+  /** Like `skips`, for a transaction that would be light even if each key had the largest value. */
+  private skipsAll(writes: readonly Write[], bytes: number): boolean {
+    const { holdsAll, limits, pending } = this;
+    const valueBytes = this.resident.entries.arena.allocationBytesMax;
+    let count = 0;
+    const areShort = eachParsed(writes, ({ spec, args }, parsed) => {
+      count += args.count + 1;
+      // A stream's approximate trim is short, but the arguments do not bound what it removes.
+      if (!mayBeLight(spec) || spec.preload.appends?.(parsed) === false) return false;
+      return canSkip(spec, parsed, args.count, holdsAll, valueBytes);
+    });
+    if (!areShort || count === 0) return false;
+    const changed = writes.length * valueBytes + count * 2 * bytePrice.scattered;
+    const units = (bytes + changed) * unitsPerByteMax + count * unitsPerArgumentMax;
+    if (changed > limits.memory.entryChangeMax || units > limits.workBudget * transactionShare)
+      return false;
+    pending.expect(writes.length * valueBytes, count * price.change);
+    pending.keeps();
+    return true;
   }
 
   /**

@@ -51,10 +51,17 @@ const noKeys: KeyRange = { first: 0, last: 0, step: 0 };
 /** Marks shard channels, which have a hash slot like keys. */
 const notKey = "not_key";
 
+/** The flags are constants of the command table, so there are only a few different ones. */
+const needsByFlags = new Map<string, number>();
+
 /** Returns the permissions required by flags such as "RW access update". */
 export function needOf(flags: string): number {
-  const need = /\baccess\b/.test(flags) ? reads : 0;
-  return /\b(insert|update|delete)\b/.test(flags) ? need | writes : need;
+  const known = needsByFlags.get(flags);
+  if (known !== undefined) return known;
+  const read = /\baccess\b/.test(flags) ? reads : 0;
+  const need = /\b(insert|update|delete)\b/.test(flags) ? read | writes : read;
+  needsByFlags.set(flags, need);
+  return need;
 }
 
 export class CommandAccess {
@@ -141,9 +148,11 @@ export class CommandAccess {
 
 /** Returns the positions of keys that follow a key count, or none if the count is invalid. */
 function countedKeys(args: Args, { countAt, step = 1 }: CountedKeys): number[] {
-  const count = parseInt64(args.buffer, args.start(countAt - 1), args.end(countAt - 1)) ?? 0n;
-  if (count < 1n || (Number(count) - 1) * step >= args.count - countAt) return [];
-  return Array.from({ length: Number(count) }, (_, n) => countAt + n * step);
+  const count = Number(parseInt64(args.buffer, args.start(countAt - 1), args.end(countAt - 1)));
+  const found: number[] = [];
+  if ((count - 1) * step >= args.count - countAt) return found;
+  for (let n = 0; n < count; n++) found.push(countAt + n * step);
+  return found;
 }
 
 /**

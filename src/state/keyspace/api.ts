@@ -142,6 +142,11 @@ export interface Database extends Features {
    * @throws CommandError WRONGTYPE for other types.
    */
   replyWithString(reply: BulkReply, buffer: Buffer, start: number, end: number): void;
+  /**
+   * Implements MGET with one lookup per key. It may throw after writing a part of the reply.
+   * @returns false, without writing anything, if some records are not in memory.
+   */
+  replyWithStrings?(reply: BulkReply & { array(count: number): void }, keys: KeyList): boolean;
   /** Implements SET without options. The key and the value are ranges of `buffer`. */
   setPlain(buffer: Buffer, key: number, keyEnd: number, value: number, valueEnd: number): void;
   /** Replaces the existing value, whatever its type. The new value is copied. */
@@ -276,4 +281,12 @@ export interface Keyspace extends Features {
   flush(database: number): void;
   /** SWAPDB, O(1). */
   swap(one: number, other: number): void;
+}
+
+/** Key n is `buffer[start(n), end(n))`. */
+export interface KeyList {
+  readonly buffer: Buffer;
+  readonly count: number;
+  start(n: number): number;
+  end(n: number): number;
 }

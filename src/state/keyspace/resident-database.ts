@@ -5,7 +5,16 @@
  */
 
 import type { Feature, Features } from "../../base/feature-level.ts";
-import type { Accesses, BulkReply, Database, Modified, SetOptions, ValueType } from "./api.ts";
+import {
+  type Accesses,
+  type BulkReply,
+  type Database,
+  type KeyList,
+  type Modified,
+  prefetchKeysMax,
+  type SetOptions,
+  type ValueType,
+} from "./api.ts";
 import { type Budget, keyOverheadBytes, keyUnits, price, type ValueSize } from "./budget.ts";
 import type {
   EventClass,
@@ -131,7 +140,6 @@ export class ResidentDatabase implements Database {
 
   replyWithString(reply: BulkReply, buffer: Buffer, start: number, end: number): void {
     const { owner, resident } = this;
-    const { entries } = resident;
     const now = this.nowMs;
     resident.budget.charge(keyUnits(end - start));
     let id = resident.peek(this.keyspaceId, buffer, start, end, now);
@@ -146,6 +154,24 @@ export class ResidentDatabase implements Database {
     this.count(true);
     this.mustBeString(id);
     if (this.execution.notesAccesses) owner.accesses.note(id, now);
+    this.replyWithEntry(reply, id);
+  }
+
+  replyWithStrings(reply: BulkReply & { array(count: number): void }, keys: KeyList): boolean {
+    if (this.resident.holds !== "all") return false;
+    reply.array(keys.count);
+    for (let n = 0; n < keys.count; n++) {
+      if (n % prefetchKeysMax === 0) this.owner.prefetch.cachePrefetchList(this.number, keys, n);
+      const id = this.find(keys.buffer, keys.start(n), keys.end(n));
+      if (id !== 0 && typeNames[this.typeAt(id)] === "string") this.replyWithEntry(reply, id);
+      else reply.nil();
+    }
+    return true;
+  }
+
+  private replyWithEntry(reply: BulkReply, id: number): void {
+    const { resident } = this;
+    const { entries } = resident;
     if (this.isLong(id)) {
       reply.bulkOf(this.stringAt(id, noKey).pieces(0, Number.POSITIVE_INFINITY));
       return;

@@ -31,6 +31,9 @@ const flag = {
   hasRenames: 16,
 } as const;
 
+/** Reused, because allocating its buffer takes longer than filling it. */
+const writer = new ByteWriter();
+
 export interface ScriptLimits {
   /** Records in the index of the proposing node. */
   readonly indexRecords: number;
@@ -50,7 +53,7 @@ export function loggedArgs(spec: CommandSpec, args: Args, limits: ScriptLimits):
   if (spec.logsUser) return withUser(args, limits.user);
   if (!spec.runsScripts) return args;
   const { indexRecords, user, subscribers = noSubscribers, renames = CommandRenames.none } = limits;
-  const writer = new ByteWriter(fixedBytes + (user ?? "").length);
+  writer.at = 0;
   writer.u32(engineVersion).u32(Math.min(indexRecords, 0xffff_ffff));
   writer.u8(
     (user === null ? 0 : flag.isRestricted) |

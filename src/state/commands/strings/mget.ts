@@ -5,10 +5,12 @@
  * https://redis.io/docs/latest/commands/mget/
  * @module
  */
+
+import type { Args } from "../args.ts";
 import { defineCommand } from "../command.ts";
 import { eachKey, keysFrom } from "../key-args.ts";
 
-export const mget = defineCommand<Buffer[]>({
+export const mget = defineCommand<Args>({
   name: "mget",
   code: 0,
   arity: -2,
@@ -20,8 +22,11 @@ export const mget = defineCommand<Buffer[]>({
   summary: "Reads several strings",
   complexity: "O(1) per key",
   arguments: "key@0*",
-  parse: (args) => keysFrom(args, 0),
-  run({ keyspace, db }, keys, reply) {
+  parse: (args) => args,
+  run({ keyspace, db }, args, reply) {
+    // Only a client's reply can be retracted. A script must also pay the same on every replica.
+    if (reply.retract !== undefined && db.replyWithStrings?.(reply, args) === true) return;
+    const keys = keysFrom(args, 0);
     const strings: boolean[] = [];
     // Read all keys first, because an error cannot be reported once the array has started.
     eachKey(db, keys, (key) => strings.push(db.typeOf(key) === "string"));

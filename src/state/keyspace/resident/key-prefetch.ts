@@ -3,7 +3,7 @@
  * lets the store prepare the keys that are not resident. Prefetching changes no result.
  * @module
  */
-import { prefetchKeysMax } from "../api.ts";
+import { type KeyList, prefetchKeysMax } from "../api.ts";
 import type { ResidentSet } from "./resident.ts";
 
 /** Maximum key length for a cache prefetch. Hashing longer keys twice costs too much. */
@@ -42,6 +42,18 @@ export class KeyPrefetch {
       bulk.named.add(n, keyspace, start, end);
     }
     bulk.cachePrefetchKeys(buffer, count);
+  }
+
+  /** Like `cachePrefetch`, for the next keys of one command. */
+  cachePrefetchList(database: number, keys: KeyList, from: number): void {
+    const { starts, ends, databases } = this.prefetched;
+    const count = Math.min(prefetchKeysMax, keys.count - from);
+    for (let n = 0; n < count; n++) {
+      starts[n] = keys.start(from + n);
+      ends[n] = keys.end(from + n);
+      databases[n] = database;
+    }
+    this.cachePrefetch(keys.buffer, starts, ends, databases, count);
   }
 
   /**
