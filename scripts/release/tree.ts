@@ -61,6 +61,15 @@ function licenseOf({ name, version, license, path }: Locked): string {
   return [`==== ${name} ${version} (${license})`, ...texts].join("\n\n");
 }
 
+/** The stemmers were generated from Snowball's sources, but their package omits its notice. */
+function thirdPartyLicenses(): string {
+  return [
+    ...containedPackages().map(licenseOf),
+    "==== Snowball, in @orama/stemmers (BSD-3-Clause)",
+    source("ops/tarball/SNOWBALL-LICENSE"),
+  ].join("\n\n");
+}
+
 /** The files that all CPUs share. */
 function commonTree({ work, version, timeS }: Release): string {
   const top = join(work, "common");
@@ -82,7 +91,7 @@ function commonTree({ work, version, timeS }: Release): string {
   put(join(top, "lib/ready.cjs"), source("ops/tarball/ready.cjs"));
   put(join(top, "share/man/man1/strongroom.1"), manualPage(version, timeS));
   put(join(top, "share/bash-completion/completions/strongroom"), bashCompletion(version));
-  put(join(top, "THIRD-PARTY-LICENSES"), containedPackages().map(licenseOf).join("\n\n"));
+  put(join(top, "THIRD-PARTY-LICENSES"), thirdPartyLicenses());
   // After `npm run docs`, the site's folder contains VitePress.
   const filter = (file: string) => file !== join(root, "docs/site");
   for (const name of ["LICENSE", "README.md", "SECURITY.md", "CHANGELOG.md", "docs"])
