@@ -77,6 +77,21 @@ test("subscribers: the answers for a cluster client add up, also after a handove
   expect(answers()[1]).toBe(counted(2));
 });
 
+test("subscribers: the answers for GLIDE's cluster client add up without READONLY", async () => {
+  const { pair, servers } = group();
+  pair.follower.connect().send("subscribe c");
+  await pair.settle();
+  const clients = servers.map((server) => server.connect());
+  const answers = () => clients.map((client) => client.call("pubsub numsub c"));
+  for (const client of clients) client.call("client setinfo lib-name GlidePy");
+  expect(answers()).toEqual([counted(1), counted(1)]);
+  for (const server of servers) server.connect().call("client setname glide_management_connection");
+  expect(answers()).toEqual([counted(1), counted(0)]);
+  expect(pair.follower.connect().call("pubsub numsub c")).toBe(counted(1));
+  for (const view of pair.views) view.lead(1);
+  expect(answers()).toEqual([counted(0), counted(1)]);
+});
+
 test("subscribers: new names are refused while those of other nodes fill the memory", async () => {
   const { pair, reports } = group();
   const { engine } = pair.leader;

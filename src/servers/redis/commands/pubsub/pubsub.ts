@@ -20,15 +20,33 @@ const tooMany = (name: string): string =>
 
 const none: Subscriptions = { names: () => [], count: () => 0, patternCount: 0 };
 
+const hostOf = (address: string): string => address.slice(0, address.lastIndexOf(":"));
+
+/**
+ * Valkey GLIDE's cluster client asks all nodes, without sending READONLY. Unlike its standalone
+ * client, it has a second connection to each node, which always has the same name.
+ */
+function isGlideCluster({ server, client }: Call): boolean {
+  if (!client.session.libName.startsWith("Glide")) return false;
+  for (const { session, address } of server.clients.values()) {
+    if (session.name !== "glide_management_connection") continue;
+    if (hostOf(address) === hostOf(client.address)) return true;
+  }
+  return false;
+}
+
 /**
  * A cluster client sends READONLY to the nodes that it takes for replicas. It may never learn of a
  * handover, and then still gets the group's answer from the former leader.
  */
-function answersForGroup({ server, client: { session } }: Call): boolean {
+function answersForGroup(call: Call): boolean {
+  const { server } = call;
+  const { session } = call.client;
   if (server.cluster === null) return true;
   const { leader, self, members, isMaster } = server.cluster.view;
   // Only cluster clients can use several groups.
   if (server.engine.slots.table?.includes(0)) return isMaster;
+  if (isGlideCluster(call)) return isMaster;
   if (!session.localReads) return true;
   if (!members.some(({ alive, incarnation }) => alive && incarnation === session.countingLeader))
     session.countingLeader = leader?.incarnation ?? null;
