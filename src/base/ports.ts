@@ -67,11 +67,11 @@ export const nestedWorkKindMin = 2;
 export const watchdogFinding = { none: 0, stuck: 1, memory: 2 } as const;
 
 /** Attributes the continuations of a promise to the work that has created it. */
-export interface PromiseOwners {
-  /** The owner of new promises, or 0 for none. */
-  readonly owner: number;
+export interface PromiseOwners<Owner = unknown> {
+  /** The owner of new promises, or null for none. */
+  readonly owner: Owner | null;
   /** Called before a continuation. @returns the argument for `leave`, which follows it. */
-  resume(owner: number): number;
+  resume(owner: Owner): number;
   leave(outer: number): void;
 }
 

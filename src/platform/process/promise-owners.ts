@@ -9,7 +9,7 @@ import { promiseHooks } from "node:v8";
 import type { PromiseOwners } from "../../base/ports.ts";
 
 const ownerKey = Symbol("owner");
-type OwnedPromise = Promise<unknown> & { [ownerKey]?: number };
+type OwnedPromise = Promise<unknown> & { [ownerKey]?: unknown };
 
 /** @returns a function that removes the hooks. */
 export function followPromises(owners: PromiseOwners): () => void {
@@ -18,7 +18,7 @@ export function followPromises(owners: PromiseOwners): () => void {
   return promiseHooks.createHook({
     init(promise: OwnedPromise) {
       const { owner } = owners;
-      if (owner !== 0) promise[ownerKey] = owner;
+      if (owner !== null) promise[ownerKey] = owner;
     },
     before(promise: OwnedPromise) {
       const owner = promise[ownerKey];

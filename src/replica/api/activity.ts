@@ -54,7 +54,25 @@ export interface CommandIdentity {
 /** Identifies a command in the activity file and in a block. Only a write has a code. */
 export const commandId = ({ name, code }: CommandIdentity): number => code || nameTag(name);
 
-export class Activity implements PromiseOwners {
+/** One call of a server command that has created a promise. */
+interface ServerCall {
+  readonly subject: number;
+  readonly user: number;
+  isRunning: boolean;
+}
+
+function runUntil(call: ServerCall, pending: Promise<void>): void {
+  const end = (): void => {
+    call.isRunning = false;
+  };
+  call.isRunning = true;
+  pending.then(end, end);
+}
+
+/** A job is identified by its `nameTag`. */
+type Owner = number | ServerCall;
+
+export class Activity implements PromiseOwners<Owner> {
   /** The kind, the subject and the `userTag` of the current work. The watchdog reads them. */
   readonly words = new Int32Array(new SharedArrayBuffer(4 * workWords));
   /** Receives the same values. It is a part of the activity file, if that can be mapped. */
@@ -66,6 +84,8 @@ export class Activity implements PromiseOwners {
   /** The words of the outer work are in `outer[0, depth)`. */
   private readonly outer: number[] = [];
   private depth = 0;
+  /** Belongs to the current server command. Null until that creates a promise. */
+  private call: ServerCall | null = null;
   private userName = ownUser;
   private user = userTag(ownUser) | 0;
 
@@ -96,6 +116,19 @@ export class Activity implements PromiseOwners {
     return this.enter(kind, commandId(command), this.user);
   }
 
+  enterServerCommand(command: CommandIdentity, userName: string): number {
+    this.call = null;
+    return this.enterCommand(workKind.serverCommand, command, userName);
+  }
+
+  /** Like `leave`, but the command owns its continuations until `pending` has settled. */
+  leaveServerCommand(depth: number, pending: Promise<void> | null): void {
+    const { call } = this;
+    this.call = null;
+    this.leave(depth);
+    if (call !== null && pending !== null) runUntil(call, pending);
+  }
+
   /** Returns to the work that was current before the matching `enter`. */
   leave(depth: number): void {
     if (depth >= this.depth) return;
@@ -112,13 +145,21 @@ export class Activity implements PromiseOwners {
     }
   }
 
-  get owner(): number {
-    return this.words[0] === workKind.job ? this.words[1] : 0;
+  get owner(): Owner | null {
+    const { words } = this;
+    if (words[0] === workKind.job) return words[1];
+    if (words[0] !== workKind.serverCommand) return null;
+    this.call ??= { subject: words[1], user: words[2], isRunning: false };
+    return this.call;
   }
 
-  /** A job does not own what outlasts its run, such as a flush that it has started. */
-  resume(job: number): number {
-    return this.runningJobs.has(job) ? this.enter(workKind.job, job) : this.depth;
+  /** Work does not own what outlasts it, such as a flush that it has started. */
+  resume(owner: Owner): number {
+    if (typeof owner === "number")
+      return this.runningJobs.has(owner) ? this.enter(workKind.job, owner) : this.depth;
+    if (!owner.isRunning) return this.depth;
+    this.call = owner;
+    return this.enter(workKind.serverCommand, owner.subject, owner.user);
   }
 
   private set(kind: number, subject: number, user: number): void {

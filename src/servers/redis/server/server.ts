@@ -10,7 +10,6 @@
 import { type Audit, noAudit } from "../../../audit/event.ts";
 import { isLoopbackEndpoint } from "../../../base/address.ts";
 import { callsPerSample } from "../../../base/sampling.ts";
-import { workKind } from "../../../replica/api/activity.ts";
 import { defaultRespLimits } from "../../../resp/limits.ts";
 import { queryLimitText } from "../../../resp/parser.ts";
 import { BufferPool } from "../../../resp/pool.ts";
@@ -417,7 +416,7 @@ export class RedisServer implements ConnectionServer {
     // A transaction that starts is shown when it ends.
     let isShown = entry.name !== "exec";
     const { activity } = this.engine;
-    const outer = activity.enterCommand(workKind.serverCommand, entry, client.session.user.name);
+    const outer = activity.enterServerCommand(entry, client.session.user.name);
     try {
       pending = entry.server!.run!({ server: this, client, args, reply, isQueued, audit }) ?? null;
       if (pending === null || entry.server!.endsProcess) audit?.finish(null);
@@ -425,7 +424,7 @@ export class RedisServer implements ConnectionServer {
       this.fail(entry, error, reply, audit);
       isShown = true;
     } finally {
-      activity.leave(outer);
+      activity.leaveServerCommand(outer, pending);
     }
     if (isShown) showCommand(this, client, entry, args);
     if (calls > 0) this.timed(client, entry, args, begin, calls);

@@ -121,3 +121,13 @@ test("migrate: MONITOR shows no password", async () => {
   expect(shown).toContain('"copy" "auth" "(redacted)"');
   expect(shown).toContain('"auth2" "(redacted)" "(redacted)"');
 });
+
+test("migrate: an endless reply cannot fill the memory", async () => {
+  const { target, other, migrate } = setUp();
+  let chunks = 0;
+  target.read = async () => (++chunks > 200 ? null : Buffer.from("*9\r\n".repeat(1024)));
+  other.call("set a 1");
+  expect(await migrate("migrate host 1 a 0 100")).toMatch(/^-IOERR/);
+  expect(chunks).toBeLessThan(20);
+  expect(other.call("exists a")).toBe(":1\r\n");
+});

@@ -10,6 +10,10 @@ import { CommandError } from "../../../../../state/keyspace/errors.ts";
 import type { Host, Peer } from "../../../host.ts";
 import type { MigrateRequest } from "./arguments.ts";
 
+/** Replies are short lines. Hazard: the client chooses the target, which may send without end. */
+const replyBytesMax = 1024;
+const spareBytes = 64 * 1024;
+
 function failed(doing: string): CommandError {
   return new CommandError(`IOERR error or timeout ${doing}`);
 }
@@ -31,6 +35,8 @@ async function connect(host: Host, request: MigrateRequest): Promise<Peer> {
 export class MigrateTarget {
   private readonly peer: Peer;
   private readonly replies = new ReplyReader();
+  /** The bytes that the target may still send for the current commands. */
+  private allowedBytes = 0;
 
   private constructor(peer: Peer) {
     this.peer = peer;
@@ -61,6 +67,7 @@ export class MigrateTarget {
   async send(commands: readonly (readonly Word[])[]): Promise<(CommandError | null)[]> {
     const writer = new RequestWriter();
     for (const words of commands) writer.add(words);
+    this.allowedBytes = spareBytes + commands.length * replyBytesMax;
     // A target that replies while it is still receiving must not have to wait for this side to
     // read.
     const written = this.peer.write(writer.take()).then(
@@ -84,6 +91,8 @@ export class MigrateTarget {
       try {
         const bytes = await this.peer.read();
         if (bytes === null) return undefined;
+        this.allowedBytes -= bytes.length;
+        if (this.allowedBytes < 0) return undefined;
         this.replies.feed(bytes);
       } catch {
         return undefined;
