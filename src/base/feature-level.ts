@@ -24,8 +24,6 @@ const featureLevels = {
   "search-sort-keeps-ten": 2,
   /** FT.CREATE accepts ASYNC and INDEXALL. */
   "search-index-hints": 2,
-  /** FT.DROPINDEX spells its error for a missing index as FT.ALTER does. */
-  "search-drop-error": 2,
   /** The nonces of a backup part depend on its content. */
   "derived-part-nonces": 2,
   /** A JSONPath condition needs read permission in a script too. */

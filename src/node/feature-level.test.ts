@@ -253,7 +253,6 @@ test("feature level: JSON and search keep their earlier answers until the raise"
     ["FT.SEARCH i @t:{x} NOCONTENT", [0], [1, "k"]],
     ["FT.SEARCH i * RETURN 1 $.no", [1, "k", []], [1, "k", ["$.no", null]]],
     ["FT.CREATE j ASYNC SCHEMA t TAG", expect.stringMatching(/ASYNC is not supported/), "OK"],
-    ["FT.DROPINDEX none", "-Unknown Index name", "-Unknown index name"],
   ] as const;
   for (const level of [1, 2]) {
     if (level === 2) await raise(node);

@@ -9,7 +9,7 @@ import type { Args } from "../../state/commands/args.ts";
 import { type CommandSpec, isWrite } from "../../state/commands/command.ts";
 import { outOfMemory, transactionRefused } from "../../state/commands/errors.ts";
 import { OverBudget } from "../../state/keyspace/budget.ts";
-import { CommandError } from "../../state/keyspace/errors.ts";
+import { CommandError, levelTooLow } from "../../state/keyspace/errors.ts";
 import type { Client, QueuedCommand } from "../api/engine-api.ts";
 import { refusalText } from "../api/refusal-text.ts";
 import type { StateView } from "../api/replica-state.ts";
@@ -37,8 +37,7 @@ export function admitWrite(deps: AdmissionDeps, spec: CommandSpec, args: Args, b
   const { space } = deps;
   const { clientRefusal } = deps.state;
   if (clientRefusal !== null) throw new CommandError(refusalText(clientRefusal));
-  if (!deps.hasCommand(spec))
-    throw commandErrorOf(new StrongroomError("FEATURE_LEVEL_TOO_LOW", spec.name), "ERR ");
+  if (!deps.hasCommand(spec)) throw levelTooLow(spec.name);
   if (deps.memory.isExceeded && spec.flags.includes("denyoom")) throw new CommandError(outOfMemory);
   const { starts, ends, first, count } = args;
   const bytes = count === 0 ? 0 : ends[first + count - 1] - starts[first];

@@ -6,8 +6,7 @@
  * @module
  */
 
-import { StrongroomError } from "../../base/errors.ts";
-import { CommandError } from "../keyspace/errors.ts";
+import { CommandError, levelTooLow } from "../keyspace/errors.ts";
 import type { RowChange } from "../keyspace/stored-rows.ts";
 import { isBlank } from "./selector-rules.ts";
 import { mergeSelectors, User, type UserOptions, withDigest } from "./user.ts";
@@ -508,10 +507,7 @@ export class UserDirectory {
     const rows = [...users].map(([name, user]) => this.row(name, user?.toString() ?? ""));
     // A node of an earlier release could not read a user whose rules name a newer command.
     for (const [, command] of rows.flatMap(({ to }) => [...to.matchAll(/ [+-]([^ |)]+)/g)]))
-      if (!this.hasCommand(command)) {
-        const tooLow = new StrongroomError("FEATURE_LEVEL_TOO_LOW", command);
-        throw new CommandError(`ERR ${tooLow.explain()}`);
-      }
+      if (!this.hasCommand(command)) throw levelTooLow(command);
     const revoked = new Set(reset);
     for (const [name, user] of users) if (user === null) revoked.add(name);
     if (revoked.size > 0) {

@@ -3,6 +3,7 @@
  * logged.
  * @module
  */
+import { StrongroomError } from "../../base/errors.ts";
 
 export class CommandError extends Error {
   override readonly name = "CommandError";
@@ -26,3 +27,8 @@ export const wrongType = (): CommandError =>
 /** The JSON commands of Redis reply with this instead of WRONGTYPE. */
 export const notADocument = (): CommandError =>
   new CommandError("Existing key has wrong Redis type");
+
+/** The reply for a command that needs a higher feature level. */
+export function levelTooLow(command: string): CommandError {
+  return new CommandError(`ERR ${new StrongroomError("FEATURE_LEVEL_TOO_LOW", command).explain()}`);
+}

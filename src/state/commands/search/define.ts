@@ -35,12 +35,12 @@ import { ArgumentReader } from "./arguments.ts";
 export const unitsPerMs = 200_000;
 const argumentOverheadBytes = 64;
 
-/** Libraries look for the words of Redis 8.8 and Valkey, or for those of an earlier Redis. */
-export function indexNotFound(name: string, earlierWords = "Unknown index name"): CommandError {
-  return new CommandError(
-    `SEARCH_INDEX_NOT_FOUND Index not found: ${quote(name)}: ${earlierWords}`,
-  );
-}
+/** The words of Redis 8.8. Errors add those of an earlier Redis, for older libraries. */
+export const notFoundText = (name: string): string =>
+  `SEARCH_INDEX_NOT_FOUND Index not found: ${quote(name)}`;
+
+const indexNotFound = (name: string): CommandError =>
+  new CommandError(`Unknown index name: ${notFoundText(name)}`);
 
 /** The same for a logged command. */
 export const unknownIndex = (): CommandError => new CommandError("Unknown index name");

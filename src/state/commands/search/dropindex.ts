@@ -12,14 +12,10 @@ import { IndexCatalog } from "../../search/schema/catalog.ts";
 import { Args } from "../args.ts";
 import { type CommandSpec, defineCommand } from "../command.ts";
 import { keysFrom } from "../key-args.ts";
-import { defineSearchCommand, SearchCall, unknownIndex } from "./define.ts";
+import { defineSearchCommand, SearchCall } from "./define.ts";
 
-/** redis-om needs exactly one of these texts, and mem0 needs the first. */
-function unknownIndexToDrop({ context }: SearchCall): CommandError {
-  return context.keyspace.has("search-drop-error")
-    ? unknownIndex()
-    : new CommandError("Unknown Index name");
-}
+/** redis-om 0.3 compares the whole text, including the capital I. */
+const unknownIndexToDrop = (): CommandError => new CommandError("Unknown Index name");
 
 export const ftDropindex = defineSearchCommand({
   name: "ft.dropindex",
@@ -40,7 +36,7 @@ export const ftDropindex = defineSearchCommand({
   },
   run(call, index, reply) {
     const name = call.catalog.resolve(index);
-    if (name === undefined) throw unknownIndexToDrop(call);
+    if (name === undefined) throw unknownIndexToDrop();
     call.definitionToChange(name);
     call.catalog.drop(name);
     reply.ok();
@@ -62,7 +58,7 @@ export function checkForDeletion(found: (name: string) => void): CommandSpec {
     ...ftDropindex,
     run(context, { args, parsed: index }) {
       const call = new SearchCall(context, ftDropindex as CommandSpec, args, null);
-      const handle = call.handleOf(index, () => unknownIndexToDrop(call));
+      const handle = call.handleOf(index, unknownIndexToDrop);
       handle.open();
       found(handle.name);
     },

@@ -7,10 +7,9 @@
  * @module
  */
 
-import { StrongroomError } from "../../../base/errors.ts";
 import type { Reply } from "../../../resp/reply.ts";
 import { price, sortingUnits } from "../../keyspace/budget.ts";
-import { CommandError } from "../../keyspace/errors.ts";
+import { CommandError, levelTooLow } from "../../keyspace/errors.ts";
 import type { CursorOptions } from "../../search/aggregation/cursors.ts";
 import { type Candidate, candidateBytes, FusedRows } from "../../search/aggregation/fused-rows.ts";
 import { Pipeline } from "../../search/aggregation/pipeline.ts";
@@ -167,10 +166,7 @@ export const ftHybrid = defineSearchCommand({
   merge(call, options, reply) {
     const { keyspace } = call.context;
     // At a lower level, the leader of another group may not know this command.
-    if (!keyspace.has("search-hybrid")) {
-      const tooLow = new StrongroomError("FEATURE_LEVEL_TOO_LOW", "ft.hybrid");
-      throw new CommandError(`ERR ${tooLow.explain()}`);
-    }
+    if (!keyspace.has("search-hybrid")) throw levelTooLow("ft.hybrid");
     const { parts } = call.firstRound(options.request.index);
     const decode = (part: Buffer): Candidate[] => {
       keyspace.budget.hold(part.length);

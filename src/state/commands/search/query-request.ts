@@ -20,7 +20,7 @@ import type { Schema } from "../../search/schema/schema.ts";
 import type { Language } from "../../search/text/languages.ts";
 import { quote, unsupported } from "../../search/text/scanner.ts";
 import { type ArgumentReader, badArguments } from "./arguments.ts";
-import { indexNotFound, type SearchCall } from "./define.ts";
+import { notFoundText, type SearchCall } from "./define.ts";
 
 const dialectMax = 4;
 const listMax = 100_000;
@@ -120,7 +120,8 @@ export class QueryRequest {
 
   /** @throws CommandError if the index does not exist, or if the user may not read its keys. */
   handleIn(call: SearchCall): IndexHandle {
-    return call.handleOf(this.index, () => indexNotFound(this.index, "no such index"));
+    const missing = () => new CommandError(`${notFoundText(this.index)}: no such index`);
+    return call.handleOf(this.index, missing);
   }
 
   get scorer(): Scorer {
