@@ -31,6 +31,9 @@ test("access: every command needs all prefixes of the index, also through an ali
     for (const line of [
       `FT.SEARCH ${index} *`,
       `FT.AGGREGATE ${index} *`,
+      `FT.SEARCH ${index} secret HIGHLIGHT SUMMARIZE`,
+      `FT.HYBRID ${index} SEARCH secret VSIM @v $v PARAMS 2 v abcd`,
+      `FT.HYBRID ${index} SEARCH secret VSIM @v $v WITHCURSOR PARAMS 2 v abcd`,
       `FT.EXPLAIN ${index} *`,
       `FT.INFO ${index}`,
       `FT.TAGVALS ${index} g`,

@@ -1,5 +1,5 @@
 /**
- * Chooses the index that works next. The analysis of a document cannot be interrupted, and costs
+ * Chooses the index that works next. The work for a document is mostly one step, which takes
  * from microseconds to a fraction of a second, so taking turns would give nearly all the time to
  * costly indexes. Instead, the indexes form classes by the cost of their latest documents. Each
  * class gets an equal share of the work, whatever its size, and only its members take turns.

@@ -36,9 +36,23 @@ test("highlighting: a summary has the best fragments in the order of the text", 
     `HSET k t "${gap}big cat ran ${gap}cat ${gap}old dog,  cat sat ${gap}" u "${gap.repeat(9)}"`,
   );
   expect(await first('"cat dog" SUMMARIZE FRAGS 2 LEN 2 SEPARATOR | HIGHLIGHT TAGS [ ]')).toEqual({
-    t: "big [cat] ran x|old [dog], [cat] sat x|",
-    u: "x ".repeat(15).trim(),
+    t: "big [cat] ran|old [dog], [cat]|",
+    u: "x x x x",
   });
+});
+
+test("highlighting: a summary counts words, and keeps both ends of a short text", async () => {
+  const { client, first } = await openWith("FT.CREATE i SCHEMA t TEXT");
+  for (const [text, options, summary] of [
+    ["(One cat sleeps.)", "", "(One cat sleeps.)|"],
+    ["вот удивительный cat разговаривает тут", "LEN 2", "удивительный cat разговаривает|"],
+    ["cat ".repeat(100), "FRAGS 2 LEN 1", "cat cat|cat cat|"],
+    ["w x y z cat", "LEN 2", "y z cat|"],
+  ]) {
+    await client.setUp(["HSET", "k", "t", text]);
+    const { t } = await first(`cat SUMMARIZE ${options} SEPARATOR |`);
+    expect(Buffer.from(t as string, "latin1").toString()).toBe(summary);
+  }
 });
 
 test("highlighting: JSON values are marked, but JSON text is never altered", async () => {

@@ -314,7 +314,7 @@ export class Indexer implements ChangeObserver {
           (local) => local.hasWork(nowMs) && !local.isStale && !waitsForOthers(local, this.all),
         );
         if (due.length === 0) break;
-        const local = this.queue.next(due);
+        const local = this.nextOf(due);
         const { used } = budget;
         this.workOn(local, () => this.step(local, nowMs));
         this.queue.charge(budget.used - used);
@@ -325,6 +325,17 @@ export class Indexer implements ChangeObserver {
       execution.leave(outer);
       this.documents.bypassesCache = false;
     }
+  }
+
+  /**
+   * A document that is split in slices holds up to 25 MB of heap, so there is only one at a time.
+   * The indexes that might begin another wait for it, and keep their places in the queue.
+   */
+  private nextOf(due: readonly LocalIndex[]): LocalIndex {
+    const splitting = this.all.find(({ index }) => index?.isSplitting);
+    const quick = due.filter(({ index }) => !index?.isCostly);
+    const mustWait = splitting !== undefined && quick.length < due.length;
+    return this.queue.next(mustWait ? [...quick, splitting] : due);
   }
 
   private step(local: LocalIndex, nowMs: number): void {

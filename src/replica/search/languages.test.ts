@@ -64,3 +64,20 @@ test("languages: words are found without spaces, beside punctuation, and in any 
   await client.setUp("DEL k");
   expect((await client.info("i")).num_terms).toBe(0);
 });
+
+test("languages: Turkish words have the same stem in upper and lower case", async () => {
+  const { client } = await openSearchNode();
+  await client.setUp("FT.CREATE i LANGUAGE turkish SCHEMA t TEXT");
+  const forms = { ışıkları: "ışık", kitapları: "kitap", tarihler: "tarih", okuldaki: "okul" };
+  for (const [form, stem] of Object.entries(forms)) {
+    await client.setUp(`HSET a t ${form}`, `HSET b t ${form.replaceAll("i", "İ").toUpperCase()}`);
+    for (const word of [form, stem]) expect(await client.keys("i", word), word).toHaveLength(2);
+  }
+});
+
+test("languages: a sigma beside a wildcard matches inside a tag and at its end", async () => {
+  const { client } = await openSearchNode();
+  await client.setUp("FT.CREATE i SCHEMA g TAG", "HSET k g ΚΟΣΜΟΣ");
+  for (const tag of ["κοσμος", "ΚΟΣ*", "ΚΟΣΜΟΣ*", "*Σ", "*ΣΜΟΣ"])
+    expect(await client.keys("i", `@g:{${tag}}`), tag).toEqual(["k"]);
+});

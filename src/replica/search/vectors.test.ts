@@ -231,3 +231,15 @@ test("vectors: an overloaded node refuses queries, and a stopping one answers al
   await client.node.node.close();
   expect(await Promise.all(replies)).toContainEqual(expect.stringMatching(/NODE_STOPPING/));
 });
+
+test("vectors: a JSON null is neither missing nor anyone's neighbour", async () => {
+  const { client } = await openSearchNode();
+  const field = "$.v AS v VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2 INDEXMISSING";
+  await client.setUp(`FT.CREATE i ON JSON SCHEMA ${field}`, "JSON.SET a $ {}", "JSON.SET b $ {}");
+  const knn = ["*=>[KNN 5 @v $v]", "PARAMS", 2, "v", float32(1, 2), "DIALECT", 2] as const;
+  for (const value of ["null", "[1,2]", "null"]) {
+    await client.setUp(`JSON.SET b $.v ${value}`);
+    expect(await client.keys("i", "ismissing(@v)", "DIALECT", 2)).toEqual(["a"]);
+    expect(await client.keys("i", ...knn)).toEqual(value === "null" ? [] : ["b"]);
+  }
+});

@@ -7,12 +7,13 @@
 import type { Budget } from "../../keyspace/budget.ts";
 import { isTrue, type Operand } from "../expressions/values.ts";
 import { type Field, hasFlag, type Location, type Schema } from "../schema/schema.ts";
-import { defaultLanguage, type Language, languageNamed, stemUnits } from "../text/languages.ts";
+import { type Language, languageNamed } from "../text/languages.ts";
 import { parseNumber, parsePoint } from "../text/numbers.ts";
-import { tokenize, toLowerCase, trimSpaces } from "../text/tokenizer.ts";
+import { toLowerCase, trimSpaces } from "../text/tokenizer.ts";
 import { type StoredDocument, valueAt } from "./document.ts";
 
 import {
+  hasMatch,
   indexedBytesMax,
   invalidValue,
   textsOf,
@@ -22,6 +23,7 @@ import {
 } from "./field-values.ts";
 
 import { loadValue } from "./loading.ts";
+import { unitsOfTerms, WordSplitter } from "./words.ts";
 
 /** The analyzed values of one field. Only the members for the field's type are present. */
 export interface AnalyzedField {
@@ -43,14 +45,21 @@ export interface AnalyzedDocument {
   /** By position in the schema. Null for a field that the document does not have. */
   readonly fields: readonly (AnalyzedField | null)[];
   readonly score: number;
+  /** The TEXT fields are incomplete until it has finished. */
+  readonly splitter: WordSplitter;
+}
+
+/** Returns an analysis that remains valid while other documents are read. */
+export function withOwnVectors(analyzed: AnalyzedDocument): AnalyzedDocument {
+  const fields = analyzed.fields.map((field) =>
+    field?.vectors ? { vectors: field.vectors.map((vector) => vector.slice()) } : field,
+  );
+  return { ...analyzed, fields };
 }
 
 /** The cost of tokenizing and indexing one byte of text, and one element of a vector. */
 const textByteUnits = 12;
 const elementUnits = 3;
-/** The cost of adding a new term to an index and removing it again, with its stem. */
-const distinctTermUnits = 600;
-const uncountedTermsMax = 50;
 
 /** The term under which a tag is indexed and searched. */
 export function tagTerm(field: Field, tag: string): string {
@@ -68,29 +77,6 @@ function tagsOf(field: Field, texts: readonly string[]): string[] {
   return terms;
 }
 
-/** What the fields of one document have in common. */
-interface TextContext {
-  readonly schema: Schema;
-  readonly language: Language;
-  readonly budget: Budget;
-}
-
-function analyzeWords(context: TextContext, field: Field, texts: readonly string[]): AnalyzedField {
-  const { schema, language, budget } = context;
-  const terms: (string | null)[] = [];
-  const compounds: string[] = [];
-  for (const [n, text] of texts.entries()) {
-    if (n > 0) terms.push(null);
-    if (text === "" && hasFlag(field, "INDEXEMPTY")) terms.push("");
-    for (const word of tokenize(text, schema.stopWords, budget, compounds)) terms.push(word);
-  }
-  budget.pay(compounds.length * distinctTermUnits);
-  if (language !== defaultLanguage && !hasFlag(field, "NOSTEM"))
-    for (const term of new Set([...terms, ...compounds]))
-      budget.pay(stemUnits(term ?? "", language));
-  return { terms, compounds, language, original: texts[0] };
-}
-
 function numbersOf(field: Field, texts: readonly string[]): number[] {
   const all: number[] = [];
   for (const text of texts) {
@@ -102,11 +88,18 @@ function numbersOf(field: Field, texts: readonly string[]): number[] {
   return all;
 }
 
-function analyzeTexts(context: TextContext, field: Field, texts: readonly string[]): AnalyzedField {
+function analyzeTexts(
+  field: Field,
+  texts: readonly string[],
+  splitter: WordSplitter,
+  budget: Budget,
+): AnalyzedField {
   if (field.type === "NUMERIC" || field.type === "GEO") return { numbers: numbersOf(field, texts) };
   if (hasFlag(field, "NOINDEX")) return { terms: [], original: texts[0] };
-  if (field.type === "TEXT") return analyzeWords(context, field, texts);
-  return { terms: tagsOf(field, texts), original: texts[0] };
+  if (field.type === "TEXT") return splitter.add(field, texts);
+  const terms = tagsOf(field, texts);
+  budget.pay(unitsOfTerms(terms));
+  return { terms, original: texts[0] };
 }
 
 function textAt(
@@ -144,7 +137,8 @@ export function analyze(
 ): AnalyzedDocument | null {
   if (!passesFilter(schema, key, document, budget)) return null;
   const named = textAt(document, schema.languageLocation, budget);
-  const context = { schema, budget, language: (named && languageNamed(named)) || schema.language };
+  const language = (named && languageNamed(named)) || schema.language;
+  const splitter = new WordSplitter(schema.stopWords, language, budget);
   const arena = new VectorArena();
   let bytes = 0;
   const count = (size: number, unitsPerByte: number): void => {
@@ -156,19 +150,18 @@ export function analyze(
     if (field.vector !== undefined) {
       const vectors = vectorsOf(document, field, budget, arena);
       count(vectors.length * field.vector.dimensions, elementUnits);
-      return vectors.length === 0 ? null : { vectors };
+      if (vectors.length > 0) return { vectors };
+      // A JSON null is not missing.
+      return hasFlag(field, "INDEXMISSING") && hasMatch(document, field, budget) ? {} : null;
     }
     const values = textsOf(document, field, budget);
     if (values === null) return null;
     for (const text of values.texts) count(text.length, textByteUnits);
-    const analyzed = analyzeTexts(context, field, values.texts);
-    const terms = analyzed.terms ?? [];
-    // Most terms of a short text are already known, so they are cheaper, and not worth counting.
-    if (terms.length > uncountedTermsMax) budget.pay(new Set(terms).size * distinctTermUnits);
+    const analyzed = analyzeTexts(field, values.texts, splitter, budget);
     if (values.isString || field.type !== "TAG" || hasFlag(field, "SORTABLE")) return analyzed;
     // Redis sorts and groups such a tag by what LOAD returns: 1 for true, or the whole array.
     return { ...analyzed, original: textAt(document, field.location, budget) ?? undefined };
   });
   const score = parseNumber(textAt(document, schema.scoreLocation, budget) ?? "");
-  return { fields, score: Number.isFinite(score) ? score : schema.definition.score };
+  return { fields, splitter, score: Number.isFinite(score) ? score : schema.definition.score };
 }

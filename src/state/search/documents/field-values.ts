@@ -43,6 +43,11 @@ function jsonMatches(text: Buffer, field: Field, budget: Budget): Range[] {
   return matches.filter((match) => kindOf(text, match) !== "null");
 }
 
+/** True for a JSON document in which the field's path matches any value, even null. */
+export function hasMatch({ content }: StoredDocument, field: Field, budget: Budget): boolean {
+  return Buffer.isBuffer(content) && select(content, field.location as JsonPath, budget).length > 0;
+}
+
 /** The JSON types that each type of field accepts. */
 const acceptedKinds: Readonly<Record<string, readonly string[]>> = {
   TEXT: ["string"],

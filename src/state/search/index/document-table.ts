@@ -103,9 +103,15 @@ export class DocumentTable {
     return this.backlog.first;
   }
 
+  /** Notes that the oldest document has been read, so that another change adds it again. */
+  markRead(doc: number): void {
+    this.queued.delete(doc);
+  }
+
+  /** Removes the oldest document, after `markRead`. */
   dequeue(): void {
     assert(this.backlog.length > 0, "the backlog is empty");
-    this.queued.delete(this.backlog.shift() as number);
+    this.backlog.shift();
     this.meter.bytes -= queuedBytes;
   }
 

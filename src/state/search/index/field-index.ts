@@ -31,6 +31,8 @@ interface SharedParts {
 export class FieldIndex {
   /** The documents that have the field. */
   readonly present = new BitSet();
+  /** Those of them that have a vector in it, instead of a JSON null. */
+  readonly withVectors = new BitSet();
   /** Exactly one of these three exists, depending on the field's type. */
   readonly inverted: InvertedIndex | null = null;
   readonly numbers: NumberColumn | null = null;
@@ -69,7 +71,11 @@ export class FieldIndex {
     this.present.reserve(doc + 1, this.meter);
     this.present.add(doc);
     if (numbers !== undefined) this.numbers?.add(doc, numbers);
-    if (vectors !== undefined) this.vectors?.add(doc, vectors);
+    if (vectors !== undefined) {
+      this.withVectors.reserve(doc + 1, this.meter);
+      this.withVectors.add(doc);
+      this.vectors?.add(doc, vectors);
+    }
     if (original !== undefined && original.length <= storedBytesMax)
       this.stored?.setText(doc, original);
     return this.inverted?.add(doc, terms ?? [], compounds, language) ?? 0;
@@ -80,7 +86,10 @@ export class FieldIndex {
     if (!this.present.has(doc)) return 0;
     this.present.delete(doc);
     this.numbers?.remove(doc);
-    this.vectors?.remove(doc);
+    if (this.withVectors.has(doc)) {
+      this.withVectors.delete(doc);
+      this.vectors?.remove(doc);
+    }
     this.stored?.delete(doc);
     return this.inverted?.remove(doc) ?? 0;
   }

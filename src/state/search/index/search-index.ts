@@ -13,7 +13,7 @@ import { Budget, OverBudget } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import { MemoryLimits } from "../../keyspace/memory-limits.ts";
 import type { HashSecret } from "../../keyspace/pages/hash.ts";
-import { type AnalyzedDocument, analyze } from "../documents/analysis.ts";
+import { type AnalyzedDocument, analyze, withOwnVectors } from "../documents/analysis.ts";
 import type { DocumentReader } from "../documents/document.ts";
 import { bytesOfDefinition } from "../schema/compiled-memory.ts";
 import { type Field, occurrenceWeight, type Schema } from "../schema/schema.ts";
@@ -56,6 +56,17 @@ const corrupted: Reading = {
   expiresAt: 0,
 };
 
+/** Continues the analysis for one slice. */
+function splitWords(reading: Reading): Reading | "unfinished" {
+  if (reading.analyzed === null) return reading;
+  try {
+    return reading.analyzed.splitter.advance(quickDocumentUnitsMax) ? reading : "unfinished";
+  } catch (error) {
+    if (!(error instanceof OverBudget)) throw error;
+    return { ...reading, analyzed: null, failure: tooComplex };
+  }
+}
+
 export class SearchIndex {
   readonly schema: Schema;
   readonly memory = new MemoryMeter();
@@ -69,7 +80,9 @@ export class SearchIndex {
   /** How often a document has used up its whole allowance. */
   exhaustions = 0;
   /** True if the last document was not quick, so that the next one gets the whole allowance. */
-  private isCostly = false;
+  isCostly = false;
+  /** The oldest document of the backlog, while its words are being split in slices. */
+  private unfinished: Reading | null = null;
   private readonly fields: readonly FieldIndex[];
   private readonly budget = new Budget();
 
@@ -88,13 +101,18 @@ export class SearchIndex {
     this.budget.memory = documentMemory;
   }
 
+  /** True between the slices of a document. Only a costly index begins such a document. */
+  get isSplitting(): boolean {
+    return this.unfinished !== null;
+  }
+
   of(field: Field): FieldIndex {
     return this.fields[field.position];
   }
 
   /**
    * Brings the oldest document of the backlog up to date. The backlog must not be empty. A costly
-   * document may need a second call.
+   * document may need several calls.
    * @returns the units of work.
    * @throws StrongroomError if the document cannot be read now. The index is then unchanged.
    */
@@ -102,16 +120,35 @@ export class SearchIndex {
     const { documents, budget } = this;
     const doc = documents.nextQueued;
     assert(doc !== undefined, "the backlog is empty");
-    budget.reset();
-    budget.allow(this.isCostly ? documentUnitsMax : quickDocumentUnitsMax);
-    const reading = this.read(reader, documents.keyOf(doc));
-    if (reading?.failure === tooComplex && !this.isCostly) {
-      this.isCostly = true;
-      return quickDocumentUnitsMax;
+    const isResumed = this.isSplitting;
+    if (!isResumed) {
+      budget.reset();
+      budget.allow(this.isCostly ? documentUnitsMax : quickDocumentUnitsMax);
     }
-    this.isCostly = budget.used >= quickDocumentUnitsMax;
+    const usedBefore = budget.used;
+    const read = this.unfinished ?? this.read(reader, documents.keyOf(doc));
+    const reading = read && splitWords(read);
+    const units = budget.used - usedBefore + (read?.analyzed?.splitter.sliceUnits ?? 0);
+    if (!this.isCostly && (reading === "unfinished" || reading?.failure === tooComplex)) {
+      this.isCostly = true;
+      return Math.max(units, quickDocumentUnitsMax);
+    }
+    if (!isResumed) documents.markRead(doc);
+    if (reading === "unfinished") {
+      assert(read?.analyzed != null, "only an analyzed document has words");
+      this.unfinished ??= { ...read, analyzed: withOwnVectors(read.analyzed) };
+      return units;
+    }
+    this.unfinished = null;
+    this.isCostly = units >= quickDocumentUnitsMax;
     if (budget.used >= documentUnitsMax) this.exhaustions++;
     documents.dequeue();
+    return units + this.replace(doc, reading);
+  }
+
+  /** @returns the units of work that the analysis has not paid for. */
+  private replace(doc: number, reading: Reading | null): number {
+    const { documents } = this;
     const removed = this.remove(doc);
     if (reading?.analyzed) this.add(doc, reading.analyzed, reading.modified);
     else if (reading?.failure) this.noteFailure(doc, reading.failure);
@@ -120,7 +157,7 @@ export class SearchIndex {
       reading !== null && Boolean(reading.analyzed ?? reading.failure ?? reading.expiresAt);
     documents.deadlines.set(doc, reading?.expiresAt ?? 0);
     if (!isKept) documents.keys.delete(doc);
-    return documentUnits + this.fields.length * fieldUnits + removed * postingUnits + budget.used;
+    return documentUnits + this.fields.length * fieldUnits + removed * postingUnits;
   }
 
   private read(reader: DocumentReader, key: Buffer): Reading | null {

@@ -3,22 +3,21 @@
  * https://redis.io/docs/latest/develop/ai/search-and-query/advanced-concepts/highlight/
  * @module
  */
-import { type Budget, price } from "../../keyspace/budget.ts";
-import { TopK } from "../structures/top-k.ts";
+import { type Budget, price, sortingUnits } from "../../keyspace/budget.ts";
 import type { Span } from "../text/segmentation.ts";
 
 export type Tags = readonly [open: string, close: string];
 
 export interface SummaryOptions {
   readonly fragmentsMax: number;
-  /** The approximate number of words in a fragment, without its matches. */
+  /** The number of words in a passage, besides the match that it surrounds. */
   readonly contextWords: number;
-  /** Follows each fragment. */
+  /** Follows each passage. */
   readonly separator: string;
 }
 
 export interface Match extends Span {
-  /** The number of words before the match, without stop words. */
+  /** The number of its last word in the text. */
   readonly position: number;
   /** Is shared by the matches of one clause of the query. A rarer clause weighs more. */
   readonly clause: { readonly weight: number };
@@ -33,16 +32,18 @@ export interface MatchedText {
   readonly matches: readonly Match[];
 }
 
-interface Fragment extends Span {
-  readonly matches: readonly Match[];
+/** A candidate for a passage. All windows of a text have the same number of words. */
+interface Window {
+  readonly firstWord: number;
+  /** It contains `matches[from, to)`. */
+  readonly from: number;
+  readonly to: number;
+  /** The sum over the different clauses that it satisfies. */
   readonly weight: number;
-  /** The number of other words between its matches. */
-  readonly innerWords: number;
 }
 
-/** As in Redis, matches up to 8 words apart share a fragment, and a word counts as 6 bytes. */
-const gapWordsMax = 8;
-const wordBytes = 6;
+/** The heap memory of a window. */
+const windowBytes = 96;
 
 const collapseSpaces = (text: string): string => text.replace(/[\t-\r ]+/g, " ");
 
@@ -69,66 +70,72 @@ export function withTags(
   return parts.join("") + text.slice(at, end);
 }
 
-/** The fragments with the most and the rarest clauses, in the order of the text. */
-function bestFragments(all: readonly Match[], count: number, budget: Budget): Fragment[] {
-  const best = new TopK<Fragment>(count, (one, other) => other.weight - one.weight, budget);
-  let first = 0;
-  for (const [n, { position, end }] of all.entries()) {
-    if (n + 1 < all.length && all[n + 1].position - position <= gapWordsMax) continue;
-    const matches = all.slice(first, n + 1);
-    const clauses = new Set(matches.map(({ clause }) => clause));
-    const weight = clauses.values().reduce((sum, clause) => sum + clause.weight, 0);
-    const innerWords = position - matches[0].position + 1 - matches.length;
-    best.add({ start: matches[0].start, end, matches, weight, innerWords });
-    first = n + 1;
+/** Slides a window of `width` words over the text, and centers it on each match in turn. */
+function windowsOf({ starts, matches }: MatchedText, width: number): Window[] {
+  const counts = new Map<Match["clause"], number>();
+  let weight = 0;
+  const count = ({ clause }: Match, change: 1 | -1): void => {
+    const before = counts.get(clause) ?? 0;
+    counts.set(clause, before + change);
+    // With integers, equal windows have exactly equal weights.
+    if (before === 0 || before + change === 0) weight += change * Math.round(1000 * clause.weight);
+  };
+  let from = 0;
+  let to = 0;
+  return matches.map(({ position }) => {
+    const firstWord = Math.max(0, Math.min(position - ((width - 1) >> 1), starts.length - width));
+    while (to < matches.length && matches[to].position < firstWord + width) count(matches[to++], 1);
+    while (matches[from].position < firstWord) count(matches[from++], -1);
+    return { firstWord, from, to, weight };
+  });
+}
+
+/** The heaviest windows that do not overlap, in the order of the text. */
+function bestWindows(source: MatchedText, width: number, countMax: number): Window[] {
+  const taken = new Uint8Array(source.starts.length);
+  const best: Window[] = [];
+  for (const window of windowsOf(source, width).sort((one, other) => other.weight - one.weight)) {
+    const { firstWord } = window;
+    if (best.length === countMax) break;
+    if (taken[firstWord] === 1 || taken[firstWord + width - 1] === 1) continue;
+    taken.fill(1, firstWord, firstWord + width);
+    best.push(window);
   }
-  return best.sorted().sort((one, other) => one.start - other.start);
+  return best.sort((one, other) => one.firstWord - other.firstWord);
 }
 
-/** Binary search. @returns the number of offsets that do not exceed the limit. */
-function countUpTo(offsets: readonly number[], limit: number): number {
-  let low = 0;
-  for (let high = offsets.length; low < high; ) {
-    const middle = (low + high) >> 1;
-    if (offsets[middle] <= limit) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+/** The bytes of some words. At either end of the text, they include the punctuation. */
+function spanOf({ text, starts, ends }: MatchedText, firstWord: number, width: number): Span {
+  const endWord = firstWord + width;
+  return {
+    start: firstWord === 0 ? 0 : starts[firstWord],
+    end: endWord >= ends.length ? text.length : (ends[endWord - 1] ?? 0),
+  };
 }
 
-/** Extends a fragment by whole words, which must lie strictly inside `room`. */
-function withContext(source: MatchedText, fragment: Fragment, room: Span, words: number): Span {
-  const { text, starts, ends } = source;
-  if (words <= fragment.innerWords) return fragment;
-  const reach = Math.floor((words - fragment.innerWords) / 2) * wordBytes;
-  const first = starts[countUpTo(starts, Math.max(fragment.start - reach, room.start))];
-  const last = ends[countUpTo(ends, Math.min(fragment.end + reach, room.end - 1)) - 1];
-  // If no word follows the last match, the space or the punctuation mark after it is kept.
-  const endMin = fragment.end + Number(/[^\w\x80-\xff]/.test(text.charAt(fragment.end)));
-  return { start: Math.min(first ?? Infinity, fragment.start), end: Math.max(last ?? 0, endMin) };
-}
-
-/** Returns the best fragments, or the start of a text without matches. @throws OverBudget */
+/** Returns the best passages, or the start of a text without matches. @throws OverBudget */
 export function summaryOf(
   source: MatchedText,
   { fragmentsMax, contextWords, separator }: SummaryOptions,
   tags: Tags,
   budget: Budget,
 ): string {
-  const { text, ends } = source;
-  if (source.matches.length === 0) {
-    const length = (fragmentsMax * contextWords + 1) * wordBytes;
-    const end = text.length <= length ? length : (ends[countUpTo(ends, length - 1) - 1] ?? 0);
-    return collapseSpaces(
-      withTags(source, { start: 0, end: Math.min(end, text.length) }, tags, budget),
-    );
+  const { length } = source.matches;
+  if (length === 0) {
+    const opening = spanOf(source, 0, fragmentsMax * contextWords);
+    return collapseSpaces(withTags(source, opening, tags, budget));
   }
-  const fragments = bestFragments(source.matches, fragmentsMax, budget);
-  payForOutput(fragments.length * separator.length, budget);
-  const passages = fragments.map((fragment, n) => {
-    const room = { start: fragments[n - 1]?.end ?? 0, end: fragments[n + 1]?.start ?? text.length };
-    const span = withContext(source, fragment, room, contextWords);
-    const passage = withTags({ text, matches: fragment.matches }, span, tags, budget);
+  budget.pay(sortingUnits(length, 0));
+  budget.hold(length * windowBytes);
+  const width = Math.min(contextWords + 1, source.starts.length);
+  const windows = bestWindows(source, width, fragmentsMax);
+  payForOutput(windows.length * separator.length, budget);
+  const passages = windows.map(({ firstWord, from, to }) => {
+    const span = spanOf(source, firstWord, width);
+    // A compound can reach beyond the window.
+    const matches = source.matches.slice(from, to);
+    const start = Math.min(span.start, matches[0].start);
+    const passage = withTags({ text: source.text, matches }, { ...span, start }, tags, budget);
     return collapseSpaces(passage) + separator;
   });
   return passages.join("");

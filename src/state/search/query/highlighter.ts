@@ -8,7 +8,7 @@ import { CommandError } from "../../keyspace/errors.ts";
 import type { InvertedIndex } from "../index/inverted-index.ts";
 import type { Field } from "../schema/schema.ts";
 import { quote } from "../text/scanner.ts";
-import { visitWords } from "../text/tokenizer.ts";
+import { wordsIn } from "../text/tokenizer.ts";
 import {
   type Match,
   type MatchedText,
@@ -93,30 +93,26 @@ export class Highlighter {
   }
 
   private match(field: Field, text: string): MatchedText {
-    const { budget, index, schema } = this.view;
+    const { budget, index } = this.view;
     const { terms } = index.of(field).inverted as InvertedIndex;
     const clauses = this.clauses.get(field);
     const starts: number[] = [];
     const ends: number[] = [];
     const matches: Match[] = [];
-    let position = 0;
-    const test = (term: string, start: number, end: number): void => {
+    for (const { term, kind, start, end } of wordsIn(text, budget)) {
+      budget.pay(wordUnits);
+      if (kind !== "compound" || start >= (ends.at(-1) ?? 0)) {
+        budget.hold(wordBytes);
+        starts.push(start);
+        ends.push(end);
+      }
       const clause = clauses?.get(terms.findText(term));
       // A compound is marked only if none of its words is.
-      if (clause === undefined || start < (matches.at(-1)?.end ?? 0)) return;
+      if (clause === undefined || start < (matches.at(-1)?.end ?? 0)) continue;
       budget.pay(wordUnits);
       budget.hold(matchBytes);
-      matches.push({ start, end, position, clause });
-    };
-    const addWord: typeof test = (term, start, end) => {
-      budget.pay(wordUnits);
-      budget.hold(wordBytes);
-      starts.push(start);
-      ends.push(end);
-      test(term, start, end);
-      if (!schema.stopWords.has(term)) position++;
-    };
-    visitWords(text, budget, addWord, test);
+      matches.push({ start, end, position: starts.length - 1, clause });
+    }
     return { text, starts, ends, matches };
   }
 }

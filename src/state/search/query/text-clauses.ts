@@ -178,15 +178,25 @@ function parseTagWords(scanner: QueryScanner): { text: string; isPattern: boolea
   return { text: isPattern ? plain : removeEscapes(plain), isPattern };
 }
 
+/** In lower case, "Σ" is "ς" at the end of a word and "σ" elsewhere. A wildcard hides which. */
+function withBothSigmas(pattern: string): string[] {
+  const inner = pattern.replace(/\xcf\x82(?=[*?])/g, "\xcf\x83");
+  const final = inner.replace(/(?<=[*?])\xcf\x83(?![\x80-\xff])/g, "\xcf\x82");
+  return [...new Set([pattern, inner, final])];
+}
+
 /** Parses a tag list after its `{`. @param field - Null if it is unknown. */
 export function parseTags(scanner: QueryScanner, field: Field | null): QueryNode {
   const tags = [parseTag(scanner)];
   while (scanner.take("|")) tags.push(parseTag(scanner));
   scanner.expect("}");
   if (field === null) return { kind: "none" };
-  const terms = tags.map(({ text, isPattern }): Term => {
+  const terms = tags.flatMap(({ text, isPattern }): Term[] => {
     if (text === "") requireEmptyIndexed(scanner, [field]);
-    return isPattern ? wildcard(scanner, tagTerm(field, text)) : tagTerm(field, text);
+    const term = tagTerm(field, text);
+    if (!isPattern) return [term];
+    const patterns = hasFlag(field, "CASESENSITIVE") ? [term] : withBothSigmas(term);
+    return patterns.map((pattern) => wildcard(scanner, pattern));
   });
   return { kind: "terms", fields: [field], terms, language: null };
 }

@@ -103,7 +103,7 @@ export class VectorSearch {
     const { view, clause, column } = this;
     const { budget, scans } = view;
     const request = { column, vector: clause.vector, goal, effort };
-    const docs = view.newSet().addAll(filtered).retainAll(view.index.of(clause.field).present);
+    const docs = view.newSet().addAll(filtered).retainAll(view.index.of(clause.field).withVectors);
     const earlier = scans?.find((scan) => isSameRequest(scan.request, request));
     if (earlier?.hasStopped === false) throw new ScanPending(earlier);
     budget.hold(earlier?.bytes ?? 0);

@@ -30,6 +30,21 @@ import { stemmer as tamil } from "@orama/stemmers/tamil";
 import { stemmer as turkish } from "@orama/stemmers/turkish";
 import { stem as english } from "porter2";
 
+/**
+ * Case folding cannot know that "I" stands for "ı" in Turkish, so stems must not depend on the dot.
+ * But the stemmer removes only suffixes whose vowels harmonize with the word. Each "i" or "ı"
+ * therefore follows the next other vowel, or else the last one. The suffix "ki" never varies.
+ */
+function withVowelHarmony(word: string): string {
+  const letters = [...word];
+  let vowel = letters.findLast((letter) => "aoueöü".includes(letter)) ?? "e";
+  for (let at = letters.length - 1; at >= 0; at--) {
+    if ("aoueöü".includes(letters[at])) vowel = letters[at];
+    else if ("iı".includes(letters[at])) letters[at] = "aou".includes(vowel) ? "ı" : "i";
+  }
+  return letters.join("").replace(/(?<=..(?:[dt]a|[ıu]n))kı/, "ki");
+}
+
 const stemmers = {
   arabic,
   armenian,
@@ -56,8 +71,7 @@ const stemmers = {
   spanish,
   swedish,
   tamil,
-  // Case folding cannot know that "I" stands for "ı" here, so the stems ignore the dot.
-  turkish: (word: string): string => turkish(word).replaceAll("ı", "i"),
+  turkish: (word: string): string => turkish(withVowelHarmony(word)).replaceAll("ı", "i"),
 };
 
 export type Language = keyof typeof stemmers;

@@ -49,15 +49,14 @@ function* segmentsOf(run: string, budget: Budget): Generator<string> {
 }
 
 /**
+ * Yields the words in a token. A token that is not valid UTF-8 is a single word.
  * @param token - Has one character per byte.
- * @returns the words in the token, or null if it is a single word, or is not valid UTF-8.
  * @throws OverBudget
  */
-export function splitToken(token: string, budget: Budget): Span[] | null {
+export function* splitToken(token: string, budget: Budget): Generator<Span> {
   const bytes = Buffer.from(token, "latin1");
   const text = bytes.toString();
-  if (!boundary.test(text) || !isUtf8(bytes)) return null;
-  const spans: Span[] = [];
+  if (!boundary.test(text) || !isUtf8(bytes)) return yield { start: 0, end: token.length };
   let end = 0;
   for (const [run, unspacedRun, separators] of text.matchAll(runs)) {
     budget.pay(runUnits);
@@ -66,8 +65,7 @@ export function splitToken(token: string, budget: Budget): Span[] | null {
       end += Buffer.byteLength(word);
       if (separators !== undefined) continue;
       budget.hold(spanBytes);
-      spans.push({ start, end });
+      yield { start, end };
     }
   }
-  return spans[0]?.start === 0 && spans[0].end === token.length ? null : spans;
 }

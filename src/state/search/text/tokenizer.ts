@@ -6,7 +6,7 @@
  */
 import { isUtf8 } from "node:buffer";
 import type { Budget } from "../../keyspace/budget.ts";
-import { splitToken } from "./segmentation.ts";
+import { type Span, splitToken } from "./segmentation.ts";
 
 /** Words that are not indexed unless FT.CREATE has STOPWORDS. Redis uses the same list. */
 export const defaultStopWords: readonly string[] = `a an and are as at be but by for if in into is
@@ -24,6 +24,8 @@ const nonAscii = /[\x80-\xff]/;
 const normalizedLengthMax = 256;
 /** The cost of decoding and folding a token that is not ASCII, without its bytes. */
 const nonAsciiTokenUnits = 250;
+
+export const isAscii = (text: string): boolean => !nonAscii.test(text);
 
 /**
  * Applies a Unicode conversion to UTF-8 text. Text that is not valid UTF-8 keeps its other bytes.
@@ -67,62 +69,51 @@ export function removeEscapes(text: string): string {
   return text.includes("\\") ? text.replace(/\\([\s\S])/g, "$1") : text;
 }
 
-/** Receives a folded term, and the range of bytes that it comes from. */
-type TermVisitor = (term: string, start: number, end: number) => void;
-
-/**
- * Visits the words of a text in order, including the stop words.
- * @param visitCompound - Receives each compound after its words. A compound is a token that only
- *   `splitToken` divides, and that is a single term in Redis.
- * @throws OverBudget. The caller pays for the bytes of the text.
- */
-export function visitWords(
-  text: string,
-  budget: Budget,
-  visit: TermVisitor,
-  visitCompound: TermVisitor,
-): void {
-  for (const { 0: token, index } of text.matchAll(words)) {
-    const isAscii = !nonAscii.test(token);
-    if (!isAscii) budget.pay(nonAsciiTokenUnits);
-    const spans = isAscii ? null : splitToken(token, budget);
-    for (const { start, end } of spans ?? []) {
-      budget.pay(nonAsciiTokenUnits);
-      // A backslash at the end has escaped the first character after the word.
-      const word = token.slice(start, end).replace(/\\([\s\S]?)/g, "$1");
-      if (word !== "") visit(foldCase(word), index + start, index + end);
-    }
-    const term = foldCase(removeEscapes(token));
-    (spans === null ? visit : visitCompound)(term, index, index + token.length);
-  }
+/** A folded term, with the range of bytes that it comes from. */
+interface Word extends Span {
+  readonly term: string;
+  /** A compound is a token that only `splitToken` divides into parts. It is one term in Redis. */
+  readonly kind: "whole" | "part" | "compound";
 }
 
 /**
- * Returns the folded words of a text in order, without the stop words.
- * @param compounds - Receives the compounds. See `visitWords`.
- * @throws OverBudget
+ * Yields the words of a text in order, including the stop words. A compound follows its parts.
+ * @throws OverBudget. The caller pays for the bytes of the text.
  */
-export function tokenize(
-  text: string,
-  stopWords: ReadonlySet<string>,
-  budget: Budget,
-  compounds?: string[],
-): string[] {
+export function* wordsIn(text: string, budget: Budget): Generator<Word> {
+  for (const { 0: token, index } of text.matchAll(words)) {
+    let isWhole = isAscii(token);
+    if (!isWhole) budget.pay(nonAsciiTokenUnits);
+    for (const { start, end } of isWhole ? [] : splitToken(token, budget)) {
+      isWhole = end - start === token.length;
+      if (isWhole) break;
+      budget.pay(nonAsciiTokenUnits);
+      // A backslash at the end has escaped the first character after the word.
+      const term = foldCase(token.slice(start, end).replace(/\\([\s\S]?)/g, "$1"));
+      if (term !== "") yield { term, kind: "part", start: index + start, end: index + end };
+    }
+    const term = foldCase(removeEscapes(token));
+    yield { term, kind: isWhole ? "whole" : "compound", start: index, end: index + token.length };
+  }
+}
+
+/** Returns the folded words of a text, without stop words and compounds. @throws OverBudget */
+export function tokenize(text: string, stopWords: ReadonlySet<string>, budget: Budget): string[] {
   const terms: string[] = [];
   const add = (term: string): void => {
     if (!stopWords.has(term)) terms.push(term);
   };
-  if (nonAscii.test(text)) visitWords(text, budget, add, (term) => compounds?.push(term));
-  else for (const token of lower(text).match(words) ?? []) add(removeEscapes(token));
+  if (isAscii(text)) for (const token of lower(text).match(words) ?? []) add(removeEscapes(token));
+  else for (const { term, kind } of wordsIn(text, budget)) if (kind !== "compound") add(term);
   return terms;
 }
 
 /** Returns the folded words in a token without escapes, or null if it is not a compound. */
 export function wordsOfCompound(token: string, budget: Budget): string[] | null {
-  if (!nonAscii.test(token)) return null;
-  const spans = splitToken(token, budget);
-  budget.pay((1 + (spans?.length ?? 0)) * nonAsciiTokenUnits);
-  return spans?.map(({ start, end }) => foldCase(token.slice(start, end))) ?? null;
+  if (isAscii(token)) return null;
+  const parts = Array.from(splitToken(token, budget), ({ start, end }) => token.slice(start, end));
+  budget.pay((1 + parts.length) * nonAsciiTokenUnits);
+  return parts[0] === token ? null : parts.map(foldCase);
 }
 
 const isSpace = (code: number): boolean => code === 0x20 || (code >= 0x09 && code <= 0x0d);
