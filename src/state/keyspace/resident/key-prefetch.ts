@@ -70,6 +70,7 @@ export class KeyPrefetch {
     const { resident } = this;
     try {
       this.cachePrefetch(buffer, starts, ends, databases, count);
+      if (resident.holds === "all") return;
       let absent = 0;
       for (let n = 0; n < count; n++) {
         if (resident.entries.mayContain(resident.bulk.named.hash(n))) continue;
