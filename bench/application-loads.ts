@@ -117,5 +117,11 @@ export const applicationLoads: readonly ApplicationLoad[] = [
   },
   { name: "evalsha", commands: lines(`EVALSHA ${sha1(storedScript)} 1 app:bucket:${id}`) },
   bullMq,
-  { name: "reconnect", commands: [getSession], isRead: true, before: saveSession, reconnects: true },
+  {
+    name: "reconnect",
+    commands: [getSession],
+    isRead: true,
+    before: saveSession,
+    reconnects: true,
+  },
 ];

@@ -36,7 +36,7 @@ const connectMs = 500;
 /** Time for V8 to compile the code of a load. */
 const warmUpSeconds = 2;
 
-export interface ApplicationOptions extends CompareOptions {
+interface ApplicationOptions extends CompareOptions {
   /** Operations per second at which latency is measured, or 0 to skip that. */
   readonly rate: number;
 }

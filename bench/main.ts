@@ -4,12 +4,12 @@
  * @module
  */
 import { parseArgs } from "node:util";
+import { compareApplications } from "./applications.ts";
 import { commonKeys, commonLoads } from "./common-loads.ts";
 import { type CompareOptions, compareCommon, compareLarge, profiles } from "./compare.ts";
 import { fill, type Load, loads, prepare } from "./load.ts";
 import { makeServers } from "./servers.ts";
 import { comparison, takeTurns } from "./turns.ts";
-import { compareApplications } from "./applications.ts";
 
 function print(line: string): void {
   process.stdout.write(`${line}\n`);

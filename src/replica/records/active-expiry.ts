@@ -81,7 +81,7 @@ export class ExpiryCycle {
     const version = resident.index + this.store.durable.appliedIndex;
     const isQuiet = this.lull.holds(version, resident.entries.top, nowMs);
     let count = isQuiet ? 0 : this.sweepResident(nowMs, found);
-    // Even if the store has no other keys to offer, a short walk keeps the average lifetimes current.
+    // Even if the store has no other keys, a short walk keeps the average lifetimes current.
     const steps = isQuiet || resident.holds === "all" ? 1 : storeStepsMax;
     // The store would mostly find the same keys, and has to read each record to get its name.
     if (count < manyKeys) count += this.sweepStore(nowMs, found, steps);

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Database } from "../api.ts";
-import { commandPrice, price } from "../budget.ts";
+import type { Features } from "../../../base/feature-level.ts";
+import { type Budget, commandPrice, price } from "../budget.ts";
 import { FreeEntries } from "./free-entries.ts";
 import { compareIds, idAfter, zeroId } from "./ids.ts";
 import { containsId, type PendingRange, pendingRangeOf } from "./pending-range.ts";
@@ -197,7 +197,7 @@ function shrinkNode(stream: Stream, node: StreamNode, entries: number): void {
  * @throws OverBudget if the request cannot afford the removal.
  */
 export function requireTrimBudget(
-  db: Database,
+  db: Features & { readonly budget: Budget },
   stream: Stream,
   trim: Trim,
   added: number,
