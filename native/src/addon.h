@@ -30,7 +30,7 @@ static inline void put64(uint8_t *at, uint64_t word) {
   memcpy(at, &word, sizeof word);
 }
 
-enum key_kind { KEY_AEAD = 1, KEY_MAC = 2 };
+enum key_kind { KEY_AEAD = 1, KEY_MAC = 2, KEY_TLS = 3 };
 
 /* A key of any kind. JavaScript refers to it by its index in `keys`, never by its address. */
 struct key {
@@ -132,6 +132,9 @@ napi_value sockets_send(napi_env env, napi_callback_info info);
 napi_value sockets_descriptor(napi_env env, napi_callback_info info);
 napi_value sockets_listen(napi_env env, napi_callback_info info);
 napi_value sockets_accept(napi_env env, napi_callback_info info);
+napi_value tls_context_new(napi_env env, napi_callback_info info);
+napi_value sockets_secure(napi_env env, napi_callback_info info);
+napi_value sockets_tls_bytes(napi_env env, napi_callback_info info);
 napi_value sockets_names(napi_env env, napi_callback_info info);
 napi_value sockets_received_ago(napi_env env, napi_callback_info info);
 napi_value slots_place_many(napi_env env, napi_callback_info info);

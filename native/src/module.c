@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 /* Must match src/platform/native/native.ts, which refuses an addon of another version. */
-#define ADDON_VERSION 23
+#define ADDON_VERSION 24
 
 static void state_free(napi_env env, void *data, void *hint) {
   (void)env;
@@ -51,7 +51,8 @@ NAPI_MODULE_INIT() {
       {"mapFile", map_file},               {"exitProcess", exit_process},
       {"markFatalSignals", mark_fatal_signals},
       {"receivedAgoMs", sockets_received_ago},
-      {"socketsOpen", sockets_open},
+      {"socketsOpen", sockets_open},       {"tlsContext", tls_context_new},
+      {"socketsSecure", sockets_secure},   {"socketsTlsBytes", sockets_tls_bytes},
       {"socketsWatch", sockets_watch},     {"socketsClose", sockets_close},
       {"socketsReceive", sockets_receive}, {"socketsSendMany", sockets_send_many},
       {"socketsSend", sockets_send},       {"socketsDescriptor", sockets_descriptor},

@@ -5,6 +5,7 @@
  */
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
+import { connect as connectTls } from "node:tls";
 
 const cr = 13;
 /**
@@ -92,9 +93,10 @@ export class BulkClient {
     socket.on("close", () => this.failed?.(new Error("connection closed")));
   }
 
-  static async open(port: number): Promise<BulkClient> {
-    const socket = connect(port, "127.0.0.1");
-    await once(socket, "connect");
+  static async open(port: number, tls = false): Promise<BulkClient> {
+    const to = { port, host: "127.0.0.1" };
+    const socket = tls ? connectTls({ ...to, rejectUnauthorized: false }) : connect(to);
+    await once(socket, tls ? "secureConnect" : "connect");
     return new BulkClient(socket);
   }
 

@@ -32,6 +32,13 @@ test.each(sized([6], [6, 7]))("fuzz: seed %i with sanitizers", { tags: "sanitize
   return expectNothing(sanitized, seed, sized(100, 1000));
 });
 
+test("fuzz: TLS with sanitizers", { tags: "sanitizers" }, async () => {
+  const sanitized = new Runner(true);
+  onTestFinished(() => sanitized.close());
+  const failure = await sanitized.run(makeRound(1, sized(30, 2000), ["tls"]));
+  expect(failure?.finding, "npm run fuzz -- --sanitize --only tls --seed 1").toBeUndefined();
+});
+
 test("fuzz: a seed always gives the same steps", () => {
   expect(makeRound(7, 50)).toEqual(makeRound(7, 50));
   expect(makeRound(7, 50).steps).not.toEqual(makeRound(8, 50).steps);

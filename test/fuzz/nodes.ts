@@ -28,6 +28,7 @@ import { commands } from "../../src/state/commands/table.ts";
 import { stateHash } from "../../src/state/machine/testing/state-hash.ts";
 import { SharedStorage } from "../../src/storage/log/testing/shared-log.ts";
 import { freePort } from "../support/ports.ts";
+import { tlsFiles } from "./generate/tls.ts";
 import type { Finding, NodeNumber, Setup } from "./steps.ts";
 
 /** Units of work for one request. It is small, so that an endless script costs little time. */
@@ -135,7 +136,14 @@ export class Nodes {
     const cluster = new ClusterConnections(peers, node.cluster as ClusterMembership);
     const report = (error: unknown): void =>
       found({ kind: "logged error", detail: inspect(error) });
-    const listening = await serveRedis({ engine: node.engine, cluster, commands, report, port: 0 });
+    const ports = { port: 0, tlsPort: 0, ...tlsFiles[number] };
+    const listening = await serveRedis({
+      engine: node.engine,
+      cluster,
+      commands,
+      report,
+      ...ports,
+    });
     cluster.serve(listening.redis);
     for (const [name, value] of Object.entries(this.isObserved(number) ? observing : {})) {
       const refusal = listening.redis.settings.set(name, value);

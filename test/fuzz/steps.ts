@@ -52,6 +52,8 @@ export type Step =
   | { readonly kind: "http"; readonly node: NodeNumber; readonly pieces: readonly string[] }
   /** Bytes for the client port, in several packets. */
   | { readonly kind: "bytes"; readonly node: NodeNumber; readonly pieces: readonly string[] }
+  /** The clients of this seed connect to the TLS port. */
+  | { readonly kind: "tls"; readonly node: NodeNumber; readonly seed: number }
   /** `strongroom import` of an RDB file. */
   | { readonly kind: "import"; readonly file: string }
   /** Bytes for the peer port, after part of the handshake. */
@@ -143,6 +145,8 @@ export function describeStep(step: Step): string[] {
       ];
     case "http":
       return [`a client of the SQS port of node ${step.node} sends bytes:`, line(step.pieces)];
+    case "tls":
+      return [`the TLS clients of seed ${step.seed} connect to node ${step.node}`];
     case "import":
       return ["import of the file:", line([step.file])];
     case "peer":

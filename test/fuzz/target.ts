@@ -23,6 +23,7 @@ import { commandNamed } from "../../src/state/commands/table.ts";
 import { Twins } from "../../src/state/machine/fast-path/testing/twins.ts";
 import { RawClient } from "../differential/client.ts";
 import { encodeRequest } from "../differential/wire.ts";
+import { visitTls } from "./generate/tls.ts";
 import { bytesOf } from "./generate/values.ts";
 import { Nodes, type NodesOptions } from "./nodes.ts";
 import { ReplyChecker } from "./replies.ts";
@@ -123,6 +124,7 @@ export class Target {
     if (step.kind === "session") await this.session(step);
     else if (step.kind === "bytes") await this.exchange(step.node, step.pieces.map(bytesOf), true);
     else if (step.kind === "sqs" || step.kind === "http") await this.sqs.take(step);
+    else if (step.kind === "tls") await this.tls(step);
     else if (step.kind === "import") await this.import(step.file);
     else if (step.kind === "peer") await this.peer(step);
     else if (step.kind === "relayed") await this.relayed(step.messages);
@@ -196,6 +198,14 @@ export class Target {
     if (checker === null || follower !== this.nodes.follower) return;
     if (checker.replies !== commands.length || !checker.isBetweenReplies)
       this.report("broken reply", `${checker.replies} replies for ${commands.length} commands`);
+  }
+
+  private async tls({ node, seed }: Step & { kind: "tls" }): Promise<void> {
+    const { listening } = this.nodes.all[node];
+    if (!(await visitTls(listening, seed))) this.report("broken reply", "of ECHO over TLS");
+    const { redis } = listening;
+    const isOpen = () => redis.clients.values().some(({ transport }) => transport.encrypted);
+    await until(() => redis.handshakes === 0 && !isOpen());
   }
 
   private async import(file: string): Promise<void> {

@@ -1,11 +1,13 @@
 /*
  * The set of sockets of one environment: sockets_set.c manages it, sockets_io.c moves bytes,
- * sockets_listen.c accepts connections, sockets_poll.c polls them in the event loop.
+ * sockets_listen.c accepts connections, sockets_poll.c polls them in the event loop, and
+ * sockets_tls.c adds TLS.
  */
 #ifndef STRONGROOM_SOCKETS_H
 #define STRONGROOM_SOCKETS_H
 
 #include "addon.h"
+#include "net/tls.h"
 
 #include <sys/epoll.h>
 #include <uv.h>
@@ -23,6 +25,9 @@ struct slot {
   uint32_t next_free;
   bool listens; /* A listening socket. Readable means that connections are waiting. */
   bool stands;  /* Registered in the epoll set. */
+  bool flushes; /* Watched for writing, whatever `watch` says, because ciphertext is waiting. */
+  struct tls *tls;       /* NULL without TLS. */
+  size_t reported_bytes; /* The last result of socketsTlsBytes. */
 };
 
 /* Maximum number of events per tick. */
@@ -57,6 +62,9 @@ struct sockets {
   uint32_t first_free; /* Equals slot_count if there is none. */
   uint32_t used;
   uint32_t send_call;
+  uint32_t first_event; /* Where in `events` the last tick ran out of room, or 0. */
+  uint64_t handshake_ended_ns;
+  struct wire_buffers wire;
 };
 
 /* Returns the socket set of this environment, or NULL with a pending Error. */
@@ -83,15 +91,24 @@ struct received {
   size_t length, at, bytes_max;
   int32_t *rows;
   size_t count, filled;
+  uint32_t handshakes;  /* The steps of TLS handshakes in this tick. */
+  int64_t handshake_ns; /* The time that is left for more of them. */
 };
+
+/* The flags of a row. */
+#define ROW_WRITABLE 1u
+#define ROW_ESTABLISHED 2u /* The TLS handshake has just been completed. */
+#define ROW_RESIZED 4u     /* socketsTlsBytes has a new result. */
 
 /* Returns how much may be received from the next socket, or 0 if the buffer is full. */
 size_t received_room(const struct received *into);
-/* Adds a row: slot, writable, offset of the data, result. Result: number of bytes, 0 at the end of
+/* Adds a row: slot, flags, offset of the data, result. Result: number of bytes, 0 at the end of
  * the stream, or -errno. */
-void received_row(struct received *into, uint32_t place, bool writable, int32_t result);
+void received_row(struct received *into, uint32_t place, uint32_t flags, int32_t result);
 /* Receives from a socket. Adds a row if there was data or the socket is writable. */
 void received_from(struct received *into, const struct slot *slot, uint32_t place, bool writable);
+/* Handles the events of a TLS connection, and adds a row if there is something to report. */
+void secure_take(struct sockets *sockets, struct received *into, uint32_t place, uint32_t events);
 
 /* Creates handles in the environment's loop. Returns false if none were created. */
 bool turns_open(struct sockets *sockets, uv_loop_t *loop);

@@ -11,7 +11,7 @@
 
 #define ROW 4
 /* Minimum free space to start another receive. */
-#define ROOM_MIN (16 * 1024)
+#define ROOM_MIN (2 * TLS_RECORD_BYTES)
 #define SEND_BYTES_MAX 0x7ffff000u
 
 static bool call_rows(struct call *call, size_t index, int32_t **rows, size_t *count) {
@@ -26,10 +26,10 @@ size_t received_room(const struct received *into) {
   return left < into->bytes_max ? left : into->bytes_max;
 }
 
-void received_row(struct received *into, uint32_t place, bool writable, int32_t result) {
+void received_row(struct received *into, uint32_t place, uint32_t flags, int32_t result) {
   int32_t *row = into->rows + ROW * into->filled++;
   row[0] = (int32_t)place;
-  row[1] = writable;
+  row[1] = (int32_t)flags;
   row[2] = (int32_t)into->at;
   row[3] = result;
   if (result > 0) into->at += (size_t)result;
@@ -61,14 +61,24 @@ static void take(const struct sockets *sockets, struct received *into, uint32_t 
   else if (writable) received_row(into, place, true, -EAGAIN);
 }
 
+/* The kernel keeps its order, so a tick begins with the sockets that the last one left out. */
 static void take_all(struct sockets *sockets, uint32_t found, struct received *into) {
-  for (uint32_t n = 0; n < found && received_room(into) > 0; n++) {
+  uint32_t n = sockets->first_event;
+  sockets->first_event = 0;
+  for (uint32_t taken = 0; taken < found; taken++, n++) {
+    if (n >= found) n = 0;
+    if (received_room(into) == 0) {
+      sockets->first_event = n;
+      return;
+    }
     uint64_t whose = sockets->events[n].data.u64;
     uint32_t place = (uint32_t)whose;
     if (!slot_in_use(sockets, place) ||
         sockets->slots[place].generation != (uint32_t)(whose >> 32))
       continue;
-    take(sockets, into, place, sockets->events[n].events);
+    uint32_t events = sockets->events[n].events;
+    if (sockets->slots[place].tls != NULL) secure_take(sockets, into, place, events);
+    else take(sockets, into, place, events);
   }
 }
 
@@ -101,10 +111,11 @@ napi_value sockets_receive(napi_env env, napi_callback_info info) {
   return int_value(env, (int64_t)into.filled);
 }
 
-static int32_t send_some(int fd, const uint8_t *data, uint32_t length) {
+static int32_t send_some(const struct slot *slot, const uint8_t *data, uint32_t length) {
+  if (slot->tls != NULL) return tls_send(slot->tls, data, length);
   if (length > SEND_BYTES_MAX) length = SEND_BYTES_MAX;
   ssize_t bytes;
-  do bytes = direct_send(fd, data, length, MSG_DONTWAIT | MSG_NOSIGNAL);
+  do bytes = direct_send(slot->fd, data, length, MSG_DONTWAIT | MSG_NOSIGNAL);
   while (bytes < 0 && errno == EINTR);
   return (int32_t)(bytes < 0 ? -errno : bytes);
 }
@@ -142,7 +153,7 @@ napi_value sockets_send_many(napi_env env, napi_callback_info info) {
     struct slot *slot = &sockets->slots[place];
     row[3] = -EAGAIN;
     if (slot->full_in == this_call) continue;
-    row[3] = send_some(slot->fd, data.data + at, length);
+    row[3] = send_some(slot, data.data + at, length);
     if (row[3] != (int32_t)length) slot->full_in = this_call;
   }
   return NULL;
@@ -164,5 +175,5 @@ napi_value sockets_send(napi_env env, napi_callback_info info) {
     throw_range(env, "range outside the buffer");
     return NULL;
   }
-  return int_value(env, send_some(slot->fd, data.data + at, length));
+  return int_value(env, send_some(slot, data.data + at, length));
 }

@@ -39,6 +39,7 @@ struct slot *call_slot(struct call *call, size_t index, struct sockets *sockets,
 
 static void after_close(struct sockets *sockets) {
   napi_async_cleanup_hook_handle hook = sockets->hook;
+  BIO_meth_free(sockets->wire.method);
   free(sockets->slots);
   free(sockets);
   if (hook != NULL) napi_remove_async_cleanup_hook(hook);
@@ -52,6 +53,7 @@ static void tear_down(napi_async_cleanup_hook_handle hook, void *data) {
   state->sockets = NULL;
   sockets->callback = NULL; /* The environment frees it. */
   for (uint32_t place = 0; place < sockets->slot_count; place++) {
+    tls_close(sockets->slots[place].tls, false);
     if (sockets->slots[place].fd >= 0) close(sockets->slots[place].fd);
     sockets->slots[place].fd = -1;
   }
@@ -128,7 +130,7 @@ int sockets_tell(struct sockets *sockets, uint32_t place) {
   struct slot *slot = &sockets->slots[place];
   uint32_t events = 0;
   if ((slot->watch & WATCH_READ) != 0) events |= EPOLLIN;
-  if ((slot->watch & WATCH_WRITE) != 0) events |= EPOLLOUT;
+  if ((slot->watch & WATCH_WRITE) != 0 || slot->flushes) events |= EPOLLOUT;
   struct epoll_event event = {.events = events,
                               .data.u64 = (uint64_t)slot->generation << 32 | place};
   int operation = slot->stands ? EPOLL_CTL_MOD : EPOLL_CTL_ADD;
@@ -151,7 +153,8 @@ int64_t sockets_put(struct sockets *sockets, int fd) {
   uint32_t place = sockets->first_free;
   struct slot *slot = &sockets->slots[place];
   slot->fd = fd;
-  slot->listens = slot->stands = false;
+  slot->listens = slot->stands = slot->flushes = false;
+  slot->reported_bytes = 0;
   int failed = set_watch(sockets, place, 0);
   if (failed == 0) failed = turns_want(sockets, true);
   if (failed != 0) {
@@ -191,6 +194,8 @@ napi_value sockets_close(napi_env env, napi_callback_info info) {
   struct slot *slot = call_slot(&call, 0, sockets, &place);
   if (slot == NULL || !call_u32(&call, 1, &orderly)) return NULL;
   if (slot->stands) epoll_ctl(sockets->epoll, EPOLL_CTL_DEL, slot->fd, NULL);
+  tls_close(slot->tls, orderly != 0);
+  slot->tls = NULL;
   if (orderly != 0) shutdown(slot->fd, SHUT_WR);
   close(slot->fd);
   slot->fd = -1;

@@ -213,6 +213,10 @@ export interface NativeSocketCalls {
    *   in tcp(7)), or 0 to disable probes.
    */
   socketsAccept(slot: number, keepAliveSeconds: number): number;
+  /** Makes an accepted connection expect a TLS handshake. `context` comes from `tlsContext`. */
+  socketsSecure(slot: number, context: number): number;
+  /** Returns the size of the connection's TLS buffers. */
+  socketsTlsBytes(slot: number): number;
   /**
    * Returns the remote and local "ADDRESS:PORT", separated by a space, or "" if they are not
    * available.
@@ -226,8 +230,9 @@ export interface NativeSocketCalls {
   /** @param orderly - If 1, the stream is ended only after all sent bytes have been delivered. */
   socketsClose(slot: number, orderly: number): void;
   /**
-   * Fills rows (slot, writable, at, result). A positive `result` is the number of bytes received at
+   * Fills rows (slot, flags, at, result). A positive `result` is the number of bytes received at
    * `input[at]`, 0 means the end of the stream, and -EAGAIN means that nothing was received.
+   * The flags are 1: writable; 2: the TLS handshake is complete; 4: `socketsTlsBytes` has changed.
    * @returns the number of rows.
    */
   socketsReceive(input: Uint8Array, rows: Int32Array, bytesMax: number): number;
@@ -241,7 +246,8 @@ export interface NativeSocketCalls {
 
 /**
  * The exports of the addon. The C code checks the arguments and throws TypeError and RangeError. A
- * key is identified by a small integer until `dispose`. Only crypto/native.ts holds these integers.
+ * key is identified by a small integer until `dispose`. Only crypto/native.ts and
+ * net/tls-context.ts own these integers.
  */
 export interface NativeAddon extends NativeIo, NativeHeap, NativeSocketCalls, EntriesNative {
   /** Incremented when a function below changes. An addon with a different version is not used. */
@@ -296,7 +302,18 @@ export interface NativeAddon extends NativeIo, NativeHeap, NativeSocketCalls, En
     outAt: number,
     outLength: number,
   ): void;
-  /** Zeroes and frees a key of either kind. */
+  /**
+   * @param parts - The chain, private key and authorities as PEM; then the ciphers of TLS 1.2,
+   *   those of TLS 1.3, and the groups, as zero-terminated lists. An empty list keeps the default.
+   * @returns a key, or -1 if Node's OpenSSL is unusable or does not accept the arguments.
+   */
+  tlsContext(
+    parts: readonly Uint8Array[],
+    versionMin: number,
+    versionMax: number,
+    checksClients: number,
+  ): number;
+  /** Zeroes and frees a key of any kind. */
   dispose(key: number): void;
   /** Non-blocking send(2) of `data[at, +length)`. Returns the bytes sent, or a negated errno. */
   send(fd: number, data: Uint8Array, at: number, length: number): number;
@@ -338,7 +355,7 @@ export interface NativeAddon extends NativeIo, NativeHeap, NativeSocketCalls, En
   pageOffset(bytes: Uint8Array): number;
 }
 
-const version = 23;
+const version = 24;
 
 /** "-musl" if this process uses the C library of Alpine Linux, which needs its own build. */
 function librarySuffix(): string {

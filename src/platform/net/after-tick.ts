@@ -17,7 +17,7 @@ export function afterTick(job: () => void): void {
   else process.nextTick(job);
 }
 
-/** Starts a tick of the addon's sockets, which `endTick` ends. */
+/** Starts a tick for the reads of many sockets, which `endTick` ends. */
 export function beginTick(): void {
   inTurn = true;
 }

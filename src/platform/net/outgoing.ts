@@ -86,7 +86,7 @@ export function connectOutgoing(place: OutgoingPlace): Promise<Outgoing> {
     socket.once(place.tls === null ? "connect" : "secureConnect", () => {
       socket.setTimeout(place.idleMsMax);
       // Later errors are reported by reads and writes.
-      socket.on("error", () => {});
+      socket.on("error", (error) => socket.destroy(error));
       resolve(new OutgoingSocket(socket));
     });
   });

@@ -9,6 +9,7 @@
 import { assert } from "../../base/assert.ts";
 import { loadNative, type NativeSocketCalls } from "../native/native.ts";
 import { afterTick, beginTick, endTick } from "./after-tick.ts";
+import type { NativeTlsContext } from "./tls-context.ts";
 
 /** Events of a socket. */
 export interface SocketEvents {
@@ -28,6 +29,10 @@ export interface SocketEvents {
   broken(): void;
   /** Called when the socket becomes writable again. */
   writable(): void;
+  /** Called when the TLS handshake is complete, before any data is received. */
+  established?(socket: NativeSocket): void;
+  /** Called when the result of `tlsBytes` has changed, unless a send has changed it. */
+  resized?(socket: NativeSocket): void;
 }
 
 /** Maximum number of bytes received per tick, in total and from one socket. */
@@ -48,12 +53,17 @@ const pauseMs = 100;
 const watchRead = 1;
 const watchWrite = 2;
 
+/** The flags of a row. */
+const rowWritable = 1;
+const rowEstablished = 2;
+const rowResized = 4;
+
 export class NativeSocket {
   private readonly set: NativeSockets;
   private readonly slot: number;
   /** File descriptor, for display and statistics. */
   readonly fd: number;
-  readonly events: SocketEvents;
+  events: SocketEvents;
   /** The events to watch, and the events that epoll is currently watching. */
   private wanted = 0;
   private watched = 0;
@@ -70,6 +80,16 @@ export class NativeSocket {
   /** This socket's slot, used in addon calls and in the rows of `socketsSendMany`. */
   get place(): number {
     return this.slot;
+  }
+
+  /** Makes a new connection expect a TLS handshake. @returns false if there is no memory. */
+  secure(context: NativeTlsContext): boolean {
+    return this.set.calls.socketsSecure(this.slot, context.handle) === 0;
+  }
+
+  /** The size of the buffers for a TLS handshake, an incomplete record and unsent ciphertext. */
+  tlsBytes(): number {
+    return this.closed ? 0 : this.set.calls.socketsTlsBytes(this.slot);
   }
 
   watchReading(on: boolean): void {
@@ -113,7 +133,7 @@ export class NativeSocket {
 
   /**
    * Sends `data[at, +length)`. Returns the number of bytes sent, or a negative value if the
-   * connection is broken.
+   * connection is broken. With TLS, the rest must be sent next, after the event `writable`.
    */
   send(data: Uint8Array, at: number, length: number): number {
     if (this.closed) return -1;
@@ -271,6 +291,9 @@ export class NativeSockets {
     } finally {
       endTick();
     }
+    // The input may contain passwords.
+    const last = (count - 1) * row;
+    if (count > 0) input.fill(0, 0, rows[last + 2] + Math.max(rows[last + 3], 0));
   }
 
   /** Announces rows starting at `from`. @returns the position after the last announced row. */
@@ -292,6 +315,10 @@ export class NativeSockets {
     const socket = this.sockets[rows[at]];
     // An earlier event in this tick has closed the socket.
     if (socket === null || socket === undefined) return;
+    const flags = rows[at + 1];
+    if ((flags & rowEstablished) !== 0) socket.events.established?.(socket);
+    if ((flags & rowResized) !== 0 && !socket.closed) socket.events.resized?.(socket);
+    if (socket.closed) return;
     const result = rows[at + 3];
     if (result > 0) {
       const start = rows[at + 2];
@@ -301,7 +328,7 @@ export class NativeSockets {
       socket.events.broken();
       return;
     }
-    if (rows[at + 1] !== 0 && !socket.closed) socket.events.writable();
+    if ((flags & rowWritable) !== 0 && !socket.closed) socket.events.writable();
   }
 }
 

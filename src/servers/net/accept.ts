@@ -1,9 +1,9 @@
 /**
- * Accepts connections. With the addon, plain connections use its sockets, and it accepts many
+ * Accepts connections. With the addon, connections use its sockets, and it accepts many
  * connections per tick. Node accepts a single one per tick, which delays a large number of new
  * clients.
  *
- * Without the addon, and for TLS, Node accepts the connections. Plain sockets then read into one
+ * Without the addon, Node accepts the connections. Plain sockets then read into one
  * shared buffer: received bytes need no allocation, because a connection processes them before the
  * next read. Node offers this (`onread`) only for client sockets, so the handle of the accepted
  * socket is moved into a new socket. If that is not possible, the accepted socket is used
@@ -65,7 +65,7 @@ function prepare(socket: Socket, options: AcceptOptions): void {
 }
 
 function refuse(socket: Socket, text: string): void {
-  socket.on("error", () => {});
+  socket.on("error", () => socket.destroy());
   socket.end(text, () => socket.destroy());
 }
 
@@ -91,14 +91,22 @@ export class Acceptor {
   /**
    * Lets the addon accept the connections of this listener, whose own handle can then be closed.
    * Returns null if that is not possible.
+   * @param begin - If set, it receives each new socket, which is not yet a connection.
    */
-  takeOver(listener: Server, options: AcceptOptions): NativeSocket | null {
+  takeOver(
+    listener: Server,
+    options: AcceptOptions,
+    begin?: (sockets: NativeSockets, slot: number) => void,
+  ): NativeSocket | null {
     const { shared } = this;
     const fd = descriptorOf(listener);
     if (shared === null || fd < 0) return null;
     return shared.sockets.listen(fd, {
       keepAliveSeconds: options.keepAliveSeconds,
-      accepted: (slot) => this.join(shared, slot, options.unixPath),
+      accepted: (slot) =>
+        begin !== undefined
+          ? begin(shared.sockets, slot)
+          : this.join(shared, slot, options.unixPath),
     });
   }
 
@@ -115,6 +123,18 @@ export class Acceptor {
     const connection = this.server.connect(transport);
     if (typeof connection === "string") sockets.refuse(slot, connection);
     else transport.attach(connection, sockets.join(slot, transport));
+  }
+
+  /** Creates a connection for a socket whose TLS handshake is complete, or refuses it. */
+  joinSecure(socket: NativeSocket): void {
+    const shared = this.shared as Shared;
+    const transport = new NativeTransport(shared, namesAt(shared.sockets, socket.place, ""), true);
+    this.own.add(transport);
+    const connection = this.server.connect(transport);
+    if (typeof connection === "string") {
+      socket.send(Buffer.from(connection, "latin1"), 0, connection.length);
+      socket.close(true);
+    } else transport.attach(connection, socket);
   }
 
   /** Creates a connection for `accepted`, or refuses it. */
@@ -135,7 +155,7 @@ export class Acceptor {
     }
     prepare(socket, options);
     transport.attach(connection, plain);
-    if (rewrapped === null) socket.on("data", (chunk: Buffer) => read(chunk.length, chunk));
-    else socket.resume();
+    if (rewrapped !== null) socket.resume();
+    else if (plain) socket.on("data", (chunk: Buffer) => read(chunk.length, chunk));
   }
 }

@@ -12,7 +12,6 @@ import {
   type Server,
   type ListenOptions as SocketAddress,
 } from "node:net";
-import type { TlsOptions } from "node:tls";
 import type { Audit } from "../../audit/event.ts";
 import { type BindAddress, parseBind } from "../../base/address.ts";
 import { StrongroomError } from "../../base/errors.ts";
@@ -25,7 +24,13 @@ import type { Engine } from "../redis/engine-api.ts";
 import { RedisServer } from "../redis/server/server.ts";
 import { type AcceptOptions, Acceptor } from "./accept.ts";
 import { nodeHost } from "./host.ts";
-import { handshakeMsDefault, type TlsFiles, TlsListener, tlsOptions } from "./tls-listener.ts";
+import {
+  handshakeMsDefault,
+  type TlsFiles,
+  TlsListener,
+  type TlsSettings,
+  tlsOptions,
+} from "./tls-listener.ts";
 import { UnixPath } from "./unix-path.ts";
 
 /** With port 0, the system chooses a port. Without a port, the server does not listen. */
@@ -35,7 +40,7 @@ export interface Sockets extends TlsFiles {
   readonly bind?: readonly string[];
   readonly unixSocket?: string;
   readonly tlsPort?: number;
-  /** Use Node's sockets for plain TCP, even if the addon is available. */
+  /** Use Node's sockets, even if the addon is available. */
   readonly nodeSockets?: boolean;
 }
 
@@ -127,7 +132,7 @@ class Listeners {
   readonly servers: Server[] = [];
   /** The addon's listening sockets. */
   private readonly native: NativeSocket[] = [];
-  private readonly secure: TlsListener[] = [];
+  private secure: TlsListener | null = null;
   private readonly files: UnixPath[] = [];
   readonly addresses: string[] = [];
   port = 0;
@@ -150,12 +155,13 @@ class Listeners {
     if (await this.listens(server, where, port)) this.takeOver(server, options);
   }
 
-  async tls(where: BindAddress, port: number, tls: TlsOptions): Promise<void> {
-    const options = this.accepting("");
-    const secure = new TlsListener(this.redis, tls, (socket) =>
-      this.acceptor.accept(socket, options),
+  async tls(where: BindAddress, port: number, secure: TlsListener): Promise<void> {
+    // A client that ends its stream during the handshake is closed at once.
+    const server = createServer({ allowHalfOpen: false, noDelay: true }, (socket) =>
+      secure.begin(socket),
     );
-    if (await this.listens(secure.server, where, port)) this.secure.push(secure);
+    if ((await this.listens(server, where, port)) && secure.isNative)
+      this.takeOver(server, this.accepting(""), secure);
   }
 
   /** @returns false if the address is optional and the machine does not have it. */
@@ -165,8 +171,13 @@ class Listeners {
     return bound !== null;
   }
 
-  renewTls(tls: TlsOptions): void {
-    for (const listener of this.secure) listener.renew(tls);
+  /** See `TlsListener.prepare`. Zeroes the private key. */
+  prepareTls(tls: TlsSettings): () => void {
+    try {
+      return this.secure?.prepare(tls) ?? (() => {});
+    } finally {
+      tls.key.fill(0);
+    }
   }
 
   async unix(path: string): Promise<void> {
@@ -189,8 +200,8 @@ class Listeners {
     );
   }
 
-  private takeOver(server: Server, options: AcceptOptions): void {
-    const native = this.acceptor.takeOver(server, options);
+  private takeOver(server: Server, options: AcceptOptions, secure?: TlsListener): void {
+    const native = this.acceptor.takeOver(server, options, secure?.beginNative);
     if (native === null) return;
     this.native.push(native);
     // Closes Node's descriptor. The addon's duplicate keeps listening.
@@ -204,11 +215,12 @@ class Listeners {
   }
 
   /** Opens the sockets. If one fails, closes the ones that are already open. */
-  async open(options: Sockets, tls: TlsOptions | null): Promise<void> {
+  async open(options: Sockets, tls: TlsSettings | null): Promise<void> {
     try {
+      this.secure = tls && new TlsListener(this.redis, this.acceptor, this.accepting(""), tls);
       for (const address of (options.bind ?? bindDefault).map(parseBind)) {
         if (options.port !== undefined) await this.tcp(address, options.port);
-        if (tls !== null) await this.tls(address, options.tlsPort as number, tls);
+        if (this.secure !== null) await this.tls(address, options.tlsPort as number, this.secure);
       }
       if (options.unixSocket !== undefined) await this.unix(options.unixSocket);
       if (this.addresses.length === 0)
@@ -216,6 +228,8 @@ class Listeners {
     } catch (error) {
       await this.close();
       throw error;
+    } finally {
+      tls?.key.fill(0);
     }
   }
 
@@ -226,12 +240,12 @@ class Listeners {
       (server) => new Promise<void>((resolve) => server.close(() => resolve())),
     );
     this.acceptor.closeConnections();
-    for (const secure of this.secure.splice(0)) secure.destroy();
+    this.secure?.destroy();
     await Promise.all(closed);
   }
 }
 
-function noteCertificates({ dataServer }: ListenOptions, tls: TlsOptions): void {
+function noteCertificates({ dataServer }: ListenOptions, tls: TlsSettings): void {
   usedCertificates.noteListener(dataServer === undefined ? "client port" : "sentinel port", tls);
 }
 
@@ -250,8 +264,9 @@ function tlsRenewal(redis: RedisServer, listeners: Listeners, files: ListenOptio
     const { handshakeMsMax = handshakeMsDefault } = files;
     const authority = demanded ? { tlsCa } : {};
     const tls = tlsOptions({ tlsCert, tlsKey, ...authority, handshakeMsMax });
+    const renew = listeners.prepareTls(tls);
     return () => {
-      listeners.renewTls(tls);
+      renew();
       noteCertificates(files, tls);
       checksClients = demanded;
       for (const [name, path] of Object.entries(paths)) redis.settings.set(name, path);

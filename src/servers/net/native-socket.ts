@@ -44,6 +44,7 @@ export class NativeTransport implements Transport, SocketEvents, Sender {
   readonly address: string;
   readonly localAddress: string;
   readonly unix: boolean;
+  readonly encrypted: boolean;
   socket!: NativeSocket;
   unsentBytes = 0;
   private readonly shared: Shared;
@@ -51,7 +52,8 @@ export class NativeTransport implements Transport, SocketEvents, Sender {
   private waiting: Waiting[] = [];
   private ending = false;
 
-  constructor(shared: Shared, names: SocketNames) {
+  constructor(shared: Shared, names: SocketNames, encrypted = false) {
+    this.encrypted = encrypted;
     this.shared = shared;
     this.address = names.address;
     this.localAddress = names.localAddress;
@@ -62,6 +64,7 @@ export class NativeTransport implements Transport, SocketEvents, Sender {
   attach(connection: Connection, socket: NativeSocket): void {
     this.connection = connection;
     this.socket = socket;
+    socket.events = this;
     socket.watchReading(true);
   }
 
@@ -86,6 +89,10 @@ export class NativeTransport implements Transport, SocketEvents, Sender {
     traffic.inputBytes += end - start;
     traffic.reads++;
     this.connection?.receive(buffer, start, end);
+  }
+
+  resized(): void {
+    this.connection?.memory.countTls(this.socket.tlsBytes());
   }
 
   ended(): void {
@@ -127,7 +134,11 @@ export class NativeTransport implements Transport, SocketEvents, Sender {
   }
 
   private keep(chunk: Chunk, at: number, end: number): void {
-    if (this.unsentBytes === 0) this.socket.watchWriting(true);
+    if (this.unsentBytes === 0) {
+      this.socket.watchWriting(true);
+      // An eviction must not close connections while the outbox is processing their regions.
+      if (this.encrypted) process.nextTick(() => this.resized());
+    }
     this.unsentBytes += end - at;
     if (chunk.base < 0) {
       this.waiting.push({ buffer: chunk.buffer, chunk, at, end });
@@ -167,7 +178,8 @@ export class NativeTransport implements Transport, SocketEvents, Sender {
       if (part.chunk !== null) this.shared.pool.give(part.chunk);
       if (left <= 0) break;
     }
-    if (waiting.length > 0) return;
+    if (this.encrypted) this.resized();
+    if (waiting.length > 0 || socket.closed) return;
     socket.watchWriting(false);
     if (this.ending) this.finish();
     else this.connection?.drained();

@@ -11,6 +11,7 @@ import { loadNative } from "../../platform/native/native.ts";
 import type { BufferPool, Chunk } from "../../resp/pool.ts";
 import type { Connection } from "../redis/connection/connection.ts";
 import type { Transport } from "../redis/connection-api.ts";
+import { readTls } from "./tls-input.ts";
 
 export interface SocketNames {
   readonly address: string;
@@ -98,13 +99,18 @@ export class SocketTransport implements Transport {
     this.connection = connection;
     const { socket } = this;
     if (plain && native !== null) this.direct = this.fd;
-    // Every error is followed by "close".
-    socket.on("error", () => {});
+    // After a TLS error, such as a corrupted record, Node would leave the socket open.
+    socket.on("error", () => socket.destroy());
     socket.on("close", () => {
       this.direct = -1;
       connection.gone();
     });
-    socket.on("end", () => connection.closeAfterReplies());
+    if (plain) socket.on("end", () => this.ended());
+    else readTls(socket, this);
+  }
+
+  ended(): void {
+    this.connection?.closeAfterReplies();
   }
 
   get fd(): number {

@@ -88,6 +88,7 @@ export class SqsListener {
         if (port !== undefined) await listener.listen(address, port, null);
         if (tlsPort !== undefined) await listener.listen(address, tlsPort, tls);
       }
+      tls?.key.fill(0);
     } catch (error) {
       await listener.close();
       throw error;
@@ -128,6 +129,7 @@ export class SqsListener {
     const tls = tlsOptions(files);
     return () => {
       for (const server of this.secure) server.setSecureContext(tls);
+      tls.key.fill(0);
       usedCertificates.noteListener("SQS port", tls);
     };
   }

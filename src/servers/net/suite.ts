@@ -7,16 +7,9 @@
 
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
-import type { Socket } from "node:net";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { pause, until } from "../../platform/testing/wait.ts";
 import { encode, exchange, type Options, Rig, read } from "./testing/rig.ts";
-
-/** Resets the connection. A Unix socket has no reset, so it is closed. */
-function reset(socket: Socket): void {
-  if (socket.remoteFamily === undefined) socket.destroy();
-  else socket.resetAndDestroy();
-}
 
 /** Reproducible pseudo-random numbers. */
 function numbers(seed: number): (below: number) => number {
@@ -174,8 +167,9 @@ function bounds(name: string, rig: Rig): void {
     await rig.serve({ settings: { maxclients: 300 } });
     const many = await Promise.all(Array.from({ length: 300 }, () => rig.open()));
     await Promise.all(many.map((socket) => exchange(socket, "PING\r\n", "+PONG\r\n")));
-    const late = await rig.open();
-    expect((await read(late, 1000)).toString()).toBe("-ERR max number of clients reached\r\n");
+    const late = await rig.openPlain();
+    const refusal = rig.usesTls ? "" : "-ERR max number of clients reached\r\n";
+    expect((await read(late, 1000)).toString()).toBe(refusal);
     many[0]?.destroy();
     await until(() => rig.clients < 300);
     await exchange(await rig.open(), "PING\r\n", "+PONG\r\n");
@@ -256,7 +250,7 @@ function ends(name: string, rig: Rig): void {
       const some = await Promise.all(Array.from({ length: 30 }, () => rig.open()));
       await Promise.all(some.map((socket) => exchange(socket, "PING\r\n", "+PONG\r\n")));
       for (const [n, socket] of some.entries()) {
-        if (n % 4 === 0) reset(socket);
+        if (n % 4 === 0) rig.reset(socket);
         else if (n % 4 === 1) socket.destroy();
         else if (n % 4 === 2) socket.end("GET a\r\n");
         else socket.write("QUIT\r\n");
@@ -291,7 +285,7 @@ function ends(name: string, rig: Rig): void {
     socket.pause();
     socket.write(Buffer.concat(Array(50).fill(encode("GET", "big"))));
     await pause(100);
-    reset(socket);
+    rig.reset(socket);
     await until(() => rig.clients === 0);
     await exchange(await rig.open(), "PING\r\n", "+PONG\r\n");
   });

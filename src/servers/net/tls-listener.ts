@@ -1,14 +1,13 @@
 /**
- * Accepts TLS clients. Hazard: a client holds a descriptor from the start, but becomes a connection
- * only after the handshake. Handshakes therefore count as clients and must finish within a few
- * seconds. If there are too many clients, the socket is closed without a message, as in Redis,
- * because a message would have to be encrypted.
+ * Accepts TLS clients, with the addon's sockets or with `node:tls`. If there are too many clients,
+ * the socket is closed without a message, as in Redis, because a message would have to be
+ * encrypted. See docs/decisions/0320-tls-in-the-addon.md.
  * @module
  */
 
 import { readFileSync } from "node:fs";
-import { createServer, type Server, type Socket } from "node:net";
-import {
+import type { Server, Socket } from "node:net";
+import nodeTls, {
   createSecureContext,
   createServer as createTlsServer,
   type TLSSocket,
@@ -16,9 +15,20 @@ import {
 } from "node:tls";
 import { StrongroomError } from "../../base/errors.ts";
 import { parseCertificates } from "../../platform/net/expiry.ts";
+import type { NativeSockets } from "../../platform/net/sockets.ts";
+import { NativeTlsContext, type ServerTls } from "../../platform/net/tls-context.ts";
 import type { RedisServer } from "../redis/server/server.ts";
+import type { AcceptOptions, Acceptor } from "./accept.ts";
+import { Handshake, handshakeEvents } from "./handshake.ts";
 
 export const handshakeMsDefault = 10_000;
+/** The usual size of a handshake's buffers in `node:tls`, which does not report them. */
+const nodeHandshakeBytes = 64 * 1024;
+/** Node would otherwise answer all waiting handshakes before it serves any other client. */
+const startsPerTickMax = 4;
+
+export type TlsSettings = Omit<TlsOptions, keyof ServerTls> &
+  ServerTls & { readonly handshakeTimeout: number };
 
 export interface TlsFiles {
   /** Paths of PEM files. */
@@ -31,16 +41,18 @@ export interface TlsFiles {
 }
 
 /**
- * Reads the files and checks that they match each other.
+ * Reads the files and checks that they match each other. The caller zeroes `key` after use.
  * @throws SERVER_TLS_INVALID.
  */
-export function tlsOptions(options: TlsFiles): TlsOptions {
+export function tlsOptions(options: TlsFiles): TlsSettings {
+  let key: Buffer | undefined;
   try {
     if (options.tlsCert === undefined || options.tlsKey === undefined)
       throw new TypeError("set both --tls-cert and --tls-key");
+    key = readFileSync(options.tlsKey);
     const files = {
       cert: readFileSync(options.tlsCert),
-      key: readFileSync(options.tlsKey),
+      key,
       ...(options.tlsCa === undefined ? {} : { ca: readFileSync(options.tlsCa) }),
     };
     createSecureContext(files);
@@ -49,70 +61,130 @@ export function tlsOptions(options: TlsFiles): TlsOptions {
       ...files,
       requestCert: options.tlsCa !== undefined,
       rejectUnauthorized: options.tlsCa !== undefined,
-      minVersion: "TLSv1.2",
+      minVersion: nodeTls.DEFAULT_MIN_VERSION === "TLSv1.3" ? "TLSv1.3" : "TLSv1.2",
       allowHalfOpen: true,
       handshakeTimeout: options.handshakeMsMax ?? handshakeMsDefault,
     };
   } catch (error) {
+    key?.fill(0);
     throw new StrongroomError("SERVER_TLS_INVALID", (error as Error).message, { cause: error });
   }
 }
 
+/** Performs the handshakes for all addresses of a TLS port. */
 export class TlsListener {
-  /** Accepts TCP connections. A second server, which does not listen, performs the handshakes. */
-  readonly server: Server;
   private readonly redis: RedisServer;
-  private readonly accept: (socket: TLSSocket) => void;
+  private readonly acceptor: Acceptor;
+  private readonly options: AcceptOptions;
+  private readonly handshakeMsMax: number;
+  /** Performs the handshakes of Node's sockets. It does not listen. */
   private shaking: Server;
-  /** All open sockets, during and after the handshake. */
-  private readonly sockets = new Set<Socket>();
+  private context: NativeTlsContext | null;
+  /** Its handshakes, by the socket of Node or of the addon. */
+  private readonly handshakes = new Map<object, Handshake>();
+  /** Handshakes of Node's sockets whose first bytes have arrived, oldest first. */
+  private readonly starts: (() => void)[] = [];
 
-  /** @param accept - Called after a successful handshake. */
-  constructor(redis: RedisServer, tls: TlsOptions, accept: (socket: TLSSocket) => void) {
+  constructor(redis: RedisServer, acceptor: Acceptor, options: AcceptOptions, tls: TlsSettings) {
     this.redis = redis;
-    this.accept = accept;
+    this.acceptor = acceptor;
+    this.options = options;
+    this.handshakeMsMax = tls.handshakeTimeout;
     this.shaking = this.makeShaking(tls);
-    this.server = createServer({ allowHalfOpen: true }, (socket) => this.begin(socket));
+    this.context = NativeTlsContext.create(tls);
   }
 
-  /** Switches to different certificates for new connections. */
-  renew(tls: TlsOptions): void {
-    this.shaking = this.makeShaking(tls);
+  /** True if `beginNative` can be used. */
+  get isNative(): boolean {
+    return this.context !== null;
   }
 
-  private makeShaking(tls: TlsOptions): Server {
-    const { redis } = this;
+  /**
+   * The returned function switches to different certificates. Sockets that were accepted before
+   * keep theirs, but their sessions can no longer be resumed.
+   * @throws SERVER_TLS_INVALID.
+   */
+  prepare(tls: TlsSettings): () => void {
+    const shaking = this.makeShaking(tls);
+    const context = this.isNative ? NativeTlsContext.create(tls) : null;
+    if (this.isNative && context === null)
+      throw new StrongroomError("SERVER_TLS_INVALID", "OpenSSL does not accept the files");
+    return () => {
+      this.context?.dispose();
+      this.context = context;
+      this.shaking = shaking;
+    };
+  }
+
+  private makeShaking(tls: TlsSettings): Server {
     const shaking = createTlsServer(tls, (socket) => {
-      redis.handshakes--;
-      socket.once("close", () => {
-        redis.handshakes++;
-      });
-      this.accept(socket);
+      // Only this private field leads back to the accepted socket.
+      const { _parent: accepted } = socket as TLSSocket & { _parent: Socket };
+      this.handshakes.get(accepted)?.finish();
+      this.handshakes.delete(accepted);
+      socket.allowHalfOpen = true;
+      socket.disableRenegotiation();
+      this.acceptor.accept(socket, this.options);
     });
-    // After a timeout Node reports the error but leaves the socket open.
+    // Node leaves the socket open after some errors.
     shaking.on("tlsClientError", (_, socket) => socket.destroy());
     return shaking;
   }
 
-  /** Counts the socket until its "close" event, as a handshake or as a client. */
-  private begin(socket: Socket): void {
+  /** Starts the handshake of a socket that Node has accepted. */
+  begin(socket: Socket): void {
     socket.on("error", () => {});
     if (this.redis.isFull) {
       this.redis.refused();
       socket.destroy();
       return;
     }
-    this.redis.handshakes++;
-    this.sockets.add(socket);
-    socket.once("close", () => {
-      this.redis.handshakes--;
-      this.sockets.delete(socket);
+    const handshake = new Handshake(this.redis.eviction, this.handshakeMsMax, () => {
+      this.handshakes.delete(socket);
+      socket.destroy();
     });
-    this.shaking.emit("connection", socket);
+    this.handshakes.set(socket, handshake);
+    socket.once("close", () => handshake.disconnect());
+    const { shaking } = this;
+    const start = (): void => {
+      if (!socket.destroyed) shaking.emit("connection", socket);
+    };
+    socket.once("readable", () => {
+      if (socket.readableLength === 0) return handshake.disconnect();
+      handshake.count(nodeHandshakeBytes);
+      if (this.starts.push(start) === 1) setImmediate(this.startSome);
+    });
   }
 
-  /** Closes all remaining sockets. */
+  private readonly startSome = (): void => {
+    for (const start of this.starts.splice(0, startsPerTickMax)) start();
+    if (this.starts.length > 0) setImmediate(this.startSome);
+  };
+
+  /** Starts the handshake of a socket that the addon has accepted. */
+  readonly beginNative = (sockets: NativeSockets, slot: number): void => {
+    if (this.redis.isFull) {
+      this.redis.refused();
+      sockets.refuse(slot, "");
+      return;
+    }
+    const handshake = new Handshake(this.redis.eviction, this.handshakeMsMax, () => {
+      this.handshakes.delete(socket);
+      socket.close(false);
+    });
+    const events = handshakeEvents(handshake, (established) => {
+      this.handshakes.delete(established);
+      this.acceptor.joinSecure(established);
+    });
+    const socket = sockets.join(slot, events);
+    this.handshakes.set(socket, handshake);
+    if (socket.secure(this.context as NativeTlsContext)) socket.watchReading(true);
+    else handshake.disconnect();
+  };
+
+  /** Closes the sockets whose handshake is not complete. */
   destroy(): void {
-    for (const socket of this.sockets) socket.destroy();
+    for (const handshake of this.handshakes.values()) handshake.disconnect();
+    this.context?.dispose();
   }
 }

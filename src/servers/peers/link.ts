@@ -63,7 +63,8 @@ export class PeerLink implements StreamLink {
         this.refuse(error);
       }
     });
-    socket.on("error", () => {});
+    // After a TLS error, such as a corrupted record, Node would leave the socket open.
+    socket.on("error", () => socket.destroy());
     socket.on("close", () => {
       this.end(new StrongroomError("PEER_UNREACHABLE", "the connection was closed"));
       onLost();

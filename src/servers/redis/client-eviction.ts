@@ -1,8 +1,8 @@
 /**
  * Limits the total memory that clients hold between commands: incomplete and waiting commands,
- * transactions, watches, subscriptions and prefixes. Hazard: each of these has a per-client limit,
- * but many connections can still make the kernel kill the process. The largest clients are
- * therefore disconnected, as with `maxmemory-clients` in Redis.
+ * transactions, watches, subscriptions, prefixes and TLS buffers. Hazard: each of these has a
+ * per-client limit, but many connections can still make the kernel kill the process. The largest
+ * clients are therefore disconnected, as with `maxmemory-clients` in Redis.
  * @module
  */
 import { makeRoom, noteGarbage } from "../../base/garbage.ts";
@@ -48,6 +48,8 @@ export class ClientEviction {
   bytesMax: number;
   /** The memory used by all clients. */
   bytes = 0;
+  /** Sockets in a TLS handshake, which are not yet among the clients. */
+  readonly handshakes = new Set<Evictable>();
   private grownBytes = 0;
   private readonly clients: ReadonlyMap<number, { readonly memory: Evictable }>;
   private readonly stats: { evictedClients: number };
@@ -92,6 +94,7 @@ export class ClientEviction {
   private evict(): void {
     const all = [...this.clients.values()]
       .map(({ memory }) => memory)
+      .concat([...this.handshakes])
       .filter(({ countedBytes }) => countedBytes > 0);
     for (const client of all.sort(evictionOrder)) {
       if (this.bytes <= this.bytesMax * targetShare) break;

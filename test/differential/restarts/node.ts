@@ -2,7 +2,8 @@
  * A node in a process of its own, with settings that cause many flushes and evictions.
  * @module
  */
-import { Server } from "../../support/server.ts";
+import { onlyTls } from "../../../src/servers/net/testing/rig.ts";
+import { freePort, Server } from "../../support/server.ts";
 import { BulkClient } from "../bulk.ts";
 import { RawClient } from "../client.ts";
 import { clean, type Step, type Subject, words } from "./pair.ts";
@@ -13,11 +14,30 @@ const restless = [
   ...["--segment-bytes", "1mb", "--flush-interval-ms", "100"],
 ];
 
+interface SubjectOptions {
+  readonly tls?: boolean;
+  readonly environment?: Record<string, string>;
+}
+
 export class NodeSubject implements Subject {
   /** Null before the first start, and after a failure. */
   private node: Server | null = null;
   private client: BulkClient | null = null;
   private resp3 = false;
+  private tlsPort = 0;
+  private readonly options: SubjectOptions;
+
+  constructor(options: SubjectOptions = {}) {
+    this.options = options;
+  }
+
+  private async start(): Promise<Server> {
+    const { tls, environment = {} } = this.options;
+    if (tls) this.tlsPort = await freePort();
+    const files = ["--tls-cert", onlyTls.tlsCert, "--tls-key", onlyTls.tlsKey];
+    const flags = [...restless, ...(tls ? ["--tls-port", String(this.tlsPort), ...files] : [])];
+    return new Server({ flags, environment }).start();
+  }
 
   close(): void {
     this.client?.close();
@@ -25,7 +45,7 @@ export class NodeSubject implements Subject {
 
   private async connect(node: Server): Promise<BulkClient> {
     this.close();
-    this.client = await BulkClient.open(node.port);
+    this.client = await BulkClient.open(this.tlsPort || node.port, this.options.tls);
     await this.client.exchange([words("HELLO", this.resp3 ? "3" : "2")]);
     return this.client;
   }
@@ -33,7 +53,7 @@ export class NodeSubject implements Subject {
   /** After a failure, a new node gets a new data directory. */
   async reset(resp3: boolean): Promise<void> {
     this.resp3 = resp3;
-    this.node ??= await new Server({ flags: restless }).start();
+    this.node ??= await this.start();
     const client = await this.connect(this.node);
     await client.exchange(clean);
   }

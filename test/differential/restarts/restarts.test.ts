@@ -8,7 +8,7 @@
 // @module-tag redis8
 
 import { readFileSync } from "node:fs";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { runSeed, sized } from "../../../src/platform/testing/sized.ts";
 import { readScripts } from "../../../src/state/commands/testing/script.ts";
 import type { Running } from "../../support/peers.ts";
@@ -18,7 +18,7 @@ import { differenceIn } from "./difference.ts";
 import { shrinkMsMax } from "./minimal.ts";
 import { NodeSubject } from "./node.ts";
 import { Pair } from "./pair.ts";
-import { randomSteps } from "./steps.ts";
+import { longStringSteps, randomSteps } from "./steps.ts";
 
 const minutes = Number(process.env.STRONGROOM_TEST_MINUTES ?? sized(0, 5));
 const stepsMin = Number(process.env.STRONGROOM_TEST_STEPS ?? 0);
@@ -46,6 +46,23 @@ for (const { name, rows } of scripts)
     for (const resp3 of [false, true]) {
       await pair.reset(resp3);
       expect(await pair.play(rows.map((row) => row.args))).toBe(null);
+    }
+  });
+
+for (const addon of ["on", "off"])
+  test(`restarts: the replies over TLS are those of Redis, with the addon ${addon}`, {
+    timeout: shrinkMsMax + sized(120_000, 1200_000),
+  }, async () => {
+    const environment = { STRONGROOM_NATIVE: addon };
+    const secure = new Pair(redis.port, new NodeSubject({ tls: true, environment }));
+    onTestFinished(() => secure.close());
+    for (const seed of seeds(1, 2, 3, 4)) {
+      const c = new Choices(seed);
+      for (const steps of [
+        randomSteps(c, sized(2000, 20_000)),
+        longStringSteps(c, sized(100, 2000)),
+      ])
+        expect(await differenceIn(secure, steps, { seed, resp3: seed % 2 === 1 })).toBe(null);
     }
   });
 

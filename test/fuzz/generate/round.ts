@@ -20,6 +20,7 @@ export const inputs = [
   "lua",
   "payloads",
   "resp",
+  "tls",
   "peers",
   "queues",
 ] as const;
@@ -116,6 +117,8 @@ class Steps {
         return this.session(this.payloads.restore());
       case "resp":
         return protocols.client(this.node());
+      case "tls":
+        return { kind: "tls", node: this.node(), seed: c.below(2 ** 30) };
       case "queues":
         return this.queues.next(this.node());
       default:
@@ -134,6 +137,7 @@ const weights: Readonly<Record<Input, number>> = {
   lua: 7,
   payloads: 4,
   resp: 1,
+  tls: 1,
   peers: 1,
   queues: 3,
 };

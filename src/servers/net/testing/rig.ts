@@ -4,6 +4,7 @@
  */
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
+import { connect as connectTls, createSecureContext } from "node:tls";
 import { expect } from "vitest";
 import { commands } from "../../../state/commands/table.ts";
 import { type Listening, type ListenOptions, serveRedis } from "../listen.ts";
@@ -11,9 +12,25 @@ import { QuickEngine } from "./quick.ts";
 
 export type Options = Partial<ListenOptions>;
 
+const testdata = (name: string): string => new URL(`../testdata/${name}`, import.meta.url).pathname;
+
+/** Options for a server that has only a TLS port, with a self-signed certificate. */
+export const onlyTls = {
+  port: undefined as never,
+  tlsPort: 0,
+  tlsCert: testdata("cert.pem"),
+  tlsKey: testdata("key.pem"),
+  /** Longer than any test, so that the deadline cannot hide a socket that is left open. */
+  handshakeMsMax: 3600_000,
+};
+
+const secureContext = createSecureContext();
+
 export class Rig {
   listening!: Listening;
   readonly sockets: Socket[] = [];
+  /** The TCP socket below each TLS client. */
+  private readonly below = new WeakMap<Socket, Socket>();
   private readonly way: Options;
   private readonly bugs: unknown[] = [];
 
@@ -29,7 +46,8 @@ export class Rig {
   }
 
   async end(): Promise<void> {
-    for (const socket of this.sockets.splice(0)) socket.destroy();
+    // Node crashes if a TLS socket is destroyed during a read, after the socket below it.
+    for (const socket of this.sockets.splice(0).reverse()) socket.destroy();
     await this.listening.close();
     expect(this.bugs).toEqual([]);
   }
@@ -38,8 +56,29 @@ export class Rig {
     return this.listening.redis.clients.size;
   }
 
-  /** Opens a client, on the Unix socket if there is one. */
+  get usesTls(): boolean {
+    return this.way.tlsPort !== undefined;
+  }
+
+  /** Opens a client, with TLS if every server of this rig uses it. */
   async open(): Promise<Socket> {
+    const socket = await this.openPlain();
+    if (!this.usesTls) return socket;
+    const secure = connectTls({ socket, secureContext, rejectUnauthorized: false });
+    this.below.set(secure, socket);
+    this.sockets.push(secure.on("error", () => {}));
+    await once(secure, "secureConnect");
+    return secure;
+  }
+
+  /** Resets the connection. A Unix socket has no reset, so it is closed. */
+  reset(socket: Socket): void {
+    if (socket.remoteFamily === undefined) socket.destroy();
+    else (this.below.get(socket) ?? socket).resetAndDestroy();
+  }
+
+  /** Opens a client without TLS, on the Unix socket if there is one. */
+  async openPlain(): Promise<Socket> {
     const path = this.way.unixSocket;
     const { port } = this.listening;
     const to = path === undefined ? { port, host: "127.0.0.1", noDelay: true } : { path };

@@ -40,6 +40,8 @@ export class ConnectionMemory implements Evictable {
   private blockingBytes = 0;
   /** The part of `countedBytes` that only the garbage collector can free. */
   private objectBytes = 0;
+  /** The part of `countedBytes` that the socket holds for TLS. */
+  private tlsBytes = 0;
   private readonly owner: Owner;
   private readonly parser: RespParser;
   private readonly order: ReplyQueue;
@@ -98,7 +100,15 @@ export class ConnectionMemory implements Evictable {
     if (kind === "blocked") bytes += this.blockingBytes;
     // A connection that keeps running would not report that its deferred commands have finished.
     if (kind !== "running") bytes += this.order.bytes;
-    this.update(bytes, parser.heldBytes + this.input.bytes);
+    this.update(bytes, parser.heldBytes + this.input.bytes + this.tlsBytes);
+  }
+
+  /** Reports the size of the socket's TLS buffers, which may cause the connection to be closed. */
+  countTls(bytes: number): void {
+    if (this.owner.closed) return;
+    const others = this.countedBytes - this.tlsBytes;
+    this.tlsBytes = bytes;
+    this.server.eviction.update(this, others + bytes);
   }
 
   /** Call when the connection has closed. */

@@ -128,8 +128,6 @@ export class RedisServer implements ConnectionServer {
   readonly aclLog = new AclLog();
   readonly aclFile: AclFile | null;
   readonly replicas = { countMin: 0, lagMax: 10 };
-  /** Sockets in a TLS handshake. They count as connections. */
-  handshakes = 0;
   readonly rates = { commands: 0, inputBytes: 0, outputBytes: 0 };
 
   readonly entryOf = new Map<CommandSpec, TableEntry>();
@@ -244,6 +242,11 @@ export class RedisServer implements ConnectionServer {
     const connection = new Connection(this, transport, ++this.lastId, this.buffers);
     this.clients.set(connection.id, connection);
     return connection;
+  }
+
+  /** Sockets in a TLS handshake. They count as connections. */
+  get handshakes(): number {
+    return this.eviction.handshakes.size;
   }
 
   get isFull(): boolean {

@@ -1,0 +1,388 @@
+// Goal: TLS accepts and refuses the same clients with the addon's sockets and with `node:tls`, and
+// no client can harm others before it has authenticated.
+// @module-tag slow
+import { createPrivateKey } from "node:crypto";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { connect, createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import tls, { type ConnectionOptions } from "node:tls";
+import {
+  afterAll,
+  afterEach,
+  beforeEach,
+  describe,
+  expect,
+  onTestFinished,
+  test,
+  vi,
+} from "vitest";
+import { nativeSockets } from "../../platform/net/sockets.ts";
+import { NativeTlsContext } from "../../platform/net/tls-context.ts";
+import { pause, until } from "../../platform/testing/wait.ts";
+import { Acceptor } from "./accept.ts";
+import { NativeTransport } from "./native-socket.ts";
+import { SocketTransport } from "./socket.ts";
+import { encode, exchange, type Options, onlyTls, Rig, read } from "./testing/rig.ts";
+import { clientHello, TlsClient } from "./testing/tls-client.ts";
+import { TlsListener, tlsOptions } from "./tls-listener.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "tls-"));
+afterAll(() => rmSync(folder, { recursive: true }));
+
+const path = (name: string) => new URL(`../admin/testdata/${name}.pem`, import.meta.url).pathname;
+const pem = (name: string): string => readFileSync(path(name), "latin1");
+const identity = (name: string) => ({ cert: pem(name), key: pem(`${name}.key`) });
+const issued = { tlsCert: path("server"), tlsKey: path("server.key") };
+const versions = ["TLSv1.2", "TLSv1.3"] as const;
+
+let rig: Rig;
+let expected: typeof SocketTransport | typeof NativeTransport;
+afterEach(() => rig.end());
+const redis = () => rig.listening.redis;
+const transports = () => [...redis().clients.values()].map(({ transport }) => transport);
+
+async function restart(options: Options = {}): Promise<void> {
+  await rig.listening.close();
+  await rig.serve(options);
+}
+
+function chainFile(authorities: number): string {
+  const file = join(folder, "chain");
+  writeFileSync(file, pem("server") + pem("ca").repeat(authorities));
+  return file;
+}
+
+function renew(tlsCa: string): void {
+  const files = { "tls-cert-file": issued.tlsCert, "tls-key-file": issued.tlsKey };
+  rig.listening.prepareTls({ ...files, "tls-ca-cert-file": tlsCa })();
+}
+
+/** Node's options, such as `--tls-cipher-list`, set these values. */
+function setDefault(name: string, value: string): void {
+  const before = Reflect.get(tls, name);
+  Reflect.set(tls, name, value);
+  onTestFinished(() => void Reflect.set(tls, name, before));
+}
+
+async function open(options: ConnectionOptions = {}): Promise<TlsClient> {
+  const client = new TlsClient(await rig.openPlain(), options);
+  await client.ready;
+  return client;
+}
+
+async function isServed(client: TlsClient): Promise<boolean> {
+  client.received = "";
+  client.secure.write("PING\r\n");
+  await until(() => client.received !== "" || client.secure.destroyed);
+  return client.received === "+PONG\r\n";
+}
+
+/** The version and cipher that such a client gets, or null if it is refused. */
+async function outcome(options: ConnectionOptions): Promise<string | null> {
+  const client = await open(options);
+  const { secure } = client;
+  return (await isServed(client)) ? `${secure.getProtocol()} ${secure.getCipher().name}` : null;
+}
+
+function negotiation(): void {
+  test("tls: versions and ciphers are those of Node, in the server's order", async () => {
+    const old = (ciphers: string) => outcome({ maxVersion: "TLSv1.2", ciphers });
+    const both = "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384";
+    expect(await outcome({ ciphers: both })).toBe("TLSv1.3 TLS_AES_256_GCM_SHA384");
+    expect(await old("AES256:AES128")).toBe("TLSv1.2 ECDHE-ECDSA-AES128-GCM-SHA256");
+    expect(await old("ECDHE-ECDSA-AES128-SHA")).toBe("TLSv1.2 ECDHE-ECDSA-AES128-SHA");
+    for (const weak of ["eNULL", "aNULL", "CAMELLIA"])
+      expect(await old(`${weak}:@SECLEVEL=0`), weak).toBeNull();
+  });
+
+  test("tls: versions before 1.2 are refused, even if Node's options allow them", async () => {
+    setDefault("DEFAULT_MIN_VERSION", "TLSv1");
+    setDefault("DEFAULT_CIPHERS", "ALL:@SECLEVEL=0");
+    await restart();
+    expect(await outcome({ maxVersion: "TLSv1.1" })).toBeNull();
+    expect(await outcome({ maxVersion: "TLSv1.2" })).not.toBeNull();
+  });
+
+  const only12 = { minVersion: "TLSv1.2", maxVersion: "TLSv1.2", ciphers: "AES128" } as const;
+  test.each<[string, string, ConnectionOptions]>([
+    ["DEFAULT_MIN_VERSION", "TLSv1.3", only12],
+    ["DEFAULT_MAX_VERSION", "TLSv1.2", { minVersion: "TLSv1.3", maxVersion: "TLSv1.3" }],
+    ["DEFAULT_CIPHERS", "ECDHE+AES256", only12],
+    ["DEFAULT_CIPHERS", "TLS_AES_128_GCM_SHA256", only12],
+    ["DEFAULT_CIPHERS", "TLS_AES_128_GCM_SHA256:HIGH", { ciphers: "TLS_AES_256_GCM_SHA384" }],
+    ["DEFAULT_ECDH_CURVE", "P-256", { ecdhCurve: "X25519" }],
+  ])("tls: Node's %s of %s restricts clients", async (name, value, refused) => {
+    expect(await outcome(refused)).not.toBeNull();
+    setDefault(name, value);
+    await restart();
+    expect(await outcome(refused)).toBeNull();
+    expect(await outcome({})).not.toBeNull();
+    expect(new Set(transports().map((one) => one.constructor))).toEqual(new Set([expected]));
+  });
+
+  test("tls: the chain comes from the certificate file, or else from the authorities", async () => {
+    for (const more of [{ tlsCert: chainFile(1) }, { tlsCa: path("ca") }]) {
+      await restart({ ...issued, ...more });
+      const { secure } = await open(identity("client"));
+      expect(secure.getPeerCertificate(true).issuerCertificate.subject.CN).toBe("test-authority");
+    }
+  });
+}
+
+function certificates(): void {
+  test.each(versions)("tls: only the authority's clients are served, %s", async (maxVersion) => {
+    await restart({ tlsCa: path("ca") });
+    const borrowed = { ...identity("outsider"), cert: pem("outsider") + pem("client") + pem("ca") };
+    for (const own of [{}, identity("outsider"), borrowed])
+      expect(await outcome({ maxVersion, ...own })).toBeNull();
+    expect(redis().stats.connections).toBe(0);
+    expect(await outcome({ maxVersion, ...identity("client") })).not.toBeNull();
+    expect(transports().map(({ encrypted }) => encrypted)).toEqual([true]);
+  });
+
+  test.each(versions)("tls: a session is resumed until a reload, %s", async (maxVersion) => {
+    await restart({ tlsCa: path("ca") });
+    const first = new TlsClient(await rig.openPlain(), { maxVersion, ...identity("client") });
+    const [session] = await once(first.secure, "session");
+    const second = await open({ maxVersion, session });
+    expect([await isServed(second), second.secure.isSessionReused()]).toEqual([true, true]);
+    renew(path("outsider"));
+    expect(await outcome({ maxVersion, session, ...identity("client") })).toBeNull();
+    expect(await outcome({ maxVersion, ...identity("outsider") })).not.toBeNull();
+    expect(await isServed(second)).toBe(true);
+  });
+
+  test("tls: a handshake that is under way survives reloads", async () => {
+    const raw = await rig.openPlain();
+    await until(() => redis().handshakes === 1);
+    const client = new TlsClient(raw);
+    client.send = (bytes) => {
+      renew("");
+      raw.write(bytes);
+    };
+    expect(await isServed(client)).toBe(true);
+    expect(client.secure.getPeerCertificate().issuer.CN).not.toBe("test-authority");
+    expect((await open()).secure.getPeerCertificate().issuer.CN).toBe("test-authority");
+  });
+
+  test("tls: the text of the private key is zeroed after a start and a reload", async () => {
+    using create = vi.spyOn(NativeTlsContext, "create");
+    using prepare = vi.spyOn(TlsListener.prototype, "prepare");
+    await restart();
+    renew("");
+    for (const [{ key }] of [create.mock.calls[0], prepare.mock.calls[0]])
+      expect(new Set(key)).toEqual(new Set([0]));
+  });
+}
+
+function handshakes(): void {
+  test("tls: handshakes count as clients, and excess ones are closed", async () => {
+    await restart({ settings: { maxclients: 3 } });
+    const silent = [await rig.openPlain(), await rig.openPlain()];
+    expect(await isServed(await open())).toBe(true);
+    expect(redis().handshakes).toBe(2);
+    expect(await read(await rig.openPlain(), 1)).toHaveLength(0);
+    expect(redis().stats).toMatchObject({ rejected: 1, connections: 1 });
+    silent[0].resetAndDestroy();
+    silent[1].end(await clientHello());
+    await until(() => redis().handshakes === 0);
+    expect(await isServed(await open())).toBe(true);
+  });
+
+  test("tls: a handshake times out even if bytes keep arriving", async () => {
+    await restart({ handshakeMsMax: 100 });
+    const socket = (await rig.openPlain()).resume();
+    socket.write(Buffer.of(22, 3, 1, 0x40, 0));
+    for (; !socket.closed; await pause(20)) socket.write("\x01");
+    expect([redis().handshakes, redis().eviction.bytes]).toEqual([0, 0]);
+  });
+
+  test("tls: a stop closes handshakes, and plaintext is never served", async () => {
+    const [silent, plain] = [await rig.openPlain(), await rig.openPlain()];
+    plain.write("PING\r\n".repeat(5));
+    await until(() => plain.resume().closed);
+    expect(redis().stats.commands).toBe(0);
+    await restart();
+    await until(() => silent.resume().closed);
+  });
+
+  test("tls: handshakes count as memory, and are evicted before clients", async () => {
+    const client = await open();
+    expect(await isServed(client)).toBe(true);
+    const { eviction, stats } = redis();
+    eviction.bytesMax = 300_000;
+    const hello = await clientHello();
+    for (let n = 0; n < 20; n++) (await rig.openPlain()).write(hello);
+    await until(() => stats.evictedClients >= 14);
+    expect(eviction.bytes).toBeLessThanOrEqual(eviction.bytesMax);
+    expect(await isServed(client)).toBe(true);
+  });
+
+  test("tls: a handshake that exceeds the send buffer is sent completely", async () => {
+    // A Unix socket has a much smaller buffer than TCP on the loopback interface.
+    const options = { unixPath: join(folder, "socket"), keepAliveSeconds: () => 0 };
+    const acceptor = new Acceptor(redis(), expected === NativeTransport ? nativeSockets() : null);
+    const settings = tlsOptions({ ...onlyTls, ...issued, tlsCert: chainFile(1000) });
+    const listener = new TlsListener(redis(), acceptor, options, settings);
+    const server = createServer((socket) => listener.begin(socket)).listen(options.unixPath);
+    const native = acceptor.takeOver(server, options, listener.beginNative);
+    const socket = connect(options.unixPath).setEncoding("latin1");
+    if (native !== null) server.close();
+    socket.write(await clientHello({ maxVersion: "TLSv1.2" }));
+    const serverHelloDone = "\x0e\0\0\0";
+    let flight = "";
+    for await (const part of socket) {
+      flight += part;
+      if (flight.endsWith(serverHelloDone)) break;
+    }
+    native?.close(false);
+    server.close();
+    listener.destroy();
+    expect([flight.length > 350_000, flight.slice(-4)]).toEqual([true, serverHelloDone]);
+  });
+
+  test("tls: a client is served in the middle of a flood of handshakes", async () => {
+    const client = await rig.open();
+    await exchange(client, "PING\r\n", "+PONG\r\n");
+    const flood = await Promise.all(Array.from({ length: 200 }, () => rig.openPlain()));
+    const hello = await clientHello();
+    await until(() => redis().handshakes === flood.length);
+    for (const socket of flood) socket.resume().write(hello);
+    await exchange(client, "PING\r\n", "+PONG\r\n");
+    const answered = () => flood.filter(({ bytesRead }) => bytesRead > 0).length;
+    expect(answered()).toBeLessThan(flood.length);
+    await until(() => answered() === flood.length);
+  });
+}
+
+function records(): void {
+  test.each(versions)("tls: a corrupted record closes the connection, %s", async (maxVersion) => {
+    const [client, other] = [await open({ maxVersion }), await open()];
+    expect(await isServed(client)).toBe(true);
+    client.send = (bytes) => {
+      bytes[bytes.length - 1] ^= 1;
+      client.raw.write(bytes);
+    };
+    client.secure.write("SET a 1\r\n");
+    await client.closed;
+    expect(redis().stats.commands).toBe(1);
+    expect(await isServed(other)).toBe(true);
+    await until(() => rig.clients === 1);
+  });
+
+  test("tls: a replayed, oversized or unknown record closes the connection", async () => {
+    for (const make of [
+      (client: TlsClient) => Buffer.concat(Array(2).fill(client.record("\r\n"))),
+      (client: TlsClient) => client.record("\n".repeat(16_385)),
+      (client: TlsClient) => client.record("PING\r\n", 24),
+    ]) {
+      const client = await open();
+      client.raw.write(make(client));
+      await client.closed;
+      expect(client.received).toBe("");
+    }
+  });
+
+  test("tls: a renegotiation closes the connection", async () => {
+    const client = await open({ maxVersion: "TLSv1.2" });
+    expect(await isServed(client)).toBe(true);
+    client.send = (hello) => {
+      client.raw.write(hello);
+      client.send = () => {};
+    };
+    client.secure.renegotiate({}, () => {});
+    await client.closed;
+    await until(() => rig.clients === 0);
+  });
+
+  test("tls: key updates, padding and empty records work, byte by byte", async () => {
+    const client = await open();
+    const parts = [client.record("PI"), client.keyUpdate(), client.record("")];
+    for (const byte of Buffer.concat([...parts, client.record("NG\r\n", undefined, 9)])) {
+      client.raw.write(Buffer.of(byte));
+      await new Promise(setImmediate);
+    }
+    await until(() => client.received === "+PONG\r\n");
+  });
+
+  test("tls: all commands before close_notify run, and none after it", async () => {
+    const client = await open();
+    const pipeline = client.record("SET a 1\r\nWATCH a\r\nINCR a\r\nWATCH a\r\nGET a\r\n");
+    client.raw.write(Buffer.concat([pipeline, client.closeNotify(), client.record("PING\r\n")]));
+    // Only the server's close_notify ends this stream.
+    await once(client.secure, "end");
+    expect(client.received).toBe("+OK\r\n+OK\r\n:2\r\n+OK\r\n$1\r\n2\r\n");
+  });
+
+  test("tls: a stream that ends inside a record gets the earlier replies", async () => {
+    const client = await open();
+    const whole = Buffer.concat([client.record("INCR a\r\n"), client.record("INCR a\r\n")]);
+    client.raw.end(whole.subarray(0, -1));
+    await client.closed;
+    expect(client.received).toBe(":1\r\n");
+  });
+}
+
+function onlyAddon(): void {
+  test("tls: a flood of key updates closes the connection", async () => {
+    const client = await open();
+    while (!client.raw.closed) {
+      client.raw.write(Buffer.concat(Array.from({ length: 500 }, () => client.keyUpdate())));
+      await new Promise(setImmediate);
+    }
+    await until(() => rig.clients === 0);
+  });
+
+  test("tls: incomplete records and unsent ciphertext count as memory", async () => {
+    const client = await open();
+    const { eviction } = redis();
+    client.raw.write(client.record("SETRANGE big 20000000 x\r\n"));
+    await until(() => client.received !== "");
+    const idle = eviction.bytes;
+    const record = client.record(String(encode("GET", "big")));
+    client.raw.pause().write(record.subarray(0, 9));
+    await until(() => eviction.bytes > idle + 16_384);
+    client.raw.write(record.subarray(9));
+    const { socket } = transports()[0] as NativeTransport;
+    await until(() => transports()[0].unsentBytes > 0 && socket.tlsBytes() > 0);
+    expect(eviction.bytes).toBe(idle + socket.tlsBytes());
+    client.raw.resume();
+    await until(() => transports()[0].unsentBytes === 0);
+    expect(eviction.bytes).toBe(idle);
+  });
+
+  test("tls: a failed handshake leaves no error behind for node:crypto", async () => {
+    const socket = await rig.openPlain();
+    socket.write("GET / HTTP/1.1\r\n");
+    await until(() => socket.resume().closed);
+    expect(() => createPrivateKey("")).toThrow(/DECODER/);
+  });
+
+  test("tls: node:tls takes over if the addon cannot use OpenSSL", async () => {
+    using _ = vi.spyOn(NativeTlsContext, "create").mockReturnValue(null);
+    await restart();
+    renew("");
+    expect(await isServed(await open())).toBe(true);
+    expect(transports()[0]).toBeInstanceOf(SocketTransport);
+  });
+}
+
+function suite(transport: typeof expected): void {
+  beforeEach(() => {
+    expected = transport;
+    rig = new Rig({ ...onlyTls, nodeSockets: transport === SocketTransport });
+    return rig.serve();
+  });
+  negotiation();
+  certificates();
+  handshakes();
+  records();
+}
+
+describe("with node:tls", () => suite(SocketTransport));
+describe("with the addon", { tags: "addon" }, () => {
+  suite(NativeTransport);
+  onlyAddon();
+});
