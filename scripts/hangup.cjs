@@ -2,7 +2,7 @@
 // ends the process, even under nohup. The program's own listener, which reloads the configuration,
 // comes only after its modules are loaded, which takes a second on a busy machine.
 const [, , command, subcommand] = process.argv;
-if (command === "serve" || (command === "cluster" && subcommand === "join"))
+if (command === "serve" || (command === "cluster" && ["init", "join"].includes(subcommand)))
   process.on("SIGHUP", () => {});
 // The first process of a container ignores a signal for which it has no listener.
 if (process.pid === 1)

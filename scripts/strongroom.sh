@@ -5,5 +5,12 @@ set -eu
 here=$(dirname -- "$0")
 . "$here/node.sh"
 need_packages
-case "${1:-} ${2:-}" in "serve "* | "cluster join") sh "$here/build.sh" ;; esac
+case "${1:-} ${2:-}" in "serve "* | "cluster init" | "cluster join") sh "$here/build.sh" ;; esac
+# If etcd cannot be built, the command looks for another one, or says how to install it.
+case "$*" in
+  *--help* | *--etcd-program*) ;;
+  "cluster init"* | "cluster join"*" join2."* | "cluster join"*--token-file*)
+    sh "$here/etcd.sh" || true
+    ;;
+esac
 exec sh "$here/run.sh" "$(sh "$here/program.sh")" "$@"

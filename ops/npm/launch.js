@@ -5,7 +5,7 @@ import { join } from "node:path";
 
 function start() {
   const words = process.argv.slice(2);
-  if (words[0] === "serve" || (words[0] === "cluster" && words[1] === "join")) {
+  if (words[0] === "serve" || (words[0] === "cluster" && ["init", "join"].includes(words[1]))) {
     const supervisor = join(import.meta.dirname, "supervise.sh");
     const program = join(import.meta.dirname, "strongroom.js");
     const node = [process.execPath, ...process.execArgv, program];

@@ -13,6 +13,7 @@ import { erasureErrors } from "./errors/erasure.ts";
 import { fileErrors } from "./errors/files.ts";
 import { importErrors } from "./errors/import.ts";
 import { keyErrors } from "./errors/keys.ts";
+import { machineErrors } from "./errors/machines.ts";
 import { nodeErrors } from "./errors/node.ts";
 import { peerErrors } from "./errors/peers.ts";
 import { platformErrors } from "./errors/platform.ts";
@@ -29,6 +30,7 @@ export const errorTable = {
   ...controlErrors,
   ...nodeErrors,
   ...peerErrors,
+  ...machineErrors,
   ...platformErrors,
   ...toolErrors,
   ...adminErrors,

@@ -19,6 +19,8 @@ type SecretPurpose =
   | "kek"
   | "kek-check"
   | `${"storage" | "log" | "index" | "peer" | "unencrypted-index"}-key`
+  | "authority"
+  | "certificate-key"
   | "backup-key"
   | "part-key"
   | "part-nonces"

@@ -4,6 +4,7 @@
  */
 
 import type { HomeParts } from "../cli/cluster/home.ts";
+import type { Supervised } from "../cli/machine/supervised.ts";
 import { clusterAddresses } from "../cli/settings/cluster.ts";
 import { type EtcdAccess, etcdAccess } from "../cli/settings/etcd-access.ts";
 import type { Settings } from "../cli/settings/resolve.ts";
@@ -21,6 +22,7 @@ import { type ClosedLog, closeEtcdLogs } from "../storage/log/etcd/close.ts";
 import { EtcdHome } from "../storage/log/etcd/directory/home.ts";
 import { ClusterKeys } from "../storage/log/etcd/format/keys.ts";
 import { openEtcdGroups } from "../storage/log/etcd/groups.ts";
+import { MemberList } from "../storage/log/etcd/members/member-list.ts";
 import { openEtcdRoot } from "../storage/log/etcd/open.ts";
 import { EtcdTls } from "./etcd-tls.ts";
 
@@ -72,9 +74,13 @@ export const withHome: HomeParts["withHome"] = async (access, { root, group }, w
 };
 
 /** @throws CONFIG_INVALID, LOG_UNREACHABLE, LOG_ACCESS_DENIED. */
-export async function clusterOf(settings: Settings): Promise<Cluster> {
+export async function clusterOf(
+  settings: Settings,
+  supervised: Supervised | null = null,
+): Promise<Cluster> {
   const { peerHost, ...addresses } = clusterAddresses(settings);
-  const network = new PeerConnections({ host: peerHost, port: settings["peer-port"] });
+  const host = supervised === null ? peerHost : supervised.orders.listenHost;
+  const network = new PeerConnections({ host, port: settings["peer-port"] });
   const peers = new Peers({ clock: systemClock, scheduler: systemScheduler }, network);
   const { group, groups: count } = settings;
   const home = watchedEtcd(settings, "etcd");
@@ -105,5 +111,6 @@ export async function clusterOf(settings: Settings): Promise<Cluster> {
       for (const commit of commits) commit();
     };
   };
-  return { root, groups, peers, network, accessChecks, prepareTls, ...addresses };
+  const machine = supervised?.local(new MemberList(servers, { ...ports, random: systemRandom }));
+  return { root, machine, groups, peers, network, accessChecks, prepareTls, ...addresses };
 }

@@ -1,11 +1,4 @@
 #!/usr/bin/env node
-/**
- * The main program. It wires the components together and turns signals and crashes into exit
- * statuses. After a crash it exits immediately, because the state in memory may be wrong; all
- * acknowledged writes are in the log. The crash report does not contain the error's message, which
- * may quote data.
- * @module
- */
 import { readFileSync } from "node:fs";
 import { flushCompileCache } from "node:module";
 import { constants, homedir } from "node:os";
@@ -15,8 +8,17 @@ import type { AlarmListener } from "../base/alarm.ts";
 import { isStrongroomError, type StrongroomError } from "../base/errors.ts";
 import { installCollector } from "../base/garbage.ts";
 import type { CliContext } from "../cli/context.ts";
+import type { Supervised } from "../cli/machine/supervised.ts";
 import { exitStatus, type Parts, run } from "../cli/program.ts";
 import { alarmMessages } from "../cli/serve/alarms.ts";
+/**
+ * The main program. It wires the components together and turns signals and crashes into exit
+ * statuses. After a crash it exits immediately, because the state in memory may be wrong; all
+ * acknowledged writes are in the log. The crash report does not contain the error's message, which
+ * may quote data.
+ * @module
+ */
+import { startsNode } from "../cli/serve/commands.ts";
 import { type Logger, loggableFields, openLogger } from "../cli/serve/logger.ts";
 import type { ServedNode, StartHooks } from "../cli/serve/serve.ts";
 import { StopRequest } from "../cli/serve/stop.ts";
@@ -177,13 +179,19 @@ async function openServed(
   };
   collectWhenShort(settings);
   if (settings.etcd.length === 0) return openNode(nodeOptions(settings), deps);
+  await supervised?.convert(nodeOptions(settings), { alarm, stopping, version: deps.version });
   const { clusterOf } = await import("./cluster.ts");
   const waits = setTimeout(() => logger.warn({ etcd: settings.etcd }, "waiting for etcd"), 3000);
-  const cluster = await clusterOf(settings).finally(() => clearTimeout(waits));
+  const cluster = await clusterOf(settings, supervised).finally(() => clearTimeout(waits));
   peers = cluster.network;
   hooks.reloads(cluster.prepareTls);
-  return openNode(nodeOptions(settings), { ...deps, cluster });
+  const node = await openNode(nodeOptions(settings), { ...deps, cluster });
+  await supervised?.opened(node);
+  return node;
 }
+
+/** Set if this node is part of a cluster that runs its own etcd. */
+let supervised: Supervised | null = null;
 
 /** The connections to other nodes, if this one is a member of a cluster. */
 let peers: PeerConnections | null = null;
@@ -197,6 +205,9 @@ let hungUp = false;
 /** Modules are loaded on demand, so that `status` and similar commands start faster. */
 const parts: Parts<StrongroomNode & ServedNode> = {
   openNode: openServed,
+  onSupervised: (given) => {
+    supervised = given;
+  },
   onHangup: (request) => {
     reload = request;
     if (hungUp) request();
@@ -213,6 +224,7 @@ const parts: Parts<StrongroomNode & ServedNode> = {
     keepHeapTrim();
     // Save the compiled code for the next start now, because this process may be killed later.
     flushCompileCache();
+    await supervised?.ready();
     return listening;
   },
   verifyDirectory: async (settings, keks, disk) => {
@@ -251,8 +263,7 @@ function version(): string {
 // Without a listener, this signal opens Node's debugger to every user of the machine.
 // scripts/run.sh disables it with a flag, but an installed package may run without that flag.
 process.on("SIGUSR1", () => {});
-const [, , command, subcommand] = process.argv;
-const serves = command === "serve" || (command === "cluster" && subcommand === "join");
+const serves = startsNode(process.argv.slice(2));
 // A node can do without its banner, as its output may be a file on a full disk. Other commands fail
 // if they cannot print.
 process.stdout.on("error", (error) => {

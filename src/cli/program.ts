@@ -19,12 +19,11 @@ import { addCluster } from "./cluster/commands.ts";
 import { addRecover } from "./cluster/recover.ts";
 import { addRemoveGroup } from "./cluster/remove-group.ts";
 import { addStoppedCommands, type StoppedParts } from "./cluster/stopped.ts";
-import { addJoinToken, joinSettingsOf } from "./cluster/token.ts";
+import { addJoinToken } from "./cluster/token.ts";
 import { addConsole } from "./console.ts";
 import type { CliContext } from "./context.ts";
 import { addEncryption } from "./encryption/commands.ts";
 import { addErase } from "./erase/commands.ts";
-import { addSettingFlags, sourcesHelp } from "./flags.ts";
 import { addForget } from "./forget.ts";
 import { addHealth } from "./health.ts";
 import { addImport } from "./import/command.ts";
@@ -32,15 +31,21 @@ import { makeKeyFile } from "./key-file.ts";
 import { addKeys } from "./keys/commands.ts";
 import { addAccessKeys } from "./queues/access-keys.ts";
 import { addQueues } from "./queues/queues.ts";
-import { loggableFields, openLogger } from "./serve/logger.ts";
-import { type ServedNode, type ServeParts, serve } from "./serve/serve.ts";
-import type { StopRequest } from "./serve/stop.ts";
-import { checkEnvironment } from "./settings/environment.ts";
-import type { FileEntry } from "./settings/file.ts";
-import { checkOutsideProgram } from "./settings/program-folder.ts";
+import {
+  addInit,
+  addJoin,
+  addRecoverLost,
+  addServe,
+  runNode,
+  type Start,
+  type StartDeps,
+  type StartParts,
+  startsNode,
+} from "./serve/commands.ts";
+import { loggableFields } from "./serve/logger.ts";
+import type { ServedNode } from "./serve/serve.ts";
 import { settingsOf } from "./settings/read.ts";
 import { takeRedisFlags } from "./settings/redis-flags.ts";
-import { basicsHeading } from "./settings/sections.ts";
 import { renderStatus } from "./status.ts";
 import { unknownCommand } from "./suggestions.ts";
 import { addUpgrade } from "./upgrade.ts";
@@ -48,17 +53,12 @@ import { type VerifyParts, verify } from "./verify/command.ts";
 import { addVersion } from "./version.ts";
 
 export interface Parts<Node extends ServedNode>
-  extends ServeParts<Node>,
+  extends StartParts<Node>,
     VerifyParts,
     StoppedParts {}
 
-export interface Invocation<Node extends ServedNode> {
-  readonly context: CliContext;
+export interface Invocation<Node extends ServedNode> extends StartDeps<Node> {
   readonly parts: Parts<Node>;
-  readonly stop: StopRequest;
-  readonly version: string;
-  /** The Redis flags that `run` has extracted from the command line. */
-  readonly redisFlags?: readonly FileEntry[];
 }
 
 /**
@@ -76,91 +76,11 @@ export const exitStatus = {
 
 /** Startup errors that can be fixed only by changing the settings or the files they refer to. */
 const ofSettings = /^(KEK|CONFIG|ENCRYPTION|ACL_FILE|DATA_DIR_OF)_|_TLS_|^NODE_ID_CHANGED$/;
+/** Errors after which a machine needs another command before it can start. */
+const ofMachine = /^(MACHINE|MEMBER_FILE|ETCD_PROGRAM)_|^RECOVERY_UNFINISHED$/;
 
 type Options = Record<string, unknown>;
 type Run = (status: number) => void;
-
-function addServe<Node extends ServedNode>(program: Command, on: Invocation<Node>, end: Run): void {
-  const command = program
-    .command("serve")
-    .summary("start a node")
-    .description(
-      "Starts a node in the foreground. SIGTERM or Ctrl-C stops it cleanly. SIGHUP reloads " +
-        "certificates, KEKs and the log level.",
-    )
-    .argument("[file]", "configuration file, such as a redis.conf; the same as --config");
-  addServeFlags(command, serveExamples);
-  command.action(async (file: string | undefined, options: Options) => {
-    if (file !== undefined && options.config !== undefined)
-      command.error("error: give the configuration file either as an argument or with --config");
-    end(await runNode(on, { config: file, ...options }));
-  });
-}
-
-function addJoin<Node extends ServedNode>(cluster: Command, on: Invocation<Node>, end: Run): void {
-  addJoinToken(cluster, on.context);
-  const command = cluster
-    .command("join")
-    .summary("start a node that joins an existing cluster")
-    .description(
-      "Starts a node like `serve`, as a member of the group identified by the token. The node " +
-        "needs one of the cluster's KEKs. Use the same command for every later start.",
-    )
-    .argument("<token>", "from `cluster token`");
-  const example = "$ strongroom cluster join TOKEN --data-dir rooms --kek file:/etc/strongroom/kek";
-  addServeFlags(command, `\nExample:\n  ${example}`);
-  command.action(async (token: string, options: Options) => end(await runNode(on, options, token)));
-}
-
-function addServeFlags(command: Command, examples: string): void {
-  command
-    .optionsGroup(basicsHeading)
-    .helpOption("-h, --help", "show this text")
-    .option("--config <path>", "configuration file")
-    .option(
-      "--default-key-file",
-      "without --kek: use ~/.strongroom/kek, and create it for a new database",
-    );
-  addSettingFlags(command);
-  command.addHelpText("after", `\n${sourcesHelp}\n${examples}`);
-}
-
-/** @returns the exit status. */
-function runNode<Node extends ServedNode>(
-  on: Invocation<Node>,
-  options: Options,
-  token?: string,
-): Promise<number> {
-  const reread = () =>
-    token === undefined
-      ? settingsOf(on.context, options, on.redisFlags)
-      : joinSettingsOf(on.context, token, options, on.redisFlags);
-  const settings = reread();
-  checkOutsideProgram(on.context, settings["data-dir"]);
-  checkEnvironment(on.context.environment, settings.kek);
-  const useDefaultKeyFile = options.defaultKeyFile === true;
-  const request = { settings, reread, useDefaultKeyFile, version: on.version };
-  return serve(on.context, on.parts, request, on.stop, openLogger(settings["log-level"]));
-}
-
-const serveExamples = `
-Examples:
-  Try it out, with a key file in your home directory:
-  $ strongroom serve --default-key-file
-
-  With your own key file and a continuous backup:
-  $ strongroom keygen --out ~/strongroom.kek
-  $ strongroom serve --data-dir rooms --kek file:$HOME/strongroom.kek --backup s3://BUCKET/rooms
-
-  For other machines, with TLS, a password and a key in AWS KMS:
-  $ STRONGROOM_REQUIREPASS=… strongroom serve --kek aws:KEY_ARN --bind '*' --port 0 \\
-      --tls-port 6380 --tls-cert server.crt --tls-key server.key
-
-  With the configuration file of a Redis server:
-  $ strongroom serve redis.conf --kek file:$HOME/strongroom.kek --rename-command FLUSHALL ""
-
-  As one of the first three nodes of a cluster:
-  $ strongroom serve --config node.conf --etcd https://etcd.example:2379 --founders 3`;
 
 /** The commands in the order of the help text, by their heading. */
 const commandSections: Readonly<Record<string, readonly string[]>> = {
@@ -267,8 +187,12 @@ Examples:
   $ strongroom verify --data-dir copy --kek file:$HOME/strongroom.kek
   $ strongroom verify --data-dir rooms --scan alice@example.org "account number"`;
 
-/** All commands with their options and help texts. */
-export function build<Node extends ServedNode>(on: Invocation<Node>, end: Run): Command {
+/** All commands with their options and help texts. @param serves - See `startsNode`. */
+export function build<Node extends ServedNode>(
+  on: Invocation<Node>,
+  end: Run,
+  serves = false,
+): Command {
   const program = new Command("strongroom")
     .description("A Redis-compatible database that encrypts everything it stores.")
     .version(on.version)
@@ -280,7 +204,8 @@ export function build<Node extends ServedNode>(on: Invocation<Node>, end: Run): 
       writeErr: (text) => on.context.err(text.trimEnd()),
     })
     .exitOverride();
-  addServe(program, on, end);
+  const start: Start = async (...given) => end(await runNode(on, ...given));
+  addServe(program, start);
   addKeygen(program, on.context);
   addStatus(program, on.context);
   addConsole(program, on.context);
@@ -305,9 +230,12 @@ export function build<Node extends ServedNode>(on: Invocation<Node>, end: Run): 
   addQueues(program, on.context);
   addAccessKeys(program, on.context);
   const cluster = addCluster(program, on.context, report);
-  addJoin(cluster, on, end);
+  addInit(cluster, start);
+  addJoinToken(cluster, on.context);
+  addJoin(cluster, on.context, start);
   addRemoveGroup(cluster, on.context, on.parts);
-  addRecover(cluster, on);
+  if (serves) addRecoverLost(cluster, start);
+  else addRecover(cluster, on);
   addStoppedCommands(cluster, on.context, on.parts);
   addVersion(program, on.context, on.version);
   arrangeCommands(program);
@@ -332,12 +260,13 @@ export async function run<Node extends ServedNode>(
   on: Invocation<Node>,
 ): Promise<number> {
   let status = 0;
-  const serves = argv[0] === "serve" || (argv[0] === "cluster" && argv[1] === "join");
+  const serves = startsNode(argv);
   try {
     const { lines, rest } = serves ? takeRedisFlags(argv) : { lines: [], rest: argv };
-    const program = build({ ...on, redisFlags: lines }, (ended) => {
+    const end: Run = (ended) => {
       status = ended;
-    });
+    };
+    const program = build({ ...on, redisFlags: lines }, end, serves);
     const unknown = unknownCommand(program, argv[argv[0] === "help" ? 1 : 0] ?? "");
     if (unknown !== null) {
       for (const line of unknown) on.context.err(line);
@@ -350,7 +279,9 @@ export async function run<Node extends ServedNode>(
     if (error instanceof StrongroomError) {
       on.context.err(error.explain());
       // The Debian package's systemd unit does not restart the node after this status.
-      const isFinal = isService(on.context.environment) && ofSettings.test(error.code);
+      const isFinal =
+        isService(on.context.environment) &&
+        [ofSettings, ofMachine].some((one) => one.test(error.code));
       return isFinal && !error.retryable ? exitStatus.misconfigured : exitStatus.refused;
     }
     on.context.err(JSON.stringify({ crash: loggableFields(error) }));

@@ -9,6 +9,7 @@ import type { Job, JobOptions } from "../base/job.ts";
 import { withTimeout } from "../base/timeout.ts";
 import { firstGeneration } from "../control/document.ts";
 import type { Encryption } from "../control/guards.ts";
+import { addMemberFileJob } from "../key-management/member-files.ts";
 import type { NodeStatus } from "../replica/api/api.ts";
 import { type ClusterRole, type LeaderReach, noClusterRole } from "../replica/api/cluster-role.ts";
 import { isShortage } from "../replica/prepare/shared-space.ts";
@@ -27,6 +28,8 @@ import { Introductions } from "./introductions.ts";
 import { checkMs, KeyringPublisher } from "./keyring.ts";
 import { LeaderContact } from "./leader-contact.ts";
 import { Leadership } from "./leadership.ts";
+import { NodeMachines } from "./machines/machines.ts";
+import { requireNoSuccessor } from "./machines/successor.ts";
 import { isDeparture } from "./recovery/leave-log.ts";
 import { type GroupCalls, groupCallsOf, RemoteSide, slotCalls } from "./slots/group-calls.ts";
 import { SlotMigrations } from "./slots/slot-migrations.ts";
@@ -141,6 +144,13 @@ export class Membership implements ClusterRole {
     const { jobs, engine, node } = replica;
     const every = (isDue: () => boolean) => ({ everyMs: retryMs, backoff: retryMs, isDue });
     addEntryRepairJob(replica, log);
+    const machines = NodeMachines.of(replica);
+    if (machines !== null) {
+      addMemberFileJob(replica);
+      const remembering = { everyMs: retryMs, alarm: "member-file-failed" };
+      jobs.whileServing("machine-nodes", remembering, () => machines.rememberNodes());
+      jobs.whileServing("successor-check", { everyMs: 2000 }, () => requireNoSuccessor(replica));
+    }
     const checking: JobOptions = { everyMs: 2000, backoff: 5000, alarm: "etcd-refuses" };
     for (const [name, check] of Object.entries(node.cluster?.accessChecks ?? {}))
       jobs.whileServing(`${name}-access`, checking, check);

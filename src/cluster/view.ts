@@ -35,6 +35,7 @@ import { compareReplicas } from "./doctor/comparison.ts";
 import { directoryViewCall, examineNodes } from "./doctor/examination.ts";
 import { syncUsers, usersProblem } from "./group-users.ts";
 import { fenceGroup, requireCurrentHome } from "./homes.ts";
+import { NodeMachines } from "./machines/machines.ts";
 import type { Membership } from "./membership.ts";
 import { digestCall, type PeerService } from "./peer-service.ts";
 import { Recovery } from "./recovery/recovery.ts";
@@ -185,7 +186,13 @@ export class MemberView implements ClusterMembership {
     return (await this.root.nodes()).filter(({ nodeId }) => !running.has(nodeId));
   }
 
+  get machines(): NodeMachines | null {
+    return this.service && NodeMachines.of(this.service.replica);
+  }
+
   async remove(nodeId: string): Promise<void> {
+    const machine = await this.machines?.remove(nodeId);
+    if (machine !== undefined) return this.root.forget(machine.nodeId);
     const member = this.members.find((one) => one.alive && one.nodeId === nodeId);
     const isRunning = nodeId === this.self.nodeId || member !== undefined;
     // The operator is told to delete the data of a removed node.

@@ -6,6 +6,7 @@
  * after another of this node's KEKs has unwrapped the key. See docs/operations.
  * @module
  */
+
 import { StrongroomError } from "../base/errors.ts";
 import { wrapDek } from "../control/deks.ts";
 import { keksOfRewrap, newestKek } from "../control/events.ts";
@@ -17,6 +18,7 @@ import { type WrappedKey, wrappedKeysPerKeyMax } from "../formats/codec/wrapped-
 import type { Applied, RequestId } from "../replica/api/key-api.ts";
 import { requireBackupOpens, rewrapBackup } from "./backup-keys.ts";
 import { unwrapFailureOf } from "./kek-watch.ts";
+import { alignMemberFiles, requireMemberFilesOpen } from "./member-files.ts";
 import { requireAllRunning, requireKekAtMembers } from "./members.ts";
 import { purgeRemovedWrappedKeys } from "./removed-wrapped-keys.ts";
 import { doneBefore, type KeyRequests } from "./requests.ts";
@@ -117,7 +119,8 @@ export class Rewrapping {
   }
 
   /**
-   * Applies the change to the backup and to etcd. A retry also completes an interrupted purge.
+   * Applies the change to the backup, etcd and the member files. A retry also completes an
+   * interrupted purge.
    * @param gone - The id of the KEK whose old wrapped keys must be removed from the backup.
    */
   private async cleared<T extends Applied>(applied: T, gone: string | undefined): Promise<T> {
@@ -126,6 +129,7 @@ export class Rewrapping {
       await requests.exclusive(() => purgeRemovedWrappedKeys(requests.replica), rewrapMsMax);
     await requests.exclusive(() => rewrapBackup(requests.replica, gone), rewrapMsMax);
     await requests.replica.clusterRole.shareKeyring();
+    await alignMemberFiles(requests.replica);
     return applied;
   }
 
@@ -194,9 +198,11 @@ export class Rewrapping {
         );
       const kekIds = wrappedKeys.map(({ kekId }) => kekId);
       // A node that is down may have only this KEK, and its keyring file keeps the old wrapped key.
-      if (row.wrappedKeys.some(({ kekId }) => !kekIds.includes(kekId)))
-        await requireAllRunning(requests.replica);
+      const removes = row.wrappedKeys.some(({ kekId }) => !kekIds.includes(kekId));
+      if (removes) await requireAllRunning(requests.replica);
       await requireKekAtMembers(requests.replica, kekIds);
+      if (removes && row.purpose === "index")
+        await requireMemberFilesOpen(requests.replica, kekIds);
       changes.push({
         row,
         wrappedKeys,

@@ -5,6 +5,8 @@
  * entries, so both commands can safely be rerun. See docs/operations/attach-detach.md.
  * @module
  */
+
+import { BackupWriter } from "../backup/write/writer.ts";
 import { assert } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
 import { allSlots } from "../base/slots.ts";
@@ -13,6 +15,7 @@ import { removeFolder } from "../cluster/snapshot/send.ts";
 import { firstGeneration, newHistoryId } from "../control/document.ts";
 import { readKeyringFile } from "../control/keeper.ts";
 import type { Position } from "../control/positions.ts";
+import { listedErasures } from "../key-management/erasure/backups.ts";
 import { keyringGroup } from "../replica/api/data-directory.ts";
 import type { NodeSystem } from "../replica/node-context.ts";
 import type { Replica } from "../replica/replica.ts";
@@ -20,6 +23,8 @@ import { createSegmentLog } from "../storage/log/segments/create.ts";
 import { manifestName } from "../storage/log/segments/format.ts";
 import { hasOwnLog, isMember } from "./directory-kind.ts";
 import { tidySnapshots } from "./open-member.ts";
+
+const tickMs = 50;
 
 /** A locked data directory. Each call closes the group that the previous call opened. */
 export interface StoppedNode {
@@ -29,7 +34,7 @@ export interface StoppedNode {
   /** Opens the group with the state of its store. */
   withStore(): Promise<Replica>;
   /** Opens the group like a single node, which replays the log and registers. */
-  withLog(): Promise<Replica>;
+  withLog(checksBackup?: boolean): Promise<Replica>;
 }
 
 /** Removes the files that an interrupted conversion has left in `log/`. */
@@ -45,8 +50,11 @@ function tidyLog({ disk, options: { dataDir } }: NodeSystem): void {
  * Flushes all entries to the store, then writes the generation and a new history id to the keyring
  * file.
  */
-async function flushAs({ flusher, store, log, node }: Replica, generation: number): Promise<void> {
+async function flushAs(replica: Replica, generation: number): Promise<void> {
+  const { flusher, store, log, node } = replica;
   await flusher.flush();
+  // A serving replica writes to the log's folder and to the keyring file when it stops.
+  if (replica.state.isServing) await replica.stop();
   assert(store.durable.appliedIndex === log.last, "the store is missing a log entry");
   const historyId = generation === 0 ? "" : newHistoryId(node.random);
   const { keeper } = node;
@@ -54,17 +62,33 @@ async function flushAs({ flusher, store, log, node }: Replica, generation: numbe
   await keeper.write({ ...keeper.document, generation, historyId, ...cleared });
 }
 
+/** Uploads the entries that are about to be deleted, as a clean stop does. */
+async function completeBackup(replica: Replica): Promise<void> {
+  const { destination } = replica.node;
+  assert(destination !== null);
+  replica.role.serve();
+  const backup = new BackupWriter(replica, destination, () => listedErasures(replica));
+  replica.attachBackup(backup);
+  const timer = setInterval(() => {
+    backup.tick();
+    replica.jobs.tick();
+  }, tickMs);
+  await backup.stop().finally(() => clearInterval(timer));
+}
+
 /**
  * Converts a single node into a cluster member. Does nothing if it already is one.
+ * @param continuesBackup - Completes the backup first, which would otherwise have a gap.
  * @returns the position at which `cluster recover` continues.
  * @throws the error of an entry that cannot be applied; STORE_DISK_FULL.
  */
-export async function attach(stopped: StoppedNode): Promise<Position> {
+export async function attach(stopped: StoppedNode, continuesBackup = false): Promise<Position> {
   const { disk, options } = stopped.system;
   const { dataDir } = options;
   const found = readKeyringFile(disk, dataDir);
   if (found === null || !isMember(disk, dataDir, found.document)) {
-    const replica = await stopped.withLog();
+    const replica = await stopped.withLog(continuesBackup);
+    if (continuesBackup) await completeBackup(replica);
     await flushAs(replica, firstGeneration);
     await replica.log.close();
     disk.unlink(`${keyringGroup(dataDir).log}/${manifestName}`);

@@ -6,9 +6,11 @@
  */
 
 import { requireNoNewerBackup } from "../backup/write/recovery.ts";
+import { requireCurrentSoleVoter } from "../backup/write/start.ts";
 import { assert } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
 import { peerKeyIdOf, requirePeerKey } from "../cluster/document.ts";
+import { requireNoSuccessor } from "../cluster/machines/successor.ts";
 import { Membership } from "../cluster/membership.ts";
 import { PeerService, serviceCalls } from "../cluster/peer-service.ts";
 import { isDeparture } from "../cluster/recovery/leave-log.ts";
@@ -147,6 +149,7 @@ export class MemberOpening {
     await requireOwnId(node, log);
     await node.cluster?.root.enroll(log.self);
     await this.connect(replica, waiting);
+    await requireNoSuccessor(replica);
     let isShown = false;
     return waiting.entrance(copyFrom, () => {
       if (!isShown) this.onGroup(replica);
@@ -217,6 +220,7 @@ export class MemberOpening {
     service.waiting = null;
     await membership.join();
     if (membership.follows) confirmReplayed(node.keeper.document, control, encryption);
+    if (membership.leads) await requireCurrentSoleVoter(replica);
     await membership.meetGroups();
     view.joined(membership);
     return membership;

@@ -68,17 +68,20 @@ export function openNode(options: NodeOptions, deps: NodeDeps = {}): Promise<Str
 
 /**
  * Converts the directory of a stopped node: `attach` for a cluster, `detach` for a single node.
+ * `init` is like `attach`, but also completes the backup.
  * @returns the position of the data.
  * @throws the same errors as `attach` and `detach` of `convert.ts`, and any startup error.
  */
 export function convertDirectory(
-  how: "attach" | "detach",
+  how: "attach" | "init" | "detach",
   options: NodeOptions,
   deps: Omit<NodeDeps, "cluster"> = {},
 ): Promise<Position> {
   return withOpening(options, deps, async (opening, closers) => {
     requireData(deps.disk ?? new NodeDisk(), options.dataDir);
-    const position = await { attach, detach }[how](await opening.stopped(deps));
+    const stopped = await opening.stopped(deps);
+    const continuesBackup = how === "init" && stopped.system.destination !== null;
+    const position = await (how === "detach" ? detach(stopped) : attach(stopped, continuesBackup));
     await closeAll(closers);
     return position;
   });
@@ -300,11 +303,12 @@ class Opening {
         await this.restore(opened);
         return opened.group.replica;
       },
-      withLog: async () => {
+      withLog: async (checksBackup) => {
         const opened = await open();
         const { replica } = opened.group;
         replica.space.makeRoom();
         if (!(await this.replay(opened, false))) throw replica.state.haltedBy;
+        if (checksBackup) await requireOwnHead(replica);
         await this.complete(opened);
         return replica;
       },

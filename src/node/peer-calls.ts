@@ -7,17 +7,20 @@
 import { probeKeyringCall } from "../cluster/doctor/examination.ts";
 import { groupUserCalls } from "../cluster/group-users.ts";
 import { keyCalls } from "../cluster/key-forwarding.ts";
+import { lineageCall } from "../cluster/machines/successor.ts";
 import { registerWriterCall } from "../cluster/storage-registration.ts";
 import { leaveCall } from "../cluster/view.ts";
 import { rewriteCall } from "../key-management/erasure/node-steps.ts";
 import { erasureCalls } from "../key-management/erasure/operations.ts";
 import { gateCalls } from "../key-management/gate.ts";
+import { memberFileCalls } from "../key-management/member-files.ts";
 import { proofCall } from "../key-management/members.ts";
 import { KeyRequests } from "../key-management/requests.ts";
 import type { Replica } from "../replica/replica.ts";
 import { searchCalls } from "../replica/search/groups/calls.ts";
 import { changeUsersCall } from "../replica/shared/replicated-users.ts";
 import { statusCall } from "../replica/status.ts";
+import { enrollmentCall, probePortsCall } from "./enrollment.ts";
 
 const replicaCalls = [
   statusCall,
@@ -26,6 +29,10 @@ const replicaCalls = [
   leaveCall,
   probeKeyringCall,
   proofCall,
+  lineageCall,
+  enrollmentCall,
+  probePortsCall,
+  ...memberFileCalls,
   ...groupUserCalls,
   ...gateCalls,
   ...keyCalls,

@@ -61,7 +61,13 @@ const orders: Readonly<Record<string, readonly (readonly string[])[]>> = {
     [""],
   ],
   "src/storage": [["log", "store"]],
-  "src/storage/log/etcd": [["client"], ["format"], ["group"], ["leader", "directory"], [""]],
+  "src/storage/log/etcd": [
+    ["client"],
+    ["format"],
+    ["group"],
+    ["leader", "directory", "members"],
+    [""],
+  ],
   "src/storage/store/segments": [
     ["format", "index"],
     ["worker"],
@@ -187,6 +193,7 @@ const packageFolders: Readonly<Record<string, readonly string[]>> = {
   "@connectrpc/connect-node": ["servers/admin"],
   "@noble/hashes/legacy.js": ["platform/crypto"],
   "@orama/stemmers/*": ["state/search/text"],
+  "@peculiar/*": ["platform/crypto"],
   porter2: ["state/search/text"],
   "prom-client": ["servers/admin"],
   "@aws-sdk/client-kms": ["crypto/kek"],

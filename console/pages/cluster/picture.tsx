@@ -73,6 +73,23 @@ function Node({ member, group, done }: { member: Member; group: Group; done(): v
   );
 }
 
+function JoinCommand({ token }: { token: string }) {
+  if (token === "") return <p>Only an operator may see the token of this cluster.</p>;
+  const hasKey = token.startsWith("join2.");
+  const place = hasKey ? "--announce HOST" : "--data-dir DIRECTORY";
+  return (
+    <>
+      <p>
+        Run this on the new machine.{" "}
+        {hasKey
+          ? "The token contains a wrapped key, so protect it like a copy of the data."
+          : "The token is not confidential, because the node needs one of the cluster's KEKs."}
+      </p>
+      <Copyable label="the command" text={`strongroom cluster join ${token} ${place} --kek KEK`} />
+    </>
+  );
+}
+
 function JoinToken({ group, close }: { group: number; close(): void }) {
   const poll = usePoll(
     (options) => admin.getCluster({ runningOnly: true }, inGroup(group, options)),
@@ -81,18 +98,7 @@ function JoinToken({ group, close }: { group: number; close(): void }) {
   );
   return (
     <Dialog title={`Add a node to group ${group}`} onClose={close}>
-      <p>
-        Run this on the new machine. The token is not confidential, because the node needs one of
-        the cluster's KEKs to join.
-      </p>
-      <Loaded poll={poll}>
-        {({ joinToken }) => (
-          <Copyable
-            label="the command"
-            text={`strongroom cluster join ${joinToken} --data-dir DIRECTORY --kek KEK`}
-          />
-        )}
-      </Loaded>
+      <Loaded poll={poll}>{({ joinToken }) => <JoinCommand token={joinToken} />}</Loaded>
     </Dialog>
   );
 }

@@ -132,6 +132,22 @@ export async function requireOwnHead(replica: BackupReplica): Promise<boolean> {
   return answers;
 }
 
+/**
+ * For a node that has become the leader at startup. If its machine is the only voter, an old copy
+ * of that machine has a quorum by itself, so it is checked like a single node.
+ * @throws BACKUP_AHEAD, DESTINATION_*.
+ */
+export async function requireCurrentSoleVoter(replica: BackupReplica): Promise<void> {
+  const { node } = replica;
+  const file = node.cluster?.machine?.file;
+  if (file?.state !== "member" || file.voters.length > 1 || node.options.backupNewTimeline) return;
+  await check(node, async (objects, signal) => {
+    const reader = { objects, signal, primitives: node.primitives, keks: node.kekSet.keks };
+    const match = await matchTimeline(replica, reader, groupOf(node));
+    if (match.kind === "diverged" && match.reason.code === "BACKUP_AHEAD") throw match.reason;
+  });
+}
+
 /** For a cluster member, which may become the writer at any time. @throws DESTINATION_*. */
 export async function requireRequiredDestination(system: NodeSystem): Promise<void> {
   if (system.options.backupRequired === true)

@@ -303,7 +303,9 @@ export const peerErrors = {
     retryable: false,
     what: "the data directory belongs to a cluster member, whose log is in etcd",
     kept: "nothing was changed",
-    todo: "start with --etcd, or convert a copy of the directory with `strongroom cluster detach`",
+    todo:
+      "start with its --etcd or --etcd-dir, use `cluster join --replace` if that directory is " +
+      "lost, or convert a copy of the data with `strongroom cluster detach`",
   },
   DATA_DIR_INCOMPLETE: {
     retryable: false,

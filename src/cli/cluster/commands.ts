@@ -79,9 +79,10 @@ function addDepartures(cluster: Command, context: CliContext): void {
     .summary("permanently stop another node, or forget one that is not running")
     .description(
       "Removes another node from the cluster, as if `cluster leave` were run there. Delete its " +
-        "data afterwards, because it may be encrypted under keys that are retired later.",
+        "data afterwards, because it may be encrypted under keys that are retired later. In a " +
+        "cluster from `cluster init`, a machine that can vote leaves only by `join --replace`.",
     )
-    .argument("<node>", "id of the node, as in `cluster status`")
+    .argument("<node>", "id of the node, as in `cluster status`, or the address of a machine")
     .option("--request-id <id>", "retry a request whose response was lost")
     .addHelpText("after", "\nExample:\n  $ strongroom cluster remove node-62927a06e686fbbe")
     .action(async (node: string, options: Options) => {

@@ -50,7 +50,7 @@ function nodeLine({ nodeId, state, index }: RecoveryNode, logLast: number): stri
   return `  ${nodeId} is applying the log, and has reached entry ${index} of ${logLast}`;
 }
 
-function progressLines(progress: RecoveryProgress, count: number, from: string): string[] {
+export function progressLines(progress: RecoveryProgress, count: number, from: string): string[] {
   const { phase, leftMs, nodes, chosen, logLast } = progress;
   if (phase === "starting") {
     const failed = nodes.filter(({ state }) => state === "halted" || state === "unreachable");
@@ -137,6 +137,10 @@ export function addRecover(cluster: Command, deps: RecoverDeps): void {
       "Closes the log of the node's group, waits 33 seconds, compares the nodes' data, and " +
         "continues the log from the node with the newest data. It does nothing if the log is " +
         "intact, and is safe to repeat. With several groups, run it against one node in each.",
+    )
+    .option(
+      "--lost <nodes>",
+      "for a cluster from `cluster init` that has lost its majority; see --lost none --help",
     )
     .option(
       "--nodes <n>",

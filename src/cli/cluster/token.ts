@@ -46,8 +46,9 @@ export function addJoinToken(cluster: Command, context: CliContext): void {
   addGroupTarget(cluster.command("token"))
     .summary("print the token for `cluster join`")
     .description(
-      "Prints the etcd addresses and a group's id as a single token. The token is not " +
-        "confidential.",
+      "Prints the token for a new node. For a cluster from `cluster init`, it contains a " +
+        "wrapped key, so protect it like a copy of the data; `keys rotate peer` revokes it. With " +
+        "an external etcd, it is not confidential.",
     )
     .addHelpText("after", "\nExample:\n  $ strongroom cluster token --data-dir rooms")
     .action((options: Options) => inGroups(context, options, printToken));

@@ -9,8 +9,10 @@
  * docs/operations/keks.md.
  * @module
  */
+
 import { type Command, Option } from "commander";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { isMachineToken } from "../../cluster/machines/token.ts";
 import type { KeyInfo } from "../../replica/api/key-api.ts";
 import type { AdminClient, ClusterMember } from "../../servers/admin/client.ts";
 import { retryOutages } from "../admin/outage.ts";
@@ -209,7 +211,16 @@ interface Result {
 
 function render({ tokens, away, accessKeys }: Result): string[] {
   const lines = ["The leaked KEK opens none of the active peer, log and storage keys."];
-  if (tokens.length > 0)
+  if (tokens.some(({ token }) => isMachineToken(token)))
+    lines.push(
+      "",
+      "THE LOCKOUT IS NOT COMPLETE: the leaked KEK still opens etcd's certificate authority, with",
+      "which an attacker can drop writes. Until you replace it, only a firewall keeps them out.",
+      "Stop the followers and then the leader, run `cluster recover --lost` on the leader's",
+      "machine, and join the others again with the token that it prints.",
+      ...away.map((nodeId) => `  node ${nodeId} was not running`),
+    );
+  else if (tokens.length > 0)
     lines.push(
       "",
       "Start every empty node, and every node that was down, with `cluster join` and the new",

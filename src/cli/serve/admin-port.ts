@@ -146,7 +146,9 @@ function servicesOf(
     data: { redis, auditPage: auditLog?.page ?? null },
     queues,
     etcd: {
-      etcdEndpoints: [...settings.etcd],
+      get etcdEndpoints() {
+        return [...settings.etcd];
+      },
       directoryEndpoints: [...settings["directory-etcd"]],
       etcdRoot: settings["etcd-root"],
     },

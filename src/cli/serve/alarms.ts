@@ -46,6 +46,7 @@ export const alarmMessages: Readonly<Record<string, string>> = {
   "kek-renewal-failed": "the token for a KEK could not be renewed; the next start may fail",
   "kek-unhealthy": "a KEK health check failed",
   "kek-wraps-missing": "a configured KEK cannot open all data keys",
+  "member-file-failed": "the member file could not be updated; the node will retry",
   "keyring-not-published": "new nodes cannot join the cluster with the newest keys yet",
   "leadership-failed": "the node could not take over, and is leaving leadership to another node",
   "left-behind": "the node has fallen too far behind, and is copying the data from another node",

@@ -11,6 +11,18 @@ export const clusterSettings = {
     default: [],
     help: "join the cluster whose log is in this etcd: https://HOST:PORT of each member",
   },
+  "etcd-dir": {
+    kind: "text",
+    placeholder: "dir",
+    default: undefined,
+    help: "files of the etcd that `cluster init` or `join` runs; default: --data-dir plus -etcd",
+  },
+  "etcd-program": {
+    kind: "text",
+    placeholder: "path",
+    default: undefined,
+    help: "program for that etcd; default: the one that comes with Strongroom, or else from PATH",
+  },
   "sentinel-name": {
     kind: "list",
     placeholder: "name",
@@ -186,7 +198,7 @@ export const clusterSettings = {
   },
   announce: {
     kind: "text",
-    placeholder: "host:port",
+    placeholder: "host[:port]",
     default: undefined,
     help: "address at which clients and other nodes reach this node; default: --bind and --port",
   },

@@ -2,6 +2,8 @@
  * The addresses of a node in a cluster, from its settings.
  * @module
  */
+import { isIPv6 } from "node:net";
+import { resolve } from "node:path";
 import { parseBind, splitAddress } from "../../base/address.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Settings } from "./resolve.ts";
@@ -25,6 +27,11 @@ function join(host: string, port: number): string {
   return host.includes(":") && !host.startsWith("[") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
+function withPort(text: string | undefined, port: number): string | undefined {
+  const isHost = text !== undefined && (isIPv6(text) || /^([\w.-]+|\[.*\])$/.test(text));
+  return isHost ? join(text, port) : text;
+}
+
 function hostOf(name: string, text: string): string {
   const match = endpoint.exec(text);
   if (match === null) throw new StrongroomError("CONFIG_INVALID", `${name} must be HOST:PORT`);
@@ -33,9 +40,10 @@ function hostOf(name: string, text: string): string {
 
 /** @throws CONFIG_INVALID if other nodes would not know how to reach this node. */
 export function clusterAddresses(settings: Settings): ClusterAddresses {
-  const { bind, announce, "announce-peer": peer, "peer-port": peerPort } = settings;
+  const { bind, "announce-peer": peer, "peer-port": peerPort } = settings;
   const port = settings.port || settings["tls-port"];
   if (port === 0) throw new StrongroomError("CONFIG_INVALID", "a cluster needs port or tls-port");
+  const announce = withPort(settings.announce, port);
   const hosts = bind.map((address) => parseBind(address).host);
   const single = hosts.length === 1 && !wildcards.includes(hosts[0]);
   const own = single ? hosts[0] : null;
@@ -56,4 +64,9 @@ export function clusterAddresses(settings: Settings): ClusterAddresses {
     ...(ownTlsPort === 0 ? {} : { tlsPort: settings["announce-tls-port"] ?? ownTlsPort }),
     ...(ownSentinelPort === 0 ? {} : { sentinelPort }),
   };
+}
+
+/** The directory with the member file and etcd's files, for a cluster that runs its own etcd. */
+export function etcdDirOf(settings: Settings): string {
+  return resolve(settings["etcd-dir"] ?? `${resolve(settings["data-dir"])}-etcd`);
 }

@@ -27,6 +27,7 @@ export class ThreadBusySigner implements BusySigner {
   private readonly currentTls: () => EtcdServers["tls"];
   /** Started when this node first becomes the leader. */
   private worker: Worker | null = null;
+  private endpoints = "";
   private timer: NodeJS.Timeout | undefined;
 
   /** @param currentTls - Returns another object once the certificates have been renewed. */
@@ -42,6 +43,10 @@ export class ThreadBusySigner implements BusySigner {
 
   standFor(liveness: LeadingLiveness | null): void {
     const tls = this.currentTls();
+    // The list changes in place when a machine is replaced, and the thread has a copy.
+    const endpoints = this.data.servers.endpoints.join();
+    if (endpoints !== this.endpoints) this.close();
+    this.endpoints = endpoints;
     if (tls !== undefined && tls !== this.data.servers.tls) {
       this.close();
       this.data = { ...this.data, servers: { ...this.data.servers, tls } };

@@ -169,7 +169,9 @@ export class Recovery {
   }
 
   private leftMs(closure: string): number {
-    const { clock, options } = this.deps.present().node;
+    const { clock, options, cluster } = this.deps.present().node;
+    // The etcd that `cluster init` has just created cannot have had a leader.
+    if (cluster?.machine?.file.state === "init") return 0;
     if (closure !== this.closed.closure) this.closed = { closure, atMs: clock.monotonicMs() };
     const endMs = this.closed.atMs + (options.recoveryWaitMs ?? readWindowsMs);
     return Math.max(0, Math.ceil(endMs - clock.monotonicMs()));

@@ -17,6 +17,7 @@ import { TurnQueue } from "../../base/turn-queue.ts";
 import { migratedAt } from "../../control/document.ts";
 import { describePosition } from "../../control/positions.ts";
 import { askPositions } from "../../replica/api/ask-positions.ts";
+import { startsLog } from "../../replica/api/machine-api.ts";
 import type { ClusterParts } from "../../replica/api/peer-api.ts";
 import type { AdoptionOrder } from "../../replica/api/recovery-api.ts";
 import type { Replica } from "../../replica/replica.ts";
@@ -117,6 +118,7 @@ export class Waiting {
     this.log.wait(true);
     if (reason.message === this.reported) return;
     this.reported = reason.message;
+    if (reason.code === "LOG_LOST" && startsLog(this.parts.machine?.file)) return;
     if (reason.code === "LOG_LOST") replica.node.alarm("recovery-needed", reason);
     else if (reason.code === "NODE_NO_SENDER") replica.node.alarm("snapshot-waits", reason);
     else replica.node.alarm("history-forked", reason);

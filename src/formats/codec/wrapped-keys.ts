@@ -17,6 +17,8 @@ export type Purpose = (typeof purposes)[number];
 
 /** The purpose code for backup keys, which are not in the keyring. */
 export const backupPurposeNumber = 4;
+/** The purpose code for the secret in a member file. */
+export const authorityPurposeNumber = 6;
 const purposeNumbers: Readonly<Record<Purpose, number>> = { storage: 1, log: 2, index: 3, peer: 5 };
 
 export const wrappedKeysPerKeyMax = 16;

@@ -17,6 +17,7 @@ import type {
 } from "../../storage/log/cluster-log.ts";
 import type { NodeStatus } from "./api.ts";
 import type { Comparison, Examination } from "./doctor-api.ts";
+import type { LocalMachine, Machines } from "./machine-api.ts";
 import type { PeerKeys } from "./peer-network.ts";
 import type { Peers } from "./peers.ts";
 import type { PositionReport, RecoveryProgress, RecoveryRequest } from "./recovery-api.ts";
@@ -60,6 +61,8 @@ export interface ClusterView
 /** The cluster as the admin service sees it. */
 export interface ClusterMembership extends ClusterView {
   readonly peers: Peers;
+  /** Null with an external etcd. */
+  readonly machines: Machines | null;
   /** @param group - The node's group, by default this one. @throws PEER_UNREACHABLE. */
   statusOf(member: Member, group?: number): Promise<NodeStatus>;
   /** Runs `positionCall` on any node, including this one. @throws PEER_UNREACHABLE. */
@@ -83,7 +86,7 @@ export interface ClusterMembership extends ClusterView {
   /**
    * Deregisters a node of this group whose data is gone or will be deleted. If it is another node
    * that is still running, it is stopped first.
-   * @throws PEER_UNREACHABLE, CLUSTER_NODE_UNKNOWN, CLUSTER_LAST_NODE.
+   * @throws PEER_UNREACHABLE, CLUSTER_NODE_UNKNOWN, CLUSTER_LAST_NODE, MACHINE_IS_VOTER.
    */
   remove(nodeId: string): Promise<void>;
   /** The slots of a group. @throws CLUSTER_NONE if there is only one group. */
@@ -157,6 +160,8 @@ export interface ClusterParts {
   /** For each etcd, by the name of its setting, a function that throws what that etcd refuses. */
   readonly accessChecks?: Readonly<Record<string, () => Promise<void>>>;
   readonly root: ClusterRoot;
+  /** Absent with an external etcd. */
+  readonly machine?: LocalMachine | undefined;
   readonly peers: Peers;
   /** Absent if the cluster has only this group. */
   readonly groups?: ClusterGroups;

@@ -48,6 +48,7 @@ export const alarmEvents = [
   "kek-unhealthy",
   "kek-wraps-missing",
   "keyring-not-published",
+  "member-file-failed",
   "leadership-failed",
   "left-behind",
   "life-refused",

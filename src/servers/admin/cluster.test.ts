@@ -33,6 +33,7 @@ const cluster: ClusterMembership = {
   leads: false,
   isStalled: false,
   groups: null,
+  machines: null,
   changeUsers: async () => false,
   stepAside: async () => {},
   compareGroups: async () => [],

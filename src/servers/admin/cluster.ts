@@ -161,7 +161,7 @@ export async function stoppedMembers(cluster: ClusterMembership): Promise<Member
 /** @throws CLUSTER_NONE. */
 export async function describeCluster(
   backend: AdminBackend,
-  runningOnly: boolean,
+  { runningOnly, isOperator }: { runningOnly: boolean; isOperator: boolean },
   place: EtcdPlace = { etcdEndpoints: [], directoryEndpoints: [], etcdRoot: "" },
 ) {
   const cluster = clusterOf(backend);
@@ -174,7 +174,9 @@ export async function describeCluster(
   const peerKeyMin = String(active.peer);
   const { etcdRoot, etcdEndpoints: etcd, directoryEndpoints: directoryEtcd } = place;
   const token = joinToken({ clusterId, group, peerKeyMin, etcdRoot, etcd, directoryEtcd });
-  return { members: [...running, ...stopped], ...place, joinToken: token };
+  // The token of a cluster with its own etcd contains a wrapped key.
+  const secret = cluster.machines && (isOperator ? cluster.machines.token() : "");
+  return { members: [...running, ...stopped], ...place, joinToken: secret ?? token };
 }
 
 /** The home of this node's group, followed by the directory if that is another etcd. */

@@ -237,7 +237,9 @@ function reading({ backend, probe, etcd }: HandlerDeps): Reading {
       keyring: toMessage(KeyringSchema, keys.keyring()),
       groups: groupNumbers(backend),
     })),
-    getCluster: answering(({ runningOnly }) => describeCluster(backend, runningOnly, etcd)),
+    getCluster: answering(({ runningOnly }, context) =>
+      describeCluster(backend, { runningOnly, isOperator: isOperator(principalOf(context)) }, etcd),
+    ),
     examineGroup: answering(() => examineGroup(backend)),
     compareReplicas: answering(() => compareReplicas(backend)),
     getSlots: answering(async () => ({ groups: await slotGroups(backend) })),

@@ -3212,7 +3212,8 @@ export type GetClusterResponse = Message<"strongroom.admin.v1.GetClusterResponse
   etcdRoot: string;
 
   /**
-   * For `cluster join`, to add a node to this group. The token is not confidential.
+   * For `cluster join`, to add a node to this group. If the cluster runs its own etcd, the token
+   * contains a wrapped key, and is empty unless the caller is an operator.
    *
    * @generated from field: string join_token = 4;
    */

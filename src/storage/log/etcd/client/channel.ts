@@ -25,7 +25,7 @@ type GrpcConnect = (url: string, tls: GrpcTls) => GrpcConnection;
 
 export interface EtcdServers {
   readonly connect: GrpcConnect;
-  /** `http://HOST:PORT` or `https://HOST:PORT` of the members. */
+  /** `http://HOST:PORT` or `https://HOST:PORT` of the members. The list may change in place. */
   readonly endpoints: readonly string[];
   readonly tls?: GrpcTls;
   readonly login?: { readonly user: string; readonly password: string };

@@ -105,7 +105,9 @@ test("responses: member ids keep all 64 bits, and a name may be invalid UTF-8", 
   const alarm = new MessageWriter().wide(1, member).integer(2, 1);
   expect(decodeAlarms(listing(alarm))).toEqual([{ member, kind: 1 }]);
   const named = new MessageWriter().wide(1, member).data(2, Buffer.of(0x61, 0xff));
-  expect(decodeMembers(listing(named))).toEqual([{ id: member, name: "a\ufffd" }]);
+  expect(decodeMembers(listing(named))).toEqual([
+    { id: member, name: "a\ufffd", peerUrl: "", clientUrl: "", isLearner: false },
+  ]);
 });
 
 test("responses: a revision that is negative or above 2^53 is rejected, not rounded", () => {

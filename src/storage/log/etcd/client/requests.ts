@@ -14,6 +14,9 @@ export const method = {
   alarm: "/etcdserverpb.Maintenance/Alarm",
   status: "/etcdserverpb.Maintenance/Status",
   members: "/etcdserverpb.Cluster/MemberList",
+  addMember: "/etcdserverpb.Cluster/MemberAdd",
+  promoteMember: "/etcdserverpb.Cluster/MemberPromote",
+  removeMember: "/etcdserverpb.Cluster/MemberRemove",
   defragment: "/etcdserverpb.Maintenance/Defragment",
 } as const;
 

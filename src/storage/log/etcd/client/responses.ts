@@ -52,9 +52,14 @@ interface EtcdMember {
   id: bigint;
   /** Empty for a member that has been added but has not started yet. */
   name: string;
+  peerUrl: string;
+  clientUrl: string;
+  isLearner: boolean;
 }
 
 export interface StatusResult {
+  /** The last Raft entry that the member has applied. */
+  appliedIndex: number;
   /** Ids of the etcd cluster and of the responding member. */
   cluster: bigint;
   member: bigint;
@@ -166,6 +171,7 @@ export function decodeStatus(response: Buffer): StatusResult {
   return {
     cluster: status.header?.clusterId ?? 0n,
     member: status.header?.memberId ?? 0n,
+    appliedIndex: exact(status.raftAppliedIndex),
     fileBytes: exact(status.dbSize),
     usedBytes: exact(status.dbSizeInUse),
     quotaBytes: exact(status.dbSizeQuota),
@@ -179,5 +185,11 @@ export function decodeAlarms(response: Buffer): EtcdAlarm[] {
 
 export function decodeMembers(response: Buffer): EtcdMember[] {
   const { members } = decode(etcd.MemberListResponseSchema, response);
-  return members.map(({ id, name }) => ({ id, name: bufferOf(name).toString() }));
+  return members.map(({ id, name, peerUrls, clientUrls, isLearner }) => ({
+    id,
+    name: bufferOf(name).toString(),
+    peerUrl: bufferOf(peerUrls[0]).toString(),
+    clientUrl: bufferOf(clientUrls[0]).toString(),
+    isLearner,
+  }));
 }

@@ -1,0 +1,128 @@
+/**
+ * Error codes for a cluster that runs its own etcd.
+ * @module
+ */
+import type { ErrorRow } from "./row.ts";
+
+const unchanged = "nothing was changed";
+const rejoin =
+  "run `strongroom cluster join TOKEN --replace ADDRESS` with this machine's old address";
+
+export const machineErrors = {
+  ETCD_PROGRAM_MISSING: {
+    retryable: false,
+    what: "no suitable etcd program was found",
+    kept: unchanged,
+    todo:
+      "in a clone, install Go and run `sh scripts/etcd.sh`; otherwise, pass the path of etcd 3.6 " +
+      "with --etcd-program",
+  },
+  INIT_REFUSED: {
+    retryable: false,
+    what: "this data directory cannot start a new cluster",
+    kept: unchanged,
+    todo: "use an empty directory, or that of a stopped, encrypted single node",
+  },
+  JOIN_NO_CONTACT: {
+    retryable: true,
+    what: "none of the nodes in the token has admitted this machine",
+    kept: unchanged,
+    todo:
+      "check that they are running and that their peer ports are open, and get a current token " +
+      "with `strongroom cluster token`, because `keys rotate peer` revokes the earlier ones",
+  },
+  JOIN_MISMATCH: {
+    retryable: false,
+    what: "this machine's settings or files do not match the cluster",
+    kept: unchanged,
+    todo: "correct the difference, and repeat the command",
+  },
+  JOIN_CLUSTER_FULL: {
+    retryable: false,
+    what: "the cluster already has three machines",
+    kept: "this machine was not added",
+    todo: "name the machine whose place this one takes with --replace",
+  },
+  MACHINE_UNSUPPORTED: {
+    retryable: false,
+    what: "this machine cannot pass private keys to etcd without writing them to a disk",
+    kept: "no key was written",
+    todo: "use Linux with a writable tmpfs at /dev/shm, or an external etcd with --etcd",
+  },
+  MACHINE_PORT_BLOCKED: {
+    retryable: true,
+    what: "a port between two machines cannot be reached",
+    kept: unchanged,
+    todo: "check --announce, and open the port in both directions between all machines",
+  },
+  MACHINE_ADDRESS_FOREIGN: {
+    retryable: true,
+    what: "the announced address does not lead to this machine",
+    kept: "neither etcd nor the node was started",
+    todo:
+      "check --announce and the network; a machine that was cloned or has a new address must " +
+      "join again with `strongroom cluster join TOKEN --announce HOST --replace NODE`",
+  },
+  MACHINE_UNKNOWN: {
+    retryable: false,
+    what: "the cluster has no machine with this name",
+    kept: unchanged,
+    todo: "give the id of its node, or its address with the peer port",
+  },
+  MACHINE_IS_VOTER: {
+    retryable: false,
+    what: "the cluster needs this machine for its majority, so it can only be replaced",
+    kept: unchanged,
+    todo: "run `strongroom cluster join TOKEN --replace NODE` on a new machine",
+  },
+  MACHINE_REMOVED: {
+    retryable: false,
+    what: "this machine has been removed from its cluster",
+    kept: "the other machines have the data",
+    todo:
+      "delete its data and etcd directories, or add it again with `strongroom cluster join " +
+      "TOKEN`, and with --replace if the cluster has three machines",
+  },
+  MACHINE_SUPERSEDED: {
+    retryable: false,
+    what: "the cluster has been recovered without this machine",
+    kept: "its files are kept, but the cluster lacks any writes that it has accepted since",
+    todo:
+      "move its data directory aside, and run `strongroom cluster join` with a token from the " +
+      "recovered cluster",
+  },
+  MACHINE_MEMBER_LOST: {
+    retryable: false,
+    what: "this machine can no longer act as the etcd member that the others know",
+    kept: "its data directory is unchanged",
+    todo: `${rejoin}; if no majority is left, use \`strongroom cluster recover --lost\``,
+  },
+  MEMBER_FILE_INVALID: {
+    retryable: false,
+    what: "the member file is corrupted, or has been edited",
+    kept: "neither etcd nor the node was started",
+    todo: `move the etcd directory aside, and ${rejoin}`,
+  },
+  RECOVERY_NOT_LOST: {
+    retryable: false,
+    what: "another machine of the cluster may still be running",
+    kept: "no data was changed",
+    todo:
+      "if two machines work, use `cluster join --replace` instead; otherwise, stop all other " +
+      "machines, and name each of them in --lost",
+  },
+  RECOVERY_UNFINISHED: {
+    retryable: false,
+    what: "`cluster recover --lost` has not finished on this machine",
+    kept: "the node's data and etcd's original files are kept",
+    todo: "repeat that command",
+  },
+  RECOVERY_SALVAGE_FAILED: {
+    retryable: false,
+    what: "the files of this machine's etcd member could not be salvaged",
+    kept: "the original files are unchanged",
+    todo:
+      "correct the logged cause, and repeat the command; to continue without the writes " +
+      "that only etcd has, first move the folders named member-* out of the etcd directory",
+  },
+} as const satisfies Record<string, ErrorRow>;

@@ -1,0 +1,116 @@
+/**
+ * Finds and starts a machine's etcd. It gets its private key only as a descriptor, and none of the
+ * supervisor's environment, which may hold secrets or `ETCD_*` settings.
+ * @module
+ */
+import { spawnSync } from "node:child_process";
+import { closeSync, existsSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { createInterface } from "node:readline";
+import type { Readable } from "node:stream";
+import { StrongroomError } from "../../base/errors.ts";
+import { clientUrlOf, peerUrlOf } from "../../cluster/machines/addresses.ts";
+import type { Credentials } from "../../platform/crypto/x509.ts";
+import { memoryDescriptor } from "../../platform/disk/memory-descriptor.ts";
+import { memoryBytes } from "../../platform/process/memory.ts";
+import type { Supervisor } from "../../platform/process/supervisor.ts";
+import type { Host } from "./host.ts";
+import { tlsPaths } from "./link.ts";
+
+export type EtcdFlags = Readonly<Record<string, string | number | boolean>>;
+
+const mebibyte = 2 ** 20;
+
+/** @throws ETCD_PROGRAM_MISSING. */
+export function findEtcd({ settings, request }: Host): string {
+  const { STRONGROOM_PROGRAM_DIR: installed, PATH = "" } = request.environment;
+  const folders = [
+    installed ? join(installed, "lib") : resolve(process.argv[1], "../../../.etcd"),
+    ...PATH.split(":").filter((folder) => folder.startsWith("/")),
+  ];
+  const found = settings["etcd-program"] ?? folders.map((one) => `${one}/etcd`).find(existsSync);
+  if (found === undefined) throw new StrongroomError("ETCD_PROGRAM_MISSING");
+  const program = resolve(found);
+  const { stdout } = spawnSync(program, ["--version"], { env: {}, encoding: "utf8" });
+  const version = /^etcd Version: (\S+)/.exec(stdout ?? "")?.[1];
+  if (version?.startsWith("3.6.")) return program;
+  const problem = version === undefined ? "does not run" : `has version ${version}`;
+  throw new StrongroomError("ETCD_PROGRAM_MISSING", `${program} ${problem}`);
+}
+
+/** Calls `start` with the descriptors that a child must get as numbers 3 and 4. */
+export function withTlsFiles<T>(host: Host, tls: Credentials, start: (files: number[]) => T): T {
+  const files: number[] = [];
+  try {
+    for (const text of [tls.ca, tls.cert + tls.key])
+      files.push(memoryDescriptor(text, host.context.random));
+    return start(files);
+  } finally {
+    for (const descriptor of files) closeSync(descriptor);
+  }
+}
+
+/** etcd's name for a member, which cannot contain a colon in `--initial-cluster`. */
+const nameOf = (address: string): string => address.replace(/[^\w.]+/g, "-");
+
+export const initialCluster = (addresses: readonly string[]): string =>
+  addresses.map((address) => `${nameOf(address)}=${peerUrlOf(address)}`).join();
+
+/** The arguments for a member that already has its files, unless `overrides` says otherwise. */
+export function etcdArguments(host: Host, overrides: EtcdFlags): string[] {
+  const { file, own, settings, context } = host;
+  const listenHost = own.listenHost?.replace(/.*:.*/, "[$&]") ?? "0.0.0.0";
+  const listen = `${listenHost}:${settings["peer-port"]}`;
+  const tls = ["", "peer-"].flatMap((prefix) => [
+    [`${prefix}trusted-ca-file`, tlsPaths.ca],
+    [`${prefix}cert-file`, tlsPaths.own],
+    [`${prefix}key-file`, tlsPaths.own],
+    [`${prefix}client-cert-auth`, true],
+  ]);
+  // etcd keeps this many entries in memory, each of up to 1 MiB.
+  const entries = Math.min(5000, Math.ceil(memoryBytes(context.disk) / 8 / mebibyte));
+  const flags = {
+    name: nameOf(file.address),
+    "data-dir": `${host.etcdDir}/${file.folder}`,
+    "listen-client-urls": clientUrlOf(listen),
+    "listen-peer-urls": peerUrlOf(listen),
+    "advertise-client-urls": clientUrlOf(file.address),
+    "initial-advertise-peer-urls": peerUrlOf(file.address),
+    "initial-cluster": initialCluster([file.address]),
+    "initial-cluster-state": "existing",
+    "initial-cluster-token": file.etcdId,
+    ...Object.fromEntries(tls),
+    // A machine may connect from another address than the one that it announces.
+    "peer-skip-client-san-verification": true,
+    "tls-min-version": "TLS1.3",
+    "enable-grpc-gateway": false,
+    "max-learners": 2,
+    "quota-backend-bytes": 8 * 2 ** 30,
+    "compaction-batch-limit": 100,
+    "snapshot-count": entries,
+    "snapshot-catchup-entries": entries,
+    "log-level": host.logger.isLevelEnabled("debug") ? "info" : "error",
+    ...overrides,
+  };
+  return Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
+}
+
+/**
+ * Runs etcd once, and copies its output to the log.
+ * @returns its exit status, and whether it has found entries missing that it had acknowledged.
+ */
+export async function runEtcd(host: Host, processes: Supervisor, tls: Credentials, argv: string[]) {
+  const environment = { GOMEMLIMIT: String(Math.floor(memoryBytes(host.context.disk) / 4)) };
+  const { child, ended } = withTlsFiles(host, tls, (files) => {
+    const stdio = ["ignore", "ignore", "pipe", ...files] as const;
+    return processes.start("etcd", { argv, environment, stdio, isTied: true });
+  });
+  let isOutdated = false;
+  createInterface(child.stderr as Readable).on("line", (line) => {
+    isOutdated ||= /^panic: tocommit\(\d+\) is out of range/.test(line);
+    // etcd reports each listener that it closes as an error.
+    const level = processes.stopping || line.includes("Server closed") ? "debug" : "warn";
+    host.logger[level]({ etcd: line.replace(/,"stacktrace":.*/, "}") }, "a message from etcd");
+  });
+  return { status: await ended, isOutdated };
+}

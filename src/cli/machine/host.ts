@@ -1,0 +1,220 @@
+/**
+ * What the supervisor holds on its machine: the lock on the etcd directory, the member file with
+ * the authority's secret, and the peer port until the node takes it. Hazard: a machine that waits
+ * for a KEK or for etcd would look lost if none of its ports were open.
+ * @module
+ */
+import { isDeepStrictEqual } from "node:util";
+import type { Alarm } from "../../base/alarm.ts";
+import { assert } from "../../base/assert.ts";
+import { StrongroomError } from "../../base/errors.ts";
+import type { FileLock } from "../../base/ports.ts";
+import { abortable } from "../../base/timeout.ts";
+import { waitUntil } from "../../base/wait-until.ts";
+import { portOffsets } from "../../cluster/machines/addresses.ts";
+import {
+  memberFilePath,
+  readMemberFile,
+  verifyMemberFile,
+  writeMemberFile,
+} from "../../cluster/machines/member-file.ts";
+import { systemDeps } from "../../crypto/kek/deps.ts";
+import { waitForKek } from "../../crypto/kek/kek-retry.ts";
+import { type KekSet, openKeks } from "../../crypto/kek/kek-set.ts";
+import { openKek } from "../../crypto/kek/open.ts";
+import { removeTree } from "../../node/restore/new-directory.ts";
+import { HeldPort, probePort } from "../../platform/net/port-probe.ts";
+import { keepAliveScheduler, keepAliveTime } from "../../platform/process/scheduler.ts";
+import type { MemberFile } from "../../replica/api/machine-api.ts";
+import type { CliContext } from "../context.ts";
+import { type Logger, openLogger } from "../serve/logger.ts";
+import type { Settings } from "../settings/resolve.ts";
+import { keksOf } from "../verify/command.ts";
+import { type MachineRequest, type MachineSettings, machineSettings } from "./request.ts";
+
+const folderPrefix = "member-";
+const pollMs = 250;
+
+export class Host {
+  readonly context: CliContext;
+  readonly request: MachineRequest;
+  readonly etcdDir: string;
+  readonly own: MachineSettings;
+  readonly settings: Settings;
+  readonly logger: Logger;
+  /** Identifies the probes of this process's ports. */
+  readonly mark: string;
+  private readonly stopping = new AbortController();
+  /** Aborted with NODE_STOPPING. */
+  readonly signal = this.stopping.signal;
+  private opened: { file: MemberFile; secret: Buffer } | null = null;
+  private lock: FileLock | null = null;
+  private ports: HeldPort[] = [];
+  private timer: NodeJS.Timeout | undefined;
+  private said = "";
+
+  /** Changes nothing. @throws CONFIG_*, MEMBER_FILE_INVALID. */
+  constructor(context: CliContext, request: MachineRequest, etcdDir: string) {
+    this.context = context;
+    this.request = request;
+    this.etcdDir = etcdDir;
+    const saved = readMemberFile(context.disk, etcdDir)?.file.flags ?? {};
+    const { announce, peerPort, announcePeer } = saved;
+    this.own = machineSettings(context, request, { announce, peerPort, announcePeer });
+    this.settings = this.own.settings;
+    this.logger = openLogger(this.settings["log-level"]);
+    this.mark = context.random.public(16).toString("hex");
+  }
+
+  stop(): void {
+    this.stopping.abort(new StrongroomError("NODE_STOPPING"));
+  }
+
+  /** Shows progress, unless the text is the same as the last one. */
+  say(text: string): void {
+    if (text === this.said) return;
+    this.said = text;
+    if (this.request.command === "serve") this.logger.info(text);
+    else this.context.err(text);
+  }
+
+  /**
+   * Locks the etcd directory.
+   * @param evicts - Asks a running supervisor to stop. A file carries the request, because the two
+   *   processes may be in different containers.
+   * @throws DATA_DIR_IN_USE, NODE_STOPPING.
+   */
+  async claim(evicts = false): Promise<void> {
+    const { disk } = this.context;
+    const stopFile = `${this.etcdDir}/stop`;
+    disk.makeDirectory(this.etcdDir);
+    const policy = { pollMs, deadlineMs: evicts ? 60_000 : 0, signal: this.signal };
+    await waitUntil(keepAliveTime, policy, () => {
+      this.lock = disk.lock(`${this.etcdDir}/lock`);
+      if (this.lock !== null || !evicts) return true;
+      this.say("stopping the running node and its etcd member");
+      disk.replaceFile(stopFile, Buffer.alloc(0));
+      return false;
+    });
+    this.signal.throwIfAborted();
+    if (this.lock === null) throw new StrongroomError("DATA_DIR_IN_USE", this.etcdDir);
+    removeTree(disk, stopFile);
+    this.timer = setInterval(() => disk.status(stopFile) !== null && this.stop(), pollMs);
+  }
+
+  /** Occupies the ports of the node and of etcd. @throws SERVER_LISTEN_FAILED. */
+  async holdPorts(): Promise<void> {
+    for (const offset of Object.values(portOffsets)) {
+      const port = this.settings["peer-port"] + offset;
+      this.ports.push(await HeldPort.open(this.own.listenHost, port, this.mark));
+    }
+  }
+
+  /** The number of probes that each port has received, in the order of `portsOf`. */
+  get probes(): number[] {
+    return this.ports.map(({ marked }) => marked);
+  }
+
+  releasePorts(kind: "node" | "etcd"): void {
+    const [node, ...etcd] = this.ports;
+    for (const port of kind === "node" ? [node] : etcd) port.release();
+  }
+
+  /**
+   * A clone that started with its original's member would vote twice.
+   * @throws MACHINE_ADDRESS_FOREIGN.
+   */
+  async requireOwnAddress(): Promise<void> {
+    const { address } = this.own;
+    const failure = (await probePort(address, this.mark)) ?? "another machine responds";
+    if (this.probes[0] === 0)
+      throw new StrongroomError("MACHINE_ADDRESS_FOREIGN", `${address}: ${failure}`);
+  }
+
+  /** Opens the KEKs for `work`, and waits for a key service as a node does. @throws KEK_*. */
+  withKeks<T>(work: (set: KekSet) => Promise<T>): Promise<T> {
+    const { context, settings, request, signal } = this;
+    const specs = request.options.defaultKeyFile ? keksOf(context, settings) : settings.kek;
+    const alarm: Alarm = (event, _error, detail) => this.logger.error({ event }, detail);
+    const isKnown = context.disk.status(memberFilePath(this.etcdDir)) !== null;
+    const awaitsRevoked = isKnown && settings["lock-without-kek"] !== undefined;
+    const stopping = (): boolean => signal.aborted;
+    const attempt = async (): Promise<T> => {
+      if (specs.length === 0) throw new StrongroomError("KEK_NOT_CONFIGURED");
+      const deps = { ...systemDeps(), environment: { ...request.environment } };
+      const set = await openKeks(specs, (spec) => openKek(spec, deps));
+      return work(set).finally(() => set.close());
+    };
+    const waiting = { scheduler: keepAliveScheduler, alarm, stopping, awaitsRevoked };
+    return abortable(waitForKek(attempt, waiting), signal);
+  }
+
+  /** Reads and authenticates the member file, if any. @throws KEK_*, MEMBER_FILE_INVALID. */
+  async open(): Promise<MemberFile | null> {
+    const found = readMemberFile(this.context.disk, this.etcdDir);
+    if (found === null) return null;
+    this.use(found.file, await this.withKeks(({ keks }) => verifyMemberFile(found, keks)));
+    return found.file;
+  }
+
+  private use(file: MemberFile, secret: Buffer): void {
+    if (this.opened?.secret !== secret) this.opened?.secret.fill(0);
+    this.opened = { file, secret };
+  }
+
+  get file(): MemberFile {
+    assert(this.opened !== null);
+    return this.opened.file;
+  }
+
+  get secret(): Buffer {
+    assert(this.opened !== null);
+    return this.opened.secret;
+  }
+
+  /** Writes the file of a member that has no etcd files yet, and takes over the secret. */
+  create(
+    given: Pick<MemberFile, "state" | "etcdId" | "wrapped"> & Partial<MemberFile>,
+    secret: Buffer,
+  ): void {
+    const { address, flags } = this.own;
+    const folder = folderPrefix + this.context.random.public(4).toString("hex");
+    const blank = { alignedWith: "", clusterId: "", peerKeyMin: 0, memberId: "" };
+    const alone = { voters: [address], learners: [], nodes: {} };
+    this.save({ ...blank, ...alone, ...given, address, flags, folder }, secret);
+  }
+
+  update(change: Partial<MemberFile>): void {
+    const file = { ...this.file, ...change };
+    if (!isDeepStrictEqual(file, this.file)) this.save(file, this.secret);
+  }
+
+  private save(file: MemberFile, secret: Buffer): void {
+    assert(this.lock !== null);
+    writeMemberFile(this.context.disk, this.etcdDir, file, secret);
+    this.use(file, secret);
+  }
+
+  /** True if etcd has a write-ahead log in the folder. */
+  hasEtcdFiles(folder = this.file.folder): boolean {
+    const names = this.context.disk.list(`${this.etcdDir}/${folder}/member/wal`);
+    return names.some((name) => name.endsWith(".wal"));
+  }
+
+  /** The names of the folders with etcd's files, including those of former members. */
+  get folders(): string[] {
+    return this.context.disk.list(this.etcdDir).filter((name) => /^member-[0-9a-f]{8}/.test(name));
+  }
+
+  remove(name: string): void {
+    removeTree(this.context.disk, `${this.etcdDir}/${name}`);
+  }
+
+  close(): void {
+    clearInterval(this.timer);
+    for (const port of this.ports) port.release();
+    this.opened?.secret.fill(0);
+    this.lock?.remove();
+    this.lock = null;
+  }
+}

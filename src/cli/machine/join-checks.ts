@@ -1,0 +1,98 @@
+/**
+ * What must hold before a machine joins. Hazards: a machine without one of the KEKs, or with its
+ * own backup directory, works until it becomes the leader or the other KEK fails.
+ * @module
+ */
+import { createHash } from "node:crypto";
+import { timelinesOf } from "../../backup/read/listing.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { findMachine, requireOtherStore } from "../../cluster/machines/machines.ts";
+import type { KeyringFileDocument } from "../../control/document.ts";
+import type { Enrollment } from "../../node/enrollment.ts";
+import { within } from "../../platform/objects/objects.ts";
+import { openObjectStore } from "../../platform/objects/open.ts";
+import type { MachineStatus } from "../../replica/api/machine-api.ts";
+import { storedPasswords } from "../../servers/redis/config/options.ts";
+import { voterCount } from "../../storage/log/etcd/members/plan.ts";
+import { bucketOptionsOf } from "../settings/bucket.ts";
+import type { Settings } from "../settings/resolve.ts";
+import { clusterFull } from "./member.ts";
+
+export function mismatch(detail: string): never {
+  throw new StrongroomError("JOIN_MISMATCH", detail);
+}
+
+export function unknownMachine(
+  name: string,
+  machines: readonly Pick<MachineStatus, "address" | "nodeId">[],
+): never {
+  const names = machines.map(({ address, nodeId }) => `${address} ${nodeId}`.trim());
+  throw new StrongroomError(
+    "MACHINE_UNKNOWN",
+    `${name}; it has ${names.join(", ") || "no others"}`,
+  );
+}
+
+export function passwordDigestOf({ requirepass, file }: Settings): string | null {
+  if (requirepass) return createHash("sha256").update(requirepass).digest("hex");
+  return file.passwordDigest === storedPasswords ? null : file.passwordDigest || null;
+}
+
+interface Candidate {
+  readonly address: string;
+  /** The value of `--replace`. */
+  readonly replace: string | undefined;
+  readonly data: Pick<KeyringFileDocument, "nodeId" | "historyId"> | null;
+}
+
+/**
+ * @returns the machine that the candidate replaces, if any.
+ * @throws JOIN_MISMATCH, JOIN_CLUSTER_FULL, MACHINE_UNKNOWN, CLUSTER_LAST_NODE.
+ */
+export function requirePlace(
+  { machines, historyId }: Pick<Enrollment, "machines" | "historyId">,
+  { address, replace, data }: Candidate,
+): MachineStatus | undefined {
+  const old =
+    replace === undefined
+      ? undefined
+      : (findMachine(machines, replace) ?? unknownMachine(replace, machines));
+  if (data !== null && data.historyId !== historyId)
+    mismatch("the data directory holds another database; use an empty one");
+  const kept = machines.filter((one) => one !== old);
+  if (kept.some((one) => one.address === address))
+    mismatch(`${address} is already a member; add --replace ${address}`);
+  const original = machines.find(({ nodeId }) => nodeId === data?.nodeId);
+  if (original !== undefined && (original !== old || original.isNodeUp))
+    mismatch(`the data directory is a copy of that of ${original.address}; use an empty one`);
+  if (kept.length >= voterCount)
+    throw clusterFull(kept.find(({ isVoter, isMemberUp }) => !isVoter && !isMemberUp)?.address);
+  const dead = kept.find(({ isVoter, isMemberUp }) => isVoter && !isMemberUp);
+  if (dead !== undefined) mismatch(`${dead.address} is not responding; start or replace it first`);
+  // A live voter stays until the new node has copied its data.
+  const isHandedOver = old?.isVoter && old.isMemberUp && old.hasStore;
+  if (old !== undefined && !isHandedOver && old !== original) requireOtherStore(machines, old);
+  return old;
+}
+
+/** @throws JOIN_MISMATCH, DESTINATION_*. */
+export async function requireSameBackup({ backup }: Pick<Enrollment, "backup">, own: Settings) {
+  if (backup === null && own.backup === undefined) return;
+  if (backup === null) mismatch("the cluster has no backup; set --backup on its machines first");
+  if (own.backup === undefined) mismatch(`the cluster has a backup; add --backup ${backup.url}`);
+  const objects = openObjectStore(own.backup, bucketOptionsOf(own));
+  try {
+    const found = await within({ url: objects.url, ms: 15_000 }, (signal) =>
+      timelinesOf({ objects, signal }, 0),
+    );
+    if (found.some(({ timeline }) => timeline === backup.timeline)) return;
+    if (backup.timeline !== "" || objects.url !== backup.url)
+      mismatch(`${objects.url} does not contain the cluster's backup; all machines must share it`);
+  } catch (error) {
+    // An outage of the bucket must not prevent the replacement of a machine.
+    const isOutage = isStrongroomError(error) && error.retryable && backup.url.includes("://");
+    if (!isOutage || objects.url !== backup.url) throw error;
+  } finally {
+    objects.close();
+  }
+}

@@ -1,0 +1,85 @@
+/**
+ * The supervisor of a machine. Each command prepares the member file, from which everything else
+ * follows, so it can be repeated after an interruption. See docs/operations/machines.md.
+ * @module
+ */
+import { isLoopback, isLoopbackEndpoint, parseBind } from "../../base/address.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { decodeToken } from "../../cluster/machines/token.ts";
+import { hasOwnLog } from "../../node/directory-kind.ts";
+import { pathError } from "../../platform/disk/path-errors.ts";
+import type { CliContext } from "../context.ts";
+import type { StopRequest } from "../serve/stop.ts";
+import { findEtcd, withTlsFiles } from "./etcd-process.ts";
+import { Host } from "./host.ts";
+import { beginInit, undoInit } from "./init.ts";
+import { beginJoin } from "./join.ts";
+import { recoverMachine } from "./recover.ts";
+import type { MachineRequest } from "./request.ts";
+import { MachineRun, retirementOf } from "./run.ts";
+
+interface MachineDeps {
+  readonly context: CliContext;
+  readonly stop: StopRequest;
+  readonly parts: { readonly onHangup?: (reload: () => void) => void };
+}
+
+async function prepare(host: Host, program: string): Promise<void> {
+  const { command, token } = host.request;
+  const decoded = token === undefined ? null : decodeToken(token);
+  withTlsFiles(host, { ca: "", cert: "", key: "" }, () => {});
+  if (command === "recover") return recoverMachine(host, program);
+  await host.claim();
+  await host.holdPorts();
+  await host.requireOwnAddress();
+  if (decoded !== null) await beginJoin(host, decoded);
+  else if ((await host.open()) === null && command === "init") await beginInit(host);
+}
+
+function requireStartable(host: Host): void {
+  const { file, settings, context, etcdDir } = host;
+  if (file.state !== "init" && hasOwnLog(context.disk, settings["data-dir"])) {
+    const advice = `if this machine has left its cluster for good, delete ${etcdDir}`;
+    throw new StrongroomError("CONFIG_INVALID", `the data is that of a single node; ${advice}`);
+  }
+  if (file.state === "salvage" || file.state === "renew")
+    throw new StrongroomError("RECOVERY_UNFINISHED");
+  const refusal = retirementOf(host);
+  if (refusal !== null) throw refusal;
+  const isLocal = settings.bind.every((one) => isLoopback(parseBind(one).host));
+  if (isLocal && !isLoopbackEndpoint(file.address))
+    host.logger.warn("only clients on this machine can connect; set bind to admit others");
+}
+
+/**
+ * Runs the machine until it is stopped.
+ * @returns the exit status. @throws the error that prevents or ends its work.
+ */
+export async function superviseMachine(
+  { context, stop, parts }: MachineDeps,
+  request: MachineRequest,
+  etcdDir: string,
+): Promise<number> {
+  const host = new Host(context, request, etcdDir);
+  void stop.requested.then(() => host.stop());
+  try {
+    const program = findEtcd(host);
+    await prepare(host, program);
+    requireStartable(host);
+    const run = new MachineRun(host, program);
+    parts.onHangup?.(() => run.node.running?.child.kill("SIGHUP"));
+    await run.run().catch((error) => {
+      undoInit(host);
+      throw error;
+    });
+    // A failure status would make a service manager undo the stop that a recovery has asked for.
+    return run.node.status && stop.reason !== null ? 1 : 0;
+  } catch (error) {
+    if (isStrongroomError(error, "NODE_STOPPING")) return 0;
+    // The node has reported this. A service manager must restart it, so that it awaits the KEK.
+    if (isStrongroomError(error, "KEK_REVOKED")) return 1;
+    throw pathError(error, etcdDir);
+  } finally {
+    host.close();
+  }
+}

@@ -1,0 +1,155 @@
+/**
+ * A machine's place in etcd's member list: it joins, follows the list, and notices its removal.
+ * Hazard: only `cluster init` and a recovery may create an etcd, and a member that has lost its
+ * files must never start under its old id.
+ * @module
+ */
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { retry } from "../../base/retry.ts";
+import {
+  addressOf,
+  clientUrlOf,
+  endpointsOf,
+  peerUrlOf,
+} from "../../cluster/machines/addresses.ts";
+import type { Credentials } from "../../platform/crypto/x509.ts";
+import { GrpcConnection } from "../../platform/net/grpc.ts";
+import { keepAliveTime } from "../../platform/process/scheduler.ts";
+import { EtcdChannel, type EtcdServers } from "../../storage/log/etcd/client/channel.ts";
+import { transactWithRetries } from "../../storage/log/etcd/client/retry.ts";
+import { ClusterKeys } from "../../storage/log/etcd/format/keys.ts";
+import { MemberList } from "../../storage/log/etcd/members/member-list.ts";
+import type { JoinStep, ListedMember } from "../../storage/log/etcd/members/plan.ts";
+import { type EtcdFlags, initialCluster } from "./etcd-process.ts";
+import type { Host } from "./host.ts";
+
+const retryMs = 250;
+/** etcd needs a moment to start, and refuses changes for 5 s after a member has connected. */
+const quietMs = 6000;
+
+const progress: Partial<Record<JoinStep["kind"], string>> = {
+  add: "this machine has been added, and cannot vote yet",
+  "await-store": "copying the data, before the old machine is removed",
+};
+
+export function clusterFull(deadLearner: string | undefined): StrongroomError {
+  const advice = `one never finished joining, so run \`strongroom cluster remove ${deadLearner}\``;
+  return new StrongroomError("JOIN_CLUSTER_FULL", deadLearner === undefined ? "" : advice);
+}
+
+export class Member {
+  readonly servers: EtcdServers;
+  private readonly endpoints: string[] = [];
+  private readonly host: Host;
+  private readonly list: MemberList;
+  private readonly signal: AbortSignal;
+
+  constructor(host: Host, tls: Credentials, signal: AbortSignal) {
+    this.host = host;
+    this.signal = signal;
+    const connect = (url: string) => new GrpcConnection(url, tls);
+    this.servers = { connect, endpoints: this.endpoints, responseBytesMax: 1 << 20 };
+    this.list = new MemberList(this.servers, host.context);
+    this.useFile();
+  }
+
+  /** The learners come last. They may have been promoted since the file was written. */
+  private useFile(): void {
+    const { file } = this.host;
+    const all = [...endpointsOf(file), ...file.learners.map(clientUrlOf)];
+    this.endpoints.splice(0, Infinity, ...new Set(all));
+  }
+
+  /** Repeats `work` for as long as it fails temporarily, and says why if that takes long. */
+  persist<T>(work: () => Promise<T>): Promise<T> {
+    const { host, signal } = this;
+    let sayAtMs = quietMs;
+    const onRetry = (error: Error, { elapsedMs }: { elapsedMs: number }): void => {
+      if (elapsedMs < sayAtMs) return;
+      sayAtMs = elapsedMs + 5 * quietMs;
+      host.say(`waiting for a majority of ${host.file.voters.join(", ")}: ${error.message}`);
+    };
+    return retry(keepAliveTime, { backoff: retryMs, onRetry, signal }, work);
+  }
+
+  private find(members: readonly ListedMember[]): ListedMember | undefined {
+    const { memberId, address, replaces } = this.host.file;
+    if (memberId !== "") return members.find(({ id }) => id === memberId);
+    return members.find((one) => addressOf(one) === address && one.id !== replaces?.memberId);
+  }
+
+  /** Copies the member list to the file. @throws LOG_UNREACHABLE until this member is in it. */
+  async refresh(): Promise<void> {
+    const members = await this.list.read();
+    const own = this.find(members);
+    this.signal.throwIfAborted();
+    if (!own?.clientUrl) throw new StrongroomError("LOG_UNREACHABLE", "this member is not listed");
+    // The forced etcd of a recovery knows no other machine, and perhaps only a former address.
+    if (this.host.file.state === "salvage") return;
+    const voters = members.filter(({ isLearner }) => !isLearner).map(addressOf);
+    const learners = members.filter(({ isLearner }) => isLearner).map(addressOf);
+    this.host.update({ memberId: own.id, voters: voters.sort(), learners: learners.sort() });
+    this.useFile();
+  }
+
+  /** True if the other members confirm it. */
+  async isRemoved(): Promise<boolean> {
+    try {
+      return this.find(await this.list.read()) === undefined;
+    } catch (error) {
+      if (!isStrongroomError(error, "LOG_UNREACHABLE")) throw error;
+      return false;
+    }
+  }
+
+  /** Takes one step of the join. @throws JOIN_CLUSTER_FULL, LOG_UNREACHABLE. */
+  async advance(hasStore: boolean): Promise<JoinStep["kind"]> {
+    const { host } = this;
+    const { address, replaces, memberId } = host.file;
+    const joiner = { peerUrl: peerUrlOf(address), replaces: replaces?.memberId, hasStore };
+    const step = await this.list.advance({ ...joiner, wasAdded: memberId !== "" });
+    if (step.kind === "full") throw clusterFull(step.deadLearner && addressOf(step.deadLearner));
+    if (step.kind === "promote") host.say(`machine ${addressOf(step.member)} can now vote`);
+    if (step.kind === "remove") host.say(`machine ${addressOf(step.member)} has been removed`);
+    const text = progress[step.kind];
+    if (text !== undefined) host.say(text);
+    return step.kind;
+  }
+
+  /** Does what `cluster remove` does for the node of the replaced machine. */
+  async forgetReplaced(): Promise<void> {
+    const { file, settings } = this.host;
+    if (!file.replaces?.nodeId) return;
+    const key = new ClusterKeys(settings["etcd-root"]).group(0).node(file.replaces.nodeId);
+    const channel = new EtcdChannel(this.servers);
+    const deletion = { success: [{ kind: "delete", key } as const] };
+    await transactWithRetries(channel, keepAliveTime, deletion).finally(() => channel.close());
+    this.host.update({ replaces: { ...file.replaces, nodeId: "" } });
+  }
+
+  /** Prepares the next start of etcd. @throws MACHINE_MEMBER_LOST, JOIN_CLUSTER_FULL. */
+  async prepare(): Promise<EtcdFlags> {
+    const { host } = this;
+    const { state, memberId, folder, address } = host.file;
+    if (memberId === "" && state !== "join") {
+      // No node has used this etcd, and a first start that was interrupted leaves unusable files.
+      host.remove(folder);
+      return { "initial-cluster-state": "new" };
+    }
+    if (host.hasEtcdFiles()) return {};
+    const lost = new StrongroomError("MACHINE_MEMBER_LOST", `${address} has lost etcd's files`);
+    while (memberId === "") {
+      const members = await this.persist(() => this.list.read());
+      const own = this.find(members);
+      if (own?.clientUrl) break;
+      host.remove(folder);
+      if (own !== undefined) return { "initial-cluster": initialCluster(members.map(addressOf)) };
+      await this.persist(() => this.advance(false));
+    }
+    throw lost;
+  }
+
+  close(): void {
+    this.list.close();
+  }
+}

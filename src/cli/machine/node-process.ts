@@ -1,0 +1,97 @@
+/**
+ * Runs a machine's node, and decides whether its exit also stops etcd. Hazard: a node that crashes
+ * or cannot open its data must not cost the cluster a vote.
+ * @module
+ */
+import type { ChildProcess } from "node:child_process";
+import { StrongroomError } from "../../base/errors.ts";
+import type { Credentials } from "../../platform/crypto/x509.ts";
+import type { Supervisor } from "../../platform/process/supervisor.ts";
+import { startsLog } from "../../replica/api/machine-api.ts";
+import { withTlsFiles } from "./etcd-process.ts";
+import type { Host } from "./host.ts";
+import { Link, type NodeCalls, type SupervisorCalls } from "./link.ts";
+
+const endsMachine = /^(KEK_REVOKED|MACHINE_SUPERSEDED|BACKUP_AHEAD)$/;
+/** The operator who has just started the machine is waiting to hear of these. */
+const ofSettings = /^(KEK|CONFIG|ENCRYPTION|ACL_FILE|SERVER|JOIN|DATA_DIR_OF)_|_TLS_|_LISTEN_/;
+
+export class NodeProcess {
+  /** See `SupervisorCalls.ready`. It is reset at each restart. */
+  isReady = false;
+  /** Null while no node is listening for calls and signals. */
+  running: { readonly child: ChildProcess; readonly link: Link<NodeCalls> } | null = null;
+  /** The exit status of the last node, or null after a signal. */
+  status: number | null = 0;
+  private hasServed = false;
+  private readonly host: Host;
+  private readonly hasWaited: boolean;
+
+  /** @param hasWaited - See `NodeOrders`. */
+  constructor(host: Host, hasWaited: boolean) {
+    this.host = host;
+    this.hasWaited = hasWaited;
+  }
+
+  shareFile(): void {
+    this.running?.link.tell("changed", this.host.file);
+  }
+
+  /**
+   * Runs the node once.
+   * @returns true if it has stopped on purpose. @throws an error that stops the machine.
+   */
+  async run(processes: Supervisor, tls: Credentials): Promise<boolean> {
+    const { host } = this;
+    const program = [process.execPath, ...process.execArgv, process.argv[1]];
+    const argv = [...program, "serve", "--machine-node", "--data-dir", host.settings["data-dir"]];
+    const { environment } = host.request;
+    const { child, ended } = withTlsFiles(host, tls, (files) => {
+      const stdio = ["ignore", "inherit", "inherit", ...files, "ipc"] as const;
+      return processes.start("node", { argv, environment, stdio, isTied: true });
+    });
+    const failures: StrongroomError[] = [];
+    const link: Link<NodeCalls> = new Link(child, {
+      ...this.calls(() => ({ child, link })),
+      failed: ({ code, detail }) => void failures.push(new StrongroomError(code, detail)),
+    });
+    this.status = await ended;
+    this.running = null;
+    if (this.status === 0) return true;
+    this.isReady = false;
+    const error = failures.at(0);
+    if (error?.code === "MACHINE_SUPERSEDED") host.update({ state: "superseded" });
+    if (error !== undefined && this.isFinal(error)) throw error;
+    const facts = { status: this.status ?? child.signalCode, reason: error?.explain() };
+    if (!processes.stopping) host.logger.error(facts, "the node has ended; starting it again");
+    return false;
+  }
+
+  private calls(connect: () => NodeProcess["running"]): Omit<SupervisorCalls, "failed"> {
+    const { host, hasWaited } = this;
+    const { options, redisFlags } = host.request;
+    const { defaults, listenHost } = host.own;
+    return {
+      orders: () => {
+        this.running = connect();
+        const { file, secret } = host;
+        return { options, redisFlags, defaults, listenHost, file, secret, hasWaited };
+      },
+      update: (change) => {
+        host.update(change);
+        this.shareFile();
+      },
+      say: (text) => host.say(text),
+      ready: () => {
+        this.isReady = true;
+        this.hasServed = true;
+      },
+    };
+  }
+
+  private isFinal({ code, retryable }: StrongroomError): boolean {
+    if (endsMachine.test(code)) return true;
+    if (startsLog(this.host.file)) return code !== "LOG_UNREACHABLE";
+    return !this.hasServed && !retryable && ofSettings.test(code);
+  }
+}

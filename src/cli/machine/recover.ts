@@ -1,0 +1,121 @@
+/**
+ * `cluster recover --lost` continues the cluster on one survivor. It first moves the writes that
+ * only its etcd member has into the node's store, and then starts a new etcd with a new authority.
+ * Hazard: the lost machines would form a quorum of their own, so none of them may be running.
+ * See docs/operations/machines.md.
+ * @module
+ */
+import { spawnSync } from "node:child_process";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { portsOf } from "../../cluster/machines/addresses.ts";
+import { findMachine } from "../../cluster/machines/machines.ts";
+import type { KeyringFileDocument } from "../../control/document.ts";
+import { refuseOwnLog, requireData } from "../../node/directory-kind.ts";
+import { probePort } from "../../platform/net/port-probe.ts";
+import type { MemberFile } from "../../replica/api/machine-api.ts";
+import { confirmed } from "../admin/call.ts";
+import type { Host } from "./host.ts";
+import { inspectData, keksOfData, newAuthority } from "./init.ts";
+import { unknownMachine } from "./join-checks.ts";
+import { MachineRun, retirementOf } from "./run.ts";
+
+const warning =
+  "the lost machines must be wiped or stay off, because they would accept writes of their own; " +
+  "this machine may lack the last acknowledged writes, or have one that was never acknowledged";
+
+const othersIn = ({ voters, learners, address }: MemberFile): string[] =>
+  [...voters, ...learners].filter((one) => one !== address);
+
+/**
+ * @param address - This machine's, which differs from that in the file if it has moved.
+ * @throws MACHINE_UNKNOWN, RECOVERY_NOT_LOST.
+ */
+export async function requireLost(file: MemberFile, address: string, lost: string): Promise<void> {
+  const others = othersIn(file).map((one) => ({ address: one, nodeId: file.nodes[one] ?? "" }));
+  const names = lost === "none" ? [] : lost.split(",");
+  const named = names.map((name) => findMachine(others, name) ?? unknownMachine(name, others));
+  const omitted = others.find((one) => !named.includes(one));
+  if (omitted !== undefined)
+    throw new StrongroomError("RECOVERY_NOT_LOST", `--lost does not name ${omitted.address}`);
+  const ports = [file.address, ...othersIn(file)].filter((one) => one !== address).flatMap(portsOf);
+  const open = (await Promise.all(ports.map((port) => probePort(port)))).indexOf(null);
+  if (open >= 0) throw new StrongroomError("RECOVERY_NOT_LOST", `${ports[open]} responds`);
+}
+
+/** True if the same command has already created the new etcd. */
+const isRepeated = (file: MemberFile, lost: string): boolean =>
+  file.state === "renew" || (file.lost === lost && lost !== "none" && othersIn(file).length === 0);
+
+async function check(host: Host, program: string, lost: string): Promise<void> {
+  const file = await host.open();
+  if (file === null) {
+    const advice = "without it, run `cluster detach` and `cluster init` on the newest data";
+    throw new StrongroomError("CONFIG_INVALID", `${host.etcdDir} has no member file; ${advice}`);
+  }
+  if (file.state === "removed" || file.state === "superseded") throw retirementOf(host);
+  requireData(host.context.disk, host.settings["data-dir"]);
+  refuseOwnLog(host.context.disk, host.settings["data-dir"]);
+  const { stderr } = spawnSync(program, ["salvage"], { env: {}, encoding: "utf8" });
+  if (!stderr.includes("usage: etcd salvage"))
+    throw new StrongroomError("ETCD_PROGRAM_MISSING", `${program} lacks the command \`salvage\``);
+  if (!isRepeated(file, lost)) await requireLost(file, host.own.address, lost);
+  confirmed(host.request.options, warning);
+}
+
+/** Lets the node recover the log and stop, without admitting clients. */
+async function recoverLog(host: Host, program: string, hasWaited: boolean): Promise<void> {
+  const run = new MachineRun(host, program, hasWaited);
+  await run.run();
+  // A node that is stopped while it waits also exits with status 0, but has flushed nothing.
+  if (!run.node.isReady || run.node.status !== 0) throw new StrongroomError("RECOVERY_UNFINISHED");
+}
+
+/** @returns false if this machine has no voter's files. */
+async function salvage(host: Host, program: string): Promise<boolean> {
+  if (!host.hasEtcdFiles()) return false;
+  host.say("saving the writes that only this machine's etcd member has");
+  try {
+    await recoverLog(host, program, false);
+    return true;
+  } catch (error) {
+    // etcd cannot run a learner alone. It is tried anyway, because it may just have been promoted.
+    const isLearner = !host.file.voters.includes(host.file.address);
+    if (!isLearner || !isStrongroomError(error, "RECOVERY_SALVAGE_FAILED")) throw error;
+    host.say("this machine had no vote, so only the data of its node can be kept");
+    return false;
+  }
+}
+
+/** Leaves the member file open. @throws RECOVERY_*, CONFIRMATION_MISSING, and startup errors. */
+export async function recoverMachine(host: Host, program: string): Promise<void> {
+  const lost = String(host.request.options.lost);
+  await check(host, program, lost);
+  await host.claim(!isRepeated(host.file, lost));
+  await host.holdPorts();
+  await host.requireOwnAddress();
+  await host.open();
+  let hasWaited = false;
+  if (!isRepeated(host.file, lost)) {
+    const { file, own } = host;
+    const moved = (all: readonly string[]) =>
+      all.map((one) => (one === file.address ? own.address : one));
+    const place = { address: own.address, flags: own.flags };
+    host.update({
+      state: "salvage",
+      ...place,
+      voters: moved(file.voters),
+      learners: moved(file.learners),
+    });
+    hasWaited = await salvage(host, program);
+    const data = inspectData(host) as KeyringFileDocument;
+    const { secret, ...authority } = await host.withKeks(async ({ keks }) =>
+      newAuthority(host, await keksOfData(data, keks)),
+    );
+    host.create({ state: "renew", ...authority, clusterId: file.clusterId, lost }, secret);
+  }
+  if (host.file.state !== "renew") return;
+  host.say("starting a new etcd, with a new certificate authority");
+  await recoverLog(host, program, hasWaited);
+  host.update({ state: "member" });
+  host.say(`recovered; ${warning}`);
+}

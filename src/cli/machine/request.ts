@@ -1,0 +1,97 @@
+/**
+ * The command that has started a machine, and the settings that follow from it. Hazard: reading a
+ * secret removes it from the environment, but the node needs it at every restart, so the supervisor
+ * reads only from copies.
+ * @module
+ */
+import { isIP } from "node:net";
+import { networkInterfaces } from "node:os";
+import { isLoopback, splitAddress } from "../../base/address.ts";
+import { StrongroomError } from "../../base/errors.ts";
+import { portOffsets } from "../../cluster/machines/addresses.ts";
+import { checkLockable } from "../../key-management/kek-lock.ts";
+import { memoryBytes } from "../../platform/process/memory.ts";
+import type { Options } from "../admin/target.ts";
+import type { CliContext } from "../context.ts";
+import { isInside } from "../key-file.ts";
+import { checkMemory, checkSettings } from "../settings/check.ts";
+import { clusterAddresses, etcdDirOf } from "../settings/cluster.ts";
+import type { FileEntry } from "../settings/file.ts";
+import { settingsOf } from "../settings/read.ts";
+import type { Settings } from "../settings/resolve.ts";
+
+export interface MachineRequest {
+  readonly command: "serve" | "init" | "join" | "recover";
+  readonly options: Options;
+  readonly redisFlags: readonly FileEntry[] | undefined;
+  readonly token: string | undefined;
+  /** The environment with which the process was started. */
+  readonly environment: CliContext["environment"];
+}
+
+export interface MachineSettings {
+  readonly settings: Settings;
+  /** For `settingsOf`. */
+  readonly defaults: Options;
+  readonly address: string;
+  /** `MemberFile.flags`. */
+  readonly flags: Readonly<Record<string, string>>;
+  /** Where etcd and the peer port listen, whatever `bind` says. Null for all addresses. */
+  readonly listenHost: string | null;
+}
+
+const ofExternalEtcd = ["etcd-ca", "etcd-cert", "etcd-user", "founders", "cluster-id"] as const;
+
+function invalid(text: string): never {
+  throw new StrongroomError("CONFIG_INVALID", text);
+}
+
+/** Null for a name, which may resolve differently elsewhere, and for an address behind NAT. */
+function localHostOf(address: string): string | null {
+  const { host } = splitAddress(address);
+  if (isLoopback(host)) return isIP(host) === 0 ? "127.0.0.1" : host;
+  const own = Object.values(networkInterfaces()).flat();
+  return own.some((one) => one?.address === host) ? host : null;
+}
+
+function checkSupported(settings: Settings, address: string): void {
+  const external = settings.etcd.length > 0 ? "etcd" : ofExternalEtcd.find((one) => settings[one]);
+  if (external !== undefined) invalid(`${external} is only for an external etcd; remove it`);
+  if (settings.groups > 1 || settings.group > 0 || settings["directory-etcd"].length > 0)
+    invalid("several groups need an external etcd; see docs/operations/cluster.md");
+  if (settings["etcd-root"] !== "/strongroom") invalid("etcd-root is only for an external etcd");
+  if (settings.encryption !== "on") invalid("a cluster with its own etcd needs encryption on");
+  if (isInside(etcdDirOf(settings), settings["data-dir"]))
+    invalid("etcd-dir must be outside the data directory");
+  const { host, port } = splitAddress(address);
+  if (Math.max(port, settings["peer-port"]) + portOffsets.etcdPeers > 0xffff)
+    invalid("peer-port is too high, because etcd uses the ports above it");
+  // etcd and TLS compare addresses as text.
+  if (URL.parse(`https://${address}`)?.host !== address || ["0.0.0.0", "::"].includes(host))
+    invalid("announce must be one address of this machine, in its usual form, or a lowercase name");
+  const { kek: keks, "lock-without-kek": lockWithoutKekMs } = settings;
+  checkLockable({ encryption: "on", keks, lockWithoutKekMs });
+  checkSettings({ ...settings, etcd: [`https://${address}`] });
+}
+
+/** @param saved - `MemberFile.flags`. @throws CONFIG_*. */
+export function machineSettings(
+  context: CliContext,
+  { options, redisFlags, environment }: MachineRequest,
+  saved: Options,
+): MachineSettings {
+  const read = (defaults: Options): Settings =>
+    settingsOf({ ...context, environment: { ...environment } }, options, redisFlags, defaults);
+  const first = read(saved);
+  const { announce, "announce-peer": announcePeer, "peer-port": peerPort } = first;
+  if (announce === undefined)
+    invalid("pass --announce with the address at which the other machines reach this one");
+  const flags = { announce, peerPort: String(peerPort), ...(announcePeer && { announcePeer }) };
+  const { peerAddress: address, clientAddress } = clusterAddresses(first);
+  const host = localHostOf(clientAddress) ?? "127.0.0.1";
+  const defaults = { ...flags, bind: isLoopback(host) ? [host] : ["127.0.0.1", host] };
+  const settings = read(defaults);
+  checkSupported(settings, address);
+  checkMemory(settings, memoryBytes(context.disk));
+  return { settings, defaults, address, flags, listenHost: localHostOf(address) };
+}

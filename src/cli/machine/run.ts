@@ -1,0 +1,180 @@
+/**
+ * Runs a machine's etcd member and its node as siblings, and completes a join in the meantime. The
+ * node starts only once the member is part of a quorum. See docs/decisions/0330-own-etcd.md.
+ * @module
+ */
+import { splitAddress } from "../../base/address.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { exponentialBackoff } from "../../base/retry.ts";
+import { abortable } from "../../base/timeout.ts";
+import { type Credentials, issueCredentials } from "../../platform/crypto/x509.ts";
+import { keepAliveScheduler, keepAliveTime } from "../../platform/process/scheduler.ts";
+import { Supervisor } from "../../platform/process/supervisor.ts";
+import { startsLog } from "../../replica/api/machine-api.ts";
+import { closeEtcdLogs } from "../../storage/log/etcd/close.ts";
+import { voterCount } from "../../storage/log/etcd/members/plan.ts";
+import { type EtcdFlags, etcdArguments, runEtcd } from "./etcd-process.ts";
+import type { Host } from "./host.ts";
+import { Member } from "./member.ts";
+import { NodeProcess } from "./node-process.ts";
+
+const backoff = exponentialBackoff(100, 5000);
+/** The intervals between reads of the member list, while a command is waiting and afterwards. */
+const pausesMs = { busy: 200, idle: 1000 } as const;
+
+export class MachineRun {
+  readonly node: NodeProcess;
+  private readonly host: Host;
+  private readonly program: string;
+  private readonly tls: Credentials;
+  private readonly member: Member;
+  private readonly processes = new Supervisor();
+  private readonly ending = new AbortController();
+  private readonly signal: AbortSignal;
+  private readonly salvages: boolean;
+  private mustConclude: boolean;
+
+  /** @param hasWaited - See `NodeOrders`. */
+  constructor(host: Host, program: string, hasWaited = false) {
+    const { random } = host.context;
+    const { state, address } = host.file;
+    this.host = host;
+    this.program = program;
+    this.salvages = state === "salvage";
+    this.mustConclude = host.request.command !== "serve";
+    this.signal = AbortSignal.any([host.signal, this.ending.signal]);
+    // A forced etcd keeps its cluster id, so only another authority keeps the lost members out.
+    const secret = this.salvages ? random.secret(32, "authority") : Buffer.from(host.secret);
+    this.tls = issueCredentials(secret, splitAddress(address).host, random);
+    secret.fill(0);
+    this.member = new Member(host, this.tls, this.signal);
+    this.node = new NodeProcess(host, hasWaited);
+  }
+
+  /** Resolves after a requested stop. Both processes have ended by then, even if it throws. */
+  async run(): Promise<void> {
+    try {
+      await abortable(this.supervise(), this.signal);
+    } catch (error) {
+      if (!isStrongroomError(error, "NODE_STOPPING")) throw error;
+    } finally {
+      this.end();
+      this.member.close();
+      await this.processes.stop();
+    }
+  }
+
+  private end(reason: unknown = new StrongroomError("NODE_STOPPING")): void {
+    this.ending.abort(reason);
+  }
+
+  private keep(runOnce: () => Promise<void>): void {
+    this.processes.keep(backoff, runOnce).catch((error) => this.end(error));
+  }
+
+  private async supervise(): Promise<void> {
+    const { host, member, node, signal } = this;
+    this.keep(() => this.runMember());
+    await member.persist(() => member.refresh());
+    if (this.salvages) await member.persist(() => this.closeLog());
+    host.releasePorts("node");
+    this.keep(async () => {
+      if (await node.run(this.processes, this.tls)) this.end();
+    });
+    for (let reported = ""; ; ) {
+      await member
+        .persist(() => this.tick())
+        .catch((error) => {
+          // A full disk prevents updates of the member file, but the machine still works.
+          if (!isStrongroomError(error, "DATA_DIR_UNUSABLE")) throw error;
+          if (reported !== error.message) host.logger.error(error.explain());
+          reported = error.message;
+        });
+      await keepAliveScheduler.delay(this.mustConclude ? pausesMs.busy : pausesMs.idle, signal);
+    }
+  }
+
+  private async tick(): Promise<void> {
+    const { host, member, node } = this;
+    const step = host.file.state === "join" ? await member.advance(node.isReady) : "done";
+    await member.refresh();
+    node.shareFile();
+    if (startsLog(host.file) || (step !== "done" && step !== "await-third")) return;
+    await member.forgetReplaced();
+    if (step === "done" && host.file.state === "join") host.update({ state: "member" });
+    if (!node.isReady) return;
+    for (const name of host.folders) if (name !== host.file.folder) host.remove(name);
+    if (this.mustConclude) await this.conclude();
+  }
+
+  private async conclude(): Promise<void> {
+    const { context, request, file } = this.host;
+    const found = await this.node.running?.link.call("describe", null);
+    if (found === undefined) return;
+    this.mustConclude = false;
+    const { problem, token } = found;
+    context.out(`\nMachine ${file.address} is part of the cluster.`);
+    context.out(problem ? `No failover yet: ${problem}.` : "The cluster can lose any one machine.");
+    if (request.command !== "join" && file.voters.length < voterCount) {
+      context.out("Run this on two other machines, and protect the token like a copy of the data:");
+      context.out(`\n  strongroom cluster join ${token} --announce HOST\n`);
+    }
+    context.out("From now on, start this machine with `strongroom serve`.");
+    if (request.options.setupOnly === true) this.end();
+  }
+
+  private etcd(words: readonly string[]) {
+    this.signal.throwIfAborted();
+    return runEtcd(this.host, this.processes, this.tls, [this.program, ...words]);
+  }
+
+  /** Runs etcd once. @throws an error that stops the machine. */
+  private async runMember(): Promise<void> {
+    const { host, member } = this;
+    const flags = await (this.salvages ? this.salvage() : member.prepare());
+    host.releasePorts("etcd");
+    const { status, isOutdated } = await this.etcd(etcdArguments(host, flags));
+    if (this.processes.stopping) return;
+    if (this.salvages && status !== null)
+      throw new StrongroomError("RECOVERY_SALVAGE_FAILED", `etcd ended with status ${status}`);
+    if (isOutdated) host.update({ state: "outdated" });
+    if (status === 0 && (await member.isRemoved())) host.update({ state: "removed" });
+    const refusal = retirementOf(host);
+    if (refusal !== null) throw refusal;
+    host.logger.error({ status }, "etcd has ended; starting it again");
+  }
+
+  /**
+   * `--force-new-cluster` discards the entries above the commit index, so each start gets a copy of
+   * the newest files in which that index has been raised.
+   */
+  private async salvage(): Promise<EtcdFlags> {
+    const { host } = this;
+    const { folder } = host.file;
+    const copies = host.folders.filter((name) => name.startsWith(`${folder}-`));
+    const last = Math.max(0, ...copies.map((name) => Number(name.slice(folder.length + 1)) || 0));
+    const source = `${host.etcdDir}/${last === 0 ? folder : `${folder}-${last}`}`;
+    const target = `${host.etcdDir}/${folder}-${last + 1}`;
+    const { status } = await this.etcd(["salvage", source, target]);
+    if (status !== 0) throw new StrongroomError("RECOVERY_SALVAGE_FAILED", "no copy was made");
+    for (const name of copies) host.remove(name);
+    return { "data-dir": target, "force-new-cluster": true };
+  }
+
+  private closeLog(): Promise<unknown> {
+    const { context, settings } = this.host;
+    const place = { servers: this.member.servers, root: settings["etcd-root"], count: 1 };
+    const ports = { ...keepAliveTime, random: context.random };
+    return closeEtcdLogs({ ...ports, ...place, hasDirectory: false }, 0);
+  }
+}
+
+/** The reason why this member must never start again, or null if it may. */
+export function retirementOf({ file, own }: Host): StrongroomError | null {
+  const lost = (why: string) =>
+    new StrongroomError("MACHINE_MEMBER_LOST", `${file.address} ${why}`);
+  if (file.state === "removed") return new StrongroomError("MACHINE_REMOVED");
+  if (file.state === "superseded") return new StrongroomError("MACHINE_SUPERSEDED");
+  if (file.state === "outdated") return lost("was restored from an older copy");
+  return file.address === own.address ? null : lost(`now announces ${own.address}`);
+}

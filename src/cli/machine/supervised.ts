@@ -1,0 +1,171 @@
+/**
+ * The node's side of a machine: it takes its settings from the supervisor, and starts the log
+ * during `cluster init` and `cluster recover --lost`.
+ * @module
+ */
+
+import { assert } from "../../base/assert.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { endpointsOf } from "../../cluster/machines/addresses.ts";
+import { wrapSecret } from "../../cluster/machines/member-file.ts";
+import { systemDeps } from "../../crypto/kek/deps.ts";
+import { openKek } from "../../crypto/kek/open.ts";
+import { convertDirectory, type NodeDeps, type StrongroomNode } from "../../node/open.ts";
+import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
+import type { NodeOptions } from "../../replica/api/api.ts";
+import { keyringGroup } from "../../replica/api/data-directory.ts";
+import {
+  failoverProblem,
+  type LocalMachine,
+  type Machines,
+  type MemberFile,
+  startsLog,
+} from "../../replica/api/machine-api.ts";
+import { progressLines } from "../cluster/recover.ts";
+import type { CliContext } from "../context.ts";
+import type { StopRequest } from "../serve/stop.ts";
+import { settingsOf } from "../settings/read.ts";
+import type { Settings } from "../settings/resolve.ts";
+import { Link, type NodeOrders, type SupervisorCalls, tlsPaths } from "./link.ts";
+
+const pauseMs = 100;
+
+export class Supervised {
+  orders!: NodeOrders;
+  private file!: MemberFile;
+  /** Shared with every channel to etcd, and changed in place. */
+  private readonly endpoints: string[] = [];
+  private readonly context: CliContext;
+  private readonly stop: StopRequest;
+  private node: StrongroomNode | null = null;
+  private readonly link = new Link<SupervisorCalls>(process, {
+    changed: (file) => this.use(file),
+    describe: async () => {
+      const machines = this.node?.cluster?.machines as Machines;
+      return { problem: failoverProblem(await machines.list()), token: machines.token() };
+    },
+  });
+
+  constructor(context: CliContext, stop: StopRequest) {
+    this.context = context;
+    this.stop = stop;
+  }
+
+  /** Runs the node, and tells the supervisor which error has stopped it. */
+  async run(serve: () => Promise<number>): Promise<number> {
+    const report = ({ code, detail }: StrongroomError) =>
+      this.link.call("failed", { code, detail });
+    this.orders = await this.link.call("orders", null);
+    this.use(this.file ?? this.orders.file);
+    try {
+      const status = await serve();
+      if (this.stop.reason?.kind === "fatal") await report(this.stop.reason.error);
+      return status;
+    } catch (error) {
+      if (!isStrongroomError(error)) throw error;
+      await report(error);
+      return 1;
+    } finally {
+      this.orders.secret.fill(0);
+    }
+  }
+
+  private use(file: MemberFile): void {
+    this.file = file;
+    this.endpoints.splice(0, Infinity, ...endpointsOf(file));
+  }
+
+  /** @throws CONFIG_*. */
+  settings(): Settings {
+    const { options, redisFlags, defaults, file, hasWaited } = this.orders;
+    const given = settingsOf(this.context, options, redisFlags, defaults);
+    return {
+      ...given,
+      etcd: this.endpoints,
+      "etcd-ca": tlsPaths.ca,
+      "etcd-cert": tlsPaths.own,
+      "etcd-key": tlsPaths.own,
+      "announce-peer": file.address,
+      "cluster-id": file.clusterId || undefined,
+      "peer-key-min": Math.max(given["peer-key-min"], file.peerKeyMin),
+      founders: file.clusterId === "" ? 1 : undefined,
+      ...(hasWaited && { "recovery-wait-ms": 0 }),
+    };
+  }
+
+  /** Converts the directory of a single node during `cluster init`. @throws startup errors. */
+  async convert(options: NodeOptions, deps: NodeDeps): Promise<void> {
+    const { disk, environment } = this.context;
+    if (this.file.state !== "init" || disk.list(keyringGroup(options.dataDir).log).length === 0)
+      return;
+    // Opening a KEK removes its secrets from the environment, and the node needs them again.
+    const kekDeps = { ...systemDeps(), environment: { ...environment } };
+    await convertDirectory("init", options, { ...deps, openKek: (spec) => openKek(spec, kekDeps) });
+  }
+
+  /** `ClusterParts.machine`. */
+  local(members: LocalMachine["members"]): LocalMachine {
+    const current = (): MemberFile => this.file;
+    return {
+      members,
+      get file() {
+        return current();
+      },
+      update: (change) => this.link.call("update", change),
+      wrap: (kek) => wrapSecret(this.orders.secret, this.file.etcdId, kek),
+      fail: (error) => this.stop.request({ kind: "fatal", error }),
+    };
+  }
+
+  /**
+   * Call before clients are admitted. If it throws, the node has been closed.
+   * @throws RECOVERY_*; NODE_STOPPING, which is also how a step of a recovery ends.
+   */
+  async opened(node: StrongroomNode): Promise<void> {
+    this.node = node;
+    if (!startsLog(this.file)) return;
+    try {
+      if (node.status().state === "waiting") await this.startLog(node);
+      await node.joined;
+      if (this.file.state === "init")
+        return await this.link.call("update", {
+          state: "member",
+          clusterId: node.status().clusterId,
+        });
+      await node.checkpoint();
+      await this.ready();
+      this.stop.request({ kind: "shutdown" });
+      throw new StrongroomError("NODE_STOPPING");
+    } catch (error) {
+      await node.close();
+      throw error;
+    }
+  }
+
+  ready(): Promise<void> {
+    return this.link.call("ready", null);
+  }
+
+  private async startLog({ cluster }: StrongroomNode): Promise<void> {
+    assert(cluster !== null);
+    const { from = "", ignoreBackup } = this.orders.options;
+    const isInit = this.file.state === "init";
+    const request = {
+      id: this.context.random.public(16).toString("hex"),
+      nodes: 1,
+      from: String(from),
+      // The conversion has checked the backup by the rules for a single node.
+      ignoresBackup: isInit || ignoreBackup === true,
+    };
+    for (; this.stop.reason === null; await keepAliveScheduler.delay(pauseMs)) {
+      const progress = await cluster.recover(request);
+      const { phase, nodes, logLast } = progress;
+      if (phase === "done" || phase === "intact") return;
+      const detail = `${cluster.self.nodeId} has entry ${nodes[0]?.index} of ${logLast}`;
+      if (phase === "fork") throw new StrongroomError("RECOVERY_FORK", detail);
+      if (phase === "later-entries") throw new StrongroomError("RECOVERY_LATER_ENTRIES", detail);
+      if (!isInit) this.link.tell("say", `  ${progressLines(progress, 1, request.from)[0]}`);
+    }
+    throw new StrongroomError("NODE_STOPPING");
+  }
+}

@@ -1,0 +1,202 @@
+/**
+ * The commands that start a node, and accept all settings: `serve`, `cluster init`, `cluster join`
+ * and `cluster recover --lost`. If the cluster runs its own etcd, they start a supervisor instead.
+ * @module
+ */
+import { existsSync } from "node:fs";
+import { type Command, Option } from "commander";
+import { StrongroomError } from "../../base/errors.ts";
+import { memberFilePath } from "../../cluster/machines/member-file.ts";
+import { isMachineToken } from "../../cluster/machines/token.ts";
+import { type Options, readText } from "../admin/target.ts";
+import { joinSettingsOf } from "../cluster/token.ts";
+import type { CliContext } from "../context.ts";
+import { addSettingFlags, sourcesHelp } from "../flags.ts";
+import type { MachineRequest } from "../machine/request.ts";
+import type { Supervised } from "../machine/supervised.ts";
+import { etcdDirOf } from "../settings/cluster.ts";
+import { checkEnvironment } from "../settings/environment.ts";
+import type { FileEntry } from "../settings/file.ts";
+import { checkOutsideProgram } from "../settings/program-folder.ts";
+import { settingsOf } from "../settings/read.ts";
+import type { Settings } from "../settings/resolve.ts";
+import { basicsHeading } from "../settings/sections.ts";
+import { openLogger } from "./logger.ts";
+import { type ServedNode, type ServeParts, serve } from "./serve.ts";
+import type { StopRequest } from "./stop.ts";
+
+export interface StartParts<Node extends ServedNode> extends ServeParts<Node> {
+  /** Called before `openNode` if a supervisor has started this process. */
+  readonly onSupervised?: (supervised: Supervised) => void;
+}
+
+export interface StartDeps<Node extends ServedNode> {
+  readonly context: CliContext;
+  readonly parts: StartParts<Node>;
+  readonly stop: StopRequest;
+  readonly version: string;
+  /** The Redis flags that `run` has extracted from the command line. */
+  readonly redisFlags?: readonly FileEntry[];
+}
+
+/** Runs one of these commands until the node stops. */
+export type Start = (
+  command: MachineRequest["command"],
+  options: Options,
+  token?: string,
+) => Promise<void>;
+
+/** True if the arguments are those of one of these commands. */
+export function startsNode([command, subcommand, ...rest]: readonly string[]): boolean {
+  if (command !== "cluster") return command === "serve";
+  if (subcommand === "recover") return rest.some((word) => /^--lost(=|$)/.test(word));
+  return subcommand === "init" || subcommand === "join";
+}
+
+/** @returns the exit status. */
+export async function runNode<Node extends ServedNode>(
+  on: StartDeps<Node>,
+  ...[command, options, token]: Parameters<Start>
+): Promise<number> {
+  const { context, parts, stop, version, redisFlags } = on;
+  const run = (settings: Settings, reread: () => Settings, { defaultKeyFile }: Options) => {
+    const request = { settings, reread, useDefaultKeyFile: defaultKeyFile === true, version };
+    return serve(context, parts, request, stop, openLogger(settings["log-level"]));
+  };
+  if (options.machineNode === true && process.connected) {
+    const supervised = new (await import("../machine/supervised.ts")).Supervised(context, stop);
+    parts.onSupervised?.(supervised);
+    const reread = (): Settings => supervised.settings();
+    return supervised.run(() => run(reread(), reread, supervised.orders.options));
+  }
+  const isExternal = token !== undefined && !isMachineToken(token);
+  const reread = (): Settings =>
+    isExternal
+      ? joinSettingsOf(context, token, options, redisFlags)
+      : settingsOf(context, options, redisFlags);
+  const environment = { ...context.environment };
+  const settings = reread();
+  checkOutsideProgram(context, settings["data-dir"]);
+  checkEnvironment(context.environment, settings.kek);
+  if (isExternal && (options.replace ?? options.setupOnly) !== undefined)
+    throw new StrongroomError(
+      "CONFIG_INVALID",
+      "--replace, --setup-only: not for an external etcd",
+    );
+  const etcdDir = etcdDirOf(settings);
+  const isMachine = settings.etcd.length === 0 && existsSync(memberFilePath(etcdDir));
+  if (isExternal || (command === "serve" && !isMachine)) return run(settings, reread, options);
+  const { superviseMachine } = await import("../machine/main.ts");
+  return superviseMachine(on, { command, options, token, redisFlags, environment }, etcdDir);
+}
+
+function addServeFlags(command: Command, examples: string): void {
+  command
+    .optionsGroup(basicsHeading)
+    .helpOption("-h, --help", "show this text")
+    .option("--config <path>", "configuration file")
+    .option(
+      "--default-key-file",
+      "without --kek: use ~/.strongroom/kek, and create it for a new database",
+    );
+  addSettingFlags(command);
+  command.addHelpText("after", `\n${sourcesHelp}\n${examples}`);
+}
+
+function addSetupFlags(command: Command, ...examples: string[]): void {
+  command.option("--setup-only", "exit when done, so that a service manager can run `serve`");
+  const lines = examples.map((one) => `  $ strongroom cluster ${one}`);
+  addServeFlags(command, `\nExample${lines.length > 1 ? "s" : ""}:\n${lines.join("\n")}`);
+}
+
+const serveExamples = `
+Examples:
+  Try it out, with a key file in your home directory:
+  $ strongroom serve --default-key-file
+
+  With your own key file and a continuous backup:
+  $ strongroom keygen --out ~/strongroom.kek
+  $ strongroom serve --data-dir rooms --kek file:$HOME/strongroom.kek --backup s3://BUCKET/rooms
+
+  For other machines, with TLS, a password and a key in AWS KMS:
+  $ STRONGROOM_REQUIREPASS=… strongroom serve --kek aws:KEY_ARN --bind '*' --port 0 \\
+      --tls-port 6380 --tls-cert server.crt --tls-key server.key
+
+  With the configuration file of a Redis server:
+  $ strongroom serve redis.conf --kek file:$HOME/strongroom.kek --rename-command FLUSHALL ""
+
+  As one of the first three nodes of a cluster with an external etcd:
+  $ strongroom serve --config node.conf --etcd https://etcd.example:2379 --founders 3`;
+
+export function addServe(program: Command, start: Start): void {
+  const command = program
+    .command("serve")
+    .summary("start a node")
+    .description(
+      "Starts a node in the foreground. SIGTERM or Ctrl-C stops it cleanly. SIGHUP reloads " +
+        "certificates, KEKs and the log level.",
+    )
+    .argument("[file]", "configuration file, such as a redis.conf; the same as --config")
+    .addOption(new Option("--machine-node").hideHelp());
+  addServeFlags(command, serveExamples);
+  command.action(async (file: string | undefined, options: Options) => {
+    if (file !== undefined && options.config !== undefined)
+      command.error("error: give the configuration file either as an argument or with --config");
+    await start("serve", { config: file, ...options });
+  });
+}
+
+export function addInit(cluster: Command, start: Start): void {
+  const command = cluster
+    .command("init")
+    .summary("start the first machine of a new cluster")
+    .description(
+      "Starts a node like `serve`, together with its own etcd, and prints the token with which " +
+        "two other machines join. The data directory must be empty, or that of a stopped single " +
+        "node, whose data is kept. It is safe to repeat. Later starts need only `serve`.",
+    );
+  addSetupFlags(command, "init --announce 10.0.0.1 --kek file:/etc/strongroom/kek");
+  command.action((options: Options) => start("init", options));
+}
+
+export function addJoin(cluster: Command, context: CliContext, start: Start): void {
+  const command = cluster
+    .command("join")
+    .summary("start a node that joins an existing cluster")
+    .description(
+      "Starts a node like `serve`, as a member of the cluster that the token names. The node " +
+        "needs the cluster's KEKs. It is safe to repeat. Later starts need only `serve`, unless " +
+        "the cluster has an external etcd, in which case they need this command.",
+    )
+    .argument("[token]", "from `cluster init` or `cluster token`")
+    .option("--token-file <path>", "read the token from a file, to hide it from the process list")
+    .option("--replace <node>", "take the place of this machine: its node's id, or its address");
+  addSetupFlags(
+    command,
+    "join TOKEN --announce 10.0.0.2 --kek file:/etc/strongroom/kek",
+    "join --token-file token --announce 10.0.0.4 --replace 10.0.0.2",
+  );
+  command.action((token: string | undefined, options: Options) => {
+    if ((token === undefined) === (options.tokenFile === undefined))
+      command.error("error: give the token either as an argument or with --token-file");
+    const text = token ?? readText(context, String(options.tokenFile), "--token-file").trim();
+    return start("join", options, text);
+  });
+}
+
+/** Takes the place of the usual `cluster recover`, whose flags conflict with the settings. */
+export function addRecoverLost(cluster: Command, start: Start): void {
+  const command = cluster
+    .command("recover")
+    .description(
+      "Continues a cluster from `cluster init` on this machine, after the others were lost. " +
+        "It stops the running node, keeps all writes that this machine has, starts a new etcd, " +
+        "and prints a new token. Pass the same settings as to `serve`. It is safe to repeat.",
+    )
+    .option("--lost <nodes>", "the ids or addresses of all other machines, with commas, or none")
+    .option("--yes", "confirm that those machines are wiped or stay off")
+    .option("--from <node>", "this node's id: continue even if it cannot apply etcd's entries")
+    .option("--ignore-backup", "continue even if the backup has newer writes or cannot be read");
+  addSetupFlags(command, "recover --lost 10.0.0.2,10.0.0.3 --yes --config strongroom.conf");
+  command.action((options: Options) => start("recover", options));
+}

@@ -1,0 +1,132 @@
+/**
+ * The machines of the cluster as a node sees them. Hazard: etcd holds only the end of the log, so
+ * the last node with a complete store must never be removed.
+ * @module
+ */
+import { isDeepStrictEqual } from "node:util";
+import { assert } from "../../base/assert.ts";
+import type { KeyId } from "../../base/brand.ts";
+import { StrongroomError } from "../../base/errors.ts";
+import { retry } from "../../base/retry.ts";
+import { activeKey } from "../../control/document.ts";
+import { askPositions } from "../../replica/api/ask-positions.ts";
+import type { LocalMachine, MachineStatus, Machines } from "../../replica/api/machine-api.ts";
+import type { Replica } from "../../replica/replica.ts";
+import { type ClusterLog, liveOthers } from "../../storage/log/cluster-log.ts";
+import { addressOf, peerUrlOf } from "./addresses.ts";
+import { encodeToken } from "./token.ts";
+
+/** Longer than the lock of a change that has failed. */
+const removalRetries = { backoff: 500, deadlineMs: 25_000 };
+
+/** Finds a machine by its node's id, its address, or a host that it does not share. */
+export function findMachine<T extends Pick<MachineStatus, "address" | "nodeId">>(
+  machines: readonly T[],
+  name: string,
+): T | undefined {
+  const found = machines.filter(({ nodeId, address }) =>
+    [nodeId, address, address.replace(/:\d+$/, "")].includes(name),
+  );
+  return name !== "" && found.length === 1 ? found[0] : undefined;
+}
+
+/** @throws CLUSTER_LAST_NODE unless another machine has all data. */
+export function requireOtherStore(machines: readonly MachineStatus[], leaving: MachineStatus) {
+  if (!machines.some((one) => one !== leaving && one.hasStore))
+    throw new StrongroomError("CLUSTER_LAST_NODE", `machine ${leaving.address}`);
+}
+
+export class NodeMachines implements Machines {
+  readonly local: LocalMachine;
+  private readonly replica: Replica;
+  private readonly log: ClusterLog;
+
+  private constructor(replica: Replica, local: LocalMachine) {
+    assert(replica.cluster !== null);
+    this.replica = replica;
+    this.log = replica.cluster;
+    this.local = local;
+  }
+
+  /** Null unless the cluster runs its own etcd. */
+  static of(replica: Replica): NodeMachines | null {
+    const local = replica.node.cluster?.machine;
+    return local === undefined ? null : new NodeMachines(replica, local);
+  }
+
+  private get running() {
+    return [this.log.self, ...liveOthers(this.log)];
+  }
+
+  private nodeAt(address: string): string {
+    const running = this.running.find(({ peerAddress }) => peerAddress === address);
+    return running?.nodeId ?? this.local.file.nodes[address] ?? "";
+  }
+
+  private get nodes(): Record<string, string> {
+    const { voters, learners } = this.local.file;
+    const pairs = [...voters, ...learners].map((address) => [address, this.nodeAt(address)]);
+    return Object.fromEntries(pairs.filter(([, nodeId]) => nodeId !== ""));
+  }
+
+  /** Records the nodes' ids, by which a machine is still known after it has failed. */
+  async rememberNodes(): Promise<void> {
+    const { nodes, local } = this;
+    if (!isDeepStrictEqual(nodes, local.file.nodes)) await local.update({ nodes });
+  }
+
+  async list(): Promise<MachineStatus[]> {
+    const indexMin = Math.max(1, this.log.first - 1);
+    const [members, answers] = await Promise.all([
+      this.local.members.examine(),
+      askPositions(this.replica.node.peers, this.running),
+    ]);
+    return members.map((member) => {
+      const address = addressOf(member);
+      const report = answers.find(
+        (one) => one.report && one.member.peerAddress === address,
+      )?.report;
+      return {
+        address,
+        memberId: member.id,
+        nodeId: this.nodeAt(address),
+        isVoter: !member.isLearner,
+        isMemberUp: member.isUp,
+        isNodeUp: report !== undefined,
+        hasStore: (report?.position.index ?? 0) >= indexMin,
+      };
+    });
+  }
+
+  token(): string {
+    const { document } = this.replica.node.keeper;
+    const peerKeyId = activeKey(document, "peer") as KeyId;
+    const wrapped = (document.keys.get(peerKeyId)?.wrappedKeys ?? []).map(({ kekId, bytes }) => [
+      kekId,
+      Buffer.from(bytes).toString("base64"),
+    ]);
+    return encodeToken({
+      clusterId: document.cluster.toString("hex"),
+      etcdId: this.local.file.etcdId,
+      peerKeyId,
+      wrapped: Object.fromEntries(wrapped),
+      nodes: this.nodes,
+    });
+  }
+
+  /**
+   * Removes a learner from etcd, whose supervisor then stops its node.
+   * @returns the machine, or undefined if none has this name.
+   * @throws MACHINE_IS_VOTER, CLUSTER_LAST_NODE, LOG_UNREACHABLE.
+   */
+  async remove(name: string): Promise<MachineStatus | undefined> {
+    const machines = await this.list();
+    const found = findMachine(machines, name);
+    if (found === undefined) return undefined;
+    if (found.isVoter) throw new StrongroomError("MACHINE_IS_VOTER", found.address);
+    requireOtherStore(machines, found);
+    const remove = () => this.local.members.removeLearner(peerUrlOf(found.address));
+    await retry(this.replica.node, removalRetries, remove);
+    return found;
+  }
+}

@@ -1,0 +1,66 @@
+/**
+ * Tests whether a TCP port can be reached, and whether an address leads to this process. The
+ * listener never sends anything, so it tells an unauthenticated client nothing.
+ * @module
+ */
+import { once } from "node:events";
+import { connect, createServer, type Server } from "node:net";
+import { splitAddress } from "../../base/address.ts";
+import { StrongroomError } from "../../base/errors.ts";
+
+const timeoutMs = 3000;
+
+/**
+ * @param mark - If given, it is sent, and the call waits until the listener has read it.
+ * @returns the reason why `HOST:PORT` did not accept a connection, or null if it did.
+ */
+export function probePort(address: string, mark = ""): Promise<string | null> {
+  return new Promise((resolve) => {
+    let failure: string | null = "no response";
+    const socket = connect({ ...splitAddress(address), signal: AbortSignal.timeout(timeoutMs) });
+    socket.once("connect", () => {
+      failure = null;
+      if (mark === "") socket.destroy();
+      else socket.end(mark).resume();
+    });
+    socket.on("error", ({ name, code }: NodeJS.ErrnoException) => {
+      if (failure !== null && name !== "AbortError") failure = code ?? name;
+    });
+    socket.once("close", () => resolve(failure));
+  });
+}
+
+/** Occupies a port until its real server starts, and counts the probes that carry a mark. */
+export class HeldPort {
+  marked = 0;
+  private readonly server: Server;
+
+  private constructor(mark: string) {
+    this.server = createServer((socket) => {
+      socket.setTimeout(timeoutMs, () => socket.destroy());
+      socket.on("error", () => socket.destroy());
+      socket.once("data", (bytes) => {
+        if (bytes.toString("latin1") === mark) this.marked++;
+        socket.destroy();
+      });
+    });
+    this.server.maxConnections = 64;
+  }
+
+  /** @param host - Null for all addresses. @throws SERVER_LISTEN_FAILED. */
+  static async open(host: string | null, port: number, mark: string): Promise<HeldPort> {
+    const held = new HeldPort(mark);
+    held.server.listen({ port, ...(host === null ? {} : { host }) });
+    await once(held.server, "listening").catch((cause: Error) => {
+      throw new StrongroomError("SERVER_LISTEN_FAILED", cause.message, { cause });
+    });
+    // A failed accept affects only that connection.
+    held.server.on("error", () => {});
+    return held;
+  }
+
+  /** Frees the port immediately. Idempotent. */
+  release(): void {
+    this.server.close();
+  }
+}

@@ -1,0 +1,93 @@
+/**
+ * A cluster that runs its own etcd consists of machines, each with a node and an etcd member below
+ * one supervisor. A machine is named by its node's peer address. See docs/operations/machines.md.
+ * @module
+ */
+import type { StrongroomError } from "../../base/errors.ts";
+import type { Kek } from "../../control/deks.ts";
+import type { MemberList } from "../../storage/log/etcd/members/member-list.ts";
+import { voterCount } from "../../storage/log/etcd/members/plan.ts";
+
+/**
+ * `init` and `join` are those commands in progress, and `salvage` and `renew` are the halves of
+ * `cluster recover --lost`. A machine in one of the last three states never starts again.
+ */
+type MachineState =
+  | ("init" | "join" | "salvage" | "renew" | "member")
+  | ("removed" | "superseded" | "outdated");
+
+/** See docs/formats/member-file.md. */
+export interface MemberFile {
+  readonly state: MachineState;
+  /** Identifies the etcd and its authority. A recovery replaces it. */
+  readonly etcdId: string;
+  /** The authority's secret in base64, by the id of the KEK that has wrapped it. */
+  readonly wrapped: Readonly<Record<string, string>>;
+  /** A digest of the wrapped data keys that `wrapped` was last aligned with. */
+  readonly alignedWith: string;
+  /** The database's id. Empty until `init` has created it. */
+  readonly clusterId: string;
+  readonly peerKeyMin: number;
+  readonly address: string;
+  /** The flags that determine `address`, which a later `serve` may omit. */
+  readonly flags: Readonly<Record<string, string>>;
+  /** The name of the folder with etcd's files. */
+  readonly folder: string;
+  /** Empty until the member has started. */
+  readonly memberId: string;
+  /** The addresses in etcd's member list when it was last read. */
+  readonly voters: readonly string[];
+  readonly learners: readonly string[];
+  /** The id of the node that last ran on each machine, by address. */
+  readonly nodes: Readonly<Record<string, string>>;
+  /** The value of `--replace`, and the machine that it referred to. */
+  readonly replaces?: { readonly name: string; readonly memberId: string; readonly nodeId: string };
+  /** The value of `--lost`, if a recovery has created this file. */
+  readonly lost?: string;
+}
+
+/** True while the node is expected to find no open log, and to start one with its own data. */
+export const startsLog = (file: MemberFile | undefined): boolean =>
+  file?.state === "init" || file?.state === "salvage" || file?.state === "renew";
+
+/** What a node gets from its supervisor. */
+export interface LocalMachine {
+  readonly file: MemberFile;
+  readonly members: Pick<MemberList, "examine" | "removeLearner">;
+  /** Resolves once the change is durable. */
+  update(change: Partial<MemberFile>): Promise<void>;
+  /** Wraps the authority's secret, and checks that the KEK can unwrap it. @throws KEK_*. */
+  wrap(kek: Kek): Promise<string>;
+  /** Stops the node, after which the supervisor acts on the error. */
+  fail(error: StrongroomError): void;
+}
+
+export interface MachineStatus {
+  readonly address: string;
+  readonly memberId: string;
+  /** Empty if no node is known to have run there. */
+  readonly nodeId: string;
+  readonly isVoter: boolean;
+  readonly isMemberUp: boolean;
+  readonly isNodeUp: boolean;
+  /** True if the node responds, and has all data that is no longer in the log. */
+  readonly hasStore: boolean;
+}
+
+export interface Machines {
+  /** Contacts every member and node. @throws LOG_UNREACHABLE without a quorum. */
+  list(): Promise<MachineStatus[]>;
+  /** The token for `cluster join`. It is as sensitive as a copy of a data directory. */
+  token(): string;
+}
+
+/** The reason why the cluster would not survive the loss of a machine, or null if it would. */
+export function failoverProblem(machines: readonly MachineStatus[]): string | null {
+  if (machines.length < voterCount) return `it has ${machines.length} of ${voterCount} machines`;
+  const voters = machines.filter(({ isVoter }) => isVoter);
+  const down = (voters.length < voterCount ? machines : voters).find((one) => !one.isMemberUp);
+  if (down !== undefined) return `machine ${down.address} is not responding`;
+  if (voters.length < voterCount) return "the new machines are still catching up";
+  const stores = machines.filter(({ hasStore }) => hasStore).length;
+  return stores < 2 ? "fewer than two running nodes have all data" : null;
+}

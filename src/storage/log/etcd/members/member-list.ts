@@ -1,0 +1,145 @@
+/**
+ * Reads and changes etcd's member list. Hazard: these calls take no conditions, so a request to
+ * remove a learner would also remove it after its promotion. Every change is therefore decided
+ * again under a lock in etcd.
+ * https://etcd.io/docs/v3.6/op-guide/runtime-configuration/
+ * @module
+ */
+import { StrongroomError } from "../../../../base/errors.ts";
+import type { Clock, Random } from "../../../../base/ports.ts";
+import { GrpcError } from "../../../../platform/net/grpc.ts";
+import { decodeAnswer, EtcdChannel, type EtcdServers } from "../client/channel.ts";
+import { atMember, statusOf } from "../client/maintenance.ts";
+import { MessageWriter } from "../client/protobuf.ts";
+import { method, writtenAt } from "../client/requests.ts";
+import { decodeMembers } from "../client/responses.ts";
+import {
+  type ExaminedMember,
+  type Joiner,
+  type JoinStep,
+  type ListedMember,
+  type MemberChange,
+  nextJoinStep,
+} from "./plan.ts";
+
+const timeoutMs = 3000;
+const lockKey = Buffer.from("strongroom-member-lock");
+/** A holder sends its change within `sendMsMax`, and etcd gives up on a request after 7 s. */
+const sendMsMax = 6000;
+const lockMs = 15_000;
+/** A learner that lacks no more Raft entries than this has caught up. */
+const lagMax = 1000;
+
+const isChange = (step: JoinStep): step is MemberChange => "member" in step || "peerUrl" in step;
+
+/** All methods throw LOG_UNREACHABLE if etcd does not respond, or refuses a change at present. */
+export class MemberList {
+  private readonly channel: EtcdChannel;
+  private readonly clock: Clock;
+  private readonly holder: Buffer;
+  /** The last revision of the lock, and when it was first seen. */
+  private seen = { revision: 0, atMs: 0 };
+
+  constructor(servers: EtcdServers, { clock, random }: { clock: Clock; random: Random }) {
+    this.channel = new EtcdChannel(servers);
+    this.clock = clock;
+    this.holder = random.public(16);
+  }
+
+  /** Tries each endpoint once. It needs a quorum, so the result is never outdated. */
+  async read(): Promise<ListedMember[]> {
+    const linearizable = new MessageWriter().integer(1, 1);
+    for (let left = this.channel.servers.endpoints.length; ; left--) {
+      try {
+        const answer = await this.channel.call(method.members, linearizable, timeoutMs);
+        return decodeAnswer(answer, decodeMembers).map((one) => ({
+          ...one,
+          id: one.id.toString(16),
+        }));
+      } catch (error) {
+        if (left <= 1) return unreachable(error);
+      }
+    }
+  }
+
+  /** Also contacts each member. With mutual TLS, a false address in the list gets nothing. */
+  async examine(): Promise<ExaminedMember[]> {
+    const members = await this.read();
+    const applied = await Promise.all(members.map((one) => this.appliedBy(one)));
+    const indexMin = Math.max(1, Math.max(...applied) - lagMax);
+    return members.map((one, n) => ({
+      ...one,
+      isUp: applied[n] > 0,
+      hasCaughtUp: applied[n] >= indexMin,
+    }));
+  }
+
+  /** Returns 0 if the member does not respond. */
+  private async appliedBy({ id, clientUrl }: ListedMember): Promise<number> {
+    const { servers } = this.channel;
+    if (URL.parse(clientUrl)?.protocol !== new URL(servers.endpoints[0]).protocol) return 0;
+    const status = await atMember(servers, clientUrl, statusOf);
+    if (status instanceof GrpcError || status.member.toString(16) !== id) return 0;
+    return status.appliedIndex;
+  }
+
+  /** Takes the next step of a join, if that is a change. @returns the step. */
+  advance(joiner: Joiner): Promise<JoinStep> {
+    return this.change((members) => nextJoinStep(members, joiner));
+  }
+
+  /** @throws MACHINE_IS_VOTER. */
+  async removeLearner(peerUrl: string): Promise<void> {
+    await this.change((members) => {
+      const member = members.find((one) => one.peerUrl === peerUrl);
+      if (member?.isLearner === false) throw new StrongroomError("MACHINE_IS_VOTER");
+      return member === undefined ? { kind: "done" } : { kind: "remove", member };
+    });
+  }
+
+  private async change(decide: (members: ExaminedMember[]) => JoinStep): Promise<JoinStep> {
+    const expected = decide(await this.examine());
+    if (!isChange(expected)) return expected;
+    const endMs = this.clock.monotonicMs() + sendMsMax;
+    await this.lock().catch(unreachable);
+    const step = decide(await this.examine());
+    if (this.clock.monotonicMs() > endMs)
+      throw new StrongroomError("LOG_UNREACHABLE", "etcd responds too slowly");
+    // After a failure, the lock stays until it expires, because the change may still take effect.
+    if (isChange(step)) await this.send(step).catch(unreachable);
+    const compare = [{ key: lockKey, value: this.holder }];
+    const unlock = { compare, success: [{ kind: "delete", key: lockKey } as const] };
+    await this.channel.transact(unlock, timeoutMs).catch(unreachable);
+    return step;
+  }
+
+  private async lock(): Promise<void> {
+    const { channel, holder } = this;
+    const read = await channel.transact({ success: [{ kind: "get", key: lockKey }] }, timeoutMs);
+    const held = read.ranges[0].found.at(0);
+    const revision = held?.modRevision ?? 0;
+    const nowMs = this.clock.monotonicMs();
+    if (revision !== this.seen.revision) this.seen = { revision, atMs: nowMs };
+    const isFree = !held || held.value.equals(holder) || nowMs - this.seen.atMs >= lockMs;
+    const put = { kind: "put", key: lockKey, value: holder } as const;
+    const take = { compare: [writtenAt(lockKey, revision)], success: [put] };
+    if (!isFree || !(await channel.transact(take, timeoutMs)).succeeded)
+      throw new StrongroomError("LOG_UNREACHABLE", "another change of members is in progress");
+  }
+
+  private send(change: MemberChange): Promise<Buffer> {
+    const message = new MessageWriter();
+    if (change.kind === "add") message.data(1, Buffer.from(change.peerUrl)).integer(2, 1);
+    else message.wide(1, BigInt(`0x${change.member.id}`));
+    return this.channel.call(method[`${change.kind}Member`], message, timeoutMs);
+  }
+
+  close(): void {
+    this.channel.close();
+  }
+}
+
+function unreachable(cause: unknown): never {
+  if (!(cause instanceof GrpcError)) throw cause;
+  throw new StrongroomError("LOG_UNREACHABLE", cause.message, { cause });
+}

@@ -1,0 +1,52 @@
+// Goal: a join never adds a voter, stops at two voters, or drops a machine that is still needed.
+// Method: apply the steps to a list in which capitals are voters, and "-" marks a dead member.
+import { expect, test } from "vitest";
+import { type ExaminedMember, type Joiner, nextJoinStep } from "./plan.ts";
+
+function member(word: string): ExaminedMember {
+  const id = word[0].toLowerCase();
+  const isUp = !word.includes("-");
+  const hasCaughtUp = word.length === 1;
+  return { id, peerUrl: id, clientUrl: id, isLearner: id === word[0], isUp, hasCaughtUp };
+}
+
+function steps(list: string, given: Partial<Joiner>): string {
+  const joiner = { peerUrl: "n", replaces: undefined, hasStore: true, wasAdded: false, ...given };
+  let members = list.split(" ").map(member);
+  const taken: string[] = [];
+  while (taken.length < 9) {
+    const step = nextJoinStep(members, joiner);
+    const about = "member" in step ? step.member : step.kind === "full" && step.deadLearner;
+    taken.push(about ? `${step.kind} ${about.id}` : step.kind);
+    if (step.kind === "add") members.push({ ...member("n"), peerUrl: step.peerUrl });
+    else if (step.kind === "remove") members = members.filter((one) => one !== about);
+    else if (step.kind === "promote") Object.assign(step.member, { isLearner: false });
+    else break;
+  }
+  return taken.join(", ");
+}
+
+const ofC = { replaces: "c" };
+
+test.each([
+  ["the second machine stays a learner", "A", {}, "add, await-third"],
+  ["the third machine promotes both", "A b", {}, "add, promote n, promote b, done"],
+  ["a lagging learner delays both promotions", "A b?", {}, "add, await-third"],
+  ["a lagging joiner waits", "A B n?", {}, "catch-up"],
+  ["an interrupted promotion is completed", "A B n", {}, "promote n, done"],
+  ["a fourth machine is refused", "A B C", {}, "full"],
+  ["a dead learner is named, but not removed", "A b c-", {}, "full c"],
+  ["a dead voter is removed first", "A B C-", ofC, "remove c, add, promote n, done"],
+  ["a live voter is removed last", "A B C", ofC, "add, promote n, remove c, done"],
+  [
+    "a live voter stays until its data is copied",
+    "A B C",
+    { ...ofC, hasStore: false },
+    "add, await-store",
+  ],
+  ["a machine has only one successor", "A B C d", ofC, "full"],
+  ["an address can be reused", "A B C", { ...ofC, peerUrl: "c" }, "remove c, add, promote n, done"],
+  ["a removed learner does not add itself again", "A", { wasAdded: true }, "removed"],
+])("join: %s", (_name, list, joiner, expected) => {
+  expect(steps(list, joiner)).toBe(expected);
+});

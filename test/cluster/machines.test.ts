@@ -1,0 +1,198 @@
+// Goal: three machines form a cluster with one command each, refuse unsafe joins, and survive the
+// replacement of machines and KEKs.
+// Method: one cluster of real processes, which each test leaves to the next.
+// @module-tag salvage
+import { spawnSync } from "node:child_process";
+import {
+  cpSync,
+  existsSync,
+  readFileSync,
+  readlinkSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { connect, createServer } from "node:net";
+import { join } from "node:path";
+import { pipeline } from "node:stream";
+import { expect, test } from "vitest";
+import { clientUrlOf } from "../../src/cluster/machines/addresses.ts";
+import { systemRandom } from "../../src/platform/crypto/random.ts";
+import { issueCredentials } from "../../src/platform/crypto/x509.ts";
+import { GrpcConnection, GrpcError } from "../../src/platform/net/grpc.ts";
+import { probePort } from "../../src/platform/net/port-probe.ts";
+import { until } from "../../src/platform/testing/wait.ts";
+import { atMember, statusOf } from "../../src/storage/log/etcd/client/maintenance.ts";
+import { Machine, newKek } from "../support/machines.ts";
+import { temporaryFolder } from "../support/server.ts";
+
+const timeout = 300_000;
+const [kek, spare] = [1, 2].map(newKek);
+const shared = { kek: [kek, spare], backup: temporaryFolder() };
+const [a, b, c, d] = [1, 2, 3, 4].map(() => new Machine(shared));
+const requestId = () => systemRandom.public(16).toString("hex");
+
+async function expectVoters(...machines: Machine[]): Promise<void> {
+  const voters = machines.map(({ address }) => address).sort();
+  for (const one of machines)
+    await expect.poll(() => one.file, { timeout: 60_000 }).toMatchObject({ voters, learners: [] });
+}
+
+test("init: a killed single node keeps its data and its backup", { timeout }, async () => {
+  await a.start("serve", "--bind", a.host).says("is ready");
+  await until(async () => (await a.admin.status()).node.backup?.state === "current");
+  const { timeline } = (await a.admin.status()).node.backup ?? {};
+  const single = a.process;
+  await a.init().fails("DATA_DIR_IN_USE");
+  a.process = single;
+  await a.call("SET", "single", "kept");
+  await a.kill();
+  await a.init().says("converting");
+  await a.kill();
+  await a.init("--recovery-wait-ms", "3600000").says();
+  expect(a.process.printed).toContain("No failover yet: it has 1 of 3 machines");
+  expect(a.process.printed).toContain(await a.token());
+  expect(await a.call("GET", "single")).toBe("kept");
+  const { appliedIndex } = (await a.admin.status()).node;
+  const backup = async () => (await a.admin.status()).node.backup;
+  await until(async () => ((await backup())?.shippedIndex ?? 0) >= appliedIndex);
+  expect(await backup()).toMatchObject({ timeline });
+  expect(a.process.output).not.toMatch(/LOG_LOST|BACKUP_GAP|WAITING/);
+});
+
+test("join: a machine that does not fit changes nothing", { timeout }, async () => {
+  const revoked = await a.token();
+  await a.admin.rotateKey({ purpose: "peer" });
+  const token = await a.token();
+  const cases = [
+    [{ kek: [newKek()] }, "KEK_WRONG"],
+    [{ kek: [kek] }, "lacks the KEK"],
+    [{ backup: temporaryFolder() }, "does not contain the cluster's backup"],
+    [{ requirepass: "placeholder" }, "requirepass is not the cluster's password"],
+    [{}, "it rejects the token's key", revoked],
+  ] as const;
+  for (const [settings, error, used = token] of cases) {
+    const other = new Machine({ ...shared, ...settings });
+    other.environment = {};
+    await other.join(used).fails(error);
+    expect([other.dataDir, `${other.etcdDir}/member.json`].filter(existsSync)).toEqual([]);
+  }
+  await expectVoters(a);
+});
+
+test("join: a blocked port is named", { timeout }, async () => {
+  // Only the peer port is forwarded from the announced address.
+  const forwarder = createServer({ allowHalfOpen: true }, (socket) => {
+    pipeline(socket, connect(22_382, d.host), socket, () => {});
+  }).listen(22_392, d.host);
+  d.join(await a.token(), "--announce-peer", `${d.host}:22392`);
+  await d.fails(`from ${a.address} to ${d.host}:22394`).finally(() => forwarder.close());
+});
+
+test("remove: a learner leaves for good, but a voter cannot", { timeout }, async () => {
+  const learner = new Machine(shared);
+  const tokenFile = join(learner.folder, "token");
+  writeFileSync(tokenFile, `${await a.token()}\n`);
+  await learner.join(`--token-file=${tokenFile}`, "--setup-only").says("it has 2 of 3 machines");
+  expect(await learner.process.ended).toMatchObject({ status: 0 });
+  await a.call("SET", "beside a dead learner", "1");
+  expect((await a.run("cluster", "leave")).output).toContain("MACHINE_IS_VOTER");
+  expect(await a.run("cluster", "remove", learner.host)).toMatchObject({ status: 0 });
+  await learner.start("serve").fails("MACHINE_REMOVED");
+  await expectVoters(a);
+});
+
+test("join: two machines join at once, although one is killed", { timeout }, async () => {
+  const token = await a.token();
+  b.join(token);
+  await c.join(token).says("has been added");
+  await c.kill();
+  await Promise.all([b.says(), c.join(token).says()]);
+  await expectVoters(a, b, c);
+  expect(await c.call("GET", "single")).toBe("kept");
+  await d.join(token).fails("JOIN_CLUSTER_FULL");
+});
+
+test("etcd: it admits nobody else, and has no secret in a file or its environment", async () => {
+  const pid = a.pidOf("etcd");
+  const ca = readFileSync(`/proc/${pid}/fd/3`, "utf8");
+  const own = readFileSync(`/proc/${pid}/fd/4`, "utf8");
+  const isRefused = async (tls: object): Promise<boolean> => {
+    const connect = (url: string) => new GrpcConnection(url, { ...tls, ca });
+    const status = await atMember({ connect, endpoints: [] }, clientUrlOf(a.address), statusOf);
+    return status instanceof GrpcError;
+  };
+  await until(async () => !(await isRefused({ cert: own, key: own })));
+  expect(await isRefused({})).toBe(true);
+  expect(await isRefused(issueCredentials(Buffer.alloc(32), a.host, systemRandom))).toBe(true);
+  expect(readlinkSync(`/proc/${pid}/fd/4`)).toMatch(/^\/dev\/shm\/.* \(deleted\)$/);
+  expect(readFileSync(`/proc/${pid}/environ`, "utf8")).not.toContain("STRONGROOM");
+  expect(String(spawnSync("grep", ["-rl", "PRIVATE KEY", a.folder]).stdout)).toBe("");
+});
+
+test("supervisor: each process is restarted without the other", { timeout }, async () => {
+  const etcd = c.pidOf("etcd");
+  process.kill(c.pidOf("node"), "SIGKILL");
+  await c.says("the node has ended");
+  await c.call("SET", "restarted", "1");
+  expect(c.pidOf("etcd")).toBe(etcd);
+  const node = c.pidOf("node");
+  process.kill(etcd, "SIGKILL");
+  await c.says("etcd has ended");
+  await until(async () => (await probePort(`${c.host}:22384`)) === null);
+  expect(c.pidOf("node")).toBe(node);
+});
+
+test("replace: a machine that has lost its member takes its own place", { timeout }, async () => {
+  await c.kill();
+  const clone = new Machine(shared);
+  cpSync(`${c.etcdDir}/member.json`, `${clone.etcdDir}/member.json`);
+  await clone.start("serve", "--announce", clone.host).fails("MACHINE_MEMBER_LOST");
+  await clone.start("serve", "--announce-peer", b.address, "--peer-port=22402").fails("_FOREIGN");
+  rmSync(join(c.etcdDir, c.file.folder), { recursive: true });
+  await c.start("serve").fails("MACHINE_MEMBER_LOST");
+  const token = await a.token();
+  await c.join(token, "--replace", c.host).says("has been removed");
+  await c.kill();
+  await c.join(token, "--replace", c.host).says();
+  await expectVoters(a, b, c);
+});
+
+test("replace: a live machine stops after its successor has the data", { timeout }, async () => {
+  const { nodeId } = (await a.admin.status()).node;
+  await d.join(await b.token(), "--replace", nodeId).says();
+  await a.fails("MACHINE_REMOVED");
+  await a.init().fails("MACHINE_REMOVED");
+  await expectVoters(b, c, d);
+  await d.call("SET", "replaced", "1");
+  await until(async () => (await d.admin.getCluster()).members.length === 3);
+});
+
+const next = newKek();
+
+test("rewrap: two machines start cold once a new KEK is available", { timeout }, async () => {
+  const old = Object.keys(b.file.wrapped);
+  for (const one of [b, c, d]) {
+    one.configure({ kek: [kek, spare, next] }).process.signal("SIGHUP");
+    await until(async () => (await one.admin.status()).keyring.configuredKekIds.length === 3);
+  }
+  const { kekId } = await b.admin.replaceKek({ kekId: old[0], spec: next, requestId: requestId() });
+  await c.admin.removeKek({ kekId: old[1], requestId: requestId() });
+  await Promise.all([b, c, d].map((one) => one.kill()));
+  for (const one of [b, c, d]) expect(Object.keys(one.file.wrapped)).toEqual([kekId]);
+  renameSync(next.slice(5), `${next.slice(5)}.away`);
+  for (const one of [d, b]) one.configure({ kek: [next], "lock-without-kek": "5s" }).start("serve");
+  await Promise.all([d, b].map((one) => one.says("startup is waiting")));
+  expect(await probePort(d.address)).toBeNull();
+  renameSync(`${next.slice(5)}.away`, next.slice(5));
+  expect(await d.call("MGET", "single", "restarted", "replaced")).toBe("kept,1,1");
+  await b.says("is ready");
+});
+
+test("lock: a revoked KEK stops etcd as well", { timeout }, async () => {
+  const etcd = d.pidOf("etcd");
+  rmSync(next.slice(5));
+  await d.fails("KEK_REVOKED");
+  expect(existsSync(`/proc/${etcd}`)).toBe(false);
+  await b.kill();
+});
