@@ -95,16 +95,34 @@ struct received {
   int64_t handshake_ns; /* The time that is left for more of them. */
 };
 
+#define ROW 4
+/* Minimum free space to start another receive. */
+#define ROOM_MIN (2 * TLS_RECORD_BYTES)
+
 /* The flags of a row. */
 #define ROW_WRITABLE 1u
 #define ROW_ESTABLISHED 2u /* The TLS handshake has just been completed. */
 #define ROW_RESIZED 4u     /* socketsTlsBytes has a new result. */
 
 /* Returns how much may be received from the next socket, or 0 if the buffer is full. */
-size_t received_room(const struct received *into);
+static inline size_t received_room(const struct received *into) {
+  size_t left = into->length - into->at;
+  if (into->filled == into->count || left < ROOM_MIN) return 0;
+  return left < into->bytes_max ? left : into->bytes_max;
+}
+
 /* Adds a row: slot, flags, offset of the data, result. Result: number of bytes, 0 at the end of
  * the stream, or -errno. */
-void received_row(struct received *into, uint32_t place, uint32_t flags, int32_t result);
+static inline void received_row(struct received *into, uint32_t place, uint32_t flags,
+                                int32_t result) {
+  int32_t *row = into->rows + ROW * into->filled++;
+  row[0] = (int32_t)place;
+  row[1] = (int32_t)flags;
+  row[2] = (int32_t)into->at;
+  row[3] = result;
+  if (result > 0) into->at += (size_t)result;
+}
+
 /* Receives from a socket. Adds a row if there was data or the socket is writable. */
 void received_from(struct received *into, const struct slot *slot, uint32_t place, bool writable);
 /* Handles the events of a TLS connection, and adds a row if there is something to report. */

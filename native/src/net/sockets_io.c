@@ -9,30 +9,12 @@
 #include <sys/epoll.h>
 #include <sys/socket.h>
 
-#define ROW 4
-/* Minimum free space to start another receive. */
-#define ROOM_MIN (2 * TLS_RECORD_BYTES)
 #define SEND_BYTES_MAX 0x7ffff000u
 
 static bool call_rows(struct call *call, size_t index, int32_t **rows, size_t *count) {
   if (!call_integers(call, index, rows, count)) return false;
   *count /= ROW;
   return true;
-}
-
-size_t received_room(const struct received *into) {
-  size_t left = into->length - into->at;
-  if (into->filled == into->count || left < ROOM_MIN) return 0;
-  return left < into->bytes_max ? left : into->bytes_max;
-}
-
-void received_row(struct received *into, uint32_t place, uint32_t flags, int32_t result) {
-  int32_t *row = into->rows + ROW * into->filled++;
-  row[0] = (int32_t)place;
-  row[1] = (int32_t)flags;
-  row[2] = (int32_t)into->at;
-  row[3] = result;
-  if (result > 0) into->at += (size_t)result;
 }
 
 void received_from(struct received *into, const struct slot *slot, uint32_t place, bool writable) {

@@ -61,6 +61,26 @@ test("sockets: data in every tick does not delay timers, and the idle loop sleep
   await until(() => near.bytes === sent + 1);
 });
 
+test("sockets: clients that fill the input in every tick do not starve another one", async () => {
+  const [modest, ...greedy] = await Promise.all(Array.from({ length: 20 }, pair));
+  const data = Buffer.alloc(100_000);
+  for (let tick = 0; tick < 50 && modest.near.bytes === 0; tick++) {
+    for (const { client } of greedy) client.write(data);
+    if (tick >= 5) modest.client.write("x");
+    await new Promise(setImmediate);
+  }
+  expect(modest.near.bytes).toBeGreaterThan(0);
+});
+
+test("sockets: the input is zeroed after its tick", async () => {
+  const { client, near } = await pair();
+  const view = await new Promise<Buffer>((resolve) => {
+    near.received = (buffer, start, end) => resolve(buffer.subarray(start, end));
+    client.write("AUTH secret");
+  });
+  expect(view).toEqual(Buffer.alloc(11));
+});
+
 test("sockets: sent data arrives in order, even if the client reads late", async () => {
   const { client, near } = await pair();
   client.pause();

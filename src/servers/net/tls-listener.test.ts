@@ -154,7 +154,7 @@ function certificates(): void {
     expect(await isServed(second)).toBe(true);
   });
 
-  test("tls: a handshake that is under way survives reloads", async () => {
+  test("tls: a handshake in progress survives reloads", async () => {
     const raw = await rig.openPlain();
     await until(() => redis().handshakes === 1);
     const client = new TlsClient(raw);
@@ -200,7 +200,8 @@ function handshakes(): void {
   });
 
   test("tls: a stop closes handshakes, and plaintext is never served", async () => {
-    const [silent, plain] = [await rig.openPlain(), await rig.openPlain()];
+    const silent = await rig.openPlain();
+    const plain = await rig.openPlain();
     plain.write("PING\r\n".repeat(5));
     await until(() => plain.resume().closed);
     expect(redis().stats.commands).toBe(0);
@@ -259,7 +260,8 @@ function handshakes(): void {
 
 function records(): void {
   test.each(versions)("tls: a corrupted record closes the connection, %s", async (maxVersion) => {
-    const [client, other] = [await open({ maxVersion }), await open()];
+    const client = await open({ maxVersion });
+    const other = await open();
     expect(await isServed(client)).toBe(true);
     client.send = (bytes) => {
       bytes[bytes.length - 1] ^= 1;

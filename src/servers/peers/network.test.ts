@@ -111,6 +111,28 @@ test("a TLS session under an old key cannot be resumed", async () => {
   await expect(once(again, "secureConnect")).rejects.toThrow();
 });
 
+test("a corrupted TLS record ends the link at once", async () => {
+  const a = await node("a", 22210);
+  await node("b", 22211);
+  const proxy = createServer().listen(22212, host);
+  opened.push(proxy);
+  const linked = a.linkTo(member("b", 22212));
+  const [near] = (await once(proxy, "connection")) as [Socket];
+  const far = connectPlain(22211, host);
+  opened.push({ close: () => [near.destroy(), far.destroy()] });
+  near
+    .on("error", () => {})
+    .pipe(far)
+    .on("error", () => {})
+    .pipe(near);
+  const link = await linked;
+  const socket: Socket = Reflect.get(link, "socket");
+  near.write(Buffer.concat([Buffer.of(23, 3, 3, 0, 32), Buffer.alloc(32)]));
+  await once(socket, "error");
+  expect(socket.destroyed).toBe(true);
+  await until(() => link.lost);
+});
+
 test("calls return replies, and errors with their code and detail", async () => {
   const a = await node("a", 22210);
   await node("b", 22211);
