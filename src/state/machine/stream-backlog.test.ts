@@ -10,7 +10,7 @@ import { command, Rig } from "./testing/rig.ts";
 
 /** A stream with the groups "a" and "b". */
 class Queue {
-  private readonly rig = new Rig();
+  readonly rig = new Rig();
   lastId = 0;
   /** The work of all commands so far. */
   units = 0;
@@ -19,6 +19,11 @@ class Queue {
     this.rig.budget = budgetMax;
     Object.assign(this.rig.databases.control, { featureLevel });
     for (const group of "ab") this.run(`xgroup|create s ${group} 0 mkstream`);
+  }
+
+  get length(): number {
+    const script = "return redis.call('xlen', 's')";
+    return Number(this.rig.replies(1000, command(0, "eval", script, "0"))[0]);
   }
 
   run(line: string): string {
@@ -54,6 +59,17 @@ const steps: Record<string, (queue: Queue, round: number, backlog: number) => un
     queue.run(`xack s a ${round + 1}-0`);
     queue.deliver("ab", "acked maxlen 10 ");
   },
+  "XADD while entries in the middle are acknowledged": (queue, round, backlog) => {
+    for (const group of "ab") queue.run(`xack s ${group} ${backlog / 2 + round}-0`);
+    queue.deliver("ab", "acked maxlen 10 ");
+  },
+  "XTRIM that ends at a large node behind it": (queue, round, backlog) => {
+    if (round === 0) {
+      for (let n = 0; n < 300; n++) queue.run(`xadd s ${++queue.lastId}-0 f v`);
+      for (const group of "ab") queue.run(`xreadgroup group ${group} dead streams s >`);
+    }
+    queue.run(`xtrim s maxlen ${round % 10 === 0 ? 0 : backlog + 280} acked`);
+  },
   "CLAIM after a trim": (queue) => {
     queue.run("xtrim s maxlen 1");
     queue.run(claim);
@@ -80,6 +96,7 @@ const changes: readonly ((queue: Queue, n: number, group: string) => unknown)[] 
   (queue, n) => queue.run(`xtrim s maxlen ~ 0 limit ${n % 12} acked`),
   (queue, n) => queue.run(`xtrim s minid ${n} acked`),
   (queue) => queue.run("xtrim s maxlen 0 acked"),
+  (queue, n) => queue.run(`xtrim s maxlen ${Math.max(0, queue.length - (n % 9))} acked`),
   (queue, n, group) => queue.run(`xack s ${group} ${n}-0 ${n + 1}-0`),
   (queue, n, group) => queue.run(`xackdel s ${group} acked ids 1 ${n}-0`),
   (queue, n) => queue.run(`xdel s ${n}-0`),
@@ -115,4 +132,13 @@ test("backlog: entries that reuse its ids after XSETID are not taken for pending
   queue.run("xsetid s 0-1");
   for (let id = 1; id < 40; id++) queue.run(`xadd s ${id}-1 f ${"v".repeat(1000)}`);
   expect(queue.run("xtrim s maxlen 0 acked")).toBe("39");
+});
+
+test.for(["xack s a", "xackdel s a ids 100"])("backlog: %s reserves its work on it", (start) => {
+  const queue = new Queue(2);
+  queue.addBacklog(100);
+  queue.run("xtrim s maxlen 0 acked");
+  queue.rig.budget = 100_000;
+  const ids = Array.from({ length: 100 }, (_, n) => n + 1);
+  expect(queue.run(`${start} ${ids.join(" ")}`)).toContain("REQUEST_TOO_LONG");
 });

@@ -67,6 +67,7 @@ export function deleteEntries(
   const ids = idsFrom(args, idsAt, count);
   const references = db.budget.reading(() => new References(stream, rule));
   db.budget.need(count * references.units, 0);
+  group?.requireRangeBudget(db.budget, count);
   const { length } = stream;
   const remove = (id: Buffer): number => {
     if (group?.acknowledge(id) === false) return outcome.absent;

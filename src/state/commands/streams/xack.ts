@@ -30,6 +30,7 @@ export const xack = defineCommand<Args>({
   parse: (args) => args,
   run({ db, keyspace }, args, reply) {
     const group = countingHits(keyspace, () => findGroup(db, args.bytes(0), args.bytes(1)));
+    group?.requireRangeBudget(db.budget, args.count - 2);
     let acknowledged = 0;
     if (group !== null)
       for (const id of idsFrom(args, 2)) if (group.acknowledge(id)) acknowledged++;

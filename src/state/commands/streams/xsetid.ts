@@ -7,7 +7,7 @@
  */
 import { CommandError } from "../../keyspace/errors.ts";
 import { isZero, zeroId } from "../../keyspace/streams/ids.ts";
-import { forgetPendingRange } from "../../keyspace/streams/pending-range.ts";
+import { forgetPendingRanges } from "../../keyspace/streams/pending-range.ts";
 import { openStream } from "../../keyspace/streams/stream.ts";
 import type { Args } from "../args.ts";
 import { defineCommand } from "../command.ts";
@@ -74,8 +74,8 @@ export const xsetid = defineCommand<Parsed>({
       throw new CommandError(
         "ERR The entries_added specified in XSETID is smaller than the target stream length",
       );
-    // New entries may now get ids inside the range.
-    if (db.has("stream-backlog-skipping")) forgetPendingRange(stream);
+    // New entries may now get ids inside the ranges.
+    if (db.has("stream-backlog-skipping")) forgetPendingRanges(stream);
     header.lastId = lastId;
     if (entriesAdded >= 0n) header.entriesAdded = entriesAdded;
     if (!isZero(maxDeletedId)) header.maxDeletedId = maxDeletedId;

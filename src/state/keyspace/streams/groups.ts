@@ -5,11 +5,12 @@
  */
 
 import { getSafe64, putSafe64, putU32 } from "../../../base/bytes.ts";
+import { type Budget, commandPrice } from "../budget.ts";
 import { Slices } from "../byte-strings.ts";
 import { Members } from "../members.ts";
 import { copyBytes } from "../pages/page/layout.ts";
 import { compareIds, copyId, idBytes, zeroId } from "./ids.ts";
-import { excludeFromPendingRange, forgetPendingRange } from "./pending-range.ts";
+import { excludeFromPendingRanges, forgetPendingRanges } from "./pending-range.ts";
 import { noKey, section } from "./records.ts";
 import type { Stream } from "./stream.ts";
 
@@ -110,7 +111,7 @@ export class Group {
    * cost.
    */
   hasAges = false;
-  /** True if the stream's `PendingRange` may rely on this group's pending entries. */
+  /** True if a `PendingRange` of the stream may rely on this group's pending entries. */
   isInRange = false;
   /** Id of the last entry that was delivered. */
   lastId: Buffer;
@@ -235,7 +236,7 @@ export class Group {
     });
     records.deleteRange(from, count);
     records.deleteAll(section.pending, keys);
-    if (this.isInRange && count > 0) forgetPendingRange(this.stream);
+    if (this.isInRange && count > 0) forgetPendingRanges(this.stream);
     records.delete(section.consumers, keyOf(this.number, null, name));
     records.delete(section.consumers, keyOf(this.number + namesBase, number));
     return count;
@@ -251,7 +252,7 @@ export class Group {
     const names = this.part(section.consumers, null, this.number + namesBase);
     records.deleteRange(names.from, names.count);
     records.delete(section.groups, this.name);
-    if (this.isInRange) forgetPendingRange(this.stream);
+    if (this.isInRange) forgetPendingRanges(this.stream);
   }
 
   /** Number of pending entries of the group or of one consumer. */
@@ -366,7 +367,7 @@ export class Group {
     const { stream } = this;
     const { from, count } = this.part(section.ages);
     const end = Math.min(count, countMax);
-    let deleted = 0;
+    let deleted = stream.length === 0 ? end : 0;
     while (deleted < end) {
       const ids: Buffer[] = [];
       const wanted = Math.min(deleted + 1, end - deleted);
@@ -408,6 +409,14 @@ export class Group {
     return ++this.lastTurn;
   }
 
+  /**
+   * Call before acknowledging entries. Updating the pending ranges doubles the work for each.
+   * @throws OverBudget
+   */
+  requireRangeBudget(budget: Budget, count: number): void {
+    if (this.isInRange) budget.need(count * 2 * commandPrice.streamReference, 0);
+  }
+
   /** Removes the entry from the pending entries. @returns whether it was pending. */
   acknowledge(id: Buffer): boolean {
     const old = this.pending(id);
@@ -416,7 +425,7 @@ export class Group {
     records.delete(section.pending, keyOf(this.number, null, id));
     records.delete(section.owned, keyOf(this.number, old.consumer, id));
     if (this.hasAges) this.forgetAge(old);
-    if (this.isInRange) excludeFromPendingRange(this.stream, id);
+    if (this.isInRange) excludeFromPendingRanges(this.stream, id);
     return true;
   }
 }

@@ -7,7 +7,7 @@
 import { commandPrice } from "../budget.ts";
 import { type Group, groupsOf } from "./groups.ts";
 import { maxId } from "./ids.ts";
-import { type PendingRange, savePendingRange } from "./pending-range.ts";
+import { type PendingRange, savePendingRanges } from "./pending-range.ts";
 import type { Stream } from "./stream.ts";
 
 export const referenceRules = ["keepref", "delref", "acked"] as const;
@@ -50,9 +50,9 @@ export class References {
     return this.groups.some((group) => group.pendingBetween(first, last).count === count);
   }
 
-  /** Stores the range, and makes each group keep it up to date. */
-  remember(stream: Stream, range: PendingRange): void {
-    savePendingRange(stream, range);
+  /** Stores the ranges, and makes each group keep them up to date. */
+  remember(stream: Stream, ranges: readonly PendingRange[]): void {
+    savePendingRanges(stream, ranges);
     for (const group of this.groups) {
       if (group.isInRange) continue;
       group.isInRange = true;

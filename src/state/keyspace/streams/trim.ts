@@ -7,8 +7,14 @@
 import type { Features } from "../../../base/feature-level.ts";
 import { type Budget, commandPrice, price } from "../budget.ts";
 import { FreeEntries } from "./free-entries.ts";
-import { compareIds, idAfter, zeroId } from "./ids.ts";
-import { containsId, type PendingRange, pendingRangeOf } from "./pending-range.ts";
+import { compareIds, idAfter } from "./ids.ts";
+import {
+  containsId,
+  extendRanges,
+  joinRanges,
+  type PendingRange,
+  pendingRangesOf,
+} from "./pending-range.ts";
 import { type StreamNode, section } from "./records.ts";
 import { type ReferenceRule, References } from "./references.ts";
 import type { Stream, StreamPrefix } from "./stream.ts";
@@ -28,13 +34,13 @@ export interface Trim {
 interface TrimPlan {
   /** The trim removes nothing from these nodes. */
   readonly untouched: StreamPrefix;
-  /** True if the trim uses and maintains the stream's `PendingRange`. */
+  /** True if the trim uses and maintains the stream's pending ranges. */
   readonly skipsBacklog: boolean;
 }
 
 const noNodes: StreamPrefix = { nodes: 0, entries: 0 };
 const fromStart: TrimPlan = { untouched: noNodes, skipsBacklog: false };
-/** A trim stores a new `PendingRange` if it has examined this many nodes of pending entries. */
+/** A trim stores new pending ranges if it has examined this many nodes of pending entries. */
 const keptNodesMin = 3;
 
 /** @returns the number of removed entries. */
@@ -80,12 +86,14 @@ class LossSearch {
   /** The nodes that another search need not examine. */
   readonly untouched: { nodes: number; entries: number };
   /** The first entries that remain because they are pending, and how many nodes were examined. */
-  private readonly kept = { after: zeroId, before: zeroId, nodeEntriesMax: 0, nodes: 0 };
+  private readonly kept: PendingRange[] = [];
+  private keptNodes = 0;
   private readonly stream: Stream;
   private readonly trim: Trim;
   private readonly references: References;
   private readonly length: number;
-  private readonly backlog: PendingRange | null;
+  /** The stored ranges that the search has not passed yet. */
+  private readonly backlog: PendingRange[];
   private left: number;
 
   /** @param length - Number of entries when the trim runs. */
@@ -95,27 +103,24 @@ class LossSearch {
     this.references = references;
     this.length = this.left = length;
     this.untouched = { ...plan.untouched };
-    this.backlog = plan.skipsBacklog ? pendingRangeOf(stream) : null;
-    const backlog = this.search(plan.untouched, this.backlog);
-    if (backlog === null) return;
-    this.keep(backlog.before, backlog.nodeEntriesMax);
-    this.search(stream.prefixBefore(backlog.before), null);
+    this.backlog = plan.skipsBacklog ? pendingRangesOf(stream) : [];
+    let end = this.search(plan.untouched);
+    while (end !== null) end = this.search(stream.prefixBefore(end));
   }
 
-  /** The range that the next trim should skip, or null if the stored one is as good. */
-  get newBacklog(): PendingRange | null {
-    const { kept, backlog } = this;
-    if (kept.nodes < keptNodesMin) return null;
-    return backlog !== null && containsId(backlog, kept.before) ? null : kept;
+  /** The ranges that the next trim should skip, or null if the stored ones are as good. */
+  get newBacklog(): PendingRange[] | null {
+    return this.keptNodes < keptNodesMin ? null : joinRanges(this.kept, this.backlog);
   }
 
-  /** @returns the backlog if the search has reached it, and must continue at its end. */
-  private search(skipped: StreamPrefix, backlog: PendingRange | null): PendingRange | null {
+  /** @returns the id at which the search must continue, or null if it is complete. */
+  private search(skipped: StreamPrefix): Buffer | null {
     const { stream, losses, untouched } = this;
     const free = new FreeEntries(stream, this.references, skipped.entries);
     for (const node of stream.nodes(skipped.nodes)) {
       if (this.isDone(node.id) || this.exceedsLimit(node.live)) break;
-      if (backlog !== null && this.maySkip(backlog, node)) return backlog;
+      const end = this.skipBacklog(node);
+      if (end !== null) return end;
       const isWhole = isRemoved(node, this.trim, this.left);
       const ids: Buffer[] = [];
       for (const id of free.among(node.live)) {
@@ -127,8 +132,8 @@ class LossSearch {
       // XADD may still add an entry to the last node.
       if (!isWhole || node === stream.header.tail) break;
       if (ids.length < node.live && compareIds(node.lastId, this.references.lastFreeId) <= 0) {
-        this.keep(idAfter(node.lastId) ?? node.lastId, node.live - ids.length);
-        this.kept.nodes++;
+        extendRanges(this.kept, idAfter(node.lastId) ?? node.lastId, node.live - ids.length);
+        this.keptNodes++;
       }
       if (losses.length > 0) continue;
       untouched.nodes++;
@@ -147,18 +152,26 @@ class LossSearch {
     return this.trim.limit > 0 && this.length - this.left + entries > this.trim.limit;
   }
 
-  /** As in Redis, a trim ends at a node that has more entries than it may still remove. */
-  private maySkip(backlog: PendingRange, node: StreamNode): boolean {
-    const { nodeEntriesMax } = backlog;
-    if (node.live <= 0 || !containsId(backlog, node.id) || !containsId(backlog, node.lastId))
-      return false;
-    const excess = this.left - (this.trim.maxLength ?? Number.NEGATIVE_INFINITY);
-    return excess >= nodeEntriesMax && !this.exceedsLimit(nodeEntriesMax);
+  /** Passes a node's range, and those that follow without a gap. @returns their end, or null. */
+  private skipBacklog(node: StreamNode): Buffer | null {
+    const { backlog } = this;
+    while (backlog.length > 0 && compareIds(backlog[0].before, node.lastId) <= 0) backlog.shift();
+    if (node.live <= 0) return null;
+    let end: Buffer | null = null;
+    while (backlog.length > 0 && containsId(backlog[0], end ?? node.id)) {
+      const { before, nodeEntriesMax } = backlog[0];
+      if (this.mayEndAt(nodeEntriesMax)) break;
+      extendRanges(this.kept, before, nodeEntriesMax);
+      end = before;
+      backlog.shift();
+    }
+    return end;
   }
 
-  private keep(before: Buffer, nodeEntries: number): void {
-    this.kept.before = before;
-    this.kept.nodeEntriesMax = Math.max(this.kept.nodeEntriesMax, nodeEntries);
+  /** As in Redis, a trim ends at a node that has more entries than it may still remove. */
+  private mayEndAt(nodeEntries: number): boolean {
+    const excess = this.left - (this.trim.maxLength ?? Number.NEGATIVE_INFINITY);
+    return excess < nodeEntries || this.exceedsLimit(nodeEntries);
   }
 }
 
