@@ -1,12 +1,13 @@
 // Goal: reads run at once while the log guarantees that no other node leads. Otherwise they wait
 // for a barrier, unless the client accepts older data. An accepted write finds its pages.
 // Method: a real node whose log loses this guarantee, or whose memory is suddenly full.
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { openTestNode } from "../node/testing/harness.ts";
 import { contents, hset, sadd, texts } from "../node/testing/large-collections.ts";
 import { databasesOf } from "../node/testing/page-audit.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { RespWriter } from "../resp/writer.ts";
+import { command, Rig } from "../state/machine/testing/rig.ts";
 import type { Client } from "./api/engine-api.ts";
 import type { GroupEngine } from "./engine.ts";
 
@@ -87,4 +88,40 @@ test("engine: reads of collections keep no memory", async () => {
   const { hashes } = databasesOf(node.node).collections;
   expect((hashes as unknown as { views: object[] }).views.length).toBeLessThan(10);
   await node.node.close();
+});
+
+test.for(["all", "some"] as const)(
+  "engine: MGET and prefetches, with %s in memory",
+  async (holds) => {
+    const { node, run } = await openTestNode(new MemoryDisk(), { cacheBytes: 64 << 20 });
+    const databases = databasesOf(node);
+    const { resident } = databases;
+    const long = "x".repeat(300_000);
+    await run("mset", "short", "v", "long", long);
+    await run("rpush", "list", "v");
+    resident.holds = holds;
+    const keys = Array(100).fill(["short", "list", "none"]).flat();
+    expect(await run("mget", ...keys, "long")).toBe(
+      `*301\r\n${"$1\r\nv\r\n$-1\r\n$-1\r\n".repeat(100)}$${long.length}\r\n${long}\r\n`,
+    );
+    resident.holds = holds;
+    using prefetch = vi.spyOn(resident.source, "prefetch");
+    databases.database(0).prefetch(
+      texts.map((text) => Buffer.from(text.slice(0, 20))),
+      0,
+    );
+    expect(prefetch.mock.calls.length > 0).toBe(holds === "some");
+    await node.close();
+  },
+);
+
+test("engine: MGET in a script costs the same, whatever is in memory", () => {
+  const [all, some] = (["all", "some"] as const).map((holds) => {
+    const rig = new Rig();
+    rig.resident.holds = holds;
+    const script = "return redis.call('mget', 'a', 'b')";
+    const replies = rig.replies(1, command(0, "set", "a", "v"), command(0, "eval", script, "0"));
+    return [replies, rig.machine.budget.used];
+  });
+  expect(all).toEqual(some);
 });

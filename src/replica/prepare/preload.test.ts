@@ -23,7 +23,7 @@ import { payloadOf } from "../../state/commands/rdb/dumping.ts";
 import { stringPayload } from "../../state/commands/rdb/payload.ts";
 import { commandNamed } from "../../state/commands/table.ts";
 import { ResidentSubject } from "../../state/commands/testing/resident.ts";
-import { Budget } from "../../state/keyspace/budget.ts";
+import { Budget, budgetMax, bytePrice } from "../../state/keyspace/budget.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
 import { switchMode } from "../../state/keyspace/testing/mode.ts";
 import { ScriptRuntime } from "../../state/lua/runtime.ts";
@@ -361,4 +361,36 @@ test("preload: without a working interpreter, no script reaches the log", () => 
     const load = () => needed.load(spec, spec.parse(args), 0, args, 1);
     expect(load, name).toThrow("SCRIPT_ENGINE_DAMAGED");
   }
+});
+
+/** Prepares a transaction while all records are in memory. */
+function prepareResident(lines: readonly string[], workBudget = budgetMax) {
+  const subject = new ResidentSubject();
+  const { keyspace, resident } = subject;
+  resident.holds = "all";
+  const pending = { ...noSwaps, expect: vi.fn(), keeps: vi.fn() };
+  const queue = new WaitingQueue(keyspace);
+  const needed = new WritePreloader(keyspace, contextsOf(subject), pending, queue, openScripts());
+  needed.limits = { ...needed.limits, workBudget };
+  const lookup = vi.spyOn(resident, "lookup");
+  const commands = lines.map((line) => {
+    const [name, ...words] = line.split(" ");
+    const spec = commandNamed(name) as CommandSpec;
+    return { spec, db: 0, args: Args.of(...words), local: null };
+  });
+  needed.loadMany(commands, [], 1);
+  return { pending, lookups: lookup.mock.calls.length };
+}
+
+test("preload: a transaction of short writes needs no lookups, but keeps and counts pages", () => {
+  const { pending, lookups } = prepareResident(["incr n", `sadd s${" member".repeat(50)}`]);
+  expect(lookups).toBe(0);
+  expect(pending.keeps).toHaveBeenCalled();
+  expect(pending.expect.mock.calls[0][0]).toBeGreaterThan(50 * bytePrice.scattered);
+});
+
+test("preload: a transaction that a limit could stop is examined, even if all is in memory", () => {
+  for (const line of ["lpop list 1000", "xadd s maxlen ~ 5 * f v", "copy a b"])
+    expect(prepareResident(["incr n", line]).lookups, line).toBeGreaterThan(0);
+  expect(() => prepareResident(Array(500).fill("incr n"), 100_000)).toThrow("REQUEST_TOO_LONG");
 });

@@ -313,7 +313,8 @@ export class WritePreloader implements KeyPreload {
     const units = (bytes + changed) * unitsPerByteMax + count * unitsPerArgumentMax;
     if (changed > limits.memory.entryChangeMax || units > limits.workBudget * transactionShare)
       return false;
-    pending.expect(writes.length * valueBytes, count * price.change);
+    // A batch is proposed at half of an entry's limit, so half of the worst case is enough.
+    pending.expect(changed / 2, count * price.change);
     pending.keeps();
     return true;
   }

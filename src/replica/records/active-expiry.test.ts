@@ -2,6 +2,7 @@
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { openTestNode, testClient } from "../../node/testing/harness.ts";
+import { databasesOf } from "../../node/testing/page-audit.ts";
 import { systemClock } from "../../platform/process/clock.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { until } from "../../platform/testing/wait.ts";
@@ -9,6 +10,7 @@ import { RespWriter } from "../../resp/writer.ts";
 import { Args } from "../../state/commands/args.ts";
 import { commandNamed } from "../../state/commands/table.ts";
 import { EntryTable } from "../../state/keyspace/resident/entries.ts";
+import { SegmentStore } from "../../storage/store/segments/store.ts";
 import { Maintenance } from "../maintenance.ts";
 import { ExpiryCycle, Lifetimes } from "./active-expiry.ts";
 
@@ -47,29 +49,35 @@ test("expiry: 100,000 keys that expire at once are deleted without waiting for t
   await node.close();
 });
 
-test("expiry: an idle node stops searching, and resumes when a key is due or written", async () => {
-  let aheadMs = 0;
-  const clock = { ...systemClock, nowMs: () => Date.now() + aheadMs };
-  const rig = await openTestNode(new MemoryDisk(), usual, clock);
-  const { engine } = rig.node;
-  const steps = vi.spyOn(ExpiryCycle.prototype, "step");
-  const searched = vi.spyOn(EntryTable.prototype, "expireAt");
-  onTestFinished(() => void vi.restoreAllMocks());
-  const untilQuiet = async (): Promise<void> => {
-    do {
-      steps.mockClear();
-      searched.mockClear();
-      await until(() => steps.mock.calls.length > 0);
-    } while (searched.mock.calls.length > 0);
-  };
-  await rig.run("set", "late", "v", "EX", "1000");
-  await untilQuiet();
-  await rig.run("set", "early", "v", "EX", "100");
-  await untilQuiet();
-  aheadMs = 200_000;
-  await until(() => engine.counters().expiredKeys === 1);
-  await rig.node.close();
-});
+test.for(["all", "some"] as const)(
+  "expiry: an idle node with %s keys resident stops searching until one is due or written",
+  async (holds) => {
+    let aheadMs = 0;
+    const clock = { ...systemClock, nowMs: () => Date.now() + aheadMs };
+    const rig = await openTestNode(new MemoryDisk(), usual, clock);
+    const { engine } = rig.node;
+    databasesOf(rig.node).resident.holds = holds;
+    const steps = vi.spyOn(ExpiryCycle.prototype, "step");
+    const searched = vi.spyOn(EntryTable.prototype, "expireAt");
+    // The walk through a large store takes minutes, and is not needed while all keys are resident.
+    if (holds === "all") vi.spyOn(SegmentStore.prototype, "expired").mockReturnValue(false);
+    onTestFinished(() => void vi.restoreAllMocks());
+    const untilQuiet = async (): Promise<void> => {
+      do {
+        steps.mockClear();
+        searched.mockClear();
+        await until(() => steps.mock.calls.length > 0);
+      } while (searched.mock.calls.length > 0);
+    };
+    await rig.run("set", "late", "v", "EX", "1000");
+    await untilQuiet();
+    await rig.run("set", "early", "v", "EX", "100");
+    await untilQuiet();
+    aheadMs = 200_000;
+    await until(() => engine.counters().expiredKeys === 1);
+    await rig.node.close();
+  },
+);
 
 test("lifetimes: the average follows the visited keys", () => {
   const lifetimes = new Lifetimes();

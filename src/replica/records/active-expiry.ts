@@ -79,10 +79,11 @@ export class ExpiryCycle {
     const found = new Map<number, Buffer[]>();
     const { resident } = this.databases;
     const version = resident.index + this.store.durable.appliedIndex;
-    const isQuiet = this.lull.holds(version, resident.entries.top, nowMs);
+    const holdsAll = resident.holds === "all";
+    const isQuiet = this.lull.holds(version, resident.entries.top, holdsAll, nowMs);
     let count = isQuiet ? 0 : this.sweepResident(nowMs, found);
     // Even if the store has no other keys, a short walk keeps the average lifetimes current.
-    const steps = isQuiet || resident.holds === "all" ? 1 : storeStepsMax;
+    const steps = isQuiet || holdsAll ? 1 : storeStepsMax;
     // The store would mostly find the same keys, and has to read each record to get its name.
     if (count < manyKeys) count += this.sweepStore(nowMs, found, steps);
     this.propose(found);
@@ -232,10 +233,11 @@ class Lull {
   /**
    * True if the search has seen every key since the data last changed, and none is due yet.
    * @param version - Increases with each applied entry and each flush.
+   * @param holdsAll - True if the store has no keys other than the resident ones.
    */
-  holds(version: number, entries: number, nowMs: number): boolean {
+  holds(version: number, entries: number, holdsAll: boolean, nowMs: number): boolean {
     if (version === this.version && nowMs < this.firstExpiryMs)
-      return this.entriesLeft <= 0 && this.walkEndsLeft <= 0;
+      return this.entriesLeft <= 0 && (holdsAll || this.walkEndsLeft <= 0);
     this.version = version;
     this.firstExpiryMs = Number.POSITIVE_INFINITY;
     this.entriesLeft = entries;
