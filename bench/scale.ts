@@ -14,7 +14,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Redis } from "ioredis";
 import { EtcdMembers } from "../scripts/cluster/etcd.ts";
 import { flagsOf, keyFile } from "../scripts/cluster/nodes.ts";
-import { Supervisor } from "../scripts/cluster/supervisor.ts";
+import { Services } from "../scripts/cluster/services.ts";
 import { freePort, programIn } from "./servers.ts";
 
 const mib = 2 ** 20;
@@ -49,7 +49,7 @@ function limitedLink(port: number): Server {
 /** Three groups of one node each, and etcds of one member each. */
 class Rig {
   private readonly folder = mkdtempSync(join(tmpdir(), "strongroom-bench-"));
-  private readonly supervisor = new Supervisor(this.folder);
+  private readonly supervisor = new Services(this.folder);
   private readonly links: Server[] = [];
   /** By group. */
   private readonly clients: Redis[] = [];

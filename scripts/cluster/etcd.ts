@@ -1,41 +1,33 @@
 /**
  * The etcd members. A member that has lost its data must not restart as the same member, because it
- * would break promises that it made to the others. It is removed and re-added as a new member.
+ * would break promises that it made to the others. It is replaced as in `cluster join --replace`.
  * @module
  */
+
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
+import { isStrongroomError } from "../../src/base/errors.ts";
+import { waitUntil } from "../../src/base/wait-until.ts";
+import { systemRandom } from "../../src/platform/crypto/random.ts";
+import { GrpcConnection } from "../../src/platform/net/grpc.ts";
+import { systemClock } from "../../src/platform/process/clock.ts";
+import { keepingAlive, systemScheduler } from "../../src/platform/process/scheduler.ts";
+import { MemberList } from "../../src/storage/log/etcd/members/member-list.ts";
 import type { EtcdPorts } from "./ports.ts";
-import type { Service } from "./supervisor.ts";
+import type { Service } from "./services.ts";
 
 const binary = join(import.meta.dirname, "../../.etcd/etcd");
 const retryMs = 200;
-const requestMsMax = 2000;
-
-interface ListedMember {
-  readonly ID: string;
-  /** Absent until the member has started. */
-  readonly name?: string;
-  readonly peerURLs: readonly string[];
-}
 
 /** How the members are reached. */
 interface EtcdAccess {
   readonly scheme: "http" | "https";
-  /** Calls etcd's JSON gateway. @returns null if the call fails. */
-  post(url: string, body: object): Promise<unknown>;
+  connect(url: string): GrpcConnection;
+  /** Ends all waiting for the members. */
+  readonly signal?: AbortSignal;
 }
 
-const openAccess: EtcdAccess = {
-  scheme: "http",
-  async post(url, body) {
-    const signal = AbortSignal.timeout(requestMsMax);
-    const request = { method: "POST", body: JSON.stringify(body), signal };
-    const response = await fetch(url, request).catch(() => null);
-    return response?.ok ? response.json() : null;
-  },
-};
+const openAccess: EtcdAccess = { scheme: "http", connect: (url) => new GrpcConnection(url) };
 
 interface EtcdPlace {
   /** The prefix of the members' names. */
@@ -108,7 +100,8 @@ export class EtcdMembers {
   }
 
   private async command(n: number): Promise<string[]> {
-    if (!this.isNew && !this.hasData(n)) await this.replace(n);
+    if (!this.isNew && !this.hasData(n)) await keepingAlive(() => this.replace(n));
+    if (!this.isNew) void this.promote(n);
     const all = this.names.map((name, m) => `${name}=${this.peerUrl(m)}`);
     const flags = {
       name: this.names[n],
@@ -128,35 +121,43 @@ export class EtcdMembers {
 
   /** Resolves when a quorum has formed. */
   async ready(): Promise<void> {
-    while ((await this.ask(0, "member/list", {})) === null) await delay(retryMs);
+    await keepingAlive(() => this.poll(this.urls, async (list) => (await list.read()).length > 0));
+    this.access.signal?.throwIfAborted();
     this.isNew = false;
   }
 
-  /** Registers a new member in place of the one that lost its data. Waits for the others. */
-  private async replace(n: number): Promise<void> {
-    const peerURLs = [this.peerUrl(n)];
-    for (;;) {
-      const list = (await this.ask(n + 1, "member/list", {})) as {
-        members: ListedMember[];
-      } | null;
-      const old = list?.members.find((member) => member.peerURLs[0] === peerURLs[0]);
-      if (old !== undefined && !old.name) return;
-      if (old !== undefined) await this.ask(n + 1, "member/remove", { ID: old.ID });
-      else if (list !== null) await this.ask(n + 1, "member/add", { peerURLs });
-      await delay(retryMs);
-    }
+  /** Adds a learner in place of the member that lost its data. Waits for the others. */
+  private replace(n: number): Promise<void> {
+    const peerUrl = this.peerUrl(n);
+    return this.poll(this.urls.toSpliced(n, 1), async (list) => {
+      const old = (await list.read()).find((one) => one.peerUrl === peerUrl);
+      if (old?.clientUrl === "") return true;
+      await list.advance({ peerUrl, replaces: old?.id, hasStore: true, wasAdded: false });
+      return false;
+    });
   }
 
-  /**
-   * Queries the members in turn, starting with number `first`. Returns null if none of them
-   * responds.
-   */
-  private async ask(first: number, call: string, body: object): Promise<unknown> {
-    for (let n = 0; n < this.hosts.length; n++) {
-      const member = this.clientUrl((first + n) % this.hosts.length);
-      const answer = await this.access.post(`${member}/v3/cluster/${call}`, body);
-      if (answer !== null) return answer;
-    }
-    return null;
+  /** Promotes the member if it is a learner, which it may have been since an earlier run. */
+  private promote(n: number): Promise<void> {
+    const joiner = {
+      peerUrl: this.peerUrl(n),
+      replaces: undefined,
+      hasStore: true,
+      wasAdded: true,
+    };
+    return this.poll(this.urls, async (list) => (await list.advance(joiner)).kind === "done");
+  }
+
+  private async poll(urls: string[], isDone: (list: MemberList) => Promise<boolean>) {
+    const { connect, signal } = this.access;
+    const ports = { clock: systemClock, random: systemRandom, scheduler: systemScheduler };
+    const list = new MemberList({ connect, endpoints: urls.length > 0 ? urls : this.urls }, ports);
+    const attempt = (): Promise<boolean> =>
+      isDone(list).catch((error) => {
+        if (!isStrongroomError(error, "LOG_UNREACHABLE") && !signal?.aborted) throw error;
+        return false;
+      });
+    await waitUntil(ports, { pollMs: retryMs, ...(signal && { signal }) }, attempt);
+    list.close();
   }
 }

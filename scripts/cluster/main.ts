@@ -11,9 +11,9 @@ import { keepAliveTime } from "../../src/platform/process/scheduler.ts";
 import { EtcdMembers } from "./etcd.ts";
 import { chooseLayout } from "./layout.ts";
 import { nodeServices } from "./nodes.ts";
-import { type ClusterOptions, clusterOptions } from "./options.ts";
+import { type ClusterOptions, clusterOptions, usage } from "./options.ts";
 import { choosePorts, internalPorts, isFree } from "./ports.ts";
-import { type Service, Supervisor } from "./supervisor.ts";
+import { type Service, Services } from "./services.ts";
 
 const retryMs = 200;
 const promotionsMax = 25;
@@ -21,12 +21,15 @@ const promotionsMax = 25;
 const routingMsMax = 30_000;
 
 function optionsOrExit(): ClusterOptions {
+  if (process.argv.some((word) => word === "--help" || word === "-h")) {
+    console.log(usage);
+    process.exit(0);
+  }
   try {
     return clusterOptions(process.argv.slice(2));
   } catch (error) {
     console.error(`strongroom: ${(error as Error).message}`);
-    console.error("usage: npm run cluster -- --data-dir DIR --port P [--nodes 3] [--groups 1]");
-    console.error("       [--etcds 1] [--sqs-port P] [--sentinel-port P]");
+    console.error("(for details: npm run cluster -- --help)");
     return process.exit(2);
   }
 }
@@ -90,7 +93,7 @@ async function promote({ port }: Service): Promise<void> {
 const options = optionsOrExit();
 const { dataDir } = options;
 mkdirSync(dataDir, { recursive: true, mode: 0o700 });
-const supervisor = new Supervisor(dataDir);
+const supervisor = new Services(dataDir);
 let stopping = false;
 for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"] as const)
   process.on(signal, () => {

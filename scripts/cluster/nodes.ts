@@ -10,7 +10,7 @@ import { NodeDisk } from "../../src/platform/disk/disk.ts";
 import type { Layout } from "./layout.ts";
 import type { ClusterOptions } from "./options.ts";
 import type { Ports } from "./ports.ts";
-import type { Service } from "./supervisor.ts";
+import type { Service } from "./services.ts";
 
 const root = join(import.meta.dirname, "../..");
 

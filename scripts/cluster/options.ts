@@ -21,6 +21,22 @@ export interface ClusterOptions {
   readonly backup: readonly string[];
 }
 
+export const usage = `Usage: npm run cluster -- [options]
+
+Runs a cluster on this machine for development, and restarts any process that exits. Ctrl-C stops
+it. For a cluster on several machines, see \`strongroom cluster init --help\`.
+
+Options:
+  --data-dir <dir>     folder for the data, the key file and the logs (default cluster)
+  --port <n>           port of the first node; the others follow it (default 7000)
+  --nodes <n>          number of nodes in each group (default 3)
+  --groups <n>         number of groups, which divide the hash slots (default 1)
+  --etcds <n>          number of etcds among which the groups are spread (default 1)
+  --sqs-port <n>       SQS port of the first node
+  --sentinel-port <n>  Sentinel port of the first node
+  --backup <place>     passed to every node, like the other --backup-* flags of \`serve\`
+  -h, --help           show this text`;
+
 function integer(name: string, text: string, min: number, max: number): number {
   const value = Number(text);
   if (!/^\d+$/.test(text) || value < min || value > max)

@@ -18,7 +18,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { EtcdMembers } from "../../scripts/cluster/etcd.ts";
 import { flagsOf } from "../../scripts/cluster/nodes.ts";
-import { type Service, Supervisor } from "../../scripts/cluster/supervisor.ts";
+import { type Service, Services } from "../../scripts/cluster/services.ts";
 import { makeKeyFile } from "../../src/cli/key-file.ts";
 import { systemRandom } from "../../src/platform/crypto/random.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
@@ -35,7 +35,7 @@ const diskMebibytes = { etcd: 1024, node: 256 };
 export class FaultCluster {
   readonly directory: string;
   private readonly network: Network;
-  private readonly supervisor: Supervisor;
+  private readonly supervisor: Services;
   private readonly etcds = new Map<Etcd, EtcdMembers>();
   /** The outages of each machine. A promise resolves when its outage ends. */
   private readonly outages = new Map(
@@ -46,7 +46,7 @@ export class FaultCluster {
   constructor(directory: string, network: Network) {
     this.directory = directory;
     this.network = network;
-    this.supervisor = new Supervisor(directory);
+    this.supervisor = new Services(directory);
     for (const name of [...members, ...nodes]) {
       const size = diskMebibytes[members.includes(name) ? "etcd" : "node"];
       mkdirSync(this.disk(name));

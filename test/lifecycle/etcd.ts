@@ -2,13 +2,15 @@
  * Three etcd members with mutual TLS and a login, set up as in docs/operations/etcd.md.
  * @module
  */
+
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { request } from "node:https";
 import { text } from "node:stream/consumers";
 import { EtcdMembers } from "../../scripts/cluster/etcd.ts";
-import type { Service } from "../../scripts/cluster/supervisor.ts";
+import type { Service } from "../../scripts/cluster/services.ts";
+import { GrpcConnection } from "../../src/platform/net/grpc.ts";
 import { Authority } from "./authority.ts";
 import type { Site } from "./site.ts";
 
@@ -26,16 +28,19 @@ export class Etcd {
   constructor(site: Site) {
     this.site = site;
     const hosts = [1, 2, 3].map((n) => site.address(n));
-    const post = (url: string, body: object) => {
-      site.signal.throwIfAborted();
-      return this.asRoot(url, body).catch(() => null);
+    const connect = (url: string): GrpcConnection => {
+      const files = ["ca.pem", "root.pem", "root.key"];
+      const [ca, cert, key] = files.map((file) => String(this.authority.read(file)));
+      return new GrpcConnection(url, { ca, cert, key });
     };
-    const access = { scheme: "https", post } as const;
+    const access = { scheme: "https", connect, signal: site.signal } as const;
     this.members = new EtcdMembers(site.directory, ports, { hosts, access });
     this.services = this.members.services;
     this.authority = new Authority(site.path("etc", "etcd"));
     // The JSON gateway refuses a certificate that has a common name.
     this.authority.issue("operator", { subject: "/O=operator" });
+    // A learner accepts no login, so this certificate names the user.
+    this.authority.issue("root", { subject: "/CN=root" });
     this.issueCertificates();
   }
 

@@ -3,12 +3,14 @@
  * loopback. Nothing is restarted automatically, because an unexpected exit is a finding.
  * @module
  */
+
 import assert from "node:assert/strict";
 import { appendFileSync, mkdirSync, mkdtempSync, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { type Service, type Started, Supervisor } from "../../scripts/cluster/supervisor.ts";
+import { type Service, Services } from "../../scripts/cluster/services.ts";
+import type { Started } from "../../src/platform/process/supervisor.ts";
 
 /** All keys, values and passwords contain this text. */
 export const marker = "plaintext-4111";
@@ -17,7 +19,7 @@ export const waitMsMax = 90_000;
 
 export class Site {
   readonly directory = mkdtempSync(join(tmpdir(), "strongroom-lifecycle-"));
-  private readonly supervisor = new Supervisor(this.directory);
+  private readonly supervisor = new Services(this.directory);
   private readonly running = new Map<string, Started>();
   private readonly aborter = new AbortController();
   /** Aborted when a process has exited by itself, or the walk is over. */

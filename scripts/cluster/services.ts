@@ -1,30 +1,29 @@
 /**
- * Runs processes, and restarts them when they die. Lists them in `cluster.json`, so that tools can
- * find, kill and pause them.
+ * Gives each supervised process a log file, and lists it in `cluster.json`, so that tools can find,
+ * kill and pause it.
  * @module
  */
-import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+
+import { type ChildProcess, execFileSync } from "node:child_process";
 import { closeSync, existsSync, openSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import {
+  type ProcessKind,
+  type Started,
+  Supervisor,
+} from "../../src/platform/process/supervisor.ts";
 
 const restartMs = 200;
-/** Longer than a node takes to stop cleanly. */
-const stopMsMax = 20_000;
 
 export interface Service {
-  readonly kind: "node" | "etcd";
+  readonly kind: ProcessKind;
   readonly name: string;
   /** For clients. */
   readonly port: number;
   readonly dataDir: string;
   /** Called before each start. @returns program and arguments. */
   command(): Promise<readonly string[]>;
-}
-
-export interface Started {
-  readonly child: ChildProcess;
-  readonly ended: Promise<void>;
 }
 
 interface Row {
@@ -35,10 +34,10 @@ interface Row {
   readonly dataDir: string;
 }
 
-export class Supervisor {
+export class Services {
   private readonly directory: string;
   private readonly running = new Map<Omit<Service, "command">, ChildProcess>();
-  private stopping = false;
+  private readonly supervisor = new Supervisor();
 
   /** @param directory - For `cluster.json` and the logs. */
   constructor(directory: string) {
@@ -83,51 +82,33 @@ export class Supervisor {
   }
 
   /** Runs a service until `stop`. */
-  async run(service: Service): Promise<void> {
-    while (!this.stopping) {
-      const argv = await service.command();
-      if (this.stopping) return;
-      await this.once(service, argv).ended;
-      if (!this.stopping) await delay(restartMs);
-    }
+  run(service: Service): Promise<void> {
+    return this.supervisor.keep(
+      () => restartMs,
+      async () => {
+        const argv = await service.command();
+        if (!this.supervisor.stopping) await this.once(service, argv).ended;
+      },
+    );
   }
 
   /** Starts a process for a service, and does not restart it. */
-  once(service: Omit<Service, "command">, [program, ...args]: readonly string[]): Started {
+  once(service: Omit<Service, "command">, argv: readonly string[]): Started {
     const log = openSync(join(this.directory, `${service.name}.log`), "a");
-    const child = spawn(program, args, { stdio: ["ignore", log, log] });
+    const started = this.supervisor.start(service.kind, { argv, stdio: ["ignore", log, log] });
     closeSync(log);
-    const ended = new Promise<void>((resolve) => {
-      child.once("exit", () => resolve());
-      child.once("error", () => resolve());
-    });
-    if (child.pid !== undefined) {
-      this.running.set(service, child);
+    if (started.child.pid !== undefined) {
+      this.running.set(service, started.child);
       this.list();
     }
-    return { child, ended: ended.then(() => void this.running.delete(service)) };
+    void started.ended.then(() => this.running.delete(service));
+    return started;
   }
 
-  /** Stops the nodes cleanly, then etcd. */
   async stop(): Promise<void> {
-    this.stopping = true;
-    for (const kind of ["node", "etcd"] as const) {
-      const children = [...this.running].filter(([service]) => service.kind === kind);
-      await Promise.all(children.map(([, child]) => end(child)));
-    }
+    await this.supervisor.stop();
     this.list();
   }
-}
-
-async function end(child: ChildProcess): Promise<void> {
-  if (child.exitCode !== null || child.signalCode !== null) return;
-  const ended = new Promise((resolve) => child.once("exit", resolve));
-  // A paused process handles the signal only after it continues.
-  child.kill("SIGCONT");
-  child.kill("SIGTERM");
-  const late = setTimeout(() => child.kill("SIGKILL"), stopMsMax);
-  await ended;
-  clearTimeout(late);
 }
 
 /**
