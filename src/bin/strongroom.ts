@@ -1,4 +1,11 @@
 #!/usr/bin/env node
+/**
+ * The main program. It wires the components together and turns signals and crashes into exit
+ * statuses. After a crash it exits immediately, because the state in memory may be wrong; all
+ * acknowledged writes are in the log. The crash report does not contain the error's message, which
+ * may quote data.
+ * @module
+ */
 import { readFileSync } from "node:fs";
 import { flushCompileCache } from "node:module";
 import { constants, homedir } from "node:os";
@@ -11,13 +18,6 @@ import type { CliContext } from "../cli/context.ts";
 import type { Supervised } from "../cli/machine/supervised.ts";
 import { exitStatus, type Parts, run } from "../cli/program.ts";
 import { alarmMessages } from "../cli/serve/alarms.ts";
-/**
- * The main program. It wires the components together and turns signals and crashes into exit
- * statuses. After a crash it exits immediately, because the state in memory may be wrong; all
- * acknowledged writes are in the log. The crash report does not contain the error's message, which
- * may quote data.
- * @module
- */
 import { startsNode } from "../cli/serve/commands.ts";
 import { type Logger, loggableFields, openLogger } from "../cli/serve/logger.ts";
 import type { ServedNode, StartHooks } from "../cli/serve/serve.ts";

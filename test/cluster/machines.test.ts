@@ -99,6 +99,7 @@ test("remove: a learner leaves for good, but a voter cannot", { timeout }, async
   expect((await a.run("cluster", "leave")).output).toContain("MACHINE_IS_VOTER");
   expect(await a.run("cluster", "remove", learner.host)).toMatchObject({ status: 0 });
   await learner.start("serve").fails("MACHINE_REMOVED");
+  await learner.join(await a.token()).fails("MACHINE_REMOVED");
   await expectVoters(a);
 });
 

@@ -80,8 +80,8 @@ export const machineErrors = {
     what: "this machine has been removed from its cluster",
     kept: "the other machines have the data",
     todo:
-      "delete its data and etcd directories, or add it again with `strongroom cluster join " +
-      "TOKEN`, and with --replace if the cluster has three machines",
+      "delete its data and etcd directories; to add it again, then run `strongroom cluster join " +
+      "TOKEN`, with --replace if the cluster has three machines",
   },
   MACHINE_SUPERSEDED: {
     retryable: false,

@@ -82,12 +82,15 @@ export class Host {
    * Locks the etcd directory.
    * @param evicts - Asks a running supervisor to stop. A file carries the request, because the two
    *   processes may be in different containers.
-   * @throws DATA_DIR_IN_USE, NODE_STOPPING.
+   * @throws DATA_DIR_IN_USE, DATA_DIR_UNUSABLE, NODE_STOPPING.
    */
   async claim(evicts = false): Promise<void> {
     const { disk } = this.context;
     const stopFile = `${this.etcdDir}/stop`;
     disk.makeDirectory(this.etcdDir);
+    // Files that root creates there would keep the service from starting.
+    if (disk.status(disk.realPath(this.etcdDir))?.isForeign)
+      throw new StrongroomError("DATA_DIR_UNUSABLE", `${this.etcdDir} belongs to another user`);
     const policy = { pollMs, deadlineMs: evicts ? 60_000 : 0, signal: this.signal };
     await waitUntil(keepAliveTime, policy, () => {
       this.lock = disk.lock(`${this.etcdDir}/lock`);

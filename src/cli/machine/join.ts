@@ -93,6 +93,8 @@ export async function beginJoin(host: Host, token: MachineToken): Promise<void> 
   const { clusterId, etcdId, peerKeyId } = token;
   // The file of a former member may be wrapped only by KEKs that no longer exist.
   const former = readMemberFile(host.context.disk, host.etcdDir)?.file;
+  // A service manager that repeats this command must not undo a removal.
+  if (former?.state === "removed") throw new StrongroomError("MACHINE_REMOVED", host.etcdDir);
   if (former !== undefined && isRepeated(host, former, token)) {
     await host.open();
     return host.update({ peerKeyMin: Math.max(host.file.peerKeyMin, peerKeyId) });

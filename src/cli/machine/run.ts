@@ -170,10 +170,10 @@ export class MachineRun {
 }
 
 /** The reason why this member must never start again, or null if it may. */
-export function retirementOf({ file, own }: Host): StrongroomError | null {
+export function retirementOf({ file, own, etcdDir }: Host): StrongroomError | null {
   const lost = (why: string) =>
     new StrongroomError("MACHINE_MEMBER_LOST", `${file.address} ${why}`);
-  if (file.state === "removed") return new StrongroomError("MACHINE_REMOVED");
+  if (file.state === "removed") return new StrongroomError("MACHINE_REMOVED", etcdDir);
   if (file.state === "superseded") return new StrongroomError("MACHINE_SUPERSEDED");
   if (file.state === "outdated") return lost("was restored from an older copy");
   return file.address === own.address ? null : lost(`now announces ${own.address}`);
