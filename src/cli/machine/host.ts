@@ -30,7 +30,7 @@ import type { CliContext } from "../context.ts";
 import { type Logger, openLogger } from "../serve/logger.ts";
 import type { Settings } from "../settings/resolve.ts";
 import { keksOf } from "../verify/command.ts";
-import { type MachineRequest, type MachineSettings, machineSettings } from "./request.ts";
+import type { MachineRequest, MachineSettings } from "./request.ts";
 
 const folderPrefix = "member-";
 const pollMs = 250;
@@ -53,14 +53,11 @@ export class Host {
   private timer: NodeJS.Timeout | undefined;
   private said = "";
 
-  /** Changes nothing. @throws CONFIG_*, MEMBER_FILE_INVALID. */
-  constructor(context: CliContext, request: MachineRequest, etcdDir: string) {
+  constructor(context: CliContext, request: MachineRequest, etcdDir: string, own: MachineSettings) {
     this.context = context;
     this.request = request;
     this.etcdDir = etcdDir;
-    const saved = readMemberFile(context.disk, etcdDir)?.file.flags ?? {};
-    const { announce, peerPort, announcePeer } = saved;
-    this.own = machineSettings(context, request, { announce, peerPort, announcePeer });
+    this.own = own;
     this.settings = this.own.settings;
     this.logger = openLogger(this.settings["log-level"]);
     this.mark = context.random.public(16).toString("hex");

@@ -15,7 +15,7 @@ import { Host } from "./host.ts";
 import { beginInit, undoInit } from "./init.ts";
 import { beginJoin } from "./join.ts";
 import { recoverMachine } from "./recover.ts";
-import type { MachineRequest } from "./request.ts";
+import { type MachineRequest, machineSettings } from "./request.ts";
 import { MachineRun, retirementOf } from "./run.ts";
 
 interface MachineDeps {
@@ -60,7 +60,8 @@ export async function superviseMachine(
   request: MachineRequest,
   etcdDir: string,
 ): Promise<number> {
-  const host = new Host(context, request, etcdDir);
+  const own = await machineSettings(context, request, etcdDir);
+  const host = new Host(context, request, etcdDir, own);
   void stop.requested.then(() => host.stop());
   try {
     const program = findEtcd(host);

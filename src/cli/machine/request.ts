@@ -5,10 +5,11 @@
  * @module
  */
 import { isIP } from "node:net";
-import { networkInterfaces } from "node:os";
 import { isLoopback, splitAddress } from "../../base/address.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { portOffsets } from "../../cluster/machines/addresses.ts";
+import { readMemberFile } from "../../cluster/machines/member-file.ts";
+import { isOwnAddress } from "../../platform/net/port-probe.ts";
 import { checkLockable } from "../../key-management/kek-lock.ts";
 import { memoryBytes } from "../../platform/process/memory.ts";
 import type { Options } from "../admin/target.ts";
@@ -40,6 +41,7 @@ export interface MachineSettings {
   readonly listenHost: string | null;
 }
 
+const savedFlags = ["announce", "announcePeer", "peerPort"];
 const ofExternalEtcd = ["etcd-ca", "etcd-cert", "etcd-user", "founders", "cluster-id"] as const;
 
 function invalid(text: string): never {
@@ -47,11 +49,10 @@ function invalid(text: string): never {
 }
 
 /** Null for a name, which may resolve differently elsewhere, and for an address behind NAT. */
-function localHostOf(address: string): string | null {
+async function localHostOf(address: string): Promise<string | null> {
   const { host } = splitAddress(address);
   if (isLoopback(host)) return isIP(host) === 0 ? "127.0.0.1" : host;
-  const own = Object.values(networkInterfaces()).flat();
-  return own.some((one) => one?.address === host) ? host : null;
+  return isIP(host) !== 0 && (await isOwnAddress(host)) ? host : null;
 }
 
 function checkSupported(settings: Settings, address: string): void {
@@ -74,24 +75,26 @@ function checkSupported(settings: Settings, address: string): void {
   checkSettings({ ...settings, etcd: [`https://${address}`] });
 }
 
-/** @param saved - `MemberFile.flags`. @throws CONFIG_*. */
-export function machineSettings(
+/** Changes nothing. @throws CONFIG_*, MEMBER_FILE_INVALID. */
+export async function machineSettings(
   context: CliContext,
   { options, redisFlags, environment }: MachineRequest,
-  saved: Options,
-): MachineSettings {
+  etcdDir: string,
+): Promise<MachineSettings> {
   const read = (defaults: Options): Settings =>
     settingsOf({ ...context, environment: { ...environment } }, options, redisFlags, defaults);
-  const first = read(saved);
+  const saved = readMemberFile(context.disk, etcdDir)?.file.flags ?? {};
+  // The file is not authenticated yet, so it must not supply any other setting, such as a KEK.
+  const first = read(Object.fromEntries(savedFlags.map((name) => [name, saved[name]])));
   const { announce, "announce-peer": announcePeer, "peer-port": peerPort } = first;
   if (announce === undefined)
     invalid("pass --announce with the address at which the other machines reach this one");
   const flags = { announce, peerPort: String(peerPort), ...(announcePeer && { announcePeer }) };
   const { peerAddress: address, clientAddress } = clusterAddresses(first);
-  const host = localHostOf(clientAddress) ?? "127.0.0.1";
+  const host = (await localHostOf(clientAddress)) ?? "127.0.0.1";
   const defaults = { ...flags, bind: isLoopback(host) ? [host] : ["127.0.0.1", host] };
   const settings = read(defaults);
   checkSupported(settings, address);
   checkMemory(settings, memoryBytes(context.disk));
-  return { settings, defaults, address, flags, listenHost: localHostOf(address) };
+  return { settings, defaults, address, flags, listenHost: await localHostOf(address) };
 }

@@ -30,6 +30,14 @@ export function probePort(address: string, mark = ""): Promise<string | null> {
   });
 }
 
+/** Unlike `os.networkInterfaces`, this also finds the address of a link that is not up yet. */
+export function isOwnAddress(host: string): Promise<boolean> {
+  return new Promise((resolve) => {
+    const server = createServer().once("error", () => resolve(false));
+    server.listen({ host, port: 0 }, () => server.close(() => resolve(true)));
+  });
+}
+
 /** Occupies a port until its real server starts, and counts the probes that carry a mark. */
 export class HeldPort {
   marked = 0;
