@@ -18,6 +18,11 @@ for (const one of [a, b, c]) one.environment.KEK = kek;
 const recover = ["cluster", "recover", "--lost", `${a.host},${b.host}`];
 
 test("a restored copy of the only machine does not start", { timeout }, async () => {
+  await a.init("--setup-only").says("creating a new cluster");
+  await a.kill();
+  // A failure before the database exists leaves no member file behind.
+  await b.init(`--backup=${b.dataDir}/inside`).fails("CONFIG_INVALID");
+  expect(readdirSync(b.etcdDir)).toEqual([]);
   await a.init("--setup-only").says();
   await a.process.ended;
   const [old, current] = ["old", "current"].map((name) => join(temporaryFolder(), name));

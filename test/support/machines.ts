@@ -16,7 +16,8 @@ import { program } from "./program.ts";
 import { Client } from "./resp.ts";
 import { Process, runProgram, temporaryFolder, writeKek } from "./server.ts";
 
-const network = `127.22.${randomInt(256)}`;
+/** Each worker has its own addresses. */
+const network = `127.${21 + Number(process.env.VITEST_POOL_ID ?? 1)}.${randomInt(256)}`;
 const port = 22_380;
 const password = "pässword of the cluster";
 let count = 0;

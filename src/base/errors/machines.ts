@@ -63,6 +63,12 @@ export const machineErrors = {
       "check --announce and the network; a machine that was cloned or has a new address must " +
       "join again with `strongroom cluster join TOKEN --announce HOST --replace NODE`",
   },
+  MACHINE_SETUP_STOPPED: {
+    retryable: false,
+    what: "the command was stopped before it had finished",
+    kept: "all data and the completed steps are kept",
+    todo: "repeat the command",
+  },
   MACHINE_UNKNOWN: {
     retryable: false,
     what: "the cluster has no machine with this name",

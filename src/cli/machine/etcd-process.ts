@@ -19,6 +19,16 @@ import { tlsPaths } from "./link.ts";
 
 export type EtcdFlags = Readonly<Record<string, string | number | boolean>>;
 
+/** The beginnings of the messages with which etcd 3.6 panics in known situations. */
+export const panics = {
+  /** The member lacks entries that it has acknowledged. */
+  outdated: "tocommit(",
+  /** A learner was started with `--force-new-cluster`. */
+  learner: "removed all voters",
+  /** An election has begun while a young member was still replaying its log. */
+  transient: "error scanning unapplied entries",
+} as const;
+
 const mebibyte = 2 ** 20;
 
 /** @throws ETCD_PROGRAM_MISSING. */
@@ -87,7 +97,7 @@ export function etcdArguments(host: Host, overrides: EtcdFlags): string[] {
     "max-learners": 2,
     "quota-backend-bytes": 8 * 2 ** 30,
     "compaction-batch-limit": 100,
-    "snapshot-count": entries,
+    "snapshot-count": Math.ceil(entries / 2),
     "snapshot-catchup-entries": entries,
     "log-level": host.logger.isLevelEnabled("debug") ? "info" : "error",
     ...overrides,
@@ -97,7 +107,7 @@ export function etcdArguments(host: Host, overrides: EtcdFlags): string[] {
 
 /**
  * Runs etcd once, and copies its output to the log.
- * @returns its exit status, and whether it has found entries missing that it had acknowledged.
+ * @returns its exit status, and the message of its panic or "".
  */
 export async function runEtcd(host: Host, processes: Supervisor, tls: Credentials, argv: string[]) {
   const environment = { GOMEMLIMIT: String(Math.floor(memoryBytes(host.context.disk) / 4)) };
@@ -105,12 +115,13 @@ export async function runEtcd(host: Host, processes: Supervisor, tls: Credential
     const stdio = ["ignore", "ignore", "pipe", ...files] as const;
     return processes.start("etcd", { argv, environment, stdio, isTied: true });
   });
-  let isOutdated = false;
+  let panic = "";
   createInterface(child.stderr as Readable).on("line", (line) => {
-    isOutdated ||= /^panic: tocommit\(\d+\) is out of range/.test(line);
-    // etcd reports each listener that it closes as an error.
-    const level = processes.stopping || line.includes("Server closed") ? "debug" : "warn";
+    // etcd reports each listener that it closes as an error, and a stack trace after a panic.
+    const isNoise = processes.stopping || panic !== "" || line.includes("Server closed");
+    const level = isNoise ? "debug" : "warn";
+    panic ||= /^panic: (.*)/.exec(line)?.[1] ?? "";
     host.logger[level]({ etcd: line.replace(/,"stacktrace":.*/, "}") }, "a message from etcd");
   });
-  return { status: await ended, isOutdated };
+  return { status: await ended, panic };
 }

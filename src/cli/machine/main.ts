@@ -73,10 +73,14 @@ export async function superviseMachine(
       undoInit(host);
       throw error;
     });
+    if (run.mustConclude) throw new StrongroomError("NODE_STOPPING");
     // A failure status would make a service manager undo the stop that a recovery has asked for.
     return run.node.status && stop.reason !== null ? 1 : 0;
   } catch (error) {
-    if (isStrongroomError(error, "NODE_STOPPING")) return 0;
+    if (isStrongroomError(error, "NODE_STOPPING")) {
+      if (request.options.setupOnly === true) throw new StrongroomError("MACHINE_SETUP_STOPPED");
+      return 0;
+    }
     // The node has reported this. A service manager must restart it, so that it awaits the KEK.
     if (isStrongroomError(error, "KEK_REVOKED")) return 1;
     throw pathError(error, etcdDir);

@@ -49,7 +49,7 @@ export class Member {
     this.signal = signal;
     const connect = (url: string) => new GrpcConnection(url, tls);
     this.servers = { connect, endpoints: this.endpoints, responseBytesMax: 1 << 20 };
-    this.list = new MemberList(this.servers, host.context);
+    this.list = new MemberList(this.servers, host.context, Buffer.from(host.file.folder));
     this.useFile();
   }
 
@@ -67,7 +67,8 @@ export class Member {
     const onRetry = (error: Error, { elapsedMs }: { elapsedMs: number }): void => {
       if (elapsedMs < sayAtMs) return;
       sayAtMs = elapsedMs + 5 * quietMs;
-      host.say(`waiting for a majority of ${host.file.voters.join(", ")}: ${error.message}`);
+      const voters = host.file.voters.join(", ");
+      host.say(`waiting for etcd, which needs a majority of ${voters}: ${error.message}`);
     };
     return retry(keepAliveTime, { backoff: retryMs, onRetry, signal }, work);
   }
@@ -116,15 +117,19 @@ export class Member {
     return step.kind;
   }
 
-  /** Does what `cluster remove` does for the node of the replaced machine. */
-  async forgetReplaced(): Promise<void> {
-    const { file, settings } = this.host;
-    if (!file.replaces?.nodeId) return;
-    const key = new ClusterKeys(settings["etcd-root"]).group(0).node(file.replaces.nodeId);
+  /** Deregisters the node of a removed machine. @throws LOG_UNREACHABLE, LOG_ETCD_FULL. */
+  async forget(nodeId: string): Promise<void> {
+    const key = new ClusterKeys(this.host.settings["etcd-root"]).group(0).node(nodeId);
     const channel = new EtcdChannel(this.servers);
     const deletion = { success: [{ kind: "delete", key } as const] };
     await transactWithRetries(channel, keepAliveTime, deletion).finally(() => channel.close());
-    this.host.update({ replaces: { ...file.replaces, nodeId: "" } });
+  }
+
+  async forgetReplaced(): Promise<void> {
+    const { replaces } = this.host.file;
+    if (!replaces?.nodeId) return;
+    await this.forget(replaces.nodeId);
+    this.host.update({ replaces: { ...replaces, nodeId: "" } });
   }
 
   /** Prepares the next start of etcd. @throws MACHINE_MEMBER_LOST, JOIN_CLUSTER_FULL. */

@@ -23,7 +23,7 @@ export class NodeProcess {
   running: { readonly child: ChildProcess; readonly link: Link<NodeCalls> } | null = null;
   /** The exit status of the last node, or null after a signal. */
   status: number | null = 0;
-  private hasServed = false;
+  hasServed = false;
   private readonly host: Host;
   private readonly hasWaited: boolean;
 

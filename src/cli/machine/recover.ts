@@ -14,6 +14,7 @@ import { refuseOwnLog, requireData } from "../../node/directory-kind.ts";
 import { probePort } from "../../platform/net/port-probe.ts";
 import type { MemberFile } from "../../replica/api/machine-api.ts";
 import { confirmed } from "../admin/call.ts";
+import { panics } from "./etcd-process.ts";
 import type { Host } from "./host.ts";
 import { inspectData, keksOfData, newAuthority } from "./init.ts";
 import { unknownMachine } from "./join-checks.ts";
@@ -78,9 +79,8 @@ async function salvage(host: Host, program: string): Promise<boolean> {
     await recoverLog(host, program, false);
     return true;
   } catch (error) {
-    // etcd cannot run a learner alone. It is tried anyway, because it may just have been promoted.
-    const isLearner = !host.file.voters.includes(host.file.address);
-    if (!isLearner || !isStrongroomError(error, "RECOVERY_SALVAGE_FAILED")) throw error;
+    // Only etcd knows for certain, because the member file may lack a recent promotion.
+    if (!isStrongroomError(error) || !error.detail.startsWith(panics.learner)) throw error;
     host.say("this machine had no vote, so only the data of its node can be kept");
     return false;
   }

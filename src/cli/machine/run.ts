@@ -13,7 +13,8 @@ import { Supervisor } from "../../platform/process/supervisor.ts";
 import { startsLog } from "../../replica/api/machine-api.ts";
 import { closeEtcdLogs } from "../../storage/log/etcd/close.ts";
 import { voterCount } from "../../storage/log/etcd/members/plan.ts";
-import { type EtcdFlags, etcdArguments, runEtcd } from "./etcd-process.ts";
+import { loggableFields } from "../serve/logger.ts";
+import { type EtcdFlags, etcdArguments, panics, runEtcd } from "./etcd-process.ts";
 import type { Host } from "./host.ts";
 import { Member } from "./member.ts";
 import { NodeProcess } from "./node-process.ts";
@@ -32,7 +33,8 @@ export class MachineRun {
   private readonly ending = new AbortController();
   private readonly signal: AbortSignal;
   private readonly salvages: boolean;
-  private mustConclude: boolean;
+  /** True until a setup command has reported its result. */
+  mustConclude: boolean;
 
   /** @param hasWaited - See `NodeOrders`. */
   constructor(host: Host, program: string, hasWaited = false) {
@@ -61,7 +63,18 @@ export class MachineRun {
       this.end();
       this.member.close();
       await this.processes.stop();
+      await this.deregister();
     }
+  }
+
+  /** A node that was running when its machine was removed may have registered again since. */
+  private async deregister(): Promise<void> {
+    const { file, logger } = this.host;
+    const nodeId = file.nodes[file.address];
+    if (file.state !== "removed" || !this.node.hasServed || nodeId === undefined) return;
+    await this.member.forget(nodeId).catch((error) => {
+      logger.warn(loggableFields(error), `if ${nodeId} is still listed, use \`cluster remove\``);
+    });
   }
 
   private end(reason: unknown = new StrongroomError("NODE_STOPPING")): void {
@@ -133,12 +146,12 @@ export class MachineRun {
     const { host, member } = this;
     const flags = await (this.salvages ? this.salvage() : member.prepare());
     host.releasePorts("etcd");
-    const { status, isOutdated } = await this.etcd(etcdArguments(host, flags));
+    const { status, panic } = await this.etcd(etcdArguments(host, flags));
     if (this.processes.stopping) return;
-    if (this.salvages && status !== null)
-      throw new StrongroomError("RECOVERY_SALVAGE_FAILED", `etcd ended with status ${status}`);
-    if (isOutdated) host.update({ state: "outdated" });
-    if (status === 0 && (await member.isRemoved())) host.update({ state: "removed" });
+    if (this.salvages && status !== null && !panic.startsWith(panics.transient))
+      throw new StrongroomError("RECOVERY_SALVAGE_FAILED", panic || `exit status ${status}`);
+    if (panic.startsWith(panics.outdated)) host.update({ state: "outdated" });
+    if (status !== null && (await member.isRemoved())) host.update({ state: "removed" });
     const refusal = retirementOf(host);
     if (refusal !== null) throw refusal;
     host.logger.error({ status }, "etcd has ended; starting it again");

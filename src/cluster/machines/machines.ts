@@ -86,6 +86,8 @@ export class NodeMachines implements Machines {
       const report = answers.find(
         (one) => one.report && one.member.peerAddress === address,
       )?.report;
+      // A node that waits although the log is open may have another history.
+      const isOfLog = this.log.isLost || report?.follows === true || Boolean(report?.haltReason);
       return {
         address,
         memberId: member.id,
@@ -93,7 +95,7 @@ export class NodeMachines implements Machines {
         isVoter: !member.isLearner,
         isMemberUp: member.isUp,
         isNodeUp: report !== undefined,
-        hasStore: (report?.position.index ?? 0) >= indexMin,
+        hasStore: isOfLog && (report?.position.index ?? 0) >= indexMin,
       };
     });
   }

@@ -40,10 +40,15 @@ export class MemberList {
   /** The last revision of the lock, and when it was first seen. */
   private seen = { revision: 0, atMs: 0 };
 
-  constructor(servers: EtcdServers, { clock, random }: { clock: Clock; random: Random }) {
+  /** @param holder - Lets a restarted process take over its own lock without waiting. */
+  constructor(
+    servers: EtcdServers,
+    { clock, random }: { clock: Clock; random: Random },
+    holder = random.public(16),
+  ) {
     this.channel = new EtcdChannel(servers);
     this.clock = clock;
-    this.holder = random.public(16);
+    this.holder = holder;
   }
 
   /** Tries each endpoint once. It needs a quorum, so the result is never outdated. */
