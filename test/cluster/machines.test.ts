@@ -3,20 +3,13 @@
 // Method: one cluster of real processes, which each test leaves to the next.
 // @module-tag salvage
 import { spawnSync } from "node:child_process";
-import {
-  cpSync,
-  existsSync,
-  readFileSync,
-  readlinkSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+import { cpSync, existsSync, readFileSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { expect, test } from "vitest";
 import { clientUrlOf } from "../../src/cluster/machines/addresses.ts";
+import { TransitServer } from "../../src/crypto/kek/vault/testing/server.ts";
 import { systemRandom } from "../../src/platform/crypto/random.ts";
 import { issueCredentials } from "../../src/platform/crypto/x509.ts";
 import { GrpcConnection, GrpcError } from "../../src/platform/net/grpc.ts";
@@ -30,6 +23,9 @@ const timeout = 300_000;
 const [kek, spare] = [1, 2].map(newKek);
 const shared = { kek: [kek, spare], backup: temporaryFolder() };
 const [a, b, c, d] = [1, 2, 3, 4].map(() => new Machine(shared));
+const vault = await new TransitServer().listen();
+vault.mount("|transit").handle("POST", "keys", "strongroom", "", {});
+for (const one of [b, c, d]) one.environment.VAULT_TOKEN = vault.rootToken;
 const requestId = () => systemRandom.public(16).toString("hex");
 
 async function expectVoters(...machines: Machine[]): Promise<void> {
@@ -169,9 +165,9 @@ test("replace: a live machine stops after its successor has the data", { timeout
   await until(async () => (await d.admin.getCluster()).members.length === 3);
 });
 
-const next = newKek();
+const next = `vault:${vault.origin}/transit/strongroom`;
 
-test("rewrap: two machines start cold once a new KEK is available", { timeout }, async () => {
+test("rewrap: two machines start cold once the new key service returns", { timeout }, async () => {
   const old = Object.keys(b.file.wrapped);
   for (const one of [b, c, d]) {
     one.configure({ kek: [kek, spare, next] }).process.signal("SIGHUP");
@@ -181,18 +177,18 @@ test("rewrap: two machines start cold once a new KEK is available", { timeout },
   await c.admin.removeKek({ kekId: old[1], requestId: requestId() });
   await Promise.all([b, c, d].map((one) => one.kill()));
   for (const one of [b, c, d]) expect(Object.keys(one.file.wrapped)).toEqual([kekId]);
-  renameSync(next.slice(5), `${next.slice(5)}.away`);
-  for (const one of [d, b]) one.configure({ kek: [next], "lock-without-kek": "5s" }).start("serve");
+  await vault.close();
+  for (const one of [d, b]) one.configure({ kek: [next], "lock-without-kek": "9s" }).start("serve");
   await Promise.all([d, b].map((one) => one.says("startup is waiting")));
   expect(await probePort(d.address)).toBeNull();
-  renameSync(`${next.slice(5)}.away`, next.slice(5));
+  await vault.listen();
   expect(await d.call("MGET", "single", "restarted", "replaced")).toBe("kept,1,1");
   await b.says("is ready");
 });
 
 test("lock: a revoked KEK stops etcd as well", { timeout }, async () => {
   const etcd = d.pidOf("etcd");
-  rmSync(next.slice(5));
+  await vault.close();
   await d.fails("KEK_REVOKED");
   expect(existsSync(`/proc/${etcd}`)).toBe(false);
   await b.kill();
