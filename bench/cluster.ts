@@ -1,37 +1,21 @@
 /**
- * Measures a cluster of three nodes on this machine: the time without writes when the leader
- * changes, writes compared with the throughput of etcd alone, and reads at the leader compared with
- * a single node. All parts take turns in one run, because the speed of the machine changes.
+ * Measures the time without writes when the leader of three nodes on this machine changes.
  * @module
  */
 import { type ChildProcess, spawn } from "node:child_process";
-import { randomBytes } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { connect } from "node:net";
 import { loadavg, tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { GrpcConnection } from "../src/platform/net/grpc.ts";
-import { EtcdChannel } from "../src/storage/log/etcd/client/channel.ts";
 import { GapClock } from "./failover.ts";
-import { benchmark, fill, type Load, valueBytes } from "./load.ts";
-import { freePort, makeServers } from "./servers.ts";
+import { freePort } from "./servers.ts";
 
 const root = new URL("..", import.meta.url).pathname;
-const keys = 100_000;
-const set: Load = { name: "SET -P 16", command: ["-t", "set"], pipeline: 16, requests: 200_000 };
-const get: Load = { name: "GET -P 16", command: ["-t", "get"], pipeline: 16, requests: 1_000_000 };
-/** Under this load, the leader has up to 4 entries of about this size in flight. */
-const putBytes = 256 * 1024;
-const putsInFlight = 4;
-const putMs = 5000;
-/** Followers and etcd stay busy for a few seconds after the last write. */
-const flushMs = 10_000;
 
 interface Cluster {
   readonly folder: string;
   readonly nodes: readonly number[];
-  readonly etcd: readonly number[];
   stop(): Promise<void>;
 }
 
@@ -52,7 +36,7 @@ async function startCluster(): Promise<Cluster> {
     await ended;
     rmSync(folder, { recursive: true, force: true });
   };
-  return { folder, nodes: ports.nodes, etcd: ports.etcd, stop };
+  return { folder, nodes: ports.nodes, stop };
 }
 
 function ask(port: number, command: string): Promise<string> {
@@ -96,64 +80,6 @@ async function measureGaps(cluster: Cluster, rounds: number): Promise<[number[],
   return [handovers, kills];
 }
 
-/** Writes values directly to etcd. @returns Bytes per second. */
-async function putRate({ etcd }: Cluster): Promise<number> {
-  const endpoints = etcd.map((port) => `http://127.0.0.1:${port}`);
-  const channel = new EtcdChannel({
-    connect: (url, tls) => new GrpcConnection(url, tls),
-    endpoints,
-  });
-  const value = randomBytes(putBytes);
-  const beginMs = performance.now();
-  let bytes = 0;
-  const put = async (n: number): Promise<void> => {
-    const key = Buffer.from(`/bench/${n}`);
-    while (performance.now() < beginMs + putMs) {
-      await channel.transact({ success: [{ kind: "put", key, value }] }, 30_000);
-      bytes += putBytes;
-    }
-  };
-  await Promise.all(Array.from({ length: putsInFlight }, (_, n) => put(n)));
-  const seconds = (performance.now() - beginMs) / 1000;
-  channel.close();
-  return bytes / seconds;
-}
-
-function median(values: readonly number[]): number {
-  return [...values].sort((a, b) => a - b)[Math.floor(values.length / 2)] ?? 0;
-}
-
-async function measureLoads(cluster: Cluster, rounds: number): Promise<string[]> {
-  const { ours: single, close } = await makeServers();
-  const puts: number[] = [];
-  const sets: number[] = [];
-  const gets: number[] = [];
-  const alone: number[] = [];
-  try {
-    await single.start();
-    await fill(single.port, keys);
-    await fill(await leaderOf(cluster), keys);
-    await sleep(flushMs);
-    for (let round = 0; round < rounds; round++) {
-      gets.push((await benchmark(await leaderOf(cluster), get, keys)).rate);
-      alone.push((await benchmark(single.port, get, keys)).rate);
-    }
-    for (let round = 0; round < rounds; round++) {
-      puts.push(await putRate(cluster));
-      sets.push((await benchmark(await leaderOf(cluster), set, keys)).rate * valueBytes);
-    }
-  } finally {
-    await close();
-  }
-  const mib = (values: number[]): string => `${(median(values) / 2 ** 20).toFixed(1)} MiB/s`;
-  const each = (values: number[]): string => `${Math.round(median(values)).toLocaleString("en")}/s`;
-  const ratio = (one: number[], other: number[]) => (median(one) / median(other)).toFixed(2);
-  return [
-    `SET -P 16  ${ratio(sets, puts)} of etcd alone (${mib(sets)} to ${mib(puts)})`,
-    `GET -P 16  ${ratio(gets, alone)} of a single node (${each(gets)} to ${each(alone)})`,
-  ];
-}
-
 export async function run(rounds: number): Promise<void> {
   const print = (line: string): void => void process.stdout.write(`${line}\n`);
   const cluster = await startCluster();
@@ -163,7 +89,6 @@ export async function run(rounds: number): Promise<void> {
     const all = (times: number[]): string => times.map((ms) => Math.round(ms)).join(", ");
     print(`  no writes after CLUSTER FAILOVER: ${all(handovers)} ms`);
     print(`  no writes after a kill of the leader: ${all(kills)} ms`);
-    for (const line of await measureLoads(cluster, rounds)) print(`  ${line}`);
   } finally {
     await cluster.stop();
   }
