@@ -46,7 +46,7 @@ export class Host {
   readonly mark: string;
   private readonly stopping = new AbortController();
   /** Aborted with NODE_STOPPING. */
-  readonly signal = this.stopping.signal;
+  readonly signal: AbortSignal = this.stopping.signal;
   private opened: { file: MemberFile; secret: Buffer } | null = null;
   private lock: FileLock | null = null;
   private ports: HeldPort[] = [];
