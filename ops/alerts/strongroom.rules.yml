@@ -421,7 +421,7 @@ groups:
           severity: critical
         annotations:
           summary: 'The node reaches no leader, so its clients are not served'
-          description: 'Check that most members of etcd run. `strongroom cluster doctor` shows more. See docs/operations/cluster.md'
+          description: 'Check that most machines run, or most members of an external etcd. `strongroom cluster doctor` shows more. See docs/operations/cluster.md'
       - alert: StrongroomNodeMissing
         expr: 'strongroom_cluster_nodes < 2 or strongroom_cluster_nodes < max_over_time(strongroom_cluster_nodes[1h])'
         for: 5m
@@ -430,6 +430,22 @@ groups:
         annotations:
           summary: 'The group has only {{ $value }} running node(s)'
           description: '`strongroom cluster doctor` names the missing nodes. Start them again before another one fails'
+      - alert: StrongroomNoFailover
+        expr: 'strongroom_cluster_can_lose_machine == 0'
+        for: 15m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The cluster cannot afford to lose a machine'
+          description: 'Do not restart a working machine. `strongroom cluster doctor` says what to repair. See docs/operations/production.md'
+      - alert: StrongroomMachineDown
+        expr: 'min without (instance) (strongroom_cluster_machine_up) == 0'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Machine {{ $labels.machine }} does not vote, or its node could not take over'
+          description: 'Run `strongroom cluster doctor`, and then start, repair or replace the machine. See docs/operations/production.md'
       - alert: StrongroomNodeBehind
         expr: 'strongroom_cluster_behind_entries > 10000'
         for: 5m
@@ -445,7 +461,7 @@ groups:
           severity: warning
         annotations:
           summary: 'A node needs the data of another one again and again'
-          description: 'It falls behind the log. Check its disk, CPU and network, and the quota of etcd. See docs/operations/etcd.md'
+          description: 'It falls behind the log. Check its disk, CPU and network, and run `strongroom cluster doctor`'
       - alert: StrongroomEtcdRecordRefused
         expr: 'increase(strongroom_alarms_total{event=~"document-refused|life-refused"}[10m]) > 0'
         for: 0m
@@ -461,7 +477,7 @@ groups:
           severity: critical
         annotations:
           summary: 'The etcd of group {{ $labels.group_number }} does not confirm the renewals of the node'
-          description: 'etcd has no quorum, is full, or the node cannot reach it. `strongroom cluster doctor` shows which. See docs/operations/etcd.md'
+          description: 'etcd has no quorum, is full, or the node cannot reach it. `strongroom cluster doctor` shows which, and what to do'
       - alert: StrongroomDirectoryUnreachable
         expr: 'strongroom_cluster_directory_problem{code="DIRECTORY_UNREACHABLE"} > 0'
         for: 1m
@@ -493,7 +509,7 @@ groups:
           severity: critical
         annotations:
           summary: 'The etcd of group {{ $labels.group_number }} is full, and refuses all writes'
-          description: 'Delete other keys in etcd, or raise its --quota-backend-bytes. The nodes then end its alarm. See docs/operations/etcd.md'
+          description: '`strongroom cluster doctor` says how to free space. The nodes then resume by themselves'
       - alert: StrongroomEtcdAlmostFull
         expr: 'strongroom_cluster_etcd_used_ratio * ignoring(group_number) group_left(group_number) strongroom_cluster_info > 0.4'
         for: 5m
@@ -501,4 +517,4 @@ groups:
           severity: critical
         annotations:
           summary: 'The etcd of group {{ $labels.group_number }} is {{ $value | humanizePercentage }} full: writes stop from 50% on'
-          description: 'Check that all nodes run and flush their stores. Raise --quota-backend-bytes of etcd. See docs/operations/etcd.md'
+          description: 'Check that all nodes run and flush their stores. `strongroom cluster doctor` says what else can be done'

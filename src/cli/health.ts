@@ -5,6 +5,7 @@
 import type { Command } from "commander";
 import { print } from "./admin/print.ts";
 import { addTarget, clientOf, type Options } from "./admin/target.ts";
+import { renderSafety } from "./cluster/status.ts";
 import type { CliContext } from "./context.ts";
 
 /** @param end - Called with false if an alarm is critical. */
@@ -23,7 +24,8 @@ export function addHealth(program: Command, context: CliContext, end: (well: boo
         const name = risk === "" ? "" : ` [${risk}]`;
         return `${isCritical ? "CRITICAL" : "warning "}  ${what}: ${todo}${name}`;
       });
-      print(context, options, health, () => (lines.length === 0 ? ["no alarm"] : lines));
+      if (lines.length === 0) lines.push("no alarm");
+      print(context, options, health, () => [...renderSafety(health.etcds), ...lines]);
       end(!health.alarms.some(({ isCritical }) => isCritical));
     });
 }

@@ -122,9 +122,10 @@ function addStatus(program: Command, context: CliContext): void {
     .option("--json", "print JSON")
     .addHelpText("after", "\nExample:\n  $ strongroom status --data-dir rooms --json")
     .action(async (options: Options) => {
-      const { node: status } = await (await clientOf(context, options)).status();
-      if (options.json === true) context.out(JSON.stringify(status, null, 2));
-      else for (const line of renderStatus(status)) context.out(line);
+      const client = await clientOf(context, options);
+      const { node: status, machines } = await client.status({ examineMachines: true });
+      if (options.json === true) context.out(JSON.stringify({ ...status, ...machines }, null, 2));
+      else for (const line of renderStatus(status, machines)) context.out(line);
     });
 }
 

@@ -4,6 +4,8 @@
  */
 import type { NodeStatus } from "../replica/api/api.ts";
 import type { BackupStatus } from "../replica/api/backup-api.ts";
+import type { MachineReport } from "../servers/admin/client.ts";
+import { failoverVerdict } from "../servers/admin/doctor/machines.ts";
 import { renderTime } from "./admin/print.ts";
 import { everysecText } from "./settings/table.ts";
 import { renderBytes, renderTable } from "./table.ts";
@@ -35,7 +37,7 @@ function backupFacts(backup: BackupStatus): string[][] {
 }
 
 /** The lines of the output. */
-export function renderStatus(status: NodeStatus): string[] {
+export function renderStatus(status: NodeStatus, machines?: MachineReport): string[] {
   const { log, store, resident, active } = status;
   const reason = status.state === "waiting" ? status.writesRefused : status.haltReason;
   const refused = status.state === "serving" && status.writesRefused !== undefined;
@@ -44,6 +46,7 @@ export function renderStatus(status: NodeStatus): string[] {
     ["cluster", status.clusterId],
     ["state", `${status.state}${reason === undefined ? "" : `: ${reason}`}`],
     ...(refused ? [["writes", `REFUSED: ${status.writesRefused}`]] : []),
+    ...(machines ? [["failover", failoverVerdict(machines)]] : []),
     ["encryption", status.encryption ? "on" : "OFF: all data is written as plaintext"],
     ["durability", status.appendfsync ? everysecText : "each write is durable before its reply"],
     ["cryptography", cryptographyOf(status)],

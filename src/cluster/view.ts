@@ -155,12 +155,14 @@ export class MemberView implements ClusterMembership {
   async examine(storageOnly = false): Promise<Examination> {
     const { scheduler } = this.own.replica.node;
     const separate = this.groups?.directory?.isSeparate ? this.groups.directory : null;
-    const [storage, directory, nodes] = await Promise.all([
-      this.root.examine(),
+    const examining = this.root.examine();
+    const [storage, machines, directory, nodes] = await Promise.all([
+      examining,
+      this.machines?.report(examining, this.newest),
       separate?.examine() ?? null,
       examineNodes(storageOnly ? [] : this.newest, this.peers, scheduler),
     ]);
-    return { storage, directory, nodes };
+    return { storage, directory, nodes, ...(machines && { machines }) };
   }
 
   compare(): Promise<Comparison> {

@@ -20,7 +20,7 @@ function SingleNode() {
         <Empty icon="cluster" title="This is a single node">
           <p>
             If it stops, clients must wait until it restarts. In a cluster, another node takes over
-            within seconds. See docs/operations/attach-detach.md for how to turn this node into the
+            within seconds. See docs/operations/production.md for how to turn this node into the
             first node of a cluster.
           </p>
         </Empty>

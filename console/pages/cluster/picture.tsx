@@ -1,5 +1,6 @@
 /**
- * The cluster diagram: each group with its leader above its followers, and the etcds at the bottom.
+ * The cluster diagram: each group with its leader above its followers, and the machines or etcds
+ * at the bottom.
  * @module
  */
 import { admin, inGroup } from "../../api/client.ts";
@@ -186,6 +187,34 @@ function Etcd({ etcd, isOnly }: { etcd: Report | undefined; isOnly: boolean }) {
   );
 }
 
+function Machines({ report }: { report: NonNullable<Report["machines"]> }) {
+  const { machines, failoverProblem } = report;
+  const tones: Record<string, Tone> = { up: "good", down: "bad" };
+  return (
+    <section class="card etcd" aria-label="Machines">
+      <header>
+        <h2>Machines</h2>
+        <p class="muted">
+          {failoverProblem === ""
+            ? "The cluster can lose any one machine"
+            : `The cluster cannot afford to lose a machine, because ${failoverProblem}`}
+        </p>
+      </header>
+      <ul>
+        {machines.map(({ address, nodeId, condition }) => (
+          <li key={address} class={`node ${tones[condition] ?? "warn"}`}>
+            <strong>{address}</strong>
+            <small class="muted mono">{nodeId}</small>
+            <div class="row">
+              <Badge tone={tones[condition] ?? "warn"}>{condition}</Badge>
+            </div>
+          </li>
+        ))}
+      </ul>
+    </section>
+  );
+}
+
 export function Picture({ health, done }: { health: Health; done(): void }) {
   // The directory has no group, and comes last.
   const placeOf = ({ groups }: Report): number => groups[0] ?? Number.MAX_SAFE_INTEGER;
@@ -197,9 +226,13 @@ export function Picture({ health, done }: { health: Health; done(): void }) {
           <GroupBox key={group.group} group={group} done={done} />
         ))}
       </div>
-      {(etcds.length === 0 ? [undefined] : etcds).map((etcd) => (
-        <Etcd key={etcd?.groups.join() ?? ""} etcd={etcd} isOnly={etcds.length === 1} />
-      ))}
+      {(etcds.length === 0 ? [undefined] : etcds).map((etcd) =>
+        etcd?.machines ? (
+          <Machines key="machines" report={etcd.machines} />
+        ) : (
+          <Etcd key={etcd?.groups.join() ?? ""} etcd={etcd} isOnly={etcds.length === 1} />
+        ),
+      )}
     </div>
   );
 }

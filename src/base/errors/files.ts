@@ -146,8 +146,8 @@ export const fileErrors = {
     what: "etcd is not responding",
     kept: "all acknowledged writes are durable",
     todo:
-      "check that a majority of etcd members are running and that their addresses and " +
-      "certificates are correct, then try again",
+      "check that a majority of the machines that run etcd are up and reachable, and for an " +
+      "external etcd also its addresses and certificates, then try again",
   },
   LOG_NOT_TRUNCATED: {
     retryable: true,
@@ -159,7 +159,7 @@ export const fileErrors = {
     retryable: true,
     what: "etcd is running out of space",
     kept: "this write was not executed, all acknowledged writes are durable, and reads work",
-    todo: "start the stopped nodes of all groups, delete other keys in etcd, or raise its quota",
+    todo: "start all stopped nodes; in an external etcd, also delete other keys or raise its quota",
   },
   LOG_ETCD_FULL: {
     retryable: true,
@@ -167,7 +167,7 @@ export const fileErrors = {
     kept:
       "all acknowledged writes are durable, and the nodes will clear etcd's alarm once there is " +
       "space",
-    todo: "if this persists, delete other keys in etcd, or raise its `--quota-backend-bytes`",
+    todo: "if this persists, run `strongroom cluster doctor`, which says how to free space",
   },
   LOG_ACCESS_DENIED: {
     retryable: false,
@@ -210,7 +210,8 @@ export const fileErrors = {
       "this node is waiting and keeps its data, which may contain writes that " +
       "the cluster lacks",
     todo:
-      "check --etcd-root; then save those writes with `strongroom cluster detach` on a copy and " +
+      "with an external etcd, first check --etcd-root; " +
+      "save those writes with `strongroom cluster detach` on a copy and " +
       "empty the data directory, or make them replace the cluster's history with `strongroom " +
       "cluster recover --from NODE` (see docs/operations/recovery.md)",
   },

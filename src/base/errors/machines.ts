@@ -14,8 +14,9 @@ export const machineErrors = {
     what: "no suitable etcd program was found",
     kept: unchanged,
     todo:
-      "in a clone, install Go and run `sh scripts/etcd.sh`; otherwise, pass the path of etcd 3.6 " +
-      "with --etcd-program",
+      "in a clone, install Go 1.21 or later from https://go.dev/dl and run `sh scripts/etcd.sh`; " +
+      "otherwise, use the tarball, the Debian package or the image, which contain etcd, or pass " +
+      "the tarball's lib/etcd with --etcd-program",
   },
   INIT_REFUSED: {
     retryable: false,

@@ -13,7 +13,7 @@ import { diagnose, renderDiagnosis } from "./examine.ts";
 import { addFailover } from "./failover.ts";
 import { allMembers } from "./members.ts";
 import { addSlots } from "./slots.ts";
-import { renderMembers } from "./status.ts";
+import { renderMachines, renderMembers } from "./status.ts";
 import { addSyncUsers } from "./sync-users.ts";
 
 /** @param end - Called with false if the command succeeded but found a problem. */
@@ -28,11 +28,23 @@ export function addCluster(
     .description("Connects to any node of a cluster, which reports on all nodes.");
   addTarget(cluster.command("status"))
     .summary("show all nodes")
-    .description("Shows the address, role and progress of every node of the cluster.")
+    .description(
+      "Shows the address, role and progress of every node. For a cluster from `cluster init`, " +
+        "it also shows the machines, and whether the cluster can lose one.",
+    )
     .addHelpText("after", "\nExample:\n  $ strongroom cluster status --data-dir rooms")
     .action(async (options: Options) => {
-      const members = await allMembers(context, options);
-      print(context, options, { members }, () => renderMembers(members));
+      const client = await clientOf(context, options);
+      const { machines } = await client.status({ examineMachines: true });
+      // Only etcd knows the stopped nodes.
+      const members =
+        machines?.hasMajority === false
+          ? (await client.getCluster({ runningOnly: true })).members
+          : await allMembers(context, options);
+      print(context, options, { members, ...machines }, () => [
+        ...renderMembers(members),
+        ...(machines ? ["", ...renderMachines(machines)] : []),
+      ]);
     });
   addTarget(cluster.command("doctor"))
     .summary("find problems in the cluster")

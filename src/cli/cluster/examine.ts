@@ -26,6 +26,7 @@ import { clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
 import { renderBytes, renderTable } from "../table.ts";
 import { allMembers } from "./members.ts";
+import { renderSafety } from "./status.ts";
 
 /** A comparison gives up after this many steps without progress. */
 const stallsMax = 60;
@@ -109,7 +110,8 @@ export async function diagnose(context: CliContext, options: Options): Promise<D
   };
   const all = hasQuorum(home) ? await allMembers(context, options).catch(unlisted) : null;
   const members = all ?? (await asked.getCluster({ runningOnly: true })).members;
-  problems.push(...problemsOf(members, home.copies, (await asked.getStatus()).groups));
+  const known = (await asked.getStatus()).groups;
+  problems.push(...problemsOf(members, home.copies, known, home.machines));
   const groups = groupsOf(members);
   const parts: GroupDiagnosis[] = [];
   for (const group of groups) {
@@ -148,5 +150,10 @@ export function renderDiagnosis({ problems, etcds, comparisons }: Diagnosis): st
         `entry ${index}`,
     );
   const table = etcds.length > 1 ? renderEtcds(etcds) : [];
-  return [...table, ...equal, ...(problems.length === 0 ? ["no problem was found"] : problems)];
+  return [
+    ...table,
+    ...equal,
+    ...renderSafety(etcds),
+    ...(problems.length === 0 ? ["no problem was found"] : problems),
+  ];
 }

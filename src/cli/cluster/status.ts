@@ -1,8 +1,9 @@
 /**
- * The table printed by `cluster status`.
+ * The tables printed by `cluster status`.
  * @module
  */
-import type { ClusterMember } from "../../servers/admin/client.ts";
+import type { ClusterMember, EtcdReport, MachineReport } from "../../servers/admin/client.ts";
+import { failoverVerdict } from "../../servers/admin/doctor/machines.ts";
 import { groupsOf, lagOf } from "../../servers/admin/doctor/members.ts";
 import { renderTable } from "../table.ts";
 
@@ -29,4 +30,15 @@ export function renderMembers(members: readonly ClusterMember[]): string[] {
     nodes.map((node) => [String(group), ...rowOf(node, nodes), node.leads ? node.slots : ""]),
   );
   return renderTable([["group", ...head, "slots"], ...rows]);
+}
+
+export function renderMachines(report: MachineReport): string[] {
+  const rows = report.machines.map((one) => [one.address, one.nodeId || "-", one.condition]);
+  return [...renderTable([["machine", "node", "condition"], ...rows]), "", failoverVerdict(report)];
+}
+
+/** Confirms that the cluster can lose a machine. The opposite is listed among its problems. */
+export function renderSafety(etcds: readonly EtcdReport[]): string[] {
+  const report = etcds.at(0)?.machines;
+  return report?.failoverProblem === "" ? [failoverVerdict(report)] : [];
 }

@@ -10,14 +10,28 @@ import { StrongroomError } from "../../base/errors.ts";
 import { retry } from "../../base/retry.ts";
 import { activeKey } from "../../control/document.ts";
 import { askPositions } from "../../replica/api/ask-positions.ts";
-import type { LocalMachine, MachineStatus, Machines } from "../../replica/api/machine-api.ts";
+import type {
+  LocalMachine,
+  MachineReport,
+  MachineStatus,
+  Machines,
+} from "../../replica/api/machine-api.ts";
 import type { Replica } from "../../replica/replica.ts";
-import { type ClusterLog, liveOthers } from "../../storage/log/cluster-log.ts";
+import { statusCall } from "../../replica/status.ts";
+import {
+  type ClusterLog,
+  liveOthers,
+  type Member,
+  type StorageReport,
+} from "../../storage/log/cluster-log.ts";
+import { inTime } from "../doctor/examination.ts";
 import { addressOf, peerUrlOf } from "./addresses.ts";
+import { type RespondingNode, reportMachines } from "./report.ts";
 import { encodeToken } from "./token.ts";
 
 /** Longer than the lock of a change that has failed. */
 const removalRetries = { backoff: 500, deadlineMs: 25_000 };
+const statusMsMax = 2000;
 
 /** Finds a machine by its node's id, its address, or a host that it does not share. */
 export function findMachine<T extends Pick<MachineStatus, "address" | "nodeId">>(
@@ -98,6 +112,25 @@ export class NodeMachines implements Machines {
         hasStore: isOfLog && (report?.position.index ?? 0) >= indexMin,
       };
     });
+  }
+
+  /** Needs no majority. @param members - All nodes, even if their liveness records have expired. */
+  async report(
+    storage: Promise<StorageReport>,
+    members: readonly Member[],
+  ): Promise<MachineReport> {
+    const { peers, scheduler } = this.replica.node;
+    const { file } = this.local;
+    const indexMin = Math.max(1, this.log.first - 1);
+    const ask = async (member: Member): Promise<RespondingNode[]> => {
+      const status = await inTime(() => peers.atNode(member, statusCall), scheduler, statusMsMax);
+      if (status instanceof Error) return [];
+      const { nodeId, state, writesRefused, appliedIndex, cluster } = status;
+      const isWell = state === "serving" && !writesRefused && !cluster?.incapable;
+      return [{ address: member.peerAddress, nodeId, isReady: isWell && appliedIndex >= indexMin }];
+    };
+    const [examined, nodes] = await Promise.all([storage, Promise.all(members.map(ask))]);
+    return reportMachines(file, examined, nodes.flat());
   }
 
   token(): string {

@@ -6,6 +6,7 @@
 import type { FailingJob } from "../../base/job.ts";
 import type { StorageReport } from "../../storage/log/cluster-log.ts";
 import type { KeyringInfo } from "./key-api.ts";
+import type { MachineReport } from "./machine-api.ts";
 
 export interface ExaminedNode {
   readonly nodeId: string;
@@ -34,6 +35,8 @@ export interface Examination {
   /** Null unless the directory is separate from the group's own storage. */
   readonly directory: Omit<StorageReport, "copies"> | null;
   readonly nodes: readonly ExaminedNode[];
+  /** Absent with an external etcd. */
+  readonly machines?: MachineReport;
 }
 
 /** A node's reply to a request for the digest of its data. */

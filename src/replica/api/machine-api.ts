@@ -74,6 +74,25 @@ export interface MachineStatus {
   readonly hasStore: boolean;
 }
 
+/** docs/operations/machines.md explains each one. */
+export type MachineCondition =
+  | "up"
+  | "joining"
+  | "node not ready"
+  | "node down"
+  | "not voting"
+  | "down";
+
+/** The machines as one node sees them at present. */
+export interface MachineReport {
+  readonly machines: readonly (Pick<MachineStatus, "address" | "nodeId" | "isVoter"> & {
+    readonly condition: MachineCondition;
+  })[];
+  readonly hasMajority: boolean;
+  /** Empty if the cluster can lose any one machine. */
+  readonly failoverProblem: string;
+}
+
 export interface Machines {
   /** Contacts every member and node. @throws LOG_UNREACHABLE without a quorum. */
   list(): Promise<MachineStatus[]>;
@@ -82,12 +101,14 @@ export interface Machines {
 }
 
 /** The reason why the cluster would not survive the loss of a machine, or null if it would. */
-export function failoverProblem(machines: readonly MachineStatus[]): string | null {
+export function failoverProblem(
+  machines: readonly Pick<MachineStatus, "address" | "isVoter" | "isMemberUp" | "hasStore">[],
+): string | null {
   if (machines.length < voterCount) return `it has ${machines.length} of ${voterCount} machines`;
   const voters = machines.filter(({ isVoter }) => isVoter);
   const down = (voters.length < voterCount ? machines : voters).find((one) => !one.isMemberUp);
   if (down !== undefined) return `machine ${down.address} is not responding`;
   if (voters.length < voterCount) return "the new machines are still catching up";
   const stores = machines.filter(({ hasStore }) => hasStore).length;
-  return stores < 2 ? "fewer than two running nodes have all data" : null;
+  return stores < 2 ? "fewer than two working nodes have all data" : null;
 }

@@ -33,12 +33,15 @@ export { type AdminTarget, findNode } from "./find.ts";
 export type Done = Applied & { readonly requestId: string };
 export type RewriteDone = Response<proto.StartRewriteResponse>;
 export type ClusterMember = Plain<proto.ClusterMember>;
+export type MachineReport = Plain<proto.MachineReport>;
 export type EtcdReport = Plain<proto.EtcdReport>;
 export type ExaminedNode = Plain<proto.ExaminedNode>;
 export type SlotGroup = Plain<proto.SlotGroup>;
 export type SlotMove = Plain<proto.SlotMove>;
 
 interface AdminStatus {
+  /** Present only on request, and only if the cluster runs its own etcd. */
+  readonly machines?: MachineReport;
   readonly node: NodeStatus;
   readonly keyring: KeyringInfo;
 }
@@ -75,7 +78,7 @@ type Methods = typeof AdminService.method;
  */
 export type AdminClient = { readonly [Name in keyof Methods]: Call<Methods[Name]> } & {
   /** The response of `getStatus` in the form that the node uses internally. */
-  status(): Promise<AdminStatus>;
+  status(request?: { readonly examineMachines: boolean }): Promise<AdminStatus>;
 };
 
 /** Generates a new request id. The caller must keep it until the result of the change is known. */
@@ -132,7 +135,7 @@ function streaming(input: DescMessage, call: RawCall<AsyncIterable<Message>>) {
 }
 
 function statusOf(message: Response<proto.GetStatusResponse>): AdminStatus {
-  const { keyring } = message;
+  const { keyring, machines } = message;
   const node = message.node as Plain<proto.NodeStatus>;
   const { haltReason, writesRefused, failingJobs } = node;
   const keys = keyring.keys.flatMap(({ id, purpose, state, bytes, records }) =>
@@ -169,7 +172,7 @@ function statusOf(message: Response<proto.GetStatusResponse>): AdminStatus {
     ...(node.appendfsync === "everysec" ? { appendfsync: "everysec" as const } : {}),
     ...(node.backup === undefined ? {} : { backup: node.backup as BackupStatus }),
   };
-  return { node: status, keyring };
+  return { node: status, keyring, ...(machines && { machines }) };
 }
 
 /** A one-time token that logs a browser in to the console. */
@@ -190,7 +193,7 @@ export function connectAdmin(target: AdminTarget): AdminClient {
   });
   const client: AdminClient = {
     ...Object.fromEntries(calls),
-    status: async () => statusOf(await client.getStatus()),
+    status: async (request) => statusOf(await client.getStatus(request)),
   };
   return client;
 }

@@ -15,12 +15,14 @@ import {
   CompareReplicasResponseSchema,
   type ExamineGroupResponse,
   ExamineGroupResponseSchema,
+  MachineReportSchema,
   type RecoverLogRequest,
   type RecoverLogResponse,
   RecoverLogResponseSchema,
 } from "../../proto/strongroom/admin/v1/admin_pb.ts";
 import type { NodeStatus } from "../../replica/api/api.ts";
 import type { Examination } from "../../replica/api/doctor-api.ts";
+import type { MachineReport } from "../../replica/api/machine-api.ts";
 import type { ClusterMembership } from "../../replica/api/peer-api.ts";
 import type { GroupSummary } from "../../storage/log/cluster-groups.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
@@ -180,11 +182,30 @@ export async function describeCluster(
 }
 
 /** The home of this node's group, followed by the directory if that is another etcd. */
-export function etcdsOf(cluster: ClusterMembership, { storage, directory }: Examination) {
+export function etcdsOf(cluster: ClusterMembership, examination: Examination) {
+  const { storage, directory, machines } = examination;
   const groups = [cluster.groups?.own ?? 0];
-  const home = { ...storage, groups, isDirectory: directory === null };
+  const home = {
+    ...storage,
+    groups,
+    isDirectory: directory === null,
+    ...(machines && { machines }),
+  };
   const separate = directory && { ...storage, ...directory, groups: [], isDirectory: true };
   return (separate === null ? [home] : [home, separate]) as EtcdReport[];
+}
+
+/** Contacts all machines. Undefined unless this node's cluster runs its own etcd. */
+export async function machinesOf(
+  cluster: Pick<ClusterMembership, "machines" | "examine"> | null,
+): Promise<MachineReport | undefined> {
+  return cluster?.machines ? (await cluster.examine(true)).machines : undefined;
+}
+
+/** `GetStatusResponse.machines`. */
+export async function machinesField({ cluster }: AdminBackend) {
+  const report = await machinesOf(cluster);
+  return report && { machines: toMessage(MachineReportSchema, report) };
 }
 
 /** @throws CLUSTER_NONE. */

@@ -50,6 +50,7 @@ import {
   type EtcdPlace,
   examineGroup,
   groupNumbers,
+  machinesField,
   recoverLog,
   removeNode,
 } from "./cluster.ts";
@@ -232,7 +233,8 @@ function reading({ backend, probe, etcd }: HandlerDeps): Reading {
       const usable = capability.sidecarUsable && (await sidecarUsable());
       return toMessage(GetCapabilityResponseSchema, { ...capability, sidecarUsable: usable });
     }),
-    getStatus: answering(async () => ({
+    getStatus: answering(async ({ examineMachines }) => ({
+      ...(examineMachines && (await machinesField(backend))),
       node: statusMessage(await backend.status()),
       keyring: toMessage(KeyringSchema, keys.keyring()),
       groups: groupNumbers(backend),

@@ -5,6 +5,7 @@
  */
 import { errorTable } from "../../../base/errors.ts";
 import type { EtcdReport, ExaminedNode } from "../client.ts";
+import { machineProblems } from "./machines.ts";
 
 /** The same threshold as in the `StrongroomEtcdAlmostFull` alert. */
 const usedShareMax = 0.4;
@@ -79,6 +80,9 @@ function memberProblems(etcd: EtcdReport, name: string): string[] {
 
 /** @param all - The result of `distinctEtcds`. The only etcd of a cluster is just "etcd". */
 export function etcdProblems(etcd: EtcdReport, all: readonly EtcdReport[]): string[] {
+  const sized = etcd.endpoints.filter(({ quotaBytes }) => quotaBytes > 0);
+  const used = Math.max(0, ...sized.map((one) => one.usedBytes / one.quotaBytes));
+  if (etcd.machines) return machineProblems(etcd.machines, etcd, used > usedShareMax);
   const name = all.length === 1 && etcd.isDirectory ? "etcd" : nameOf(etcd);
   const found = memberProblems(etcd, name);
   for (const { member, kind } of etcd.alarms)
@@ -88,8 +92,6 @@ export function etcdProblems(etcd: EtcdReport, all: readonly EtcdReport[]): stri
             "other keys or raise --quota-backend-bytes; the nodes then clear the alarm"
         : `member ${member} of ${name} has corrupted data (alarm ${kind}): replace it`,
     );
-  const sized = etcd.endpoints.filter(({ quotaBytes }) => quotaBytes > 0);
-  const used = Math.max(0, ...sized.map((one) => one.usedBytes / one.quotaBytes));
   const file = Math.max(0, ...sized.map((one) => one.fileBytes / one.quotaBytes));
   // Only the logs stop growing at half of the quota.
   if (used > usedShareMax && etcd.groups.length > 0)

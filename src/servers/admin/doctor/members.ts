@@ -4,7 +4,7 @@
  */
 
 import { parseSlots, slotCount, union } from "../../../base/slots.ts";
-import type { ClusterMember } from "../client.ts";
+import type { ClusterMember, MachineReport } from "../client.ts";
 
 /** A follower that is this far behind needs seconds to take over. */
 const lagMax = 10_000;
@@ -69,7 +69,24 @@ function backupProblems(members: readonly ClusterMember[]): string[] {
   });
 }
 
-export function problemsOfGroup(members: readonly ClusterMember[], copies: number): string[] {
+/** Omits what `machineProblems` reports: missing nodes, and the effects of a lost majority. */
+function problemsOnMachines(members: readonly ClusterMember[], report: MachineReport): string[] {
+  const isCovered = ({ nodeId, state }: ClusterMember): boolean =>
+    state === "stopped" || state === "unreachable"
+      ? report.machines.some((one) => one.nodeId === nodeId && one.condition !== "up")
+      : state === "serving" && !report.hasMajority;
+  const found = members.flatMap((one) => (isCovered(one) ? [] : (problemOf(one, members) ?? [])));
+  if (report.hasMajority && !members.some(({ leads, state }) => leads || state === "waiting"))
+    found.unshift("there is no leader, so writes are unavailable: if this persists, read the logs");
+  return found;
+}
+
+export function problemsOfGroup(
+  members: readonly ClusterMember[],
+  copies: number,
+  machines?: MachineReport,
+): string[] {
+  if (machines !== undefined) return problemsOnMachines(members, machines);
   const found = members.flatMap((member) => problemOf(member, members) ?? []);
   // A waiting node already reports why there is no leader.
   if (!members.some(({ leads, state }) => leads || state === "waiting"))
@@ -91,11 +108,12 @@ export function problemsOf(
   members: readonly ClusterMember[],
   copies = 2,
   known: readonly number[] = [],
+  machines?: MachineReport,
 ): string[] {
   const groups = groupsOf(members);
   const found = groups.flatMap(([group, nodes]) => {
     const inGroup = groups.length === 1 ? "" : `group ${group}: `;
-    return problemsOfGroup(nodes, copies).map((problem) => inGroup + problem);
+    return problemsOfGroup(nodes, copies, machines).map((problem) => inGroup + problem);
   });
   const absent = known.filter((number) => !members.some(({ group }) => group === number));
   for (const group of absent)

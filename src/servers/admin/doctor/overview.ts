@@ -162,6 +162,8 @@ export class Overview {
 
   /** Queries etcd occasionally. A call waits for the response only if the previous one is stale. */
   async #examineEtcds(cluster: ClusterMembership): Promise<readonly EtcdReport[]> {
+    // An operator may decide from this report to restart a machine, so it must be current.
+    if (cluster.machines) return etcdsOf(cluster, await cluster.examine(true));
     const ageMs = performance.now() - this.#etcdAskedMs;
     if (ageMs < etcdAgeMsMax) return this.#etcds;
     this.#etcdAskedMs = performance.now();
@@ -230,8 +232,8 @@ export class Overview {
     );
     const backup = written && { ...written, drillMs: BigInt(Math.max(...drills)) };
     const isDown = leader === undefined || leader.problem !== "" || leader.state !== "serving";
-    const lines =
-      cluster === null ? [] : problemsOfGroup(toPlain(members), etcds.at(0)?.copies ?? 1);
+    const { copies = 1, machines } = etcds.at(0) ?? {};
+    const lines = cluster === null ? [] : problemsOfGroup(toPlain(members), copies, machines);
     const alarms = [
       ...lines.map((line) => alarmIn("service", isDown, line)),
       ...(backup === undefined ? [] : backupAlarms(toPlain(backup))),

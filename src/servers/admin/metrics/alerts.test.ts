@@ -158,6 +158,8 @@ const cases: readonly Case[] = [
   ["NoLeader", 6, { strongroom_cluster_leader_known: always(0) }],
   ["NodeMissing", 6, { strongroom_cluster_nodes: always(1) }],
   ["NodeMissing", 12, { strongroom_cluster_nodes: "3x5 2x90" }],
+  ["NoFailover", 16, { strongroom_cluster_can_lose_machine: always(0) }],
+  ["MachineDown", 6, { 'strongroom_cluster_machine_up{machine="b:6382"}': always(0) }],
   ["NodeBehind", 6, { strongroom_cluster_behind_entries: always(20_000) }],
   ["EtcdRecordRefused", 6, { 'strongroom_alarms_total{event="life-refused"}': event }],
   ["SnapshotsRepeat", 6, { 'strongroom_alarms_total{event="snapshot-received"}': "0+1x90" }],

@@ -29,6 +29,19 @@ export const clusterFamilies: readonly Family[] = [
       return codes.map((code) => sample({ code }, Number(code === present)));
     },
   ),
+  gauge(
+    "strongroom_cluster_can_lose_machine",
+    "1 if the cluster would survive the loss of any one machine; absent with an external etcd",
+    ({ machines }) => (machines ? [sample({}, Number(machines.failoverProblem === ""))] : []),
+  ),
+  gauge(
+    "strongroom_cluster_machine_up",
+    "1 if the machine votes and its node could take over; absent with an external etcd",
+    ({ machines }) =>
+      (machines?.machines ?? []).map(({ address, condition }) =>
+        sample({ machine: address }, Number(condition === "up")),
+      ),
+  ),
   member("leads", "1 on the node that executes the writes", ({ leads }) => Number(leads)),
   member(
     "leader_known",

@@ -6,6 +6,7 @@
 
 import type { AuditMetrics } from "../../../audit/log.ts";
 import type { Capability, KeyringInfo } from "../../../replica/api/key-api.ts";
+import type { MachineReport } from "../../../replica/api/machine-api.ts";
 import { durationBounds, type Histogram } from "../../../replica/counters/histogram.ts";
 import type { CommandMetrics, NodeMetrics } from "../../../replica/metrics.ts";
 import type { ClusterGroups } from "../../../storage/log/cluster-groups.ts";
@@ -22,6 +23,8 @@ export interface Snapshot {
   readonly audit: AuditMetrics | null;
   /** Null on a single node. */
   readonly groups: Pick<ClusterGroups, "own" | "directory"> | null;
+  /** Undefined unless the cluster runs its own etcd. */
+  readonly machines: MachineReport | undefined;
   readonly risks: readonly Risk[];
   /** Failed health checks, by KEK. */
   readonly kekFailures: ReadonlyMap<string, number>;

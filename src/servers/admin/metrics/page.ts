@@ -10,6 +10,7 @@ import type { AuditMetrics } from "../../../audit/log.ts";
 import type { KeyOperations } from "../../../replica/api/key-api.ts";
 import type { ClusterMembership } from "../../../replica/api/peer-api.ts";
 import type { CommandMetrics, NodeMetrics } from "../../../replica/metrics.ts";
+import { machinesOf } from "../cluster.ts";
 import type { RiskSource } from "../doctor/risks.ts";
 import type { Page } from "../pages.ts";
 import { backupFamilies } from "./backup.ts";
@@ -24,6 +25,7 @@ import { searchFamilies } from "./search.ts";
 
 /** A scrape starts a new health check if the last one is older than this. */
 const kekAgeMsMax = 300_000;
+const machinesAgeMsMax = 2000;
 
 /**
  * prom-client gauges that have a counter's suffix. The same values are also reported by type,
@@ -58,7 +60,7 @@ function addProcessMetrics(all: Registry): void {
 
 interface MetricsSource {
   readonly keys: Pick<KeyOperations, "keyring" | "capability" | "probeKeks">;
-  readonly cluster: Pick<ClusterMembership, "groups"> | null;
+  readonly cluster: Pick<ClusterMembership, "groups" | "machines" | "examine"> | null;
   metrics(): NodeMetrics;
 }
 
@@ -98,6 +100,17 @@ class Probes {
   }
 }
 
+/** Scrapes share a result, because anyone may be allowed to scrape the health port. */
+function machineProbe(source: MetricsSource): () => Promise<Snapshot["machines"]> {
+  let last: { atMs: number; report: Promise<Snapshot["machines"]> } | null = null;
+  return () => {
+    const atMs = performance.now();
+    if (last === null || atMs - last.atMs > machinesAgeMsMax)
+      last = { atMs, report: machinesOf(source.cluster) };
+    return last.report;
+  };
+}
+
 /**
  * @param commands - The Redis server's metrics, or null until it is listening.
  * @param audit - The audit log's metrics, or null if there is no audit log.
@@ -111,6 +124,7 @@ export function metricsPage(
   const all = new Registry();
   addProcessMetrics(all);
   const probes = new Probes(source.keys);
+  const recentMachines = machineProbe(source);
   let snapshot: Snapshot | null = null;
   for (const family of families) {
     const { name, help, type } = family;
@@ -123,7 +137,9 @@ export function metricsPage(
   }
   return async () => {
     probes.refresh();
+    const machines = await recentMachines();
     snapshot = {
+      machines,
       node: source.metrics(),
       keyring: source.keys.keyring(),
       capability: source.keys.capability(),

@@ -1,0 +1,52 @@
+// Goal: the operator of a cluster with its own etcd learns whether it can lose a machine, and gets
+// only advice that applies to machines.
+import { expect, test } from "vitest";
+import { reportMachines } from "../../../cluster/machines/report.ts";
+import type { StorageReport } from "../../../storage/log/cluster-log.ts";
+import { etcdProblems } from "./etcds.ts";
+
+/** Each string lists hosts by their letters. */
+const healthy = { voters: "abc", learners: "", voting: "abc", nodes: "abc", unready: "" };
+type Situation = Partial<typeof healthy & Pick<StorageReport, "alarms"> & { usedBytes: number }>;
+
+function examine({ alarms = [], usedBytes = 1, ...changes }: Situation) {
+  const { voters, learners, voting, nodes, unready } = { ...healthy, ...changes };
+  const addresses = (hosts: string) => [...hosts].map((host) => `${host}:6382`);
+  const endpoints = [...voters].map((host) => ({
+    endpoint: `https://${host}:6384`,
+    name: `${host}-6382`,
+    ...(voting.includes(host)
+      ? { failure: "", usedBytes, fileBytes: 95, quotaBytes: 100 }
+      : { failure: "timeout", usedBytes: 0, fileBytes: 0, quotaBytes: 0 }),
+  }));
+  const file = { voters: addresses(voters), learners: addresses(learners), nodes: {} };
+  const responding = addresses(nodes).map((address) => ({
+    address,
+    nodeId: address[0],
+    isReady: !unready.includes(address[0]),
+  }));
+  const machines = reportMachines(file, { endpoints, alarms }, responding);
+  const roles = { groups: [0], isDirectory: true, copies: 2, clusterId: "1", members: ["other"] };
+  const etcd = { ...roles, endpoints, alarms, machines };
+  return { canLose: machines.failoverProblem === "", text: etcdProblems(etcd, [etcd]).join("\n") };
+}
+
+test.each<[string, Situation, boolean, RegExp]>([
+  ["all are up", {}, true, /^$/],
+  ["a replacement is joining", { learners: "d", nodes: "abcd" }, true, /^$/],
+  ["only two exist", { voters: "a", learners: "b" }, false, /2 of 3 machines: add machines/],
+  ["a learner is dead", { learners: "d" }, true, /cluster remove d:6382/],
+  ["a voter is dead", { voting: "ab", nodes: "ab" }, false, /is down.*--replace c:6382/],
+  ["a member is cut off", { voting: "ab" }, false, /c:6382 is running, but does not vote/],
+  ["one node is down", { nodes: "ab" }, true, /^machine c:6382 votes, but/],
+  ["one node is down and one halted", { nodes: "ab", unready: "b" }, false, /fewer than two/],
+  ["two are dead", { voting: "", nodes: "a" }, false, /recover --lost b:6382,c:6382`$/],
+  ["two respond without a majority", { voting: "", nodes: "ab" }, false, /ports between them$/],
+  ["the log is growing", { usedBytes: 45 }, true, /size at which writes stop/],
+  ["the log is full", { alarms: [{ member: "a-6382", kind: "NOSPACE" }] }, false, /is full/],
+  ["a log is corrupted", { alarms: [{ member: "b-6382", kind: "CORRUPT" }] }, false, /b:6382 has/],
+])("machines: %s", (_name, situation, canLose, advice) => {
+  const found = examine(situation);
+  expect(found).toEqual({ canLose, text: expect.stringMatching(advice) });
+  expect(found.text).not.toMatch(/etcd|quota/);
+});
