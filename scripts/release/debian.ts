@@ -13,6 +13,7 @@ const maintainer = "The Strongroom maintainers <maintainers@strongroom.example>"
 /** The files in ops/debian, with their install paths and modes. */
 const files = [
   ["strongroom", "usr/bin/strongroom", 0o755],
+  ["strongroom-task", "usr/sbin/strongroom-task", 0o755],
   ["strongroom.service", "lib/systemd/system/strongroom.service", 0o644],
   ["strongroom.conf", "etc/strongroom/strongroom.conf", 0o644],
   ["copyright", "usr/share/doc/strongroom/copyright", 0o644],
@@ -30,7 +31,8 @@ function placeDocuments(top: string, version: string, timeS: number): void {
   const page = "share/man/man1/strongroom.1";
   pack(join(top, "usr", `${page}.gz`), readFileSync(join(own, page)));
   renameSync(join(own, "share/bash-completion"), join(top, "usr/share/bash-completion"));
-  for (const name of ["README.md", "SECURITY.md", "docs", "THIRD-PARTY-LICENSES", "NODE-LICENSE"])
+  const licenses = ["THIRD-PARTY-LICENSES", "NODE-LICENSE", "ETCD-LICENSES"];
+  for (const name of ["README.md", "SECURITY.md", "docs", "ops", ...licenses])
     renameSync(join(own, name), join(doc, name));
   pack(join(doc, "NEWS.gz"), source("CHANGELOG.md"));
   const date = new Date(timeS * 1000).toUTCString().replace("GMT", "+0000");
@@ -63,7 +65,7 @@ export function buildDebianPackage(release: Release, arch: Arch): void {
     Description:
       "Redis-compatible database that encrypts everything it stores\n" +
       " Strongroom encrypts values and key names with keys that the user controls.\n" +
-      " It runs as one process, or as a cluster with etcd.",
+      " It runs as one process, or as a cluster of three machines.",
   };
   const control = Object.entries(fields).map(([field, value]) => `${field}: ${value}\n`);
   put(join(top, "DEBIAN/control"), control.join(""));

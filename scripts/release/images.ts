@@ -5,6 +5,7 @@
  */
 import { mkdirSync, readdirSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
+import { buildEtcd } from "./etcd.ts";
 import { userId, writeImage } from "./oci.ts";
 import { type Arch, cpus, downloadDebian, put, type Release, root, run } from "./tools.ts";
 import { buildTree } from "./tree.ts";
@@ -63,10 +64,7 @@ export function buildImage(release: Release, arch: Arch): void {
 
 export function buildEtcdImage(release: Release, arch: Arch): void {
   const folder = join(release.work, `etcd-${arch}`);
-  const go = ["go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w"];
-  const environment = { CGO_ENABLED: "0", GOOS: "linux", GOARCH: cpus[arch].debian };
-  const sources = join(root, "scripts/etcd/image");
-  run([...go, "-o", join(folder, "bin/etcd"), "."], sources, environment);
+  buildEtcd(arch, "scripts/etcd/image", folder, "bin/etcd");
   run(["cp", join(root, "LICENSE"), folder]);
   const config = { Entrypoint: ["/bin/etcd"], Env: ["ETCD_DATA_DIR=/var/lib/etcd/data"] };
   writeImage(release, { name: "strongroom-etcd", arch, folder, volumes: ["var/lib/etcd"], config });

@@ -54,10 +54,10 @@ function buildChart(release: Release): void {
 
 /** `needs` lists the required programs. "cc" stands for those that build the addon. */
 const parts: Record<string, { build: Build; needs: readonly string[] }> = {
-  tarball: { build: forEach(buildTarball), needs: ["cc"] },
+  tarball: { build: forEach(buildTarball), needs: ["cc", "go"] },
   npm: { build: buildNpmPackage, needs: ["cc", "dpkg-deb", "apt-get"] },
-  deb: { build: forEach(buildDebianPackage), needs: ["cc", "dpkg-deb"] },
-  image: { build: forEach(buildImage), needs: ["cc", "dpkg-deb", "apt-get"] },
+  deb: { build: forEach(buildDebianPackage), needs: ["cc", "go", "dpkg-deb"] },
+  image: { build: forEach(buildImage), needs: ["cc", "go", "dpkg-deb", "apt-get"] },
   etcd: { build: forEach(buildEtcdImage), needs: ["go"] },
   chart: { build: buildChart, needs: [] },
 };

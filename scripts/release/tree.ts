@@ -2,26 +2,20 @@
  * Builds the folder of the tarball. The Debian package and the image contain the same folder.
  *
  *     bin/strongroom   the launcher
- *     lib/             Node.js, the bundled program with the console, the addon
+ *     lib/             Node.js, etcd, the bundled program with the console, the addon
  *     node_modules/    the cloud SDKs and the Lua interpreter, which the program loads on demand
+ *     ops/             the alert rules and the dashboard
  *     share/           the manual page and the completion
  * @module
  */
 import { createHash } from "node:crypto";
-import {
-  cpSync,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-} from "node:fs";
+import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
 import { consolePackages } from "../console.ts";
 import { buildAddon } from "./addon.ts";
 import { closureOf, type Locked, locked } from "./dependencies.ts";
+import { buildEtcd, licenseTexts } from "./etcd.ts";
 import { bashCompletion, manualPage } from "./manual.ts";
 import { type Arch, cache, put, type Release, ReleaseError, root, run, source } from "./tools.ts";
 
@@ -54,10 +48,7 @@ function nodeFolder(arch: Arch): string {
 }
 
 function licenseOf({ name, version, license, path }: Locked): string {
-  const files = readdirSync(join(root, path), { withFileTypes: true });
-  const texts = files
-    .filter((file) => file.isFile() && /^(licen[cs]e|notice)/i.test(file.name))
-    .map((file) => source(join(path, file.name)));
+  const texts = licenseTexts(join(root, path));
   return [`==== ${name} ${version} (${license})`, ...texts].join("\n\n");
 }
 
@@ -94,7 +85,8 @@ function commonTree({ work, version, timeS }: Release): string {
   put(join(top, "THIRD-PARTY-LICENSES"), thirdPartyLicenses());
   // After `npm run docs`, the site's folder contains VitePress.
   const filter = (file: string) => file !== join(root, "docs/site");
-  for (const name of ["LICENSE", "README.md", "SECURITY.md", "CHANGELOG.md", "docs"])
+  const documents = ["LICENSE", "README.md", "SECURITY.md", "CHANGELOG.md", "docs"];
+  for (const name of [...documents, "ops/alerts", "ops/grafana"])
     cpSync(join(root, name), join(top, name), { recursive: true, filter });
   return top;
 }
@@ -108,7 +100,8 @@ export function buildTree(release: Release, arch: Arch): string {
   cpSync(join(node, "bin/node"), join(top, "lib/node"));
   cpSync(join(node, "LICENSE"), join(top, "NODE-LICENSE"));
   cpSync(buildAddon(release, arch), join(top, "lib/strongroom.node"));
+  buildEtcd(arch, "scripts/etcd", top, "lib/etcd");
   run(["chmod", "-R", "a-x,u=rwX,go=rX", top]);
-  run(["chmod", "755", "bin/strongroom", "lib/node"], top);
+  run(["chmod", "755", "bin/strongroom", "lib/node", "lib/etcd"], top);
   return top;
 }

@@ -6,7 +6,7 @@ version() { dpkg-deb --field "$FILES/strongroom_$1_amd64.deb" Version; }
 dpkg --compare-versions "$(version "$OLD")" lt "$(version "$NEW")"
 
 mkdir system
-tar -xf "$ROOT/.release/debian.tar" -C system
+tar -xf "$ROOT/.release/bookworm.tar" -C system
 cp "$FILES"/strongroom_*_amd64.deb system/srv
 systemd-nspawn -D system --boot --register=no --keep-unit --console=passive --quiet &
 soon pgrep -x systemd
@@ -52,11 +52,7 @@ inside install -d -o strongroom -m 700 /var/backups/strongroom
 echo backup /var/backups/strongroom >>system/etc/strongroom/strongroom.conf
 inside systemctl start strongroom
 keeps_data
-task() {
-  inside systemd-run --quiet --pipe --collect --unit strongroom-task -p User=strongroom \
-    -p LoadCredential=kek:/etc/strongroom/kek \
-    -E STRONGROOM_KEK=file:/run/credentials/strongroom-task.service/kek strongroom "$@"
-}
+task() { inside strongroom-task "$@"; }
 soon task backup verify
 inside systemctl stop strongroom
 mv system/var/lib/strongroom/data{,.old}
@@ -73,6 +69,7 @@ rm system/etc/strongroom/kek
 inside systemctl daemon-reload
 inside systemctl restart strongroom
 keeps_data
+task backup list >/dev/null
 
 step "an upgrade moves a state directory that is beside the data"
 inside systemctl stop strongroom
@@ -84,5 +81,9 @@ test -s system/var/lib/strongroom-state/state/audit.jsonl -a ! -e system/var/lib
 step "purge, install again"
 inside dpkg --purge strongroom >/dev/null 2>&1
 inside dpkg -i "/srv/strongroom_${NEW}_amd64.deb" >/dev/null 2>&1
+keeps_data
+
+step "the single node becomes the first machine of a cluster"
+prints 'converting.*service is running' inside strongroom cluster init --announce 127.0.0.1
 keeps_data
 no_plaintext system/var/lib/strongroom{,-state} system/var/{log,backups}

@@ -4,7 +4,7 @@
 # of its own. With KEEP=1, it keeps the files of an earlier run instead of building them again.
 set -euo pipefail
 cd "$(dirname -- "$0")/../.."
-all=(tarball arm64 npm musl debian podman compose kubernetes kubernetes-groups)
+all=(tarball arm64 npm musl debian production podman compose kubernetes kubernetes-groups)
 [ $# -gt 0 ] || set -- "${all[@]}"
 for part; do
   [[ " ${all[*]} " = *" $part "* ]] || { echo "unknown part $part; use: ${all[*]}" >&2 && exit 2; }
@@ -16,7 +16,7 @@ sh scripts/apt.sh gcc libc6-dev gcc-aarch64-linux-gnu libstdc++6-arm64-cross qem
   iptables conntrack iproute2 mmdebstrap systemd-container lintian redis-tools curl openssl \
   musl-tools
 sh scripts/conda.sh docker-compose=5.5.1 kubernetes-helm=4.2.0 coredns=1.8.4 \
-  kubernetes-{server,node,client}=1.34.3
+  kubernetes-{server,node,client}=1.34.3 vault=2.0.1 minio-server=2025.01.20.14.49.07
 sh scripts/etcd.sh
 
 # The upgrade from a pre-release to its release covers both forms of a version.
@@ -27,15 +27,15 @@ if [ -z "${KEEP:-}" ]; then
   sh scripts/release.sh --version $NEW --out "$FILES" --arch x64
 fi
 (cd "$FILES" && sha256sum --check --quiet SHA256SUMS)
-for folder in docker-compose coredns kubernetes-{helm,server,node,client}; do
+for folder in docker-compose coredns vault minio-server kubernetes-{helm,server,node,client}; do
   PATH=$PATH:$PWD/.conda/$folder/bin
 done
 
 # The parts have no network, so the system for the Debian package is made here.
-if [[ " $* " = *" debian "* && ! -f .release/debian.tar ]]; then
-  mmdebstrap --quiet --variant=apt --include=systemd,dbus,libstdc++6,init-system-helpers \
+if [[ $* =~ debian|production && ! -f .release/bookworm.tar ]]; then
+  mmdebstrap --quiet --variant=apt --include=systemd,dbus,libstdc++6,init-system-helpers,sudo \
     --format=tar bookworm .release/debian.partial
-  mv .release/debian.partial .release/debian.tar
+  mv .release/debian.partial .release/bookworm.tar
 fi
 
 failed=()

@@ -34,6 +34,11 @@ start
 soon prints 'native addon not available' cat log
 kill $! && wait $!
 
+step "etcd and its licenses are included"
+prints 'part of the cluster' "${bare[@]}" "$top/bin/strongroom" cluster init --setup-only \
+  --announce 127.0.0.1 --kek file:kek
+grep -q '^==== go.etcd.io/etcd/server/v3 ' "$top/ETCD-LICENSES"
+
 step "the cloud SDKs load, and completion works"
 for sdk in @aws-sdk/client-{kms,s3} @azure/{identity,keyvault-keys} @google-cloud/kms; do
   (cd "$top/lib/app" && ../node --input-type=module --eval "await import('$sdk')")

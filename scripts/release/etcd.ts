@@ -1,0 +1,38 @@
+/**
+ * Builds etcd from its Go modules, and collects their licenses.
+ * @module
+ */
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { type Arch, cpus, put, ReleaseError, root, run } from "./tools.ts";
+
+/** The license and notice files at the top of a package or module. */
+export function licenseTexts(folder: string): string[] {
+  return readdirSync(folder, { withFileTypes: true })
+    .filter((file) => file.isFile() && /^(licen[cs]e|notice|copying|patents)/i.test(file.name))
+    .map((file) => readFileSync(join(folder, file.name), "utf8"));
+}
+
+/** Prints the name, version and folder of the module of each package that is not ours or Go's. */
+const moduleFormat =
+  "{{with .Module}}{{if not .Main}}{{.Path}} {{.Version}}\t{{.Dir}}{{end}}{{end}}";
+
+function licenseOf(line: string): string {
+  const [name, folder] = line.split("\t");
+  const texts = licenseTexts(folder);
+  if (texts.length === 0) throw new ReleaseError(`${name} has no license file in ${folder}`);
+  return [`==== ${name}`, ...texts].join("\n\n");
+}
+
+/**
+ * Writes the program and the file ETCD-LICENSES below `top`.
+ * @param sources - The folder of the main package in the repository.
+ */
+export function buildEtcd(arch: Arch, sources: string, top: string, program: string): void {
+  const environment = { CGO_ENABLED: "0", GOOS: "linux", GOARCH: cpus[arch].debian };
+  const go = (...words: string[]) => run(["go", ...words], join(root, sources), environment).trim();
+  go("build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", join(top, program), ".");
+  const modules = new Set(go("list", "-buildvcs=false", "-deps", "-f", moduleFormat).split(/\n+/));
+  const runtime = `${go("env", "GOVERSION")}\t${go("env", "GOROOT")}`;
+  put(join(top, "ETCD-LICENSES"), [runtime, ...[...modules].sort()].map(licenseOf).join("\n\n"));
+}
