@@ -110,6 +110,7 @@ test.each(["first-node", "backup", "keys"])("tutorials: the commands of %s work"
 
 test.each(["cluster", "encrypt-a-cluster"])(
   "tutorials: the commands of %s work",
-  { tags: "etcd" },
+  // They start dozens of processes in sequence. Each step has a time limit of its own.
+  { tags: "etcd", timeout: 900_000 },
   (name) => follow(read(`docs/tutorials/${name}.md`)),
 );

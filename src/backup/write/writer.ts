@@ -52,8 +52,10 @@ import { wallTimeOf } from "./wall-time.ts";
 
 /** The maximum time that each caller waits, in milliseconds. */
 const waitsMs = {
-  /** Startup waits for a timeline's first base backup to begin. */
-  start: 2000,
+  /** Startup waits for a timeline's first base backup to begin. It is the oldest restore point. */
+  start: 10_000,
+  /** A request for a base backup waits for it to begin. */
+  request: 2000,
   /** Shutdown waits for the last uploads. */
   stop: 8000,
   /** A leader that is handing over, and already refuses writes, waits for the last uploads. */
@@ -338,7 +340,7 @@ export class BackupWriter implements GroupBackup {
     const before = bases.linkCount;
     bases.want();
     if (bases.attempt !== null || this.error !== null) return;
-    await this.waitFor(leaderBackup, waitsMs.start, () =>
+    await this.waitFor(leaderBackup, waitsMs.request, () =>
       scope.until(() => bases.linkCount > before),
     );
   }
