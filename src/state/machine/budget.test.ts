@@ -166,6 +166,8 @@ test("budget: a write also asks for the entries that its reply reads again", () 
 
 test("budget: clients that wait cannot multiply the work of each write to their key", () => {
   const own = rigWith(deletedPending);
+  // At this level, every check passes the deleted entries again, which makes it expensive.
+  Object.assign(own.databases.control, { featureLevel: 1 });
   const clients = 40;
   for (let n = 0; n < clients; n++)
     own.batch(1, waits(`xreadgroup group g c block 0 claim ${1000 + n} streams s >`, n));
