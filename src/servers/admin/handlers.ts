@@ -239,9 +239,11 @@ function reading({ backend, probe, etcd }: HandlerDeps): Reading {
       keyring: toMessage(KeyringSchema, keys.keyring()),
       groups: groupNumbers(backend),
     })),
-    getCluster: answering(({ runningOnly }, context) =>
-      describeCluster(backend, { runningOnly, isOperator: isOperator(principalOf(context)) }, etcd),
-    ),
+    getCluster: answering(({ runningOnly }, context: HandlerContext | undefined) => {
+      // A call from another group has no context.
+      const byOperator = context !== undefined && isOperator(principalOf(context));
+      return describeCluster(backend, { runningOnly, isOperator: byOperator }, etcd);
+    }),
     examineGroup: answering(() => examineGroup(backend)),
     compareReplicas: answering(() => compareReplicas(backend)),
     getSlots: answering(async () => ({ groups: await slotGroups(backend) })),
