@@ -6,7 +6,8 @@
 set -eu
 cd "$(dirname -- "$0")/.."
 wanted=$(sed -n 's|.*go.etcd.io/etcd/server/v3 v||p' scripts/etcd/go.mod)
-.etcd/etcd --version 2>/dev/null | grep -qx "etcd Version: $wanted" && exit 0
+sources=$(cat scripts/etcd/go.mod scripts/etcd/*.go scripts/etcd/salvage/*.go | cksum)
+[ -x .etcd/etcd ] && [ "$(cat .etcd/sources 2>/dev/null)" = "$sources" ] && exit 0
 mkdir -p .etcd
 
 # Go 1.21 and later download a newer Go if the module needs one.
@@ -41,9 +42,11 @@ if ! build; then
     echo "strongroom: keeping another version of etcd, because $wanted could not be built" >&2
     exit 0
   fi
+  sources=debian
   unpack || {
     echo "strongroom: etcd is missing: install Go 1.21 or later, or Debian's etcd-server" >&2
     exit 1
   }
 fi
 mv .etcd/etcd.new .etcd/etcd
+echo "$sources" >.etcd/sources

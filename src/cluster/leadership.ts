@@ -14,6 +14,7 @@ import { withTimeout } from "../base/timeout.ts";
 import { waitUntil } from "../base/wait-until.ts";
 import type { Encryption } from "../control/guards.ts";
 import { registerWriter, rotateSoon } from "../key-management/register.ts";
+import { whileLogResponds } from "../replica/propose/while-log-responds.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { ClusterLog } from "../storage/log/cluster-log.ts";
 import { leaveLog } from "./recovery/leave-log.ts";
@@ -213,7 +214,7 @@ export class Leadership {
     if (this.log.leads && !storageKeys.mayWrite && state.haltedBy === null)
       await withTimeout(node.scheduler, outcomeMsMax, this.registering);
     proposer.refuse(new StrongroomError("NODE_STOPPING"));
-    if (this.log.leads) await this.drained();
+    if (this.log.leads) await whileLogResponds(this.replica, this.drained());
     // This also hands over leadership, but does not wait long for an unreachable log.
     await this.log.close();
     proposer.abandon();

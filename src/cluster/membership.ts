@@ -29,7 +29,6 @@ import { checkMs, KeyringPublisher } from "./keyring.ts";
 import { LeaderContact } from "./leader-contact.ts";
 import { Leadership } from "./leadership.ts";
 import { NodeMachines } from "./machines/machines.ts";
-import { requireNoSuccessor } from "./machines/successor.ts";
 import { isDeparture } from "./recovery/leave-log.ts";
 import { type GroupCalls, groupCallsOf, RemoteSide, slotCalls } from "./slots/group-calls.ts";
 import { SlotMigrations } from "./slots/slot-migrations.ts";
@@ -149,7 +148,6 @@ export class Membership implements ClusterRole {
       addMemberFileJob(replica);
       const remembering = { everyMs: retryMs, alarm: "member-file-failed" };
       jobs.whileServing("machine-nodes", remembering, () => machines.rememberNodes());
-      jobs.whileServing("successor-check", { everyMs: 2000 }, () => requireNoSuccessor(replica));
     }
     const checking: JobOptions = { everyMs: 2000, backoff: 5000, alarm: "etcd-refuses" };
     for (const [name, check] of Object.entries(node.cluster?.accessChecks ?? {}))

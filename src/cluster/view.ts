@@ -24,6 +24,7 @@ import type {
   RecoveryProgress,
   RecoveryRequest,
 } from "../replica/api/recovery-api.ts";
+import { whileLogResponds } from "../replica/propose/while-log-responds.ts";
 import type { Replica } from "../replica/replica.ts";
 import { changeUsersCall } from "../replica/shared/replicated-users.ts";
 import { statusCall } from "../replica/status.ts";
@@ -293,7 +294,7 @@ export class MemberView implements ClusterMembership {
 
   async stepAside(): Promise<void> {
     await this.service?.replica.backup?.finish();
-    await this.resign();
+    if (this.service !== null) await whileLogResponds(this.service.replica, this.resign());
   }
 
   async resign(successor?: string): Promise<void> {

@@ -8,6 +8,8 @@ import { TransitServer } from "../crypto/kek/vault/testing/server.ts";
 import { openTestNode } from "../node/testing/harness.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { until } from "../platform/testing/wait.ts";
+import { probeKeks } from "./kek-watch.ts";
+import { shiftedClock } from "./testing/erasing.ts";
 
 const day = 86_400;
 
@@ -54,4 +56,28 @@ test("renewal: a token that reaches its maximum lifetime raises an alarm days be
   await pass(1);
   expect(eventsOf(node)).toEqual(["kek-renewal-failed"]);
   expect(node.node.status().failingJobs?.[0].problem).toMatch(/KEK_TOKEN_EXPIRING.*4320 minutes/);
+});
+
+test("a key service that has failed is checked again before the next round", {
+  tags: "slow",
+}, async () => {
+  const server = await new TransitServer().listen();
+  onTestFinished(() => server.close());
+  const transit = server.mount("|transit");
+  transit.handle("POST", "keys", "k", "", {});
+  const environment = { VAULT_TOKEN: server.rootToken };
+  const { shift, clock } = shiftedClock();
+  const open = (spec: string) => openKek(spec, { ...systemDeps(), environment });
+  const keks = [`vault:${server.origin}/transit/k`];
+  const deps = { clock, checksKeks: true, openKek: open };
+  const opened = await openTestNode(new MemoryDisk(), { keks }, deps);
+  onTestFinished(() => opened.node.close());
+  const health = () => opened.node.keys.keyring().keks[0];
+  await until(() => health().checkedMs > 0);
+  await server.close();
+  await probeKeks(replicaOf(opened));
+  expect(health().healthy).toBe(false);
+  await server.listen();
+  shift.ms += 11_000;
+  await until(() => health().healthy);
 });

@@ -14,7 +14,7 @@ import type { KekProvider } from "../crypto/kek/provider.ts";
 import type { Replica } from "../replica/replica.ts";
 import { checkLockable } from "./kek-lock.ts";
 
-/** Interval between checks of key files. */
+/** Interval between checks of key files, and of key services that have failed. */
 const localMs = 10_000;
 /**
  * The interval between full checks, which include remote services and repeat outstanding alarms.
@@ -121,8 +121,10 @@ export function addKekCheckJob(replica: Replica): void {
     if (isRound && roundAtMs > 0) reported = new Map();
     if (isRound) roundAtMs = clock.monotonicMs() + roundMs;
     if (kekSet.broken.length > 0) await keyTurns.run(() => kekSet.retry());
+    const failed = kekSet.known().flatMap(({ id, healthy }) => (healthy ? [] : [id]));
+    const isDue = (kek: KekProvider): boolean => isRound || isLocal(kek) || failed.includes(kek.id);
     // A KEK cannot respond if a shutdown or a reload closes it during the check.
-    const probed = await probeKeks(replica, (kek) => isRound || isLocal(kek)).catch(() => null);
+    const probed = await probeKeks(replica, isDue).catch(() => null);
     if (probed === null || signal.aborted) return;
     const found = failing(probed);
     for (const [line, reason] of found)

@@ -10,7 +10,6 @@ import { requireCurrentSoleVoter } from "../backup/write/start.ts";
 import { assert } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
 import { peerKeyIdOf, requirePeerKey } from "../cluster/document.ts";
-import { requireNoSuccessor } from "../cluster/machines/successor.ts";
 import { Membership } from "../cluster/membership.ts";
 import { PeerService, serviceCalls } from "../cluster/peer-service.ts";
 import { isDeparture } from "../cluster/recovery/leave-log.ts";
@@ -149,7 +148,6 @@ export class MemberOpening {
     await requireOwnId(node, log);
     await node.cluster?.root.enroll(log.self);
     await this.connect(replica, waiting);
-    await requireNoSuccessor(replica);
     let isShown = false;
     return waiting.entrance(copyFrom, () => {
       if (!isShown) this.onGroup(replica);

@@ -7,7 +7,6 @@
 import { probeKeyringCall } from "../cluster/doctor/examination.ts";
 import { groupUserCalls } from "../cluster/group-users.ts";
 import { keyCalls } from "../cluster/key-forwarding.ts";
-import { lineageCall } from "../cluster/machines/successor.ts";
 import { registerWriterCall } from "../cluster/storage-registration.ts";
 import { leaveCall } from "../cluster/view.ts";
 import { rewriteCall } from "../key-management/erasure/node-steps.ts";
@@ -29,7 +28,6 @@ const replicaCalls = [
   leaveCall,
   probeKeyringCall,
   proofCall,
-  lineageCall,
   enrollmentCall,
   probePortsCall,
   ...memberFileCalls,

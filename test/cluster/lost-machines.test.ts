@@ -3,10 +3,16 @@
 // Method: one cluster of real processes, which each test leaves to the next.
 // @module-tag salvage
 import { randomBytes } from "node:crypto";
-import { cpSync, readdirSync, renameSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { clientUrlOf } from "../../src/cluster/machines/addresses.ts";
+import { GrpcConnection } from "../../src/platform/net/grpc.ts";
 import { until } from "../../src/platform/testing/wait.ts";
+import type { EtcdChannel } from "../../src/storage/log/etcd/client/channel.ts";
+import { atMember, statusOf } from "../../src/storage/log/etcd/client/maintenance.ts";
+import { MessageWriter } from "../../src/storage/log/etcd/client/protobuf.ts";
+import { method } from "../../src/storage/log/etcd/client/requests.ts";
 import { Machine } from "../support/machines.ts";
 import { temporaryFolder } from "../support/server.ts";
 
@@ -16,6 +22,20 @@ const [a, b, c] = [1, 2, 3].map(() => new Machine(shared));
 const kek = randomBytes(32).toString("hex");
 for (const one of [a, b, c]) one.environment.KEK = kek;
 const recover = ["cluster", "recover", "--lost", `${a.host},${b.host}`];
+
+/** Calls the machine's etcd member with its own certificate, until that succeeds. */
+async function atEtcd<T>(machine: Machine, work: (channel: EtcdChannel) => Promise<T>): Promise<T> {
+  const [ca, own] = [3, 4].map((n) =>
+    readFileSync(`/proc/${machine.pidOf("etcd")}/fd/${n}`, "utf8"),
+  );
+  const connect = (url: string) => new GrpcConnection(url, { ca, cert: own, key: own });
+  let result: unknown;
+  await until(async () => {
+    result = await atMember({ connect, endpoints: [] }, clientUrlOf(machine.address), work);
+    return !(result instanceof Error);
+  });
+  return result as T;
+}
 
 test("a restored copy of the only machine does not start", { timeout }, async () => {
   await a.init("--setup-only").says("creating a new cluster");
@@ -59,10 +79,16 @@ test("recover: the writes that only the survivor's etcd has are kept", { timeout
   await c.admin.checkpoint({});
   process.kill(c.pidOf("node"), "SIGSTOP");
   for (let n = 0; n < 50; n++) await a.call("SADD", "set", String(n));
+  // The alarm CORRUPT makes every member refuse all requests.
+  const { member } = await atEtcd(a, statusOf);
+  const alarm = () => new MessageWriter().integer(1, 1).wide(2, member).integer(3, 2);
+  await atEtcd(a, (channel) => channel.call(method.alarm, alarm(), 5000));
+  const advice = `machine ${a.address} has a corrupted copy`;
+  await until(async () => (await a.run("cluster", "doctor")).output.includes(advice));
   await Promise.all([a.kill(), c.kill()]);
   await c.start(...recover).fails("CONFIRMATION_MISSING");
   const waiting = c.start("serve").process;
-  await until(() => c.pidOf("etcd") > 0);
+  await until(async () => (await c.run("status")).output.includes("waiting for a majority"));
   await c.start(...recover, "--yes", "--recovery-wait-ms=3600000").says("the log is closed");
   expect(await waiting.ended).toMatchObject({ status: 0 });
   c.process.signal("SIGTERM");
@@ -77,16 +103,37 @@ test("recover: the writes that only the survivor's etcd has are kept", { timeout
 });
 
 test("a returning majority stops, and can join as new machines", { timeout }, async () => {
-  for (const one of [a, b]) one.start("serve");
-  // The first one to stop takes the quorum from the other.
-  await until(() => !a.process.alive || !b.process.alive);
-  const first = a.process.alive ? b : a;
-  await first.fails("MACHINE_SUPERSEDED");
+  await c.admin.rotateKey({ purpose: "peer" });
+  await Promise.all([a, b].map((one) => one.start("serve").fails("MACHINE_SUPERSEDED")));
   expect(a.process.printed + b.process.printed).toBe("");
-  await Promise.all([a.kill(), b.kill()]);
-  await first.start("serve").fails("MACHINE_SUPERSEDED");
-  renameSync(first.dataDir, `${first.dataDir}.old`);
-  await first.join(await c.token()).says();
-  expect(await first.call("SCARD", "set")).toBe("50");
-  await Promise.all([first.kill(), c.kill()]);
+  await a.start("serve").fails("MACHINE_SUPERSEDED");
+  renameSync(a.dataDir, `${a.dataDir}.old`);
+  await a.join(await c.token()).says();
+  expect(await a.call("SCARD", "set")).toBe("50");
+});
+
+test("recover: a learner keeps its writes, and continues the backup", { timeout }, async () => {
+  await until(async () => (await c.admin.status()).node.backup?.state === "current");
+  const { timeline } = (await c.admin.status()).node.backup ?? {};
+  // This machine is added, but its etcd never starts.
+  const vacant = new Machine(shared);
+  const program = join(vacant.folder, "etcd");
+  writeFileSync(program, "#!/bin/sh\necho 'etcd Version: 3.6.0'\n", { mode: 0o700 });
+  vacant.environment.KEK = kek;
+  await vacant.join(await c.token(), "--etcd-program", program).says("has been added");
+  await until(() => a.file.learners.length === 2);
+  process.kill(a.pidOf("node"), "SIGSTOP");
+  await c.call("SADD", "set", "only in etcd");
+  // The leader's node must not write anything that the backup has and the learner lacks.
+  process.kill(c.pidOf("node"), "SIGSTOP");
+  const { appliedIndex } = await atEtcd(c, statusOf);
+  await until(async () => (await atEtcd(a, statusOf)).appliedIndex >= appliedIndex);
+  await Promise.all([a.kill(), c.kill()]);
+  await a.start("cluster", "recover", "--lost", `${c.host},${vacant.host}`, "--yes").says();
+  expect(await a.call("SCARD", "set")).toBe("51");
+  await until(async () => (await a.admin.status()).node.backup?.state === "current");
+  expect((await a.admin.status()).node.backup).toMatchObject({ timeline });
+  expect(a.process.output).not.toContain("BACKUP_GAP");
+  expect(vacant.process.alive).toBe(true);
+  await Promise.all([a.kill(), vacant.kill()]);
 });

@@ -65,6 +65,8 @@ test("join: a machine that does not fit changes nothing", { timeout }, async () 
     [{ kek: [kek] }, "lacks the KEK"],
     [{ backup: temporaryFolder() }, "does not contain the cluster's backup"],
     [{ requirepass: "placeholder" }, "requirepass is not the cluster's password"],
+    [{ bind: [a.host] }, "SERVER_LISTEN_FAILED"],
+    [{ "tls-port": 22_379, "tls-cert": "/missing", "tls-key": "/missing" }, "SERVER_TLS_INVALID"],
     [{}, "it rejects the token's key", revoked],
   ] as const;
   for (const [settings, error, used = token] of cases) {
@@ -142,6 +144,7 @@ test("supervisor: each process is restarted without the other", { timeout }, asy
 
 test("replace: a machine that has lost its member takes its own place", { timeout }, async () => {
   await c.kill();
+  await c.start("serve", "--etcd", "http://127.0.0.1:1").fails("this machine runs its own");
   const clone = new Machine(shared);
   cpSync(`${c.etcdDir}/member.json`, `${clone.etcdDir}/member.json`);
   await clone.start("serve", "--announce", clone.host).fails("MACHINE_MEMBER_LOST");
@@ -178,9 +181,13 @@ test("rewrap: two machines start cold once the new key service returns", { timeo
   await Promise.all([b, c, d].map((one) => one.kill()));
   for (const one of [b, c, d]) expect(Object.keys(one.file.wrapped)).toEqual([kekId]);
   await vault.close();
+  d.configure({ "health-port": 22_383, "health-bind": d.host });
   for (const one of [d, b]) one.configure({ kek: [next], "lock-without-kek": "9s" }).start("serve");
   await Promise.all([d, b].map((one) => one.says("startup is waiting")));
   expect(await probePort(d.address)).toBeNull();
+  await until(async () => (await probePort(`${d.host}:22383`)) === null);
+  const check = async (path: string) => (await fetch(`http://${d.host}:22383/${path}`)).status;
+  expect([await check("healthz"), await check("readyz")]).toEqual([200, 503]);
   await vault.listen();
   expect(await d.call("MGET", "single", "restarted", "replaced")).toBe("kept,1,1");
   await b.says("is ready");

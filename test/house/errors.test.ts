@@ -25,3 +25,13 @@ test("errors: every row says what is wrong, what is safe and what to do", () => 
   );
   expect(odd.map(([code]) => code)).toEqual([]);
 });
+
+test("errors: advice names etcd's tools and settings only for an external etcd", () => {
+  // A cluster that runs its own etcd has one group, and no login or limits to configure.
+  const external = /GROUP|HOME|DIRECTORY|_MOVE_|^LOG_(MAINTENANCE|LOGIN)_/;
+  const odd = rows.filter(([code, { todo }]) => {
+    const [general] = todo.split("external etcd");
+    return !external.test(code) && /etcdctl|--etcd(?!-program)|--founders|--cluster/.test(general);
+  });
+  expect(odd.map(([code]) => code)).toEqual([]);
+});

@@ -5,6 +5,7 @@
 package salvage
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,11 +14,32 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/etcd/server/v3/storage/wal"
+	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 )
 
-// raiseCommit marks all entries of a write-ahead log as committed.
+// promotion encodes the change that lets the owner of a write-ahead log vote. A learner could not
+// continue alone without it, and etcd ignores it for a voter.
+func promotion(metadata []byte) ([]byte, error) {
+	var owner etcdserverpb.Metadata
+	if err := owner.Unmarshal(metadata); err != nil {
+		return nil, err
+	}
+	member := membership.Member{ID: types.ID(owner.NodeID)}
+	context, err := json.Marshal(membership.ConfigChangeContext{Member: member, IsPromote: true})
+	if err != nil {
+		return nil, err
+	}
+	change := raftpb.ConfChange{Type: raftpb.ConfChangeAddNode, NodeID: owner.NodeID}
+	change.Context = context
+	return change.Marshal()
+}
+
+// raiseCommit appends a promotion to a write-ahead log, and marks all entries as committed.
 func raiseCommit(folder string) error {
 	snapshots, err := wal.ValidSnapshotEntries(zap.NewNop(), folder)
 	if err != nil {
@@ -31,7 +53,7 @@ func raiseCommit(folder string) error {
 		return err
 	}
 	defer file.Close()
-	_, state, entries, err := file.ReadAll()
+	metadata, state, entries, err := file.ReadAll()
 	if err != nil {
 		return err
 	}
@@ -41,7 +63,15 @@ func raiseCommit(folder string) error {
 		state.Commit = max(state.Commit, last.Index)
 		state.Term = max(state.Term, last.Term)
 	}
-	if err := errors.Join(file.Save(state, nil), file.Sync()); err != nil {
+	change, err := promotion(metadata)
+	if err != nil {
+		return err
+	}
+	state.Commit++
+	entry := raftpb.Entry{
+		Type: raftpb.EntryConfChange, Term: state.Term, Index: state.Commit, Data: change,
+	}
+	if err := errors.Join(file.Save(state, []raftpb.Entry{entry}), file.Sync()); err != nil {
 		return err
 	}
 	fmt.Printf("the commit index was %d, and is now %d\n", before, state.Commit)

@@ -34,6 +34,7 @@ import { blockBytes } from "../../formats/files/framing.ts";
 import type { ObjectStore } from "../../platform/objects/objects.ts";
 import type { BackupStatus, GroupBackup, Leftovers } from "../../replica/api/backup-api.ts";
 import type { ProofCount, Pruned } from "../../replica/api/key-api.ts";
+import { whileLogResponds } from "../../replica/propose/while-log-responds.ts";
 import { readGroupList } from "../../state/keyspace/slots/group-list.ts";
 import type { BackupReplica } from "../backup-replica.ts";
 import { lastDrillMs } from "../drills.ts";
@@ -248,7 +249,8 @@ export class BackupWriter implements GroupBackup {
       if (isMember) await this.complete(leaderBackup);
       if (isMember && this.leaderBackup === leaderBackup)
         replica.role.handOver(new StrongroomError("NODE_NOT_LEADER", "this node is shutting down"));
-      if (replica.state.haltedBy === null) await replica.proposer.drained();
+      if (replica.state.haltedBy === null)
+        await whileLogResponds(replica, replica.proposer.drained());
       context.destination.isFinal = !isMember;
       await this.complete(leaderBackup);
     });

@@ -210,7 +210,7 @@ export const fileErrors = {
       "this node is waiting and keeps its data, which may contain writes that " +
       "the cluster lacks",
     todo:
-      "with an external etcd, first check --etcd-root; " +
+      "with an external etcd, first check the configured root; " +
       "save those writes with `strongroom cluster detach` on a copy and " +
       "empty the data directory, or make them replace the cluster's history with `strongroom " +
       "cluster recover --from NODE` (see docs/operations/recovery.md)",

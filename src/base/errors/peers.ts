@@ -4,6 +4,11 @@
  */
 import type { ErrorRow } from "./row.ts";
 
+const continueAlone =
+  "to make this node's data a cluster of its own, run `strongroom cluster detach` and " +
+  "`strongroom cluster init` on a copy, or with an external etcd, give the nodes a root that is " +
+  "not in use and run `strongroom cluster recover`";
+
 export const peerErrors = {
   PEER_UNREACHABLE: {
     retryable: true,
@@ -69,7 +74,7 @@ export const peerErrors = {
     retryable: false,
     what: "this node is not a member of a cluster",
     kept: "nothing was changed",
-    todo: "connect to a node that was started with --etcd",
+    todo: "connect to a node of a cluster, or create one with `strongroom cluster init`",
   },
   CLUSTER_OTHER: {
     retryable: false,
@@ -82,8 +87,9 @@ export const peerErrors = {
     what: "a group's keyring document in etcd is missing, not authentic or out of date",
     kept: "the node has not accepted any key from it, and no data was changed",
     todo:
-      "check --etcd-root and --group, and find out who can write to etcd; the leader of that " +
-      "group rewrites the document within seconds, so restart any node that failed to start",
+      "find out who can write to etcd, and for an external etcd, check the configured root and " +
+      "group; the leader of that group rewrites the document within seconds, so restart any node " +
+      "that failed to start",
   },
   CLUSTER_LIFE_REFUSED: {
     retryable: false,
@@ -124,9 +130,9 @@ export const peerErrors = {
     what: "etcd has no database for this node's group, and this empty node cannot create one yet",
     kept: "the node has created nothing and is waiting",
     todo:
-      "for a new cluster, start all N nodes of the group with --founders N; if etcd has lost " +
-      "its data, start the nodes that have data and run `strongroom cluster recover`; " +
-      "otherwise check --etcd-root and --group",
+      "if etcd has lost its data, start the nodes that have data and run `strongroom cluster " +
+      "recover`; with an external etcd, start all N nodes of a new group with --founders N, or " +
+      "check the configured root and group",
   },
   NODE_NO_SENDER: {
     retryable: true,
@@ -170,18 +176,15 @@ export const peerErrors = {
     retryable: false,
     what: "etcd holds a different database under this node's root and group",
     kept: "nothing was changed, and this node keeps its data",
-    todo:
-      "check --etcd, --etcd-root and --group; to continue with this node's data, start the " +
-      "nodes with an --etcd-root that is not in use, and run `strongroom cluster recover`",
+    todo: `check that this is the right data directory for this cluster; ${continueAlone}`,
   },
   RECOVERY_OTHER_COPY: {
     retryable: false,
     what: "this node's data and the group in etcd are different copies of the same database",
     kept: "the group in etcd was not disturbed, and this node keeps its data",
     todo:
-      "to continue with this node's data, start the nodes that have it with an --etcd-root that " +
-      "is not in use, and run `strongroom cluster recover`; empty its directory only if you " +
-      "have replaced its group by a restore on purpose",
+      `${continueAlone}; empty its directory only if you have replaced its group by a restore ` +
+      "on purpose",
   },
   RECOVERY_GROUP_RUNNING: {
     retryable: false,
@@ -276,8 +279,9 @@ export const peerErrors = {
     what: "the backup contains writes that are missing from the node that would continue the log",
     kept: "every node keeps its data, the backup is unchanged, and the log stays closed",
     todo:
-      "start a node that has them and repeat the command, restore them with `strongroom backup " +
-      "restore --cluster`, or discard them with `strongroom cluster recover --ignore-backup`",
+      "start a node that has them and repeat the command, discard them by adding " +
+      "--ignore-backup, or run `strongroom backup restore` into a new directory and then " +
+      "`strongroom cluster init` there (with an external etcd, use `backup restore --cluster`)",
   },
   RECOVERY_BACKUP_UNCHECKED: {
     retryable: false,
@@ -297,15 +301,18 @@ export const peerErrors = {
     retryable: false,
     what: "the data directory belongs to a single node, and its newest writes are in its own log",
     kept: "nothing was changed",
-    todo: "start without --etcd, or convert the directory with `strongroom cluster attach` first",
+    todo:
+      "start it as a single node, or convert it with `strongroom cluster init` (for an external " +
+      "etcd, with `strongroom cluster attach`)",
   },
   DATA_DIR_OF_MEMBER: {
     retryable: false,
     what: "the data directory belongs to a cluster member, whose log is in etcd",
     kept: "nothing was changed",
     todo:
-      "start with its --etcd or --etcd-dir, use `cluster join --replace` if that directory is " +
-      "lost, or convert a copy of the data with `strongroom cluster detach`",
+      "start it with its usual settings (for an external etcd, with --etcd); if the machine has " +
+      "lost its etcd directory, use `strongroom cluster join --replace`; or convert a copy of " +
+      "the data with `strongroom cluster detach`",
   },
   DATA_DIR_INCOMPLETE: {
     retryable: false,
@@ -319,7 +326,7 @@ export const peerErrors = {
     retryable: false,
     what: "the data directory does not belong to a cluster member",
     kept: "nothing was changed",
-    todo: "start it with `strongroom serve`, without --etcd",
+    todo: "start it as a single node with `strongroom serve`",
   },
   DETACH_SEVERAL_GROUPS: {
     retryable: false,

@@ -132,7 +132,7 @@ function addInspection(backup: Command, cli: BackupCli): void {
 
 function addRestoring(backup: Command, cli: BackupCli): void {
   const restore = addTarget(backup.command("restore"))
-    .option("--cluster", "write the first node of each group of a new cluster")
+    .option("--cluster", "for an external etcd: write the first node of each group")
     .option(
       "--plan <file>",
       "restore the states recorded in this file, or create it if it does not exist",

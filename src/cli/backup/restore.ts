@@ -158,11 +158,15 @@ function adviceFor(restored: readonly RestoredGroup[], isCluster: boolean): stri
     return [
       `Start it with \`strongroom serve --data-dir ${restored[0].dataDir}\` and the same --kek.`,
       "It has no backup until you add --backup, which starts a new timeline.",
+      "To make it the first machine of a cluster, use `cluster init` instead of `serve`.",
     ];
+  const forMachines =
+    "For a cluster that runs its own etcd, run `strongroom cluster detach` and `cluster init`.";
   return [
-    "Start one node on each directory, with its --group, the --groups that the cluster was created",
-    "with, and an --etcd-root that is not in use. Run `strongroom cluster recover --nodes 1` on",
-    "each of them. Then start empty nodes.",
+    ...(restored.length === 1 ? [forMachines] : []),
+    "With an external etcd, start one node on each directory, with its --group, the --groups that",
+    "the cluster was created with, and an --etcd-root that is not in use. Run",
+    "`strongroom cluster recover --nodes 1` on each of them. Then start empty nodes.",
     "To replace one group of a running cluster instead, see docs/operations/restore.md.",
   ];
 }

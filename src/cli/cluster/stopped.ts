@@ -58,7 +58,8 @@ const advice = {
   ],
   detach: (index: number) => [
     `the directory now belongs to a single node, with the data up to log index ${index}`,
-    "It does not include any later writes to the cluster. Start it without --etcd.",
+    "It does not include any later writes to the cluster.",
+    "Start it without the settings of an external etcd, or run `strongroom cluster init` on it.",
   ],
 };
 

@@ -23,12 +23,13 @@ export type EtcdFlags = Readonly<Record<string, string | number | boolean>>;
 export const panics = {
   /** The member lacks entries that it has acknowledged. */
   outdated: "tocommit(",
-  /** A learner was started with `--force-new-cluster`. */
+  /** `--force-new-cluster` has found a log in which the member has not been added yet. */
   learner: "removed all voters",
   /** An election has begun while a young member was still replaying its log. */
   transient: "error scanning unapplied entries",
 } as const;
 
+export const quotaBytes = 8 * 2 ** 30;
 const mebibyte = 2 ** 20;
 
 /** @throws ETCD_PROGRAM_MISSING. */
@@ -95,7 +96,7 @@ export function etcdArguments(host: Host, overrides: EtcdFlags): string[] {
     "tls-min-version": "TLS1.3",
     "enable-grpc-gateway": false,
     "max-learners": 2,
-    "quota-backend-bytes": 8 * 2 ** 30,
+    "quota-backend-bytes": quotaBytes,
     "compaction-batch-limit": 100,
     "snapshot-count": Math.ceil(entries / 2),
     "snapshot-catchup-entries": entries,

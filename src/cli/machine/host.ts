@@ -9,6 +9,7 @@ import type { Alarm } from "../../base/alarm.ts";
 import { assert } from "../../base/assert.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { FileLock } from "../../base/ports.ts";
+import { retry } from "../../base/retry.ts";
 import { abortable } from "../../base/timeout.ts";
 import { waitUntil } from "../../base/wait-until.ts";
 import { portOffsets } from "../../cluster/machines/addresses.ts";
@@ -18,6 +19,7 @@ import {
   verifyMemberFile,
   writeMemberFile,
 } from "../../cluster/machines/member-file.ts";
+import { vacancyReply } from "../../cluster/machines/vacancy.ts";
 import { systemDeps } from "../../crypto/kek/deps.ts";
 import { waitForKek } from "../../crypto/kek/kek-retry.ts";
 import { type KekSet, openKeks } from "../../crypto/kek/kek-set.ts";
@@ -25,15 +27,19 @@ import { openKek } from "../../crypto/kek/open.ts";
 import { removeTree } from "../../node/restore/new-directory.ts";
 import { HeldPort, probePort } from "../../platform/net/port-probe.ts";
 import { keepAliveScheduler, keepAliveTime } from "../../platform/process/scheduler.ts";
+import { keyringGroup } from "../../replica/api/data-directory.ts";
 import type { MemberFile } from "../../replica/api/machine-api.ts";
 import type { CliContext } from "../context.ts";
 import { type Logger, openLogger } from "../serve/logger.ts";
 import type { Settings } from "../settings/resolve.ts";
 import { keksOf } from "../verify/command.ts";
 import type { MachineRequest, MachineSettings } from "./request.ts";
+import { withWaitingPorts } from "./waiting-ports.ts";
 
 const folderPrefix = "member-";
 const pollMs = 250;
+/** The children of a supervisor that was just killed may still have their ports. */
+const whileInUse = { backoff: pollMs, deadlineMs: 3000, retryIf: () => true };
 
 export class Host {
   readonly context: CliContext;
@@ -106,8 +112,17 @@ export class Host {
   async holdPorts(): Promise<void> {
     for (const offset of Object.values(portOffsets)) {
       const port = this.settings["peer-port"] + offset;
-      this.ports.push(await HeldPort.open(this.own.listenHost, port, this.mark));
+      const open = () => HeldPort.open(this.own.listenHost, port, this.mark);
+      this.ports.push(await retry(keepAliveTime, whileInUse, open));
     }
+    this.ports[0].answer = (request) => this.answerRecovery(request);
+  }
+
+  private answerRecovery(request: string): string {
+    const reply = this.opened === null ? "" : vacancyReply(this.secret, this.own.address, request);
+    if (reply === "" || this.folders.some((one) => this.hasEtcdFiles(one))) return "";
+    const { store } = keyringGroup(this.settings["data-dir"]);
+    return this.context.disk.list(store).length === 0 ? reply : "";
   }
 
   /** The number of probes that each port has received, in the order of `portsOf`. */
@@ -135,7 +150,11 @@ export class Host {
   withKeks<T>(work: (set: KekSet) => Promise<T>): Promise<T> {
     const { context, settings, request, signal } = this;
     const specs = request.options.defaultKeyFile ? keksOf(context, settings) : settings.kek;
-    const alarm: Alarm = (event, _error, detail) => this.logger.error({ event }, detail);
+    const progress = { text: "waiting for a key service" };
+    const alarm: Alarm = (event, _error, detail) => {
+      progress.text = detail ?? progress.text;
+      this.logger.error({ event }, detail);
+    };
     const isKnown = context.disk.status(memberFilePath(this.etcdDir)) !== null;
     const awaitsRevoked = isKnown && settings["lock-without-kek"] !== undefined;
     const stopping = (): boolean => signal.aborted;
@@ -146,7 +165,9 @@ export class Host {
       return work(set).finally(() => set.close());
     };
     const waiting = { scheduler: keepAliveScheduler, alarm, stopping, awaitsRevoked };
-    return abortable(waitForKek(attempt, waiting), signal);
+    const result = abortable(waitForKek(attempt, waiting), signal);
+    // Until the lock is taken, the ports may belong to another supervisor.
+    return this.lock === null ? result : withWaitingPorts(this, progress, result);
   }
 
   /** Reads and authenticates the member file, if any. @throws KEK_*, MEMBER_FILE_INVALID. */

@@ -15,6 +15,7 @@ import { defaultKeyFile } from "../key-file.ts";
 import { newKeyAdvice } from "../serve/banner.ts";
 import { lockForReading } from "../verify/lock.ts";
 import type { Host } from "./host.ts";
+import { requireListeners } from "./listeners.ts";
 
 /**
  * @returns the unverified keyring of the stopped node, or null for an empty directory.
@@ -70,6 +71,7 @@ export async function beginInit(host: Host): Promise<void> {
   if (host.folders.length > 0)
     throw new StrongroomError("INIT_REFUSED", `${host.etcdDir} has the files of an earlier etcd`);
   if (data !== null) checkFlag("on", data);
+  await requireListeners(host);
   if (request.options.defaultKeyFile === true && settings.kek.length === 0) {
     const key = defaultKeyFile(context, { dataDir, stateDir });
     if (key.made) for (const line of newKeyAdvice(key.path)) context.out(line);

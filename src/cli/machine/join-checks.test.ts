@@ -5,6 +5,7 @@ import {
   type MachineStatus,
   type MemberFile,
 } from "../../replica/api/machine-api.ts";
+import type { Host } from "./host.ts";
 import { requirePlace } from "./join-checks.ts";
 import { requireLost } from "./recover.ts";
 
@@ -61,7 +62,8 @@ test("recover: every other machine must be named", async () => {
     learners: ["c:1"],
     nodes: { "b:1": "node-b" },
   };
-  const recover = (lost: string) => requireLost(known as MemberFile, "a:1", lost);
+  const recover = (lost: string) =>
+    requireLost({ file: known as MemberFile, own: { address: "a:1" } } as Host, lost);
   await expect(recover("node-b")).rejects.toThrow("does not name c:1");
   await expect(recover("none")).rejects.toThrow("does not name b:1");
   await expect(recover("a,b,c")).rejects.toThrow("MACHINE_UNKNOWN");

@@ -18,6 +18,7 @@ import { networkOf } from "./contact.ts";
 import type { Host } from "./host.ts";
 import { inspectData } from "./init.ts";
 import { mismatch, passwordDigestOf, requirePlace, requireSameBackup } from "./join-checks.ts";
+import { requireListeners } from "./listeners.ts";
 
 const whileBusy: RetryPolicy = {
   backoff: 250,
@@ -71,12 +72,16 @@ async function requireReach(host: Host, peers: Peers, other: MachineStatus): Pro
 
 async function check(host: Host, peers: Peers, token: MachineToken, former?: MemberFile) {
   const data = inspectData(host);
+  await requireListeners(host);
   const cluster = await enroll(host, peers, token);
   const { etcdId } = cluster.file;
   if (etcdId !== token.etcdId) mismatch("the token is from before a recovery; get a new one");
   const isOtherEtcd = former !== undefined && former.etcdId !== etcdId;
   if (isOtherEtcd && data !== null && data.generation >= cluster.generation)
     mismatch("this machine belongs to a cluster that is not older than the token's");
+  // Its node would be refused as an old copy, but only after the member has been replaced.
+  if (former?.state === "outdated" && data !== null)
+    mismatch(`this machine was restored from a copy; move ${host.settings["data-dir"]} aside`);
   host.say("checking the settings, and the ports in both directions");
   const replace = host.request.options.replace as string | undefined;
   const old = requirePlace(cluster, { address: host.own.address, replace, data });
@@ -111,7 +116,8 @@ export async function beginJoin(host: Host, token: MachineToken): Promise<void> 
     return unwrapSecret(cluster.file, set.keks);
   });
   const voters = cluster.machines.filter((one) => one.isVoter && one.isMemberUp);
-  const { wrapped, nodes } = cluster.file;
+  const { wrapped, nodes, predecessors } = cluster.file;
   const known = { voters: voters.map(({ address }) => address), nodes, peerKeyMin: peerKeyId };
-  host.create({ state: "join", clusterId, etcdId, wrapped, ...known, ...place }, secret);
+  const authority = { etcdId, wrapped, predecessors };
+  host.create({ state: "join", clusterId, ...authority, ...known, ...place }, secret);
 }

@@ -6,6 +6,7 @@
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { retry } from "../../base/retry.ts";
+import { abortable } from "../../base/timeout.ts";
 import {
   addressOf,
   clientUrlOf,
@@ -22,6 +23,7 @@ import { MemberList } from "../../storage/log/etcd/members/member-list.ts";
 import type { JoinStep, ListedMember } from "../../storage/log/etcd/members/plan.ts";
 import { type EtcdFlags, initialCluster } from "./etcd-process.ts";
 import type { Host } from "./host.ts";
+import { withWaitingPorts } from "./waiting-ports.ts";
 
 const retryMs = 250;
 /** etcd needs a moment to start, and refuses changes for 5 s after a member has connected. */
@@ -67,10 +69,19 @@ export class Member {
     const onRetry = (error: Error, { elapsedMs }: { elapsedMs: number }): void => {
       if (elapsedMs < sayAtMs) return;
       sayAtMs = elapsedMs + 5 * quietMs;
-      const voters = host.file.voters.join(", ");
-      host.say(`waiting for etcd, which needs a majority of ${voters}: ${error.message}`);
+      host.say(`waiting for a majority of ${host.file.voters.join(", ")}: ${error.message}`);
     };
     return retry(keepAliveTime, { backoff: retryMs, onRetry, signal }, work);
+  }
+
+  /** Waits until a majority has listed this member. Call only while no node is running. */
+  async awaitMajority(): Promise<void> {
+    const { host } = this;
+    const text =
+      `waiting for a majority of the machines ${host.file.voters.join(", ")}; start them, or run ` +
+      "`strongroom cluster recover --lost` if all others are permanently gone";
+    const listing = this.persist(() => this.listed());
+    await withWaitingPorts(host, { text }, abortable(listing, this.signal));
   }
 
   private find(members: readonly ListedMember[]): ListedMember | undefined {
@@ -79,12 +90,18 @@ export class Member {
     return members.find((one) => addressOf(one) === address && one.id !== replaces?.memberId);
   }
 
-  /** Copies the member list to the file. @throws LOG_UNREACHABLE until this member is in it. */
-  async refresh(): Promise<void> {
+  /** @throws LOG_UNREACHABLE until this member is in the list. */
+  private async listed() {
     const members = await this.list.read();
     const own = this.find(members);
     this.signal.throwIfAborted();
     if (!own?.clientUrl) throw new StrongroomError("LOG_UNREACHABLE", "this member is not listed");
+    return { members, own };
+  }
+
+  /** Copies the member list to the file. @throws LOG_UNREACHABLE until this member is in it. */
+  async refresh(): Promise<void> {
+    const { members, own } = await this.listed();
     // The forced etcd of a recovery knows no other machine, and perhaps only a former address.
     if (this.host.file.state === "salvage") return;
     const voters = members.filter(({ isLearner }) => !isLearner).map(addressOf);

@@ -12,7 +12,7 @@ import { withTlsFiles } from "./etcd-process.ts";
 import type { Host } from "./host.ts";
 import { Link, type NodeCalls, type SupervisorCalls } from "./link.ts";
 
-const endsMachine = /^(KEK_REVOKED|MACHINE_SUPERSEDED|BACKUP_AHEAD)$/;
+const endsMachine = /^(KEK_REVOKED|BACKUP_AHEAD)$/;
 /** The operator who has just started the machine is waiting to hear of these. */
 const ofSettings = /^(KEK|CONFIG|ENCRYPTION|ACL_FILE|SERVER|JOIN|DATA_DIR_OF)_|_TLS_|_LISTEN_/;
 
@@ -60,7 +60,6 @@ export class NodeProcess {
     if (this.status === 0) return true;
     this.isReady = false;
     const error = failures.at(0);
-    if (error?.code === "MACHINE_SUPERSEDED") host.update({ state: "superseded" });
     if (error !== undefined && this.isFinal(error)) throw error;
     const facts = { status: this.status ?? child.signalCode, reason: error?.explain() };
     if (!processes.stopping) host.logger.error(facts, "the node has ended; starting it again");
@@ -92,6 +91,7 @@ export class NodeProcess {
   private isFinal({ code, retryable }: StrongroomError): boolean {
     if (endsMachine.test(code)) return true;
     if (startsLog(this.host.file)) return code !== "LOG_UNREACHABLE";
-    return !this.hasServed && !retryable && ofSettings.test(code);
+    const isAwaited = ofSettings.test(code) || this.host.request.options.setupOnly === true;
+    return !this.hasServed && !retryable && isAwaited;
   }
 }

@@ -9,9 +9,11 @@ import { spawnSync } from "node:child_process";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { portsOf } from "../../cluster/machines/addresses.ts";
 import { findMachine } from "../../cluster/machines/machines.ts";
+import { predecessorsAfter } from "../../cluster/machines/successor.ts";
+import { vacancyExchange } from "../../cluster/machines/vacancy.ts";
 import type { KeyringFileDocument } from "../../control/document.ts";
 import { refuseOwnLog, requireData } from "../../node/directory-kind.ts";
-import { probePort } from "../../platform/net/port-probe.ts";
+import { askPort, probePort } from "../../platform/net/port-probe.ts";
 import type { MemberFile } from "../../replica/api/machine-api.ts";
 import { confirmed } from "../admin/call.ts";
 import { panics } from "./etcd-process.ts";
@@ -27,20 +29,28 @@ const warning =
 const othersIn = ({ voters, learners, address }: MemberFile): string[] =>
   [...voters, ...learners].filter((one) => one !== address);
 
-/**
- * @param address - This machine's, which differs from that in the file if it has moved.
- * @throws MACHINE_UNKNOWN, RECOVERY_NOT_LOST.
- */
-export async function requireLost(file: MemberFile, address: string, lost: string): Promise<void> {
+/** @throws RECOVERY_NOT_LOST if the machine responds, unless it has neither a member nor data. */
+async function requireGone({ secret, context }: Host, address: string): Promise<void> {
+  const ports = portsOf(address);
+  const open = (await Promise.all(ports.map((port) => probePort(port)))).indexOf(null);
+  if (open < 0) return;
+  const { request, reply } = vacancyExchange(secret, address, context.random);
+  if ((await askPort(address, request)) !== reply)
+    throw new StrongroomError("RECOVERY_NOT_LOST", `${ports[open]} responds`);
+}
+
+/** @throws MACHINE_UNKNOWN, RECOVERY_NOT_LOST. */
+export async function requireLost(host: Host, lost: string): Promise<void> {
+  const { file, own } = host;
   const others = othersIn(file).map((one) => ({ address: one, nodeId: file.nodes[one] ?? "" }));
   const names = lost === "none" ? [] : lost.split(",");
   const named = names.map((name) => findMachine(others, name) ?? unknownMachine(name, others));
   const omitted = others.find((one) => !named.includes(one));
   if (omitted !== undefined)
     throw new StrongroomError("RECOVERY_NOT_LOST", `--lost does not name ${omitted.address}`);
-  const ports = [file.address, ...othersIn(file)].filter((one) => one !== address).flatMap(portsOf);
-  const open = (await Promise.all(ports.map((port) => probePort(port)))).indexOf(null);
-  if (open >= 0) throw new StrongroomError("RECOVERY_NOT_LOST", `${ports[open]} responds`);
+  // This machine's address differs from that in the file if it has moved, or is a copy.
+  const asked = [file.address, ...othersIn(file)].filter((one) => one !== own.address);
+  await Promise.all(asked.map((address) => requireGone(host, address)));
 }
 
 /** True if the same command has already created the new etcd. */
@@ -59,7 +69,7 @@ async function check(host: Host, program: string, lost: string): Promise<void> {
   const { stderr } = spawnSync(program, ["salvage"], { env: {}, encoding: "utf8" });
   if (!stderr.includes("usage: etcd salvage"))
     throw new StrongroomError("ETCD_PROGRAM_MISSING", `${program} lacks the command \`salvage\``);
-  if (!isRepeated(file, lost)) await requireLost(file, host.own.address, lost);
+  if (!isRepeated(file, lost)) await requireLost(host, lost);
   confirmed(host.request.options, warning);
 }
 
@@ -71,7 +81,7 @@ async function recoverLog(host: Host, program: string, hasWaited: boolean): Prom
   if (!run.node.isReady || run.node.status !== 0) throw new StrongroomError("RECOVERY_UNFINISHED");
 }
 
-/** @returns false if this machine has no voter's files. */
+/** @returns false if this machine has no usable etcd files. */
 async function salvage(host: Host, program: string): Promise<boolean> {
   if (!host.hasEtcdFiles()) return false;
   host.say("saving the writes that only this machine's etcd member has");
@@ -79,9 +89,8 @@ async function salvage(host: Host, program: string): Promise<boolean> {
     await recoverLog(host, program, false);
     return true;
   } catch (error) {
-    // Only etcd knows for certain, because the member file may lack a recent promotion.
     if (!isStrongroomError(error) || !error.detail.startsWith(panics.learner)) throw error;
-    host.say("this machine had no vote, so only the data of its node can be kept");
+    host.say("this machine's etcd member had not received the log, so only its node has data");
     return false;
   }
 }
@@ -111,7 +120,8 @@ export async function recoverMachine(host: Host, program: string): Promise<void>
     const { secret, ...authority } = await host.withKeks(async ({ keks }) =>
       newAuthority(host, await keksOfData(data, keks)),
     );
-    host.create({ state: "renew", ...authority, clusterId: file.clusterId, lost }, secret);
+    const origin = { clusterId: file.clusterId, predecessors: predecessorsAfter(host, secret) };
+    host.create({ state: "renew", ...authority, ...origin, lost }, secret);
   }
   if (host.file.state !== "renew") return;
   host.say("starting a new etcd, with a new certificate authority");

@@ -7,14 +7,19 @@ import { splitAddress } from "../../base/address.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { exponentialBackoff } from "../../base/retry.ts";
 import { abortable } from "../../base/timeout.ts";
+import { portsOf } from "../../cluster/machines/addresses.ts";
+import { successionProofs, supersedes } from "../../cluster/machines/successor.ts";
 import { type Credentials, issueCredentials } from "../../platform/crypto/x509.ts";
+import { GrpcError } from "../../platform/net/grpc.ts";
+import { certificateAt } from "../../platform/net/port-probe.ts";
 import { keepAliveScheduler, keepAliveTime } from "../../platform/process/scheduler.ts";
 import { Supervisor } from "../../platform/process/supervisor.ts";
 import { startsLog } from "../../replica/api/machine-api.ts";
+import { atMember, clearAlarms } from "../../storage/log/etcd/client/maintenance.ts";
 import { closeEtcdLogs } from "../../storage/log/etcd/close.ts";
 import { voterCount } from "../../storage/log/etcd/members/plan.ts";
 import { loggableFields } from "../serve/logger.ts";
-import { type EtcdFlags, etcdArguments, panics, runEtcd } from "./etcd-process.ts";
+import { type EtcdFlags, etcdArguments, panics, quotaBytes, runEtcd } from "./etcd-process.ts";
 import type { Host } from "./host.ts";
 import { Member } from "./member.ts";
 import { NodeProcess } from "./node-process.ts";
@@ -22,6 +27,7 @@ import { NodeProcess } from "./node-process.ts";
 const backoff = exponentialBackoff(100, 5000);
 /** The intervals between reads of the member list, while a command is waiting and afterwards. */
 const pausesMs = { busy: 200, idle: 1000 } as const;
+const successorCheckMs = 2000;
 
 export class MachineRun {
   readonly node: NodeProcess;
@@ -47,7 +53,9 @@ export class MachineRun {
     this.signal = AbortSignal.any([host.signal, this.ending.signal]);
     // A forced etcd keeps its cluster id, so only another authority keeps the lost members out.
     const secret = this.salvages ? random.secret(32, "authority") : Buffer.from(host.secret);
-    this.tls = issueCredentials(secret, splitAddress(address).host, random);
+    // A recovery that can still fail must not stop the other machines.
+    const proofs = (key: Buffer) => (startsLog(host.file) ? [] : successionProofs(host, key));
+    this.tls = issueCredentials(secret, splitAddress(address).host, random, proofs);
     secret.fill(0);
     this.member = new Member(host, this.tls, this.signal);
     this.node = new NodeProcess(host, hasWaited);
@@ -88,11 +96,14 @@ export class MachineRun {
   private async supervise(): Promise<void> {
     const { host, member, node, signal } = this;
     this.keep(() => this.runMember());
+    await Promise.all([this.watchForSuccessor(), member.awaitMajority()]);
     await member.persist(() => member.refresh());
     if (this.salvages) await member.persist(() => this.closeLog());
     host.releasePorts("node");
     this.keep(async () => {
+      signal.throwIfAborted();
       if (await node.run(this.processes, this.tls)) this.end();
+      else await member.awaitMajority();
     });
     for (let reported = ""; ; ) {
       await member
@@ -105,6 +116,30 @@ export class MachineRun {
         });
       await keepAliveScheduler.delay(this.mustConclude ? pausesMs.busy : pausesMs.idle, signal);
     }
+  }
+
+  /** Resolves after the first check, and repeats it in the background. */
+  private async watchForSuccessor(): Promise<void> {
+    if (this.salvages) return;
+    await this.requireNoSuccessor();
+    const repeat = () => this.requireNoSuccessor();
+    this.processes.keep(() => successorCheckMs, repeat).catch((error) => this.end(error));
+  }
+
+  /** @throws MACHINE_SUPERSEDED. */
+  private async requireNoSuccessor(): Promise<void> {
+    const { host, node, signal } = this;
+    const { voters, learners, address } = host.file;
+    const ask = async (other: string): Promise<void> => {
+      const [, , ofMembers] = portsOf(other);
+      const certificate = await certificateAt(ofMembers);
+      if (signal.aborted || certificate === null || !supersedes(certificate, host.secret)) return;
+      // A clean shutdown would go on acknowledging writes while it completes the backup.
+      node.running?.child.kill("SIGKILL");
+      host.update({ state: "superseded" });
+      throw new StrongroomError("MACHINE_SUPERSEDED", `it continues on ${other}`);
+    };
+    await Promise.all([...voters, ...learners].filter((one) => one !== address).map(ask));
   }
 
   private async tick(): Promise<void> {
@@ -154,7 +189,10 @@ export class MachineRun {
     if (status !== null && (await member.isRemoved())) host.update({ state: "removed" });
     const refusal = retirementOf(host);
     if (refusal !== null) throw refusal;
-    host.logger.error({ status }, "etcd has ended; starting it again");
+    const advice =
+      `if this keeps happening although the disk has space, move ${host.etcdDir} aside, and run ` +
+      `\`strongroom cluster join TOKEN --announce HOST --replace ${host.file.address}\` here`;
+    host.logger.error({ status, advice }, "etcd has ended; starting it again");
   }
 
   /**
@@ -171,12 +209,17 @@ export class MachineRun {
     const { status } = await this.etcd(["salvage", source, target]);
     if (status !== 0) throw new StrongroomError("RECOVERY_SALVAGE_FAILED", "no copy was made");
     for (const name of copies) host.remove(name);
-    return { "data-dir": target, "force-new-cluster": true };
+    // The recovery must be able to write, even if the log was full.
+    return { "data-dir": target, "force-new-cluster": true, "quota-backend-bytes": 2 * quotaBytes };
   }
 
-  private closeLog(): Promise<unknown> {
+  private async closeLog(): Promise<unknown> {
     const { context, settings } = this.host;
-    const place = { servers: this.member.servers, root: settings["etcd-root"], count: 1 };
+    const { servers } = this.member;
+    // An alarm outlives the member that caused it. The node authenticates every entry anyway.
+    const failure = await atMember(servers, servers.endpoints[0], clearAlarms);
+    if (failure instanceof GrpcError) throw new StrongroomError("LOG_UNREACHABLE", failure.message);
+    const place = { servers, root: settings["etcd-root"], count: 1 };
     const ports = { ...keepAliveTime, random: context.random };
     return closeEtcdLogs({ ...ports, ...place, hasDirectory: false }, 0);
   }

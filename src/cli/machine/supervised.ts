@@ -113,7 +113,6 @@ export class Supervised {
       },
       update: (change) => this.link.call("update", change),
       wrap: (kek) => wrapSecret(this.orders.secret, this.file.etcdId, kek),
-      fail: (error) => this.stop.request({ kind: "fatal", error }),
     };
   }
 

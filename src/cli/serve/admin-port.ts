@@ -128,7 +128,7 @@ interface AdminPortInput {
   readonly settings: Settings;
   readonly dataDir: string;
   readonly auditLog: AuditLog | null;
-  readonly progress: StartProgress;
+  readonly progress: Pick<StartProgress, "text">;
 }
 
 function servicesOf(

@@ -84,7 +84,11 @@ export async function runNode<Node extends ServedNode>(
       "--replace, --setup-only: not for an external etcd",
     );
   const etcdDir = etcdDirOf(settings);
-  const isMachine = settings.etcd.length === 0 && existsSync(memberFilePath(etcdDir));
+  const isMachine = existsSync(memberFilePath(etcdDir));
+  if (isMachine && settings.etcd.length > 0) {
+    const advice = `remove the setting, or move ${etcdDir} aside to use an external etcd`;
+    throw new StrongroomError("CONFIG_INVALID", `etcd: this machine runs its own; ${advice}`);
+  }
   if (isExternal || (command === "serve" && !isMachine)) return run(settings, reread, options);
   const { superviseMachine } = await import("../machine/main.ts");
   return superviseMachine(on, { command, options, token, redisFlags, environment }, etcdDir);

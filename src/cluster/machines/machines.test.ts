@@ -1,13 +1,16 @@
 // Goal: member files and tokens are accepted only intact, and only a successor stops a machine.
+import { X509Certificate } from "node:crypto";
 import { expect, test } from "vitest";
 import type { KeyId } from "../../base/brand.ts";
 import { wrapBinding } from "../../control/deks.ts";
 import { LocalKek } from "../../crypto/kek/local.ts";
 import { nodePrimitives } from "../../platform/crypto/node.ts";
 import { systemRandom } from "../../platform/crypto/random.ts";
+import { issueCredentials } from "../../platform/crypto/x509.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import type { MemberFile } from "../../replica/api/machine-api.ts";
 import { addressOf, endpointsOf, peerUrlOf } from "./addresses.ts";
+import { findMachine } from "./machines.ts";
 import {
   memberFilePath,
   readMemberFile,
@@ -15,8 +18,9 @@ import {
   wrapSecret,
   writeMemberFile,
 } from "./member-file.ts";
-import { supersedes } from "./successor.ts";
+import { predecessorsAfter, successionProofs, supersedes } from "./successor.ts";
 import { decodeToken, encodeToken } from "./token.ts";
+import { vacancyExchange, vacancyReply } from "./vacancy.ts";
 
 const kekOf = (fill: number) => new LocalKek(Buffer.alloc(32, fill), nodePrimitives, systemRandom);
 const kek = kekOf(1);
@@ -87,10 +91,46 @@ test("addresses: a node prefers its own member, and never uses a learner", () =>
     expect(addressOf({ peerUrl })).toBe("unknown.invalid:1");
 });
 
-test("successor: only a later recovery of the same history in another etcd counts", () => {
-  const own = { historyId: "h", generation: 2, etcdId: "old" };
-  const later = { ...own, generation: 3, etcdId: "new" };
-  expect(supersedes(later, own)).toBe(true);
-  for (const change of [{ historyId: "copy" }, { generation: 2 }, { etcdId: "old" }])
-    expect(supersedes({ ...later, ...change }, own)).toBe(false);
+test.each(["fd00::2", "[fd00::2]", "[fd00::2]:6382"])("names: %s finds its machine", (name) => {
+  const machines = [1, 2].map((n) => ({ address: `[fd00::${n}]:6382`, nodeId: `node-${n}` }));
+  expect(findMachine(machines, name)).toBe(machines[1]);
+});
+
+function recovered(former: { file: MemberFile; secret: Buffer }, fill: number) {
+  const next = Buffer.alloc(32, fill);
+  return { file: { ...file, predecessors: predecessorsAfter(former, next) }, secret: next };
+}
+
+const certificateWith = (uris: (publicKey: Buffer) => string[]) =>
+  new X509Certificate(issueCredentials(Buffer.alloc(32), "a", systemRandom, uris).cert);
+
+test("successor: a certificate stops only the clusters that its own has replaced", () => {
+  const first = { file, secret };
+  const second = recovered(first, 2);
+  const third = recovered(second, 3);
+  const certificate = certificateWith((key) => successionProofs(third, key));
+  const all = [first, second, third, recovered(third, 4), recovered(first, 5)];
+  expect(all.filter((one) => supersedes(certificate, one.secret))).toEqual([first, second]);
+});
+
+test("successor: neither a copied proof nor a stolen member file stops a cluster", () => {
+  const second = recovered({ file, secret }, 2);
+  const copied = certificateWith(() => successionProofs(second, Buffer.from("another key")));
+  const stolen = { ...second, secret: Buffer.alloc(32) };
+  expect(supersedes(copied, secret)).toBe(false);
+  expect(
+    supersedes(
+      certificateWith((key) => successionProofs(stolen, key)),
+      secret,
+    ),
+  ).toBe(false);
+});
+
+test("vacancy: a reply needs the secret, and holds only for one request and address", () => {
+  const { request, reply } = vacancyExchange(secret, "a:6382", systemRandom);
+  expect(vacancyReply(secret, "a:6382", request)).toBe(reply);
+  expect(vacancyReply(secret, "b:6382", request)).toBe("");
+  expect(vacancyReply(Buffer.alloc(32), "a:6382", request)).toBe("");
+  expect(vacancyExchange(secret, "a:6382", systemRandom).reply).not.toBe(reply);
+  expect(request).not.toContain(reply);
 });

@@ -4,6 +4,7 @@
  * @module
  */
 import { isDeepStrictEqual } from "node:util";
+import { splitAddress } from "../../base/address.ts";
 import { assert } from "../../base/assert.ts";
 import type { KeyId } from "../../base/brand.ts";
 import { StrongroomError } from "../../base/errors.ts";
@@ -24,6 +25,7 @@ import {
   type Member,
   type StorageReport,
 } from "../../storage/log/cluster-log.ts";
+import { voterCount } from "../../storage/log/etcd/members/plan.ts";
 import { inTime } from "../doctor/examination.ts";
 import { addressOf, peerUrlOf } from "./addresses.ts";
 import { type RespondingNode, reportMachines } from "./report.ts";
@@ -39,7 +41,7 @@ export function findMachine<T extends Pick<MachineStatus, "address" | "nodeId">>
   name: string,
 ): T | undefined {
   const found = machines.filter(({ nodeId, address }) =>
-    [nodeId, address, address.replace(/:\d+$/, "")].includes(name),
+    [nodeId, address, address.replace(/:\d+$/, ""), splitAddress(address).host].includes(name),
   );
   return name !== "" && found.length === 1 ? found[0] : undefined;
 }
@@ -150,7 +152,7 @@ export class NodeMachines implements Machines {
   }
 
   /**
-   * Removes a learner from etcd, whose supervisor then stops its node.
+   * Removes a machine that `isSpare` from etcd. Its supervisor then stops its node.
    * @returns the machine, or undefined if none has this name.
    * @throws MACHINE_IS_VOTER, CLUSTER_LAST_NODE, LOG_UNREACHABLE.
    */
@@ -158,9 +160,10 @@ export class NodeMachines implements Machines {
     const machines = await this.list();
     const found = findMachine(machines, name);
     if (found === undefined) return undefined;
-    if (found.isVoter) throw new StrongroomError("MACHINE_IS_VOTER", found.address);
+    if (found.isVoter && machines.length <= voterCount)
+      throw new StrongroomError("MACHINE_IS_VOTER", found.address);
     requireOtherStore(machines, found);
-    const remove = () => this.local.members.removeLearner(peerUrlOf(found.address));
+    const remove = () => this.local.members.removeSpare(peerUrlOf(found.address));
     await retry(this.replica.node, removalRetries, remove);
     return found;
   }

@@ -1,52 +1,54 @@
 /**
- * Stops a machine that a recovery has declared lost. Hazard: if the lost majority returns, it forms
- * its own quorum and accepts writes. Nodes ask only the peers that they know, so a recovered
- * test copy cannot stop its original, and silence never prevents a start.
+ * Lets a machine find out that a recovery has declared it lost. Hazard: if the lost majority
+ * returns, it forms its own quorum and accepts writes. The certificates of a recovered cluster
+ * therefore carry a proof for each authority that it has replaced, which needs neither a quorum nor
+ * a current peer key. Machines ask only the peers that they know, so a recovered test copy cannot
+ * stop its original, and silence never prevents a start. See docs/formats/member-file.md.
  * @module
  */
-import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
-import { definePeerCall } from "../../replica/api/peer-call.ts";
-import type { Replica } from "../../replica/replica.ts";
+import { createHmac, type X509Certificate } from "node:crypto";
+import type { MemberFile } from "../../replica/api/machine-api.ts";
 
-interface Lineage {
-  readonly historyId: string;
-  readonly generation: number;
-  readonly etcdId: string;
+const predecessorsMax = 16;
+
+interface Authority {
+  readonly file: Pick<MemberFile, "predecessors">;
+  readonly secret: Buffer;
 }
 
-function lineageOf({ node }: Replica): Lineage {
-  const { historyId, generation } = node.keeper.document;
-  return { historyId, generation, etcdId: node.cluster?.machine?.file.etcdId ?? "" };
+const derive = (secret: Buffer, use: string): Buffer =>
+  createHmac("sha256", secret).update(`strongroom/1/member/${use}`).digest();
+
+/** Encrypts or decrypts a key in place. An authority's list is written only once. */
+function mask(key: Buffer, secret: Buffer, position: number): Buffer {
+  const pad = derive(secret, `predecessor/${position}`);
+  for (let at = 0; at < key.length; at++) key[at] ^= pad[at];
+  pad.fill(0);
+  return key;
 }
 
-export const lineageCall = definePeerCall(
-  "lineage",
-  { idempotent: true, timeoutMs: 2000 },
-  async (replica: Replica) => lineageOf(replica),
-);
+const keysOf = ({ file: { predecessors = [] }, secret }: Authority): Buffer[] =>
+  predecessors.map((text, n) => mask(Buffer.from(text, "base64"), secret, n));
 
-/** A recovery within the same etcd does not count, because the node can simply follow it. */
-export function supersedes(other: Lineage, own: Lineage): boolean {
-  const isLater = other.historyId === own.historyId && other.generation > own.generation;
-  return isLater && other.etcdId !== own.etcdId;
+/** Zeroes the key. The proof is useless in a certificate for any other public key. */
+function proofOf(key: Buffer, publicKey: Buffer): string {
+  const tag = createHmac("sha256", key).update(publicKey).digest("hex");
+  key.fill(0);
+  return `urn:succeeds:${tag}`;
 }
 
-/** Does nothing with an external etcd. @throws MACHINE_SUPERSEDED. */
-export async function requireNoSuccessor(replica: Replica): Promise<void> {
-  const { peers, cluster } = replica.node;
-  const local = cluster?.machine;
-  if (local === undefined) return;
-  const ask = async ([peerAddress, nodeId]: [string, string]): Promise<void> => {
-    const other = await peers.atNode({ nodeId, peerAddress }, lineageCall).catch((error) => {
-      if (!isStrongroomError(error)) throw error;
-      return null;
-    });
-    if (other === null || !supersedes(other, lineageOf(replica))) return;
-    const error = new StrongroomError("MACHINE_SUPERSEDED", `it continues on ${peerAddress}`);
-    // A clean shutdown would go on acknowledging writes while it completes the backup.
-    replica.applier.halt(error);
-    local.fail(error);
-    throw error;
-  };
-  await Promise.all(Object.entries(local.file.nodes).map(ask));
+/** `MemberFile.predecessors` for the authority with this secret, which replaces the former one. */
+export function predecessorsAfter(former: Authority, secret: Buffer): string[] {
+  const keys = [derive(former.secret, "succession"), ...keysOf(former)];
+  return keys.map((key, n) => mask(key, secret, n).toString("base64")).slice(0, predecessorsMax);
+}
+
+/** The URIs for a machine's certificate. @param publicKey - Its SubjectPublicKeyInfo. */
+export const successionProofs = (authority: Authority, publicKey: Buffer): string[] =>
+  keysOf(authority).map((key) => proofOf(key, publicKey));
+
+/** True if the owner of the certificate has replaced the authority with this secret. */
+export function supersedes({ publicKey, subjectAltName }: X509Certificate, secret: Buffer) {
+  const encoded = publicKey.export({ type: "spki", format: "der" });
+  return subjectAltName?.includes(proofOf(derive(secret, "succession"), encoded)) === true;
 }

@@ -47,8 +47,7 @@ import { claimRecoveredSlots } from "./slot-check.ts";
  */
 export type Entrance = "follow" | "reopen" | readonly Member[];
 
-const otherCopy =
-  "etcd has another copy of the database, so this data needs an --etcd-root that is not in use";
+const otherCopy = "etcd has another copy of the database, so this data needs a cluster of its own";
 const pauseMs = 250;
 const stopPollMs = 50;
 

@@ -59,8 +59,10 @@ function extension(extnID: string, value: object, critical = false): x509.Extens
   return new x509.Extension({ extnID, critical, extnValue });
 }
 
+const publicKeyOf = ({ key }: Party): Buffer =>
+  createPublicKey(key).export({ type: "spki", format: "der" });
+
 function certify(subject: Party, issuer: Party, random: Random, extensions: x509.Extension[]) {
-  const publicKey = createPublicKey(subject.key).export({ type: "spki", format: "der" });
   const tbsCertificate = new x509.TBSCertificate({
     version: x509.Version.v3,
     serialNumber: Uint8Array.of(1, ...random.public(15)).buffer,
@@ -68,7 +70,7 @@ function certify(subject: Party, issuer: Party, random: Random, extensions: x509
     issuer: issuer.name,
     validity: new x509.Validity(always),
     subject: subject.name,
-    subjectPublicKeyInfo: AsnConvert.parse(publicKey, x509.SubjectPublicKeyInfo),
+    subjectPublicKeyInfo: AsnConvert.parse(publicKeyOf(subject), x509.SubjectPublicKeyInfo),
     extensions: new x509.Extensions(extensions),
   });
   const signature = sign("sha256", Buffer.from(AsnConvert.serialize(tbsCertificate)), issuer.key);
@@ -80,12 +82,23 @@ function certify(subject: Party, issuer: Party, random: Random, extensions: x509
   return new X509Certificate(Buffer.from(AsnConvert.serialize(certificate))).toString();
 }
 
-/** Creates a key, and a certificate with which `host` can act as a server and as a client. */
-export function issueCredentials(secret: Uint8Array, host: string, random: Random): Credentials {
+/**
+ * Creates a key, and a certificate with which `host` can act as a server and as a client.
+ * @param urisFor - Returns additional names for the certificate with this SubjectPublicKeyInfo.
+ */
+export function issueCredentials(
+  secret: Uint8Array,
+  host: string,
+  random: Random,
+  urisFor: (publicKey: Buffer) => string[] = () => [],
+): Credentials {
   const derived = createHmac("sha256", secret).update("strongroom/1/member/authority").digest();
   const authority = partyOf("Strongroom etcd authority", derived);
   const own = partyOf("Strongroom machine", random.secret(32, "certificate-key"));
-  const name = new x509.GeneralName(isIP(host) === 0 ? { dNSName: host } : { iPAddress: host });
+  const names = [
+    isIP(host) === 0 ? { dNSName: host } : { iPAddress: host },
+    ...urisFor(publicKeyOf(own)).map((uri) => ({ uniformResourceIdentifier: uri })),
+  ].map((name) => new x509.GeneralName(name));
   const uses = new x509.ExtendedKeyUsage([x509.id_kp_serverAuth, x509.id_kp_clientAuth]);
   return {
     ca: certify(authority, authority, random, [
@@ -94,7 +107,7 @@ export function issueCredentials(secret: Uint8Array, host: string, random: Rando
     ]),
     cert: certify(own, authority, random, [
       extension(x509.id_ce_extKeyUsage, uses),
-      extension(x509.id_ce_subjectAltName, new x509.SubjectAlternativeName([name])),
+      extension(x509.id_ce_subjectAltName, new x509.SubjectAlternativeName(names)),
     ]),
     key: own.key.export({ type: "pkcs8", format: "pem" }).toString(),
   };

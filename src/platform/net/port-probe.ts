@@ -1,14 +1,17 @@
 /**
  * Tests whether a TCP port can be reached, and whether an address leads to this process. The
- * listener never sends anything, so it tells an unauthenticated client nothing.
+ * listener sends nothing unless its owner has recognized the request.
  * @module
  */
+import type { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { connect, createServer, type Server } from "node:net";
+import { connect as connectTls } from "node:tls";
 import { splitAddress } from "../../base/address.ts";
 import { StrongroomError } from "../../base/errors.ts";
 
 const timeoutMs = 3000;
+const handshakeMsMax = 2000;
 
 /**
  * @param mark - If given, it is sent, and the call waits until the listener has read it.
@@ -30,6 +33,34 @@ export function probePort(address: string, mark = ""): Promise<string | null> {
   });
 }
 
+/** Sends a short request to a `HeldPort`. @returns its reply, or "" if there is none. */
+export function askPort(address: string, request: string): Promise<string> {
+  return new Promise((resolve) => {
+    const socket = connect({ ...splitAddress(address), signal: AbortSignal.timeout(timeoutMs) });
+    socket.once("data", (bytes) => {
+      resolve(bytes.toString("latin1"));
+      socket.destroy();
+    });
+    for (const event of ["error", "close"]) socket.on(event, () => resolve(""));
+    socket.write(request);
+  });
+}
+
+/**
+ * The certificate of a TLS server, or null if it does not respond. The server has proved that it
+ * has the private key, but the issuer is not checked.
+ */
+export function certificateAt(address: string): Promise<X509Certificate | null> {
+  return new Promise((resolve) => {
+    const socket = connectTls({ ...splitAddress(address), rejectUnauthorized: false }, () => {
+      resolve(socket.getPeerX509Certificate() ?? null);
+      socket.destroy();
+    });
+    setTimeout(() => socket.destroy(), handshakeMsMax).unref();
+    for (const event of ["error", "close"]) socket.on(event, () => resolve(null));
+  });
+}
+
 /** Unlike `os.networkInterfaces`, this also finds the address of a link that is not up yet. */
 export function isOwnAddress(host: string): Promise<boolean> {
   return new Promise((resolve) => {
@@ -41,6 +72,8 @@ export function isOwnAddress(host: string): Promise<boolean> {
 /** Occupies a port until its real server starts, and counts the probes that carry a mark. */
 export class HeldPort {
   marked = 0;
+  /** Returns the reply to `askPort`, or "" for none. */
+  answer = (_request: string): string => "";
   private readonly server: Server;
 
   private constructor(mark: string) {
@@ -48,8 +81,9 @@ export class HeldPort {
       socket.setTimeout(timeoutMs, () => socket.destroy());
       socket.on("error", () => socket.destroy());
       socket.once("data", (bytes) => {
-        if (bytes.toString("latin1") === mark) this.marked++;
-        socket.destroy();
+        const request = bytes.toString("latin1");
+        if (request === mark) this.marked++;
+        socket.end(this.answer(request), () => socket.destroy());
       });
     });
     this.server.maxConnections = 64;

@@ -33,13 +33,28 @@ export interface Started {
   readonly ended: Promise<number | null>;
 }
 
-/** A shell waits on a pipe from this process, and kills the program if it closes without a line. */
-function tied({ argv, stdio }: Launch): Pick<Launch, "argv" | "stdio"> {
+/** The program starts only after a line on an additional pipe, when its watcher is running. */
+function gated({ argv, stdio }: Launch): Pick<Launch, "argv" | "stdio"> {
   const pipe = stdio.length;
-  const closed = stdio.map((_, n) => `${n}>&-`).join(" ");
-  const watch = `exec ${closed}; read -r line <&${pipe} || kill -s KILL $$`;
-  const script = `(${watch}) & exec "$@" ${pipe}<&-`;
+  const script = `read -r line <&${pipe} && exec "$@" ${pipe}<&-`;
   return { argv: ["/bin/sh", "-c", script, "sh", ...argv], stdio: [...stdio, "pipe"] };
+}
+
+/**
+ * Starts a shell that kills the child when its pipe from this process closes. The shell is a child
+ * of this process too, because Node.js does not reap orphans when it is a container's process 1.
+ */
+function watch(child: ChildProcess): void {
+  const script = `read -r line; kill -s KILL ${child.pid}`;
+  const stdio: IOType[] = ["pipe", "ignore", "ignore"];
+  const watcher = spawn("/bin/sh", ["-c", script], { stdio, env: {}, detached: true });
+  const dismiss = (): void => void watcher.kill("SIGKILL");
+  child.once("exit", dismiss);
+  watcher.on("error", () => child.kill("SIGKILL"));
+  watcher.once("exit", () => {
+    child.off("exit", dismiss);
+    if (child.exitCode === null && child.signalCode === null) watch(child);
+  });
 }
 
 export class Supervisor {
@@ -49,7 +64,7 @@ export class Supervisor {
   /** Starts a process, and does not restart it. */
   start(kind: ProcessKind, launch: Launch): Started {
     const { isTied = false, environment: env } = launch;
-    const { argv, stdio } = isTied ? tied(launch) : launch;
+    const { argv, stdio } = isTied ? gated(launch) : launch;
     const child = spawn(argv[0], argv.slice(1), {
       stdio: [...stdio],
       env,
@@ -62,9 +77,9 @@ export class Supervisor {
     });
     if (isTied && child.pid !== undefined) {
       const pipe = child.stdio.at(-1) as Writable;
-      // The shell is gone if someone has signalled the whole process group.
-      pipe.on("error", () => {});
-      child.once("exit", () => pipe.end("\n"));
+      watch(child);
+      // `ended` reports a child that has been killed before it could read the line.
+      pipe.on("error", () => {}).end("\n");
     }
     const started = { child, ended };
     this.running.set(started, kind);

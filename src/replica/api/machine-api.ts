@@ -3,7 +3,6 @@
  * one supervisor. A machine is named by its node's peer address. See docs/operations/machines.md.
  * @module
  */
-import type { StrongroomError } from "../../base/errors.ts";
 import type { Kek } from "../../control/deks.ts";
 import type { MemberList } from "../../storage/log/etcd/members/member-list.ts";
 import { voterCount } from "../../storage/log/etcd/members/plan.ts";
@@ -44,6 +43,8 @@ export interface MemberFile {
   readonly replaces?: { readonly name: string; readonly memberId: string; readonly nodeId: string };
   /** The value of `--lost`, if a recovery has created this file. */
   readonly lost?: string;
+  /** An encrypted key for each authority that a recovery has replaced, newest first. */
+  readonly predecessors?: readonly string[] | undefined;
 }
 
 /** True while the node is expected to find no open log, and to start one with its own data. */
@@ -53,13 +54,11 @@ export const startsLog = (file: MemberFile | undefined): boolean =>
 /** What a node gets from its supervisor. */
 export interface LocalMachine {
   readonly file: MemberFile;
-  readonly members: Pick<MemberList, "examine" | "removeLearner">;
+  readonly members: Pick<MemberList, "examine" | "removeSpare">;
   /** Resolves once the change is durable. */
   update(change: Partial<MemberFile>): Promise<void>;
   /** Wraps the authority's secret, and checks that the KEK can unwrap it. @throws KEK_*. */
   wrap(kek: Kek): Promise<string>;
-  /** Stops the node, after which the supervisor acts on the error. */
-  fail(error: StrongroomError): void;
 }
 
 export interface MachineStatus {

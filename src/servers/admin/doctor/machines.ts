@@ -18,8 +18,9 @@ export function failoverVerdict({ failoverProblem }: MachineReport): string {
   return `the cluster cannot afford to lose a machine, because ${failoverProblem}`;
 }
 
-function problemOf({ address, isVoter, condition }: Machine): string[] {
-  const ifGone = isVoter ? replace(address) : `run \`strongroom cluster remove ${address}\``;
+function problemOf({ address, isVoter, condition }: Machine, all: readonly Machine[]): string[] {
+  const isNeeded = isVoter && all.filter((one) => one.isVoter).length <= voterCount;
+  const ifGone = isNeeded ? replace(address) : `run \`strongroom cluster remove ${address}\``;
   const texts: Record<MachineCondition, string | null> = {
     up: null,
     joining: null,
@@ -61,7 +62,7 @@ export function machineProblems(
       ? "add machines with `strongroom cluster join` and the output of `strongroom cluster token`"
       : "do not stop or restart a working machine until this is resolved";
   const found = failoverProblem === "" ? [] : [`${failoverVerdict(report)}: ${todo}`];
-  found.push(...machines.flatMap(problemOf));
+  found.push(...machines.flatMap((one) => problemOf(one, machines)));
   const freeing = "keep at least two nodes running and check their disks, so that they can trim it";
   if (alarms.some(({ kind }) => kind === "NOSPACE"))
     found.push(`the cluster's log is full, so all writes are refused: ${freeing}`);

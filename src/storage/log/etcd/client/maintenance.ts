@@ -92,6 +92,12 @@ export async function reclaim(channel: EtcdChannel, key: Buffer, before = 0): Pr
   return revision;
 }
 
+/** Clears all alarms, whatever has caused them. @throws GrpcError. */
+export async function clearAlarms(channel: EtcdChannel): Promise<void> {
+  for (const { member, kind } of await ask(channel, method.alarm, decodeAlarms))
+    await channel.call(method.alarm, encodeDisarm(member, kind), timeoutMs);
+}
+
 /** These strings are untrusted and end up in an operator's terminal. */
 const printable = (text: string): string => text.slice(0, 200).replace(/[^\x20-\x7e]/g, "?");
 

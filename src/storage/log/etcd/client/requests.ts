@@ -139,8 +139,8 @@ export function encodeLogin(user: string, password: string): MessageWriter {
 /** The alarm type that a member raises when it exceeds its quota. */
 export const noSpaceAlarm = 1;
 
-/** Clears that alarm for one member. etcd ignores the request unless the member id matches. */
-export function encodeDisarm(member: bigint): MessageWriter {
+/** Clears an alarm for one member. etcd ignores the request unless the member id matches. */
+export function encodeDisarm(member: bigint, kind = noSpaceAlarm): MessageWriter {
   const deactivate = 2;
-  return new MessageWriter().integer(1, deactivate).wide(2, member).integer(3, noSpaceAlarm);
+  return new MessageWriter().integer(1, deactivate).wide(2, member).integer(3, kind);
 }

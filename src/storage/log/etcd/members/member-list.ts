@@ -15,6 +15,7 @@ import { method, writtenAt } from "../client/requests.ts";
 import { decodeMembers } from "../client/responses.ts";
 import {
   type ExaminedMember,
+  isSpare,
   type Joiner,
   type JoinStep,
   type ListedMember,
@@ -94,11 +95,12 @@ export class MemberList {
   }
 
   /** @throws MACHINE_IS_VOTER. */
-  async removeLearner(peerUrl: string): Promise<void> {
+  async removeSpare(peerUrl: string): Promise<void> {
     await this.change((members) => {
       const member = members.find((one) => one.peerUrl === peerUrl);
-      if (member?.isLearner === false) throw new StrongroomError("MACHINE_IS_VOTER");
-      return member === undefined ? { kind: "done" } : { kind: "remove", member };
+      if (member === undefined) return { kind: "done" };
+      if (!isSpare(members, member)) throw new StrongroomError("MACHINE_IS_VOTER");
+      return { kind: "remove", member };
     });
   }
 

@@ -1,7 +1,7 @@
 // Goal: a join never adds a voter, stops at two voters, or drops a machine that is still needed.
 // Method: apply the steps to a list in which capitals are voters, and "-" marks a dead member.
 import { expect, test } from "vitest";
-import { type ExaminedMember, type Joiner, nextJoinStep } from "./plan.ts";
+import { type ExaminedMember, isSpare, type Joiner, nextJoinStep } from "./plan.ts";
 
 function member(word: string): ExaminedMember {
   const id = word[0].toLowerCase();
@@ -49,4 +49,14 @@ test.each([
   ["a removed learner does not add itself again", "A", { wasAdded: true }, "removed"],
 ])("join: %s", (_name, list, joiner, expected) => {
   expect(steps(list, joiner)).toBe(expected);
+});
+
+test.each([
+  ["A B C-", ""],
+  ["A B C- d", "d"],
+  ["A B C D", ""],
+  ["A B C D-", "d"],
+])("remove: only a learner or a dead fourth voter may leave %s", (list, expected) => {
+  const members = list.split(" ").map(member);
+  expect(members.flatMap((one) => (isSpare(members, one) ? [one.id] : [])).join()).toBe(expected);
 });

@@ -42,6 +42,15 @@ export type JoinStep =
   | { readonly kind: "done" | "removed" | "catch-up" | "await-store" | "await-third" }
   | { readonly kind: "full"; readonly deadLearner: ListedMember | undefined };
 
+/**
+ * True for a member that may leave without a replacement: a learner, or a dead fourth voter, which
+ * is left if a machine fails just before it has completed a replacement.
+ */
+export function isSpare(members: readonly ExaminedMember[], one: ExaminedMember): boolean {
+  const voters = members.filter(({ isLearner }) => !isLearner).length;
+  return one.isLearner || (voters > voterCount && !one.isUp);
+}
+
 export function nextJoinStep(members: readonly ExaminedMember[], joiner: Joiner): JoinStep {
   const old = members.find(({ id }) => id === joiner.replaces);
   const kept = members.filter((one) => one !== old);
