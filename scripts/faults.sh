@@ -1,6 +1,6 @@
 #!/bin/sh
-# `npm run test:faults -- [--minutes 2] [--groups 1] [--etcds 1] [--seed N]`: faults on simulated
-# machines. Kernel namespaces keep them apart from the real machine: nothing remains when it ends.
+# `npm run test:faults`: faults on simulated machines. docs/development/testing.md has the options.
+# Kernel namespaces keep them apart from the real machine: nothing remains when it ends.
 # Exit status 3: the system does not permit namespaces, or a program is missing.
 # With --build, it only builds the Go program of the test.
 set -eu

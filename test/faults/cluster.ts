@@ -24,17 +24,26 @@ import { systemRandom } from "../../src/platform/crypto/random.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
 import { program as bundle } from "../support/program.ts";
 import type { Network } from "./network.ts";
-import { directoryEtcd, type Etcd, etcds, groups, homeOf, members, nodes } from "./options.ts";
+import {
+  directoryEtcd,
+  type Etcd,
+  etcds,
+  groups,
+  hasOwnEtcd,
+  homeOf,
+  members,
+  nodes,
+} from "./options.ts";
 
 export const clientPort = 6379;
 const etcdPorts = { etcd: [2379, 2379, 2379], etcdPeers: [2380, 2380, 2380] };
 const root = join(import.meta.dirname, "../..");
 const strongroom = ["sh", join(root, "scripts/run.sh"), bundle];
-const diskMebibytes = { etcd: 1024, node: 256 };
+const diskMebibytes = { etcd: 1024, node: hasOwnEtcd ? 1280 : 256 };
 
 export class FaultCluster {
   readonly directory: string;
-  private readonly network: Network;
+  protected readonly network: Network;
   private readonly supervisor: Services;
   private readonly etcds = new Map<Etcd, EtcdMembers>();
   /** The outages of each machine. A promise resolves when its outage ends. */
@@ -75,7 +84,7 @@ export class FaultCluster {
     }
     for (const name of nodes) {
       this.setClock(name, 0);
-      const command = async () => this.nodeCommand(name);
+      const command = () => this.nodeCommand(name);
       const service = { kind: "node", name, port: clientPort, dataDir: this.disk(name), command };
       void this.supervisor.run(this.placed(service as Service));
     }
@@ -100,16 +109,23 @@ export class FaultCluster {
     for (const outage of this.outages.get(name) ?? []) await outage;
   }
 
-  private nodeCommand(name: string): string[] {
-    const address = this.network.address(name);
+  /** The command that starts a node, with the flags that lead it to its etcd. */
+  protected async startWords(name: string): Promise<string[]> {
     const group = groups.findIndex((names) => names.includes(name));
     const flags = {
-      ...this.directories(name),
       groups: groups.length,
       group,
       founders: groups[group].length,
       etcd: this.membersOf(homeOf(group)).urls,
       "directory-etcd": etcds.length === 1 ? [] : this.membersOf(directoryEtcd).urls,
+    };
+    return ["serve", ...flagsOf(flags)];
+  }
+
+  private async nodeCommand(name: string): Promise<string[]> {
+    const address = this.network.address(name);
+    const flags = {
+      ...this.directories(name),
       port: clientPort,
       bind: "*",
       "protected-mode": "no",
@@ -123,11 +139,16 @@ export class FaultCluster {
       `NODE_OPTIONS=--require=${join(import.meta.dirname, "clock.cjs")}`,
       `CLOCK_OFFSET_FILE=${this.clockFile(name)}`,
     ];
-    return ["env", ...environment, ...strongroom, "serve", ...flagsOf(flags)];
+    const words = await this.startWords(name);
+    return ["env", ...environment, ...strongroom, ...words, ...flagsOf(flags)];
+  }
+
+  protected dataDir(name: string): string {
+    return this.disk(name);
   }
 
   private directories(name: string): Record<string, string> {
-    return { "data-dir": this.disk(name), "state-dir": join(this.directory, "state", name) };
+    return { "data-dir": this.dataDir(name), "state-dir": join(this.directory, "state", name) };
   }
 
   /**
@@ -163,23 +184,39 @@ export class FaultCluster {
     writeFileSync(this.clockFile(node), String(offsetMs));
   }
 
-  /** @returns false if the process is not running. */
-  signal(name: string, signal: NodeJS.Signals | 0): boolean {
-    const file = readFileSync(join(this.directory, "cluster.json"), "utf8");
-    const { processes } = JSON.parse(file) as { processes: { name: string; pid: number }[] };
-    const pid = processes.find((one) => one.name === name)?.pid;
-    try {
-      return pid !== undefined && process.kill(pid, signal);
-    } catch {
-      return false;
-    }
+  /** True if every etcd member has its data. */
+  async hasAllMembers(): Promise<boolean> {
+    const isHealthy = async (member: string): Promise<boolean> => {
+      const url = `http://${this.network.address(member)}:2379/health`;
+      const response = await fetch(url, { signal: AbortSignal.timeout(2000) }).catch(() => null);
+      return response?.ok === true;
+    };
+    return !(await Promise.all(members.map(isHealthy))).includes(false);
   }
 
-  /** Kills the process. @returns a function that starts it again. */
-  async switchOff(name: string): Promise<() => void> {
+  protected pidsOf(name: string): number[] {
+    const file = readFileSync(join(this.directory, "cluster.json"), "utf8");
+    const { processes } = JSON.parse(file) as { processes: { name: string; pid: number }[] };
+    return processes.filter((one) => one.name === name).map(({ pid }) => pid);
+  }
+
+  /** @returns false if no such process is running. */
+  signal(name: string, signal: NodeJS.Signals): boolean {
+    const reached = this.pidsOf(name).filter((pid) => {
+      try {
+        return process.kill(pid, signal);
+      } catch {
+        return false;
+      }
+    });
+    return reached.length > 0;
+  }
+
+  /** Kills `target`, and keeps its machine off. @returns a function that starts it again. */
+  async switchOff(name: string, target = name): Promise<() => void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     this.outages.get(name)?.add(promise);
-    while (this.signal(name, "SIGKILL")) await delay(5);
+    while (this.signal(target, "SIGKILL")) await delay(5);
     return () => {
       this.outages.get(name)?.delete(promise);
       resolve();

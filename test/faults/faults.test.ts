@@ -19,6 +19,15 @@ test("faults: operations are linearizable, nodes are equal, and nothing is in pl
   expect(status, output).toBe(0);
 });
 
+test("faults: the same holds for a cluster that runs its own etcd", {
+  tags: ["salvage", "networks"],
+}, async () => {
+  const flags = ["--own-etcd", "--minutes", sized("0.15", "5")];
+  const { status, output } = await new Process(["sh", join(root, "scripts/faults.sh"), ...flags])
+    .ended;
+  expect(status, output).toBe(0);
+});
+
 /** Operations on one object, one after the other: `[name, argument, result]`. */
 async function check(history: readonly (readonly [string, string, string])[]): Promise<string> {
   const folder = temporaryFolder();

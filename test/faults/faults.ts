@@ -2,17 +2,22 @@
  * The faults. Each one begins, lasts for some time and ends. Two can overlap.
  * @module
  */
-import { appendFileSync, rmSync } from "node:fs";
+import { spawnSync } from "node:child_process";
+import { appendFileSync, rmSync, statfsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { portOffsets } from "../../src/cluster/machines/addresses.ts";
 import type { Choices } from "../differential/random.ts";
-import { Client } from "../support/resp.ts";
-import { clientPort, type FaultCluster } from "./cluster.ts";
+import type { FaultCluster } from "./cluster.ts";
+import { ask } from "./healing.ts";
+import { partsOf } from "./machines.ts";
 import type { LinkState, Network } from "./network.ts";
-import { directoryEtcd, etcds, groups, members, nodes } from "./options.ts";
+import { directoryEtcd, etcds, groups, hasOwnEtcd, members, nodes } from "./options.ts";
 import { nodeStates } from "./states.ts";
 
 const all = [...members, ...nodes];
+const processes = hasOwnEtcd ? partsOf("supervisor", "etcd", "node") : all;
+const machinePorts = Object.values(portOffsets).map((offset) => 6382 + offset);
 const cut: LinkState = { lossPercent: 100 };
 const zeros = Buffer.alloc(2 ** 20);
 
@@ -66,10 +71,10 @@ export class Faults {
 
   /** Frequent faults are listed several times. */
   private readonly kinds: readonly Fault[] = [
-    () => this.kill(all),
+    () => this.kill(processes),
     () => this.kill(nodes),
     () => this.kill(nodes),
-    () => this.pause(all),
+    () => this.pause(processes),
     () => this.pause(nodes),
     () => this.pause(nodes),
     () => this.partition("both directions"),
@@ -80,12 +85,21 @@ export class Faults {
     () => this.clockStep(),
     () => this.clockStep(),
     () => this.fullDisk(),
-    () => this.wipe(members),
+    () => this.wipe(hasOwnEtcd ? partsOf("data") : members),
     () => this.wipe(nodes),
     () => this.restart(),
     () => this.handOver(),
     () => this.rotateKey(),
-    ...(etcds.length === 1
+    ...(hasOwnEtcd
+      ? [
+          () => this.kill(processes),
+          () => this.pause(processes),
+          () => this.blockPort(),
+          () => this.blockPort(),
+          () => this.cutPower(),
+        ]
+      : []),
+    ...(etcds.length <= 1
       ? []
       : [
           () => this.killEtcd(),
@@ -108,6 +122,12 @@ export class Faults {
     const start = await this.cluster.switchOff(name);
     await delay(ms);
     start();
+  }
+
+  /** The machines return in any order. A cold start takes long, so this fault is rare. */
+  private async cutPower(): Promise<void> {
+    if (!this.choices.once(3)) return;
+    await Promise.all(nodes.map((name) => this.kill([name])));
   }
 
   private async killEtcd(): Promise<void> {
@@ -148,7 +168,7 @@ export class Faults {
   }
 
   private async restart(): Promise<void> {
-    const name = this.choices.of(nodes);
+    const name = this.choices.of(hasOwnEtcd ? [...nodes, ...processes] : nodes);
     this.note(`${name}: stopped cleanly`);
     this.cluster.signal(name, "SIGTERM");
   }
@@ -156,10 +176,7 @@ export class Faults {
   private async handOver(): Promise<void> {
     const name = this.choices.of(nodes);
     this.note(`${name}: asked to lead`);
-    const host = this.network.address(name);
-    const client = await Client.open({ host, port: clientPort }).catch(() => null);
-    await client?.send("CLUSTER", "FAILOVER").catch(() => {});
-    client?.close();
+    await ask(this.network.address(name), ["CLUSTER", "FAILOVER"]);
   }
 
   /** An operator changes a key while other faults are active. */
@@ -197,11 +214,27 @@ export class Faults {
     set({}, {});
   }
 
-  /** Separates some machines from all others, or from those of one kind. */
-  private async partition(which: "both directions" | "outgoing" | "incoming"): Promise<void> {
+  /** Chooses some machines, and all others or a part of them. */
+  private sides(): [string[], string[]] {
     const { choices } = this;
-    const some = choices.once(2) ? [choices.of(all)] : [choices.of(members), choices.of(nodes)];
-    const from = choices.of([all, members, nodes]).filter((name) => !some.includes(name));
+    const isAlone = hasOwnEtcd || choices.once(2);
+    const some = isAlone ? [choices.of(all)] : [choices.of(members), choices.of(nodes)];
+    const others = (names: string[]) => names.filter((name) => !some.includes(name));
+    const parts = hasOwnEtcd ? [[choices.of(others(all))]] : [members, nodes];
+    return [some, others(choices.of([all, ...parts]))];
+  }
+
+  /** A firewall separates only the nodes, only the members, or nodes from other members. */
+  private async blockPort(): Promise<void> {
+    const [some, from] = this.sides();
+    const state = { ...cut, port: this.choices.of(machinePorts) };
+    const ms = 2 * this.duration();
+    this.note(`${some}: cut off from ${from.join(", ")}, on port ${state.port}, for ${ms} ms`);
+    await this.links([some, from], { there: state, back: state }, ms);
+  }
+
+  private async partition(which: "both directions" | "outgoing" | "incoming"): Promise<void> {
+    const [some, from] = this.sides();
     const ms = this.duration();
     this.note(`${some.join(" and ")}: cut off from ${from.join(", ")}, ${which}, for ${ms} ms`);
     const there = which === "incoming" ? {} : cut;
@@ -232,6 +265,9 @@ export class Faults {
     const ms = this.duration();
     this.note(`${name}: disk full for ${ms} ms`);
     const file = join(this.cluster.disk(name), "filler");
+    // This is faster than writing. If it fails, the loop does all of the work.
+    const { bavail, bsize } = statfsSync(this.cluster.disk(name));
+    spawnSync("fallocate", ["--length", String(Math.floor(0.98 * bavail * bsize)), file]);
     try {
       for (;;) appendFileSync(file, zeros);
     } catch (error) {
@@ -256,18 +292,11 @@ export class Faults {
     });
   }
 
-  private async isHealthy(member: string): Promise<boolean> {
-    const url = `http://${this.network.address(member)}:2379/health`;
-    const response = await fetch(url, { signal: AbortSignal.timeout(2000) }).catch(() => null);
-    return response?.ok === true;
-  }
-
   /** Resolves when all nodes and members serve. etcd does not survive two empty members. */
   private async restored(): Promise<void> {
     for (;;) {
       const states = await nodeStates(nodes.map((name) => this.network.address(name)));
-      const healthy = await Promise.all(members.map((name) => this.isHealthy(name)));
-      if (!states.includes(null) && !healthy.includes(false)) return;
+      if (!states.includes(null) && (await this.cluster.hasAllMembers())) return;
       await delay(500);
     }
   }

@@ -8,7 +8,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { Client, type Reply } from "../support/resp.ts";
 import { clientPort, type FaultCluster } from "./cluster.ts";
 import type { Network } from "./network.ts";
-import { type Etcd, groups, homeOf, nodes } from "./options.ts";
+import { type Etcd, groups, hasOwnEtcd, homeOf, nodes } from "./options.ts";
 
 const answerMsMax = 5000;
 /** Long enough for every lease and liveness record to expire. */
@@ -17,7 +17,7 @@ const leasesMs = 8000;
 const healedMsMax = 180_000;
 
 /** @returns null if the node does not answer. */
-async function ask(host: string, command: readonly string[]): Promise<Reply> {
+export async function ask(host: string, command: readonly string[]): Promise<Reply> {
   const client = await Client.open({ host, port: clientPort }).catch(() => null);
   if (client === null) return null;
   const timer = setTimeout(() => client.close(), answerMsMax);
@@ -50,10 +50,24 @@ async function problemsAt(cluster: FaultCluster, node: string, ...flags: string[
   return JSON.parse(output).problems as string[];
 }
 
+/** Every machine must report that all three are up. */
+async function machineProblem(cluster: FaultCluster): Promise<string | undefined> {
+  for (const node of nodes) {
+    const parts: Buffer[] = [];
+    await cluster.administer(node, ["cluster", "status", "--json"], (part) => parts.push(part));
+    const status = parts.join("").replaceAll(/\s+/g, " ");
+    const up = status.match(/"condition": ?"up"/g) ?? [];
+    if (up.length !== nodes.length || !/"failoverProblem": ?""/.test(status))
+      return `${node} reports ${status}`;
+  }
+  return undefined;
+}
+
 async function firstProblem(cluster: FaultCluster): Promise<string | undefined> {
   const problems = await problemsAt(cluster, nodes[0], "--deep");
   // A node with a new disk has a new id, and nobody removes the old one.
-  return problems.find((text) => !text.includes("is not running"));
+  const problem = problems.find((text) => !text.includes("is not running"));
+  return problem ?? (hasOwnEtcd ? machineProblem(cluster) : undefined);
 }
 
 async function executesWrites(hosts: readonly string[]): Promise<boolean> {

@@ -1,7 +1,6 @@
 /**
- * `npm run test:faults -- [--minutes 2] [--groups 1] [--etcds 1] [--seed N]`: runs a cluster with
- * faults, in rounds. After each round the faults end, and everything is checked. The exit status is
- * 1 if a check has failed.
+ * `npm run test:faults`: runs a cluster with faults, in rounds. After each round the faults end,
+ * and everything is checked. The exit status is 1 if a check has failed.
  * @module
  */
 import { spawnSync } from "node:child_process";
@@ -14,8 +13,9 @@ import { Clients } from "./clients.ts";
 import { clientPort, FaultCluster } from "./cluster.ts";
 import { Faults } from "./faults.ts";
 import { checkHealing, checkOutage } from "./healing.ts";
+import { MachineCluster } from "./machines.ts";
 import { Network, program } from "./network.ts";
-import { durationMs, etcds, groups, members, nodes, seed } from "./options.ts";
+import { durationMs, etcds, groups, hasOwnEtcd, members, nodes, seed } from "./options.ts";
 import { compareNodes } from "./states.ts";
 
 const roundMsMax = 90_000;
@@ -32,7 +32,7 @@ const choices = new Choices(seed);
 const marker = `plaintext-${randomInt(2 ** 40).toString(36)}`;
 const directory = mkdtempSync(join(tmpdir(), "strongroom-faults-"));
 const network = await Network.start(["clients", ...members, ...nodes], marker);
-const cluster = new FaultCluster(directory, network);
+const cluster = new (hasOwnEtcd ? MachineCluster : FaultCluster)(directory, network);
 const faults = new Faults(cluster, network, choices, note);
 const hosts = nodes.map((name) => network.address(name));
 
@@ -82,7 +82,7 @@ function noteErrors(): string[] {
   const counts = new Map<string, number>();
   for (const name of nodes)
     for (const line of readFileSync(join(directory, `${name}.log`), "utf8").split("\n")) {
-      if (!/^\{"level":[56]0/.test(line)) continue;
+      if (!/^\{"level":[56]0|^strongroom: |"etcd":"panic: /.test(line)) continue;
       const text = line.replace(/^.*"pid":\d+,/, "").slice(0, 300);
       counts.set(text, (counts.get(text) ?? 0) + 1);
     }
@@ -91,13 +91,13 @@ function noteErrors(): string[] {
   return crashes.map((text) => `a node has crashed: ${text}`);
 }
 
-/** Searches the disks, the logs and the packets for the marker. */
+/** Searches the disks, the logs and the packets for the marker, and the files for private keys. */
 async function findPlaintext(): Promise<string[]> {
   const found = spawnSync("grep", [
     "-rlaF",
     "--exclude=history",
     "--exclude=*.html",
-    marker,
+    ...["-e", marker, "-e", "PRIVATE KEY"],
     directory,
   ]);
   const files = found.stdout.toString().split("\n").filter(Boolean);
@@ -112,6 +112,7 @@ async function findPlaintext(): Promise<string[]> {
 
 await cluster.start();
 let wrong = await compareGroups();
+if (wrong.length === 0 && hasOwnEtcd) wrong = await checkHealing(cluster, network, note);
 if (wrong.length === 0) note("the cluster is ready");
 const endMs = performance.now() + durationMs;
 for (let n = 1; wrong.length === 0 && performance.now() < endMs; n++) wrong = await round(n);

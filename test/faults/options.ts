@@ -10,17 +10,22 @@ const { values } = parseArgs({
     minutes: { type: "string", default: "2" },
     groups: { type: "string", default: "1" },
     etcds: { type: "string", default: "1" },
+    "own-etcd": { type: "boolean", default: false },
     seed: { type: "string", default: String(randomInt(1_000_000)) },
   },
 });
 
 export const durationMs = Number(values.minutes) * 60_000;
 export const seed = Number(values.seed);
+/** The cluster is made by `cluster init`, so etcd has no machines of its own. */
+export const hasOwnEtcd = values["own-etcd"];
 const areCountsValid =
   [values.groups, values.etcds].every((text) => /^[1-9]$/.test(text)) &&
-  Number(values.etcds) <= Number(values.groups);
+  Number(values.etcds) <= Number(values.groups) &&
+  (!hasOwnEtcd || values.groups === "1");
 if (!(durationMs > 0) || !Number.isInteger(seed) || !areCountsValid) {
   console.error("usage: npm run test:faults -- [--minutes 2] [--groups 1] [--etcds 1] [--seed N]");
+  console.error("       npm run test:faults -- [--minutes 2] --own-etcd [--seed N]");
   process.exit(2);
 }
 
@@ -34,7 +39,7 @@ const etcdNamed = (name: string): Etcd => ({ name, members: [1, 2, 3].map((n) =>
 /** With one etcd, the directory also holds all logs. */
 export const directoryEtcd = etcdNamed("etcd");
 const homes = Array.from({ length: Number(values.etcds) }, (_, n) => etcdNamed(`home-${n + 1}`));
-export const etcds = homes.length === 1 ? [directoryEtcd] : [directoryEtcd, ...homes];
+export const etcds = hasOwnEtcd ? [] : [directoryEtcd, ...(homes.length === 1 ? [] : homes)];
 export const members = etcds.flatMap((etcd) => etcd.members);
 
 /** The etcd that holds a group's log. */

@@ -2,7 +2,6 @@
  * Machines of a cluster that runs its own etcd. Each has a loopback address and a folder.
  * @module
  */
-import { spawnSync } from "node:child_process";
 import { randomInt } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,6 +11,7 @@ import { probePort } from "../../src/platform/net/port-probe.ts";
 import { until } from "../../src/platform/testing/wait.ts";
 import type { MemberFile } from "../../src/replica/api/machine-api.ts";
 import { connectAdmin, findNode } from "../../src/servers/admin/client.ts";
+import { childOf } from "./children.ts";
 import { program } from "./program.ts";
 import { Client } from "./resp.ts";
 import { Process, runProgram, temporaryFolder, writeKek } from "./server.ts";
@@ -109,9 +109,7 @@ export class Machine {
 
   /** The id of a child of the supervisor, or NaN if it is not running. */
   pidOf(kind: "node" | "etcd"): number {
-    const mark = kind === "node" ? "machine-node" : "max-learners";
-    const { stdout } = spawnSync("pgrep", ["-P", String(this.process.child.pid), "-f", mark]);
-    return Number.parseInt(String(stdout), 10);
+    return childOf(this.process.child.pid, kind);
   }
 
   get file(): MemberFile {

@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -18,8 +19,10 @@ import (
 //
 // Commands on the standard input, one per line:
 //
-//	link FROM TO DELAY-MS LOSS-PERCENT   changes one direction between two machines
-//	report                               prints a line of counters: see report()
+//	link FROM TO DELAY-MS LOSS-PERCENT PORT   changes one direction between two machines
+//	report                                    prints a line of counters: see report()
+//
+// Unless PORT is 0, only packets from or to that TCP port are lost.
 const packetBytesMax = 65_536
 
 type network struct {
@@ -40,6 +43,7 @@ type delayed struct {
 // One direction between two machines.
 type link struct {
 	delayMs, lossPercent atomic.Int64
+	port                 atomic.Int64
 	waiting              atomic.Int64
 	queue                chan delayed
 }
@@ -88,16 +92,18 @@ func (n *network) obey() error {
 	lines := bufio.NewScanner(os.Stdin)
 	for lines.Scan() {
 		var from, to int
-		var delayMs, lossPercent int64
+		var delayMs, lossPercent, port int64
 		if lines.Text() == "report" {
 			n.report()
 			continue
 		}
-		_, err := fmt.Sscanf(lines.Text(), "link %d %d %d %d", &from, &to, &delayMs, &lossPercent)
+		const format = "link %d %d %d %d %d"
+		_, err := fmt.Sscanf(lines.Text(), format, &from, &to, &delayMs, &lossPercent, &port)
 		if err != nil {
 			return fmt.Errorf("%q: %w", lines.Text(), err)
 		}
 		changed := n.links[from-1][to-1]
+		changed.port.Store(port)
 		changed.delayMs.Store(delayMs)
 		changed.lossPercent.Store(lossPercent)
 	}
@@ -120,8 +126,8 @@ func (n *network) carry(from int) {
 			continue
 		}
 		packet := buffer[:size]
-		// An IPv4 header has 20 bytes; the last four are the destination.
-		if size < 20 || packet[0]>>4 != 4 {
+		// An IPv4 header has 20 bytes; the last four are the destination. The two ports follow.
+		if size < 24 || packet[0]>>4 != 4 {
 			continue
 		}
 		to := int(packet[19]) - 1
@@ -149,7 +155,9 @@ func (n *network) inspect(packet []byte, isClient bool) {
 }
 
 func (l *link) send(packet []byte, to *os.File) {
-	if l.lossPercent.Load() > rand.Int64N(100) {
+	port, read := uint16(l.port.Load()), binary.BigEndian.Uint16
+	isAffected := port == 0 || port == read(packet[20:]) || port == read(packet[22:])
+	if isAffected && l.lossPercent.Load() > rand.Int64N(100) {
 		return
 	}
 	delayMs := l.delayMs.Load()
