@@ -11,7 +11,8 @@ import { marker } from "./site.ts";
 /** Searches the nodes' directories and logs, etcd's files and the backup. */
 export function filesWithPlaintext({ site }: Cluster): string[] {
   const ofOperator = ["--exclude-dir=etc", "--exclude=operator.txt"];
-  const found = spawnSync("grep", ["-rlsF", ...ofOperator, marker, "."], { cwd: site.directory });
+  const words = ["-rlsF", ...ofOperator, "-e", marker, "-e", "PRIVATE KEY", "."];
+  const found = spawnSync("grep", words, { cwd: site.directory });
   return found.stdout.toString().split("\n").filter(Boolean);
 }
 
@@ -53,10 +54,18 @@ function requireCurrentPassword(cluster: Cluster, node: Node): Promise<void> {
   );
 }
 
+/** A supervisor would hide the exit of its node. Only a start without a majority may fail. */
+function requireNoRestart({ site, nodes }: Cluster): void {
+  const lines = nodes.flatMap(({ name }) => site.logOf(name).split("\n"));
+  const exits = lines.filter((line) => /^(?!.*LOG_UNREACHABLE).*the node has ended/.test(line));
+  assert(exits.length === 0, exits.join("\n"));
+}
+
 export async function checkCluster({ cluster, writer, choices }: Operator): Promise<void> {
   await writer.check();
   await requireHealthy(cluster, choices.of(cluster.nodes));
   await Promise.all(cluster.nodes.map((node) => requireCurrentPassword(cluster, node)));
+  requireNoRestart(cluster);
   const files = filesWithPlaintext(cluster);
   assert(files.length === 0, `these files contain plaintext: ${files.join(", ")}`);
 }

@@ -7,8 +7,10 @@ import assert from "node:assert/strict";
 import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { makeKeyFile } from "../../src/cli/key-file.ts";
+import { portsOf } from "../../src/cluster/machines/addresses.ts";
 import { systemRandom } from "../../src/platform/crypto/random.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
+import { probePort } from "../../src/platform/net/port-probe.ts";
 import { type AdminClient, connectAdmin, findNode } from "../../src/servers/admin/client.ts";
 import { program } from "../support/program.ts";
 import { Client } from "../support/resp.ts";
@@ -41,6 +43,7 @@ const sizeOf = (group: number): number => (group === 0 ? 3 : 2);
 /** The processes do too little work to repay the top tier of the compiler. */
 export const commandOf = (node: Node): string[] => ["sh", run, "--no-opt", node.program];
 export const placeOf = (node: Node) => ["--data-dir", node.dataDir, "--state-dir", node.stateDir];
+export const etcdDirOf = (node: Node): string => `${node.dataDir}-etcd`;
 export const adminOf = (node: Node): AdminClient =>
   connectAdmin(findNode(disk, node.stateDir, node.dataDir));
 
@@ -55,6 +58,8 @@ export class Cluster {
   readonly passwords = [`${marker}-password`];
   encryption: "off" | "migrate" | "on" = "on";
   isSingleNode = false;
+  /** The cluster is made by `cluster init`, so `etcd` is not used. */
+  hasOwnEtcd = false;
   private nodeCount = 0;
   private kekCount = 0;
 
@@ -109,8 +114,7 @@ export class Cluster {
 
   configure(node: Node): void {
     const ofMember = {
-      ...this.etcd.settings,
-      founders: sizeOf(node.group),
+      ...(this.hasOwnEtcd ? {} : { ...this.etcd.settings, founders: sizeOf(node.group) }),
       "peer-port": peerPort,
       "failure-timeout": "6s",
       "recovery-wait-ms": 0,
@@ -174,6 +178,11 @@ export class Cluster {
 
   async kill(nodes: readonly Node[]): Promise<void> {
     await Promise.all(nodes.map(({ name }) => this.site.stop(name, "SIGKILL")));
+    if (!this.hasOwnEtcd) return;
+    for (const port of nodes.flatMap(({ host }) => portsOf(`${host}:${peerPort}`)))
+      await this.site.eventually(`${port} closes with its supervisor`, async () =>
+        assert.notEqual(await probePort(port), null),
+      );
   }
 
   /** Kills a node, and starts it again. During a recovery, it comes back as a waiting node. */
@@ -187,7 +196,8 @@ export class Cluster {
   async destroy(nodes: readonly Node[]): Promise<void> {
     await this.kill(nodes);
     this.nodes = this.nodes.filter((node) => !nodes.includes(node));
-    for (const { dataDir } of nodes) rmSync(dataDir, { recursive: true, force: true });
+    for (const path of nodes.flatMap((node) => [node.dataDir, etcdDirOf(node)]))
+      rmSync(path, { recursive: true, force: true });
   }
 
   /** Writes the configuration files, and has the running nodes read them. */

@@ -10,11 +10,12 @@ import { restore } from "./procedures/backup.ts";
 import type { Procedure } from "./procedures/index.ts";
 import { rotate } from "./procedures/keys.ts";
 import { firstRelease, recover, replaceNode, restartInTurn } from "./procedures/machines.ts";
+import { initCluster } from "./procedures/own-etcd.ts";
 import { marker } from "./site.ts";
 
 async function found(operator: Operator, nodes = operator.cluster.addMissing(0)): Promise<void> {
   const { cluster, writer } = operator;
-  await cluster.etcd.create();
+  if (!cluster.hasOwnEtcd) await cluster.etcd.create();
   await cluster.start(nodes);
   const rules = ["on", `>${cluster.passwords[0]}`, `~${marker}:*`, "+@all", "-@dangerous"];
   await cluster.send(await operator.pick(), "ACL", "SETUSER", "app", ...rules);
@@ -51,7 +52,7 @@ async function migrated(operator: Operator): Promise<void> {
   await recover(operator);
 }
 
-/** docs/operations/attach-detach.md. */
+/** docs/operations/attach-detach.md, or machines.md. */
 async function converted(operator: Operator): Promise<void> {
   const { cluster, choices } = operator;
   cluster.isSingleNode = true;
@@ -60,10 +61,16 @@ async function converted(operator: Operator): Promise<void> {
   await rotate(operator, "log");
   await (choices.once(2) ? cluster.stop(at) : cluster.kill([at]));
   cluster.isSingleNode = false;
+  if (cluster.hasOwnEtcd) return initCluster(operator, at);
   await operator.change(`cluster attach --data-dir ${at.dataDir}`, { at, offline: true });
   cluster.launch(at);
   await recover(operator);
   await cluster.start(cluster.addMissing(0));
+}
+
+function convertedByInit(operator: Operator): Promise<void> {
+  operator.cluster.hasOwnEtcd = true;
+  return converted(operator);
 }
 
 async function restored(operator: Operator): Promise<void> {
@@ -88,4 +95,5 @@ export const histories: Readonly<Record<string, Procedure>> = {
   converted,
   restored,
   "rc.1": createdByFirstRelease,
+  "own-etcd": convertedByInit,
 };

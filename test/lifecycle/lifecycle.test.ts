@@ -1,5 +1,5 @@
 // Goal: procedures work after each other, on a cluster that is set up as the guides prescribe.
-// Method: one short walk of `npm run test:lifecycle`, and tests of its planner and its record.
+// Method: two short walks of `npm run test:lifecycle`, and tests of its planner and its record.
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { sized } from "../../src/platform/testing/sized.ts";
@@ -21,12 +21,9 @@ const short = ["--seed", "1", "--steps", steps.join()];
 // A clone may lack the commit of the first release.
 const long = ["--walks", "4", "--histories", "encrypted,migrated,converted,restored"];
 
-test("lifecycle: no procedure loses a write, exposes plaintext or prevents the next one", {
-  tags: ["etcd", "openssl"],
-  timeout: sized(900_000, 3_600_000),
-}, async () => {
+async function requireNoFinding(flags: readonly string[]): Promise<void> {
   const main = ["sh", join(root, "scripts/run.sh"), join(import.meta.dirname, "main.ts")];
-  const walk = new Process(["env", "-u", "STRONGROOM_STATE_DIR", ...main, ...sized(short, long)]);
+  const walk = new Process(["env", "-u", "STRONGROOM_STATE_DIR", ...main, ...flags]);
   onTestFinished(async () => {
     walk.signal("SIGTERM");
     await walk.ended;
@@ -34,10 +31,26 @@ test("lifecycle: no procedure loses a write, exposes plaintext or prevents the n
   const { status, output } = await walk.ended;
   expect(status, output).toBe(0);
   expect(output).toContain("final checks");
+}
+
+const timeout = sized(900_000, 3_600_000);
+
+test("lifecycle: no procedure loses a write, exposes plaintext or prevents the next one", {
+  tags: ["etcd", "openssl"],
+  timeout,
+}, async () => {
+  await requireNoFinding(sized(short, long));
 });
 
-test("lifecycle: the planner covers all 324 pairs and all histories within 20 walks", () => {
-  const planner = new Planner([..."ABCDE"], [..."abcdefghijklmnopqr"]);
+test("lifecycle: the procedures also work on a cluster that runs its own etcd", {
+  tags: ["salvage", "openssl"],
+  timeout,
+}, async () => {
+  const few = ["--seed", "1", "--steps", "own-etcd,lock-out:follower"];
+  await requireNoFinding(sized(few, ["--histories", "own-etcd"]));
+});
+
+function coveredIn20Walks(planner: Planner): Set<string> {
   const covered = new Set<string>();
   for (let seed = 1; seed <= 20; seed++) {
     const choices = new Choices(seed);
@@ -47,7 +60,19 @@ test("lifecycle: the planner covers all 324 pairs and all histories within 20 wa
     }
   }
   expect(covered).toEqual(new Set(Object.values(planner.combinations).flat()));
-  expect(covered.size).toBe(18 * (18 + 5 + 4));
+  return covered;
+}
+
+test("lifecycle: the planner covers all 324 pairs and all histories within 20 walks", () => {
+  const planner = new Planner([..."ABCDE"], [..."abcdefghijklmnopqr"]);
+  expect(coveredIn20Walks(planner).size).toBe(18 * (18 + 5 + 4));
+});
+
+test("lifecycle: the planner combines only procedures that apply to the same history", () => {
+  const appliesTo = (history: string, name: string) => "Aa Ac Bb Bc".includes(history + name);
+  const covered = coveredIn20Walks(new Planner([..."ABC"], [..."abc"], ["leader"], appliesTo));
+  expect(covered).not.toContain("a after b");
+  expect(covered.size).toBe(4 + 7 + 3);
 });
 
 test("lifecycle: the record finds lost, doubled, refused and invented writes", () => {

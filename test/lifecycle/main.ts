@@ -7,9 +7,10 @@ import { appendFileSync, existsSync, readFileSync, rmSync } from "node:fs";
 import { Choices } from "../differential/random.ts";
 import { options } from "./options.ts";
 import { coveredBy, Planner } from "./plan.ts";
+import { appliesTo } from "./procedures/index.ts";
 import { textOf, Walk } from "./walk.ts";
 
-const planner = new Planner(options.histories, options.procedures, options.conditions);
+const planner = new Planner(options.histories, options.procedures, options.conditions, appliesTo);
 const covered = new Set<string>();
 let current: Walk | undefined;
 

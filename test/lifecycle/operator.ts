@@ -22,6 +22,8 @@ interface Expectations {
   readonly at?: Node;
   /** The command reads the node's configuration file instead of contacting the node. */
   readonly offline?: boolean;
+  /** Roughly how long the command works, so that an interruption can reach all of its steps. */
+  readonly lastsMs?: number;
   /** The output with which the command asks for a node that is down. */
   readonly needsAll?: RegExp;
   /** A refusal that ends by itself. */
@@ -134,7 +136,8 @@ export class Operator {
     const command = this.spawn(line, at, expected.offline);
     while (!command.isOver && command.output === "" && !hasConnected(command.child.pid))
       await delay(5);
-    await Promise.race([command.ended, delay(this.choices.below(25) ** 2)]);
+    const share = (this.choices.below(25) / 25) ** 2;
+    await Promise.race([command.ended, delay(share * (expected.lastsMs ?? 625))]);
     command.child.kill("SIGKILL");
     if (!expected.offline) await this.cluster.crash(at);
     await command.ended;

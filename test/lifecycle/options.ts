@@ -6,7 +6,7 @@ import { randomInt } from "node:crypto";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { histories } from "./histories.ts";
 import { type Condition, conditions, type Step } from "./plan.ts";
-import { procedures } from "./procedures/index.ts";
+import { appliesTo, procedures } from "./procedures/index.ts";
 
 interface Options {
   readonly seed: number;
@@ -36,10 +36,12 @@ function selection(flag: string, known: readonly string[]): Option {
 }
 
 function stepsIn(text: string): Step[] {
+  const [history] = text.split(/[:,]/);
+  const applicable = Object.keys(procedures).filter((name) => appliesTo(history, name));
   return text.split(",").map((step, n) => {
     const [name, condition = "leader"] = step.split(":");
     const possible = conditions.filter((one) => n > 0 || one !== "node-down");
-    const names = Object.keys(n === 0 ? histories : procedures);
+    const names = n === 0 ? Object.keys(histories) : applicable;
     return { name: oneOf(names, name), condition: oneOf(possible, condition) };
   });
 }
@@ -47,7 +49,7 @@ function stepsIn(text: string): Step[] {
 const examples = `
 Examples:
   $ npm run test:lifecycle -- --steps migrated,lock-out:follower,replace-node:interrupted
-  $ npm run test:lifecycle -- --coverage /tmp/covered --walks 30    # until everything is covered
+  $ npm run test:lifecycle -- --coverage /tmp/covered --walks 50    # until everything is covered
   $ npm run test:lifecycle -- --coverage /tmp/covered --walks 0     # list what is missing`;
 
 export const options = new Command("npm run test:lifecycle --")

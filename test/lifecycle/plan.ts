@@ -33,27 +33,37 @@ function best<T>(choices: Choices, items: readonly T[], scoreOf: (item: T) => nu
 
 export class Planner {
   private readonly histories: readonly string[];
-  private readonly procedures: readonly string[];
+  private readonly proceduresOf: (history: string) => string[];
   private readonly conditions: readonly Condition[];
 
   constructor(
     histories: readonly string[],
     procedures: readonly string[],
     allowed: readonly Condition[] = conditions,
+    appliesTo = (_history: string, _name: string) => true,
   ) {
     this.conditions = allowed;
-    this.histories = histories;
-    this.procedures = procedures;
+    this.proceduresOf = (history) => procedures.filter((name) => appliesTo(history, name));
+    this.histories = histories.filter((history) => this.proceduresOf(history).length > 0);
   }
 
   /** All combinations, by their kind. */
   get combinations(): Record<string, string[]> {
-    const product = (firsts: readonly string[], combine: typeof after) =>
-      firsts.flatMap((first) => this.procedures.map((name) => combine(first, name)));
+    return this.combinationsIn(this.histories);
+  }
+
+  private combinationsIn(histories: readonly string[]): Record<string, string[]> {
+    const { proceduresOf } = this;
+    const product = (firstsOf: (history: string) => readonly string[], combine: typeof after) => {
+      const all = histories.flatMap((one) =>
+        firstsOf(one).flatMap((first) => proceduresOf(one).map((name) => combine(first, name))),
+      );
+      return [...new Set(all)];
+    };
     return {
-      "procedures after histories": product(this.histories, inHistory),
-      "ordered pairs": product(this.procedures, after),
-      "procedures under conditions": product(this.conditions, under),
+      "procedures after histories": product((history) => [history], inHistory),
+      "ordered pairs": product(proceduresOf, after),
+      "procedures under conditions": product(() => this.conditions, under),
     };
   }
 
@@ -65,20 +75,21 @@ export class Planner {
     deferred: readonly string[] = [],
   ): Step {
     const missing = (all: readonly string[]) => all.filter((one) => !covered.has(one)).length;
-    const missingShare = (combine: typeof after, first: string) =>
-      missing(this.procedures.map((name) => combine(first, name))) / this.procedures.length;
     if (steps.length === 0) {
-      const name = best(choices, this.histories, (one) => Math.ceil(missingShare(inHistory, one)));
+      const incompleteKinds = (history: string) =>
+        Object.values(this.combinationsIn([history])).filter((all) => missing(all) > 0).length;
+      const name = best(choices, this.histories, incompleteKinds);
       const condition = choices.of(this.conditions);
       return { name, condition: condition === "node-down" ? "follower" : condition };
     }
-    const all = this.procedures.flatMap((name) =>
+    const procedures = this.proceduresOf(steps[0].name);
+    const all = procedures.flatMap((name) =>
       this.conditions.map((condition) => ({ name, condition })),
     );
     // Break ties in favour of the step that has the most untested successors.
     const scoreOf = (step: Step) =>
       missing(coveredBy([...steps, step])) / (deferred.includes(step.name) ? 8 : 1) +
-      missingShare(after, step.name) / 2;
+      missing(procedures.map((name) => after(step.name, name))) / procedures.length / 2;
     return best(choices, all, scoreOf);
   }
 }

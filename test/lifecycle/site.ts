@@ -21,6 +21,7 @@ export class Site {
   readonly directory = mkdtempSync(join(tmpdir(), "strongroom-lifecycle-"));
   private readonly supervisor = new Services(this.directory);
   private readonly running = new Map<string, Started>();
+  private readonly leaving = new Set<Started | undefined>();
   private readonly aborter = new AbortController();
   /** Aborted when a process has exited by itself, or the walk is over. */
   readonly signal = this.aborter.signal;
@@ -59,8 +60,14 @@ export class Site {
     this.running.set(name, started);
     void started.ended.then(() => {
       if (this.running.get(name) !== started) return;
+      if (this.leaving.delete(started)) return void this.running.delete(name);
       this.aborter.abort(new Error(`${name} has exited:\n${this.logOf(name).slice(-1500)}`));
     });
+  }
+
+  /** Permits a running process to exit by itself. */
+  expectExit(name: string): void {
+    this.leaving.add(this.running.get(name));
   }
 
   reload(name: string): void {

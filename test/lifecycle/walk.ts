@@ -12,6 +12,7 @@ import type { Condition, Step } from "./plan.ts";
 import { drill } from "./procedures/backup.ts";
 import { type Procedure, procedures } from "./procedures/index.ts";
 import { joinNode } from "./procedures/machines.ts";
+import { replaceLiveMachine } from "./procedures/own-etcd.ts";
 import { Site } from "./site.ts";
 import { Writer } from "./writer.ts";
 
@@ -22,17 +23,21 @@ async function takeNodeDown(operator: Operator): Promise<void> {
   const node = choices.of(cluster.nodes);
   await (choices.once(2) ? cluster.stop(node) : cluster.kill([node]));
   await cluster.leaderOf(node.group);
-  await requireAlarm(cluster, await operator.pick(), new RegExp(node.id));
+  await requireAlarm(
+    cluster,
+    await operator.pick(),
+    new RegExp(cluster.hasOwnEtcd ? node.host : node.id),
+  );
   await operator.writer.check();
 }
 
 async function conclude(operator: Operator): Promise<void> {
-  await joinNode(operator, 0);
+  await (operator.cluster.hasOwnEtcd ? replaceLiveMachine(operator) : joinNode(operator, 0));
   await drill(operator);
   await checkCluster(operator);
   await operator.run("cluster doctor --deep");
   await operator.run("verify");
-  assert.match(await operator.run("health"), /^no alarm/);
+  assert.match(await operator.run("health"), /^(the cluster can lose any one machine\n)?no alarm/);
 }
 
 export class Walk {

@@ -8,6 +8,7 @@ import { globSync } from "node:fs";
 import { adminOf, type Cluster } from "../cluster.ts";
 import type { Operator } from "../operator.ts";
 import { recover } from "./machines.ts";
+import { initCluster } from "./own-etcd.ts";
 
 /** Waits until the backup has all writes so far. @returns the timelines of the groups. */
 function currentTimelines(cluster: Cluster): Promise<string[]> {
@@ -46,10 +47,15 @@ export async function restore(operator: Operator): Promise<void> {
   await cluster.destroy(cluster.nodes);
   await cluster.etcd.destroy();
   const plan = cluster.site.path(`plan-${timelines[0]}.json`);
-  const line = `backup restore --cluster ${selecting(timelines)} --plan ${plan}`;
+  const line = `backup restore ${selecting(timelines)}`;
   for (const at of groups.map((group) => cluster.add(group))) {
     const expected = { at, offline: true, alreadyDone: /RESTORE_TARGET_NOT_EMPTY/ };
-    await operator.change(`${line} --group ${at.group} --data-dir ${at.dataDir}`, expected);
+    const ofGroup = cluster.hasOwnEtcd ? "" : ` --cluster --plan ${plan} --group ${at.group}`;
+    await operator.change(`${line}${ofGroup} --data-dir ${at.dataDir}`, expected);
+  }
+  if (cluster.hasOwnEtcd) {
+    writer.start();
+    return initCluster(operator, cluster.nodes[0]);
   }
   await cluster.etcd.create();
   for (const node of cluster.nodes) cluster.launch(node);

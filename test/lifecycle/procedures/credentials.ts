@@ -33,7 +33,7 @@ export async function renewCertificates(operator: Operator): Promise<void> {
   const { authority, etcd } = cluster;
   const serials = new Set([etcd.authority.serialOf("client")]);
   const node = await operator.pick();
-  if (choices.once(2)) etcd.authority.issue("client", { days: 20 });
+  if (!cluster.hasOwnEtcd && choices.once(2)) etcd.authority.issue("client", { days: 20 });
   else authority.issue(node.name, { host: node.host, days: 20 });
   serials.add(etcd.authority.serialOf("client"));
   await cluster.reload();

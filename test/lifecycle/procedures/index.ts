@@ -7,12 +7,22 @@ import type { Operator } from "../operator.ts";
 import { restore } from "./backup.ts";
 import { changePassword, renewCertificates } from "./credentials.ts";
 import { addGroup, balance } from "./groups.ts";
-import { changeKek, erase, lockOut, retire, rewrite, rotate } from "./keys.ts";
+import { changeAllKeks, changeKek, erase, lockOut, retire, rewrite, rotate } from "./keys.ts";
 import { loseEtcd, replaceEtcdMember, replaceNode, restartAll, upgrade } from "./machines.ts";
+import {
+  emptyDataDirectory,
+  loseMajority,
+  loseOwnEtcd,
+  replaceDeadMachine,
+  replaceLiveMachine,
+  replaceOwnMember,
+} from "./own-etcd.ts";
 
 export type Procedure = (operator: Operator) => Promise<void>;
 
-export const procedures: Readonly<Record<string, Procedure>> = {
+type Procedures = Readonly<Record<string, Procedure>>;
+
+const common: Procedures = {
   "rotate-storage": (operator) => rotate(operator, "storage"),
   "rotate-log": (operator) => rotate(operator, "log"),
   "rotate-peer": (operator) => rotate(operator, "peer"),
@@ -21,14 +31,34 @@ export const procedures: Readonly<Record<string, Procedure>> = {
   "change-kek": changeKek,
   "lock-out": lockOut,
   erase,
-  "replace-node": replaceNode,
-  "replace-etcd-member": replaceEtcdMember,
-  "lose-etcd": loseEtcd,
   restore,
   "renew-certificates": renewCertificates,
   "change-password": changePassword,
-  "add-group": addGroup,
-  balance,
   upgrade,
   "restart-all": restartAll,
 };
+
+const withExternalEtcd: Procedures = {
+  ...common,
+  "replace-node": replaceNode,
+  "replace-etcd-member": replaceEtcdMember,
+  "lose-etcd": loseEtcd,
+  "add-group": addGroup,
+  balance,
+};
+
+const withOwnEtcd: Procedures = {
+  ...common,
+  "replace-dead-machine": replaceDeadMachine,
+  "replace-live-machine": replaceLiveMachine,
+  "replace-own-member": replaceOwnMember,
+  "empty-data-dir": emptyDataDirectory,
+  "lose-majority": loseMajority,
+  "lose-own-etcd": loseOwnEtcd,
+  "change-all-keks": changeAllKeks,
+};
+
+export const procedures: Procedures = { ...withExternalEtcd, ...withOwnEtcd };
+
+export const appliesTo = (history: string, name: string): boolean =>
+  name in (history === "own-etcd" ? withOwnEtcd : withExternalEtcd);

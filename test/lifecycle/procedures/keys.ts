@@ -9,6 +9,8 @@ import type { KeyInfo, KeyringInfo } from "../../../src/replica/api/key-api.ts";
 import { adminOf, type Cluster, type Node } from "../cluster.ts";
 import type { Operator } from "../operator.ts";
 import { forOldTimelines } from "./backup.ts";
+import { restartAll } from "./machines.ts";
+import { replaceAuthority } from "./own-etcd.ts";
 
 const needsAll = /KEY_NODE_DOWN/;
 const keyringAt = async (node: Node) => (await adminOf(node).status()).keyring;
@@ -110,6 +112,13 @@ export async function changeKek(operator: Operator): Promise<void> {
     );
 }
 
+/** After this, the machines must start with none of the KEKs with which they last started. */
+export async function changeAllKeks(operator: Operator): Promise<void> {
+  await changeKek(operator);
+  await changeKek(operator);
+  await restartAll(operator);
+}
+
 export async function lockOut(operator: Operator): Promise<void> {
   const { cluster } = operator;
   const leaked = await idOf(cluster.keks[0]);
@@ -119,6 +128,7 @@ export async function lockOut(operator: Operator): Promise<void> {
   for (const node of down) await cluster.stop(node);
   const line = `keys lockout --leaked ${leaked} --json`;
   const { tokens } = JSON.parse(await replaceKeys(operator, ["storage", "log", "peer"], line));
+  if (cluster.hasOwnEtcd) return replaceAuthority(operator);
   for (const { group, token } of tokens)
     for (const node of cluster.nodes)
       if (node.group === group && (node.token !== undefined || down.includes(node)))

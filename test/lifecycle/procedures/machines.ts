@@ -107,7 +107,7 @@ export async function restartAll(operator: Operator): Promise<void> {
   const nodes = cluster.running;
   if (choices.once(2)) await Promise.all(nodes.map((node) => cluster.stop(node)));
   await Promise.all([cluster.kill(nodes), cluster.etcd.kill()]);
-  await cluster.etcd.start();
+  if (!cluster.hasOwnEtcd) await cluster.etcd.start();
   for (const node of nodes) cluster.launch(node);
   await operator.mayCrash(choices.of(nodes));
   await cluster.start(nodes);
