@@ -1,6 +1,6 @@
 #!/bin/sh
-# `npm run test:soak -- [--minutes 60] [--only node|cluster] [--out DIR]`: runs real programs
-# against a node and a cluster for a long time, and checks that nothing keeps growing. Needs Linux.
+# `npm run test:soak -- [--minutes 60] [--only node|cluster|own-etcd] [--out DIR]`: runs real
+# programs against a database for a long time, and checks that nothing keeps growing. Needs Linux.
 set -eu
 here=$(dirname -- "$0")
 sh "$here/install.sh" --tools

@@ -5,12 +5,16 @@
  */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { appendFileSync, globSync, mkdirSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { memoryOf } from "../../bench/servers.ts";
+import { flagsOf, keyFile } from "../../scripts/cluster/nodes.ts";
+import { makeCertificate } from "../../src/platform/testing/certificate.ts";
+import { childOf } from "../support/children.ts";
 
-export type Kind = "node" | "cluster";
+/** `own-etcd` is a cluster made by `cluster init`, whose clients use TLS. */
+export type Kind = "node" | "cluster" | "own-etcd";
 
 interface ProcessRow {
   readonly kind: string;
@@ -19,6 +23,7 @@ interface ProcessRow {
 }
 
 const scripts = join(import.meta.dirname, "../../scripts");
+const strongroom = join(scripts, "strongroom.sh");
 const mebibyte = 2 ** 20;
 
 /** Files may disappear while they are counted. */
@@ -36,8 +41,10 @@ export class Database {
   readonly kind: Kind;
   readonly port: number;
   readonly sqsPort: number;
+  /** The options for clients, if they must use TLS. */
+  tls: { readonly ca: string } | undefined;
   private readonly folder: string;
-  private child: ChildProcess | null = null;
+  private readonly children: ChildProcess[] = [];
   private readonly stopping = new AbortController();
   private initialPids = "";
 
@@ -53,52 +60,81 @@ export class Database {
   async start(periodS: number): Promise<void> {
     const { folder } = this;
     mkdirSync(folder, { recursive: true, mode: 0o700 });
-    const flags = [
-      ...["--port", String(this.port), "--sqs-port", String(this.sqsPort)],
-      ...["--backup", join(folder, "backup"), "--backup-keep", `${periodS}s`],
-    ];
-    const node = ["serve", ...this.place, "--default-key-file", "--admin-port", "0"];
-    const command =
-      this.kind === "node"
-        ? [join(scripts, "strongroom.sh"), ...node]
-        : [join(scripts, "cluster.sh"), "--data-dir", folder];
+    const ports = flagsOf({ port: this.port, "sqs-port": this.sqsPort });
+    const node = [strongroom, "serve", ...this.placeOf(1), "--default-key-file", "--admin-port=0"];
+    const cluster = [join(scripts, "cluster.sh"), "--data-dir", folder];
+    if (this.kind === "own-etcd") await this.startMachines(periodS);
+    else await this.launch([...(this.kind === "node" ? node : cluster), ...ports], periodS);
+    this.initialPids = this.pids;
+  }
+
+  private async startMachines(periodS: number): Promise<void> {
+    const { cert, ...files } = makeCertificate(this.folder);
+    this.tls = { ca: cert };
+    for (const n of [0, 1, 2]) {
+      const verb = n === 0 ? ["init"] : ["join", await this.command("cluster", "token")];
+      const flags = flagsOf({
+        announce: `127.0.0.1:${this.port + n}`,
+        port: 0,
+        "admin-port": 0,
+        "peer-port": this.port + 100 + 5 * n,
+        "tls-port": this.port + n,
+        "sqs-tls-port": this.sqsPort + n,
+        "tls-cert": files.caFile,
+        "tls-key": files.keyFile,
+        kek: `file:${keyFile(this.folder)}`,
+      });
+      const command = [strongroom, "cluster", ...verb, ...this.placeOf(n + 1), ...flags];
+      await this.launch(command, periodS, "From now on");
+    }
+  }
+
+  private async launch(command: string[], periodS: number, ready = "is ready"): Promise<void> {
+    const { folder } = this;
+    const flags = ["--backup", join(folder, "backup"), "--backup-keep", `${periodS}s`];
     const env = {
       ...process.env,
       HOME: folder,
       STRONGROOM_ROTATE_AFTER: `${periodS}s`,
       // Counting the objects must not cause a failover.
-      ...(this.kind === "cluster" && { STRONGROOM_FAILURE_TIMEOUT: "10s" }),
+      ...(this.kind !== "node" && { STRONGROOM_FAILURE_TIMEOUT: "10s" }),
       SOAK_FOLDER: folder,
       NODE_OPTIONS: `--require ${JSON.stringify(join(import.meta.dirname, "live-objects.cjs"))}`,
     };
     const child = spawn("sh", [...command, ...flags], { env, stdio: ["ignore", "pipe", "pipe"] });
-    this.child = child;
-    let output = "";
+    const log = join(folder, `process-${this.children.push(child)}.log`);
     await new Promise<void>((resolve, reject) => {
-      child.stderr.on("data", (text) => (output = `${output}${text}`.slice(-10_000)));
-      child.stdout.on("data", (text) => String(text).includes("is ready") && resolve());
-      child.once("exit", () => reject(new Error(`the ${this.kind} did not start:\n${output}`)));
+      child.stderr.on("data", (text) => appendFileSync(log, text));
+      child.stdout.on("data", (text) => String(text).includes(ready) && resolve());
+      child.once("exit", () => reject(new Error(`${this.kind} did not start; see ${log}`)));
     });
-    this.initialPids = this.pids;
   }
 
-  private get place(): string[] {
-    const state = join(this.folder, "state/node-1");
-    return ["--data-dir", join(this.folder, "node-1"), "--state-dir", state];
+  private placeOf(n: number): string[] {
+    const state = join(this.folder, `state/node-${n}`);
+    return ["--data-dir", join(this.folder, `node-${n}`), "--state-dir", state];
   }
 
-  /** Runs a command of `strongroom` for the first node. @throws unless it succeeds. */
-  async command(...words: string[]): Promise<void> {
-    await promisify(execFile)("sh", [join(scripts, "strongroom.sh"), ...words, ...this.place], {
-      signal: this.stopping.signal,
-    });
+  /** Runs a command for the first node. @returns its output. @throws unless it succeeds. */
+  async command(...words: string[]): Promise<string> {
+    const argv = [strongroom, ...words, ...this.placeOf(1)];
+    return (await promisify(execFile)("sh", argv, { signal: this.stopping.signal })).stdout.trim();
   }
 
   private get processes(): ProcessRow[] {
-    const { folder, child } = this;
+    const { folder } = this;
     if (this.kind === "cluster")
       return JSON.parse(readFileSync(join(folder, "cluster.json"), "utf8")).processes;
-    return [{ kind: "node", pid: child?.pid as number, dataDir: join(folder, "node-1") }];
+    return this.children.flatMap(({ pid = Number.NaN }, n) => {
+      const dataDir = join(folder, `node-${n + 1}`);
+      if (this.kind === "node") return [{ kind: "node", pid, dataDir }];
+      const [ofEtcd] = globSync(`${dataDir}-etcd/member-*`);
+      return [
+        { kind: "supervisor", pid, dataDir },
+        { kind: "node", pid: childOf(pid, "node"), dataDir },
+        { kind: "etcd", pid: childOf(pid, "etcd"), dataDir: ofEtcd },
+      ];
+    });
   }
 
   private get pids(): string {
@@ -111,33 +147,38 @@ export class Database {
    * @throws if a process has exited, because a restart would hide a leak.
    */
   resources(): Record<string, number> {
-    if (this.pids !== this.initialPids) throw new Error(`a process of the ${this.kind} has exited`);
+    if (this.pids !== this.initialPids) throw new Error(`a process of ${this.kind} has exited`);
+    const { processes } = this;
     const most = (kind: string, of: (row: ProcessRow) => number): number =>
-      Math.max(...this.processes.filter((row) => row.kind === kind).map(of));
+      Math.max(...processes.filter((row) => row.kind === kind).map(of));
     const memory = ({ pid }: ProcessRow): number => memoryOf(pid, "VmRSS") / mebibyte;
     const etcdFile = ({ dataDir }: ProcessRow): number => bytesIn(join(dataDir, "member/snap/db"));
     const live = ({ pid }: ProcessRow): { objects: number; promises: number } =>
       JSON.parse(readFileSync(join(this.folder, `live-objects-${pid}.json`), "utf8"));
-    const counts = this.processes.filter(({ kind }) => kind === "node").map(live);
+    const descriptors = ({ pid }: ProcessRow): number => readdirSync(`/proc/${pid}/fd`).length;
+    const counts = processes.filter(({ kind }) => kind !== "etcd").map(live);
     return {
       "Memory (MiB)": most("node", memory),
       "Live objects": counts.reduce((sum, { objects }) => sum + objects, 0),
       "Live promises": counts.reduce((sum, { promises }) => sum + promises, 0),
-      "File descriptors": most("node", ({ pid }) => readdirSync(`/proc/${pid}/fd`).length),
+      "File descriptors": most("node", descriptors),
       "Data directory (MiB)": most("node", ({ dataDir }) => bytesIn(dataDir)) / mebibyte,
       "Backup (MiB)": bytesIn(join(this.folder, "backup")) / mebibyte,
-      ...(this.kind === "cluster" && {
+      ...(this.kind !== "node" && {
         "etcd memory (MiB)": most("etcd", memory),
         "etcd database (MiB)": most("etcd", etcdFile) / mebibyte,
+      }),
+      ...(this.kind === "own-etcd" && {
+        "etcd directory (MiB)": most("etcd", ({ dataDir }) => bytesIn(dataDir)) / mebibyte,
+        "Supervisor memory (MiB)": most("supervisor", memory),
+        "Supervisor descriptors": most("supervisor", descriptors),
       }),
     };
   }
 
   async stop(): Promise<void> {
-    const { child } = this;
     this.stopping.abort();
-    if (child === null || child.exitCode !== null || child.signalCode !== null) return;
-    child.kill("SIGTERM");
-    await once(child, "exit");
+    const running = this.children.filter((child) => child.kill("SIGTERM"));
+    await Promise.all(running.map((child) => once(child, "close")));
   }
 }

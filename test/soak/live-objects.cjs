@@ -16,7 +16,7 @@ function count() {
   renameSync(`${path}.new`, path);
 }
 
-if (isMainThread && process.argv.includes("serve")) {
+if (isMainThread && ["serve", "init", "join"].some((word) => process.argv.includes(word))) {
   count();
   setInterval(count, everyMs).unref();
 }

@@ -19,20 +19,25 @@ const { values } = parseArgs({
     only: { type: "string" },
     port: { type: "string", default: "9400" },
     out: { type: "string", default: "soak" },
-    /** The operations per second of each application. */
+    /** The operations per second of each application, or `max`. */
     rate: { type: "string", default: "10" },
   },
 });
 const minutes = Number(values.minutes);
-const kinds = (["node", "cluster"] as Kind[]).filter((kind) => kind === (values.only ?? kind));
-if (!(minutes >= 1 && Number(values.rate) > 0) || kinds.length === 0) {
-  console.error("usage: npm run test:soak -- [--minutes 60] [--only node|cluster] [--rate 10]");
+const rate = values.rate === "max" ? Infinity : Number(values.rate);
+const wanted = values.only === undefined ? ["node", "cluster"] : [values.only];
+const kinds = (["node", "cluster", "own-etcd"] as Kind[]).filter((kind) => wanted.includes(kind));
+if (!(minutes >= 1 && rate > 0) || kinds.length === 0) {
+  const flags = "[--minutes 60] [--only node|cluster|own-etcd] [--rate 10|max]";
+  console.error(`usage: npm run test:soak -- ${flags}`);
   process.exit(2);
 }
 /** The time between key rotations, and between erasures. */
 const periodS = Math.min(300, Math.max(60, Math.round(minutes * 4)));
 const sampleCount = 120;
 const problems: string[] = [];
+/** The number of completed operations, by the name of the database and the application. */
+const completed = new Map<string, number>();
 let isOver = false;
 
 /** Runs an operation at a steady rate, one at a time, and records how long each one takes. */
@@ -45,6 +50,7 @@ async function repeat(
   while (!isOver) {
     const beginMs = performance.now();
     await run().catch((error) => isOver || problems.push(`${name}: ${error}`));
+    completed.set(name, (completed.get(name) ?? 0) + 1);
     tookMs.push(performance.now() - beginMs);
     await sleep(Math.max(0, beginMs + everyMs - performance.now()));
   }
@@ -55,9 +61,10 @@ async function soak(database: Database): Promise<void> {
   const latenciesMs: number[] = [];
   const erasuresMs: number[] = [];
   for (const [name, setUp] of Object.entries(programs))
-    void repeat(`${kind}, ${name}`, 1000 / Number(values.rate), await setUp(database), latenciesMs);
+    void repeat(`${kind}, ${name}`, 1000 / rate, await setUp(database), latenciesMs);
   void repeat(`${kind}, erasure`, periodS * 1000, () => eraseTenant(database), erasuresMs);
   const series = new Map<string, number[]>();
+  const beginMs = performance.now();
   let operations = 0;
   for (let sample = 1; sample <= sampleCount; sample++) {
     await sleep((minutes * 60_000) / sampleCount);
@@ -71,6 +78,9 @@ async function soak(database: Database): Promise<void> {
     if (sample % 10 === 0)
       console.log(`${kind}, ${elapsed} min: ${progress}, ${problems.length} errors`);
   }
+  const seconds = (performance.now() - beginMs) / 1000;
+  for (const name of Object.keys(programs).map((one) => `${kind}, ${one}`))
+    console.log(`${name}: ${((completed.get(name) ?? 0) / seconds).toFixed(1)} operations/s`);
   if (erasuresMs.length === 0) problems.push(`${kind}: no erasure has finished`);
   for (const [name, measured] of series) {
     const { middle, last, isGrowing } = trendOf(name, measured);

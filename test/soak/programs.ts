@@ -24,10 +24,11 @@ const [express, session] = ["express", "express-session"].map(createRequire(impo
 
 const host = "127.0.0.1";
 const text = (bytes: number): string => randomBytes(bytes / 2).toString("hex");
-const connect = async ({ port }: Database) => createClient({ socket: { host, port } }).connect();
+const connect = async ({ port, tls }: Database) =>
+  createClient({ socket: tls ? { host, port, tls: true, ...tls } : { host, port } }).connect();
 
-const jobs: Program = async ({ port }) => {
-  const connection = { host, port };
+const jobs: Program = async ({ port, tls }) => {
+  const connection = { host, port, ...(tls && { tls }) };
   const queue = new Queue("mail", { connection, defaultJobOptions: { removeOnComplete: 100 } });
   const events = new QueueEvents("mail", { connection });
   const worker = new Worker("mail", async ({ data }) => data.body, { connection });
@@ -63,10 +64,13 @@ const sessions: Program = async (database) => {
 };
 
 /** Like a PHP application, it opens a connection for each request. */
-const cache: Program = async ({ port }) => {
+const cache: Program = async ({ port, tls }) => {
   return async () => {
     // A failed connection also rejects the commands.
-    const client = new Redis({ host, port, retryStrategy: null }).on("error", () => {});
+    const client = new Redis({ host, port, ...(tls && { tls }), retryStrategy: null }).on(
+      "error",
+      () => {},
+    );
     try {
       const keys = Array.from({ length: 20 }, () => `page:${randomUUID()}`);
       const page = text(2000);
@@ -78,9 +82,11 @@ const cache: Program = async ({ port }) => {
   };
 };
 
-const queues: Program = async ({ sqsPort }) => {
+const queues: Program = async ({ sqsPort, tls }) => {
   const credentials = { accessKeyId: "any", secretAccessKey: "any" };
-  const sqs = new SQS({ endpoint: `http://${host}:${sqsPort}`, region: "us-east-1", credentials });
+  const endpoint = `${tls ? "https" : "http"}://${host}:${sqsPort}`;
+  const requestHandler = { httpsAgent: { ...tls } };
+  const sqs = new SQS({ endpoint, region: "us-east-1", credentials, requestHandler });
   const Attributes = { FifoQueue: "true" };
   const { QueueUrl } = await sqs.createQueue({ QueueName: "orders.fifo", Attributes });
   return async () => {
