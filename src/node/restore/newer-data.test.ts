@@ -100,6 +100,25 @@ test.for(Object.keys(endings))("stop: a leader that %s uploads its last writes",
   expect(found).toBe(`:${acknowledged}\r\n`);
 });
 
+test("stop: a leader without a majority stops, and completes its backup", {
+  tags: "slow",
+}, async () => {
+  const rig = new BackupRig(new MemoryObjects());
+  const cluster = new TestCluster();
+  const leader = await cluster.open("a", { ...rig.options, backupIntervalMs: 60_000 }, rig.deps);
+  await leader.node.takeBase();
+  await leader.run("set", "k", "acknowledged");
+  let appended = 0;
+  const silent = { append: () => appended++, resign: () => new Promise(() => {}) };
+  Object.assign(cluster.group.leader as object, silent);
+  void leader.run("set", "k", "unknown").catch(() => {});
+  await until(() => appended > 0);
+  await leader.node.cluster?.stepAside();
+  await leader.node.close();
+  expect(leader.alarms.join()).not.toContain("BACKUP_INCOMPLETE");
+  expect(await rig.restored({}, (one) => one.run("get", "k"))).toContain("acknowledged");
+});
+
 test("stop: a node says so if the backup lacks its last writes", async () => {
   const objects = new MemoryObjects();
   const single = await new BackupRig(objects).open(new MemoryDisk());
