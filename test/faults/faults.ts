@@ -43,13 +43,20 @@ export class Faults {
     this.note = note;
   }
 
-  /** Causes faults until `endMs` on the monotonic clock. */
-  async run(endMs: number): Promise<void> {
+  /**
+   * Causes faults until `endMs` on the monotonic clock.
+   * @param counts - Those of the clients, which keep changing.
+   */
+  async run(endMs: number, counts: { readonly succeeded: number }): Promise<void> {
     const { choices } = this;
     const cause = async (): Promise<void> => {
       while (performance.now() < endMs) {
         await choices.of(this.kinds)();
+        // Any two of three machines are a majority. If the faults came faster than the restarts,
+        // there would be few writes to lose.
+        const wanted = hasOwnEtcd && !choices.once(4) ? counts.succeeded + 50 : 0;
         await delay(500 + choices.below(2000));
+        while (counts.succeeded < wanted && performance.now() < endMs) await delay(100);
       }
     };
     await Promise.all([cause(), cause(), this.moveSlots(endMs)]);

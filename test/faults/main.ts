@@ -53,7 +53,7 @@ async function loseOneEtcd(number: number): Promise<string[]> {
 /** @returns what went wrong. */
 async function round(number: number): Promise<string[]> {
   const clients = new Clients({ choices, marker, hosts, port: clientPort, note });
-  await faults.run(Math.min(endMs, performance.now() + roundMsMax));
+  await faults.run(Math.min(endMs, performance.now() + roundMsMax), clients.counts);
   for (const node of nodes) cluster.setClock(node, 0);
   note("all faults have ended");
   const results = join(directory, `round-${number}`);
