@@ -54,7 +54,7 @@ spec:
           {{- include "strongroom.container" (list . .Values.etcd.image) | nindent 10 }}
           env:
             - { name: POD, valueFrom: { fieldRef: { apiVersion: v1, fieldPath: metadata.name } } }
-            {{- if regexMatch (printf "^%s-[0-9]+$" $name) .Values.etcd.survivor }}
+            {{- if regexMatch (printf "^%s-[0-9]+$" $name) (.Values.etcd.survivor | default "") }}
             - { name: SURVIVOR, value: {{ .Values.etcd.survivor }} }
             {{- end }}
           args:
