@@ -40,6 +40,30 @@ const featureLevels = {
 
 export type Feature = keyof typeof featureLevels;
 
+/** How `health` names each change. Related changes share a text. */
+const summaries: Readonly<Record<Feature, string>> = {
+  "json-condition-any-match": "JSONPath conditions that test all matches",
+  "json-condition-needs-read": "read checks for such conditions in scripts",
+  "json-containers-unordered": "JSONPath comparisons and indexes as in Redis",
+  "json-index-clamped": "JSONPath comparisons and indexes as in Redis",
+  "json-unsigned-arithmetic": "exact JSON arithmetic above 2^63",
+  "derived-part-nonces": "backup nonces that are safe in a resumed memory snapshot",
+  "stream-backlog-skipping": "fast ACKED and CLAIM behind a stream's backlog",
+  "search-path-without-dot": "search results as in Redis 8.8",
+  "search-typed-values": "search results as in Redis 8.8",
+  "search-sort-keeps-ten": "search results as in Redis 8.8",
+  "search-index-hints": "languages and other new index options",
+  "search-languages": "languages and other new index options",
+  "search-svs-vamana": "languages and other new index options",
+  "search-hybrid": "FT.HYBRID over several groups",
+};
+
+/** Describes the changes that a database at this level lacks. */
+export function missingAt(level: number): string[] {
+  const missing = (Object.keys(summaries) as Feature[]).filter((one) => !hasFeature(level, one));
+  return [...new Set(missing.map((feature) => summaries[feature]))];
+}
+
 export interface Features {
   /** True if the change is in effect. The answer can differ from one log entry to the next. */
   has(feature: Feature): boolean;

@@ -60,6 +60,8 @@ export class Cluster {
   isSingleNode = false;
   /** The cluster is made by `cluster init`, so `etcd` is not used. */
   hasOwnEtcd = false;
+  /** Settings that replace the usual ones. */
+  overrides: (node: Node) => object = () => ({});
   private nodeCount = 0;
   private kekCount = 0;
 
@@ -119,6 +121,7 @@ export class Cluster {
       "failure-timeout": "6s",
       "recovery-wait-ms": 0,
     };
+    const ofVersion = node.program === program ? ["old-feature-level"] : [];
     const settings = {
       bind: node.host,
       port: 0,
@@ -133,8 +136,9 @@ export class Cluster {
       backup: this.encryption === "on" ? this.site.path("backup") : [],
       "state-dir": node.stateDir,
       "cache-bytes": "16mb",
-      "accept-risk": ["kek-on-same-disk", "backup-on-data-disk", "no-drill"],
+      "accept-risk": ["kek-on-same-disk", "backup-on-data-disk", "no-drill", ...ofVersion],
       ...(this.isSingleNode ? {} : ofMember),
+      ...this.overrides(node),
     };
     const lines = Object.entries(settings).flatMap(([name, values]) =>
       [values].flat().map((value) => `${name} ${value}\n`),

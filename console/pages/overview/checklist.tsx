@@ -30,6 +30,7 @@ const goals: Readonly<Record<RiskName, string>> = {
   "backup-on-data-disk": "The backup is on another disk",
   "backup-unchecked": "Each start compares the data with the backup",
   "no-drill": "A restore was tested in the last 90 days",
+  "old-feature-level": "All fixes of this version are enabled",
 };
 const needsBackup: readonly string[] = [
   "kek-with-backup",

@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { thisBuild } from "../../base/feature-level.ts";
 import { NodeDisk } from "../../platform/disk/disk.ts";
 import type { KeyInfo } from "../../replica/api/key-api.ts";
 import { alarmOfRisk, mergeAlarms } from "../../servers/admin/doctor/alarms.ts";
@@ -36,6 +37,7 @@ function risks(settings: Partial<Settings>, facts: Partial<RiskFacts> = {}): Ris
   const safe = { nowMs, backup: { drillMs: nowMs }, ...keyring({}), ...clients([`on ${hash}`]) };
   return risksOf({ ...local, ...settings } as Settings, [], {
     ...safe,
+    featureLevel: thisBuild.levelMax,
     certificates: [],
     maySwapInPlaintext: false,
     ...facts,
@@ -142,4 +144,13 @@ test("risks: a certificate is reported from 30 days before it expires", () => {
     "certificate-expiry serious",
     "certificate-expiry critical",
   ]);
+});
+
+test("risks: an old feature level is reported with the fixes that it lacks", () => {
+  const found = risks({}, { featureLevel: 1 });
+  expect(found).toMatchObject([{ name: "old-feature-level", level: "advisory" }]);
+  expect(found[0].what).toMatch(/level 1 lacks .*JSONPath conditions.*backup nonces.*ACKED/);
+  expect(found[0].todo).toMatch(/^run `strongroom upgrade`/);
+  expect(risks({}, { featureLevel: 1, keyring: { keys: [] } })[0].todo).toMatch(/^encrypt/);
+  expect(risks({}, { featureLevel: 1, clients: null })).toEqual([]);
 });

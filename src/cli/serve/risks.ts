@@ -6,6 +6,7 @@
 
 import { dirname, resolve } from "node:path";
 import { isLoopback, parseBind } from "../../base/address.ts";
+import { missingAt } from "../../base/feature-level.ts";
 import type { Disk } from "../../base/ports.ts";
 import { splitSpec } from "../../crypto/kek/spec.ts";
 import type { CertificateExpiry } from "../../platform/net/expiry.ts";
@@ -122,6 +123,7 @@ export function placementRisks(
 /** The parts of a node's state that can change while it runs. */
 export interface RiskFacts {
   readonly nowMs: number;
+  readonly featureLevel: number;
   readonly maySwapInPlaintext: boolean;
   readonly certificates: readonly CertificateExpiry[];
   readonly keyring: Pick<KeyringInfo, "keys">;
@@ -179,6 +181,22 @@ function migrationRisks({ plaintextInEtcd }: RiskFacts): Found {
       level: "serious",
       what: "etcd's files and snapshots may hold plaintext from before the migration to encryption",
       todo: "move the log to a new etcd, and wipe the old (docs/operations/plaintext-to-sealed.md)",
+    },
+  ];
+}
+
+function levelRisks({ featureLevel, keyring, clients }: RiskFacts): Found {
+  // A node that is still waiting for its data does not know the level.
+  const missing = clients === null ? [] : missingAt(featureLevel);
+  const isEncrypted = keyring.keys.some(({ kekIds }) => kekIds.length > 0);
+  return [
+    missing.length > 0 && {
+      name: "old-feature-level",
+      level: "advisory",
+      what: `feature level ${featureLevel} lacks fixes of this version (${missing.join("; ")})`,
+      todo:
+        `${isEncrypted ? "" : "encrypt the database, and "}run \`strongroom upgrade\` once all ` +
+        "nodes have this version and you will not downgrade (docs/operations/upgrade.md)",
     },
   ];
 }
@@ -333,6 +351,7 @@ export function risksOf(settings: Settings, placement: readonly Risk[], facts: R
     ...backupRisks(settings, facts),
     ...keyRisks(facts),
     ...migrationRisks(facts),
+    ...levelRisks(facts),
   ].filter((one) => one !== false);
   return found.filter(({ name }) => !settings["accept-risk"].includes(name));
 }

@@ -252,9 +252,10 @@ function riskFacts(
   node: ServedNode,
   redis: RedisServer | null,
 ): RiskFacts {
-  const { backup, cluster } = node.metrics().status;
+  const { backup, cluster, featureLevel } = node.metrics().status;
   return {
     nowMs: clock.nowMs(),
+    featureLevel,
     keyring: node.keys.keyring(),
     maySwapInPlaintext: maySwapInPlaintext(disk),
     certificates: usedCertificates.list(),

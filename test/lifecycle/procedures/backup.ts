@@ -11,7 +11,7 @@ import { recover } from "./machines.ts";
 import { initCluster } from "./own-etcd.ts";
 
 /** Waits until the backup has all writes so far. @returns the timelines of the groups. */
-function currentTimelines(cluster: Cluster): Promise<string[]> {
+export function currentTimelines(cluster: Cluster): Promise<string[]> {
   const timelines = cluster.groups.map(async (group) => {
     const status = async () => (await adminOf(await cluster.leaderOf(group)).status()).node;
     const { appliedIndex } = await status();

@@ -27,6 +27,7 @@ export const riskAreas = {
   "backup-on-data-disk": "backup",
   "backup-unchecked": "backup",
   "no-drill": "backup",
+  "old-feature-level": "service",
 } as const;
 
 export type RiskName = keyof typeof riskAreas;
