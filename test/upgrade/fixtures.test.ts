@@ -2,18 +2,24 @@
 // their data, and can continue them. If this fails, fix the code: users have such files.
 // Method: the nodes were killed with writes in the store and in the log. Their clock continues from
 // that moment, so the date of the test does not matter.
+import { X509Certificate } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import manifest from "../../package.json" with { type: "json" };
 import type { Target } from "../../src/backup/read/overview.ts";
+import { thisBuild } from "../../src/base/feature-level.ts";
 import type { Clock } from "../../src/base/ports.ts";
+import { readMemberFile, verifyMemberFile } from "../../src/cluster/machines/member-file.ts";
+import { decodeToken } from "../../src/cluster/machines/token.ts";
 import { closeAll, hashOf, inStep, leaderOf } from "../../src/cluster/testing/nodes.ts";
 import { checkCertificate } from "../../src/key-management/erasure/certificate.ts";
 import { certified } from "../../src/key-management/testing/erasing.ts";
 import { restore } from "../../src/node/restore/restore.ts";
 import { atTime, BackupRig, shipped } from "../../src/node/restore/testing/rig.ts";
 import { openTestNode, smallOptions, type TestNode } from "../../src/node/testing/harness.ts";
+import { systemRandom } from "../../src/platform/crypto/random.ts";
+import { issueCredentials } from "../../src/platform/crypto/x509.ts";
 import { MemoryDisk } from "../../src/platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../src/platform/testing/memory-objects.ts";
 import { TestQueues } from "../../src/servers/sqs/testing/harness.ts";
@@ -35,6 +41,7 @@ import {
   type NodeFixture,
   openFixtureKek,
 } from "./fixtures/fixture.ts";
+import { etcdDir, type MachineFixture } from "./fixtures/machine.ts";
 import { addSample, answersTo, type Contents } from "./fixtures/sample.ts";
 import { frozenFiles, readRecording } from "./frozen.ts";
 
@@ -123,6 +130,8 @@ describe.each(versions)("fixtures of %s", (version) => {
     const { answers } = single.contents;
     await expect.poll(() => answersTo(client, answers)).toEqual(answers);
     expect(await client.call("INCR", "stored:counter")).toBe(43);
+    const isOld = (single.level ?? 1) < thisBuild.levelMax;
+    expect((await server.run("health")).output.includes("[old-feature-level]")).toBe(isOld);
     client.close();
     expect(await server.stop()).toMatchObject({ status: 0 });
   });
@@ -151,3 +160,18 @@ describe.each(versions)("fixtures of %s", (version) => {
     expect(new Set(nodes.map(hashOf)).size).toBe(1);
   });
 });
+
+test.each(versions.filter((version) => version !== "1.0.0-rc.1"))(
+  "fixtures: the member file, the certificate and the join token of %s stay valid",
+  async (version) => {
+    const fixture = readRecording<MachineFixture>(fixtureFile(version, "machine"));
+    const found = readMemberFile(diskWith(fixture.files), etcdDir)!;
+    expect(found.file).toEqual(fixture.file);
+    const secret = await verifyMemberFile(found, [await openFixtureKek()]);
+    const authority = new X509Certificate(issueCredentials(secret, "other", systemRandom).ca);
+    const certificate = new X509Certificate(fixture.certificate);
+    expect(certificate.checkIssued(authority)).toBe(true);
+    expect(certificate.verify(authority.publicKey)).toBe(true);
+    expect(decodeToken(fixture.token.text)).toEqual(fixture.token.decoded);
+  },
+);

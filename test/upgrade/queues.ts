@@ -5,7 +5,6 @@
  */
 import type { TestNode } from "../../src/node/testing/harness.ts";
 import { until } from "../../src/platform/testing/wait.ts";
-import type { Replica } from "../../src/replica/replica.ts";
 import { arnOf, type Json, redrive, TestQueues } from "../../src/servers/sqs/testing/harness.ts";
 import { queueCommands } from "../../src/state/commands/queues/index.ts";
 import type { Choices } from "../differential/random.ts";
@@ -77,8 +76,6 @@ export async function useQueues(test: TestNode, c: Choices, pass: (ms: number) =
     await until(async () => (await moved()) > 0);
     await queues.ask("CancelMessageMoveTask", task);
   }
-  // The node that replays the log must find nothing to expire.
-  await (Reflect.get(test.node, "replica") as Replica).maintenance.queues.deleteExpired();
   queues.service.close();
   if (unused.size > 0) throw new Error(`test/upgrade/queues.ts lacks ${[...unused].join(", ")}`);
 }

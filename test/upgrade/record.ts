@@ -4,21 +4,23 @@
  * @module
  */
 
-import { deepStrictEqual } from "node:assert";
+import { deepStrictEqual, notDeepStrictEqual } from "node:assert";
 import { thisBuild } from "../../src/base/feature-level.ts";
-import type { TestNode } from "../../src/node/testing/harness.ts";
+import { openTestNode, type TestNode } from "../../src/node/testing/harness.ts";
 import { MemoryDisk } from "../../src/platform/testing/memory-disk.ts";
+import { Databases } from "../../src/state/keyspace/databases.ts";
 import { scriptCommands } from "../differential/generate/scripts.ts";
 import { Words } from "../differential/generate/words.ts";
 import { randomCommand } from "../differential/generator.ts";
 import { Choices } from "../differential/random.ts";
-import { connect } from "./connect.ts";
+import { connect, withoutFlushes } from "./connect.ts";
 import { conversationDatabase, conversations, converse, definitions } from "./conversations.ts";
+import { examples } from "./examples.ts";
 import { filesAfterKill } from "./files.ts";
 import { levelFiles, refuseFrozen, writeRecording } from "./frozen.ts";
 import { queuesMs, useQueues } from "./queues.ts";
 import { specialMs, useSpecialCases } from "./special/index.ts";
-import { commandsAt, digestsOf, openAtFixedTime, replay, type StoredLog } from "./stored-log.ts";
+import { commandsAt, digestsOf, RecordingClock, replay, type StoredLog } from "./stored-log.ts";
 
 const level = thisBuild.levelMax;
 const [ordinaryFile, specialFile] = levelFiles(level);
@@ -57,11 +59,15 @@ async function useOrdinaryCases(test: TestNode, c: Choices, pass: (ms: number) =
 
 async function record(file: string, use: typeof useOrdinaryCases, spanMs: number, options = {}) {
   const disk = new MemoryDisk();
-  let earlierMs = spanMs;
-  const test = await openAtFixedTime(disk, () => earlierMs, options);
+  const clock = new RecordingClock();
+  clock.earlierMs = spanMs;
+  const test = await openTestNode(disk, { ...withoutFlushes, ...options }, clock);
   await use(test, choices, (ms) => {
-    earlierMs -= ms;
+    clock.earlierMs -= ms;
   });
+  clock.stop();
+  // A replay ends at the time of the last entry.
+  await test.run("SET", "last", "");
   const digests = await digestsOf(test);
   const files = filesAfterKill(disk);
   await test.node.close();
@@ -71,8 +77,21 @@ async function record(file: string, use: typeof useOrdinaryCases, spanMs: number
   const stored: StoredLog = { files, digests, costs, replies, commands: commandsAt(level) };
   writeRecording(file, stored);
   console.log(`recorded ${file}: ${costs.length} entries, digest ${digests.data}`);
+  return stored;
+}
+
+/** Replays the log without each feature in turn, which must change a reply or a cost. */
+async function requireFeatures({ files, costs, replies }: StoredLog): Promise<void> {
+  const { has } = Databases.prototype;
+  for (const { feature } of examples.filter(({ isRead }) => !isRead)) {
+    Databases.prototype.has = (asked) => asked !== feature;
+    const other = await replay(files);
+    notDeepStrictEqual([other.costs, other.replies], [costs, replies], `no entry uses ${feature}`);
+  }
+  Databases.prototype.has = has;
 }
 
 await record(ordinaryFile, useOrdinaryCases, queuesMs);
 // A small budget stops the endless scripts quickly.
-await record(specialFile, useSpecialCases, specialMs, { workBudget: 10_000_000 });
+const special = await record(specialFile, useSpecialCases, specialMs, { workBudget: 10_000_000 });
+await requireFeatures(special);

@@ -4,13 +4,13 @@
  * @module
  */
 
+import { ok } from "node:assert";
 import { hash } from "node:crypto";
 import { hasCommand, thisBuild } from "../../src/base/feature-level.ts";
+import type { Clock } from "../../src/base/ports.ts";
 import { replicaOf } from "../../src/node/restore/testing/rig.ts";
 import { openTestNode, type TestNode } from "../../src/node/testing/harness.ts";
 import { systemClock } from "../../src/platform/process/clock.ts";
-import type { MemoryDisk } from "../../src/platform/testing/memory-disk.ts";
-import type { NodeOptions } from "../../src/replica/api/api.ts";
 import { RespWriter } from "../../src/resp/writer.ts";
 import { listedCommands } from "../../src/state/acl/catalog.ts";
 import { codeToSpec } from "../../src/state/commands/table.ts";
@@ -43,18 +43,27 @@ export interface StoredLog {
   readonly commands: readonly string[];
 }
 
-/** Starts a node on the disk. @param earlierMs - Sets its clock back. */
-export function openAtFixedTime(
-  disk: MemoryDisk,
-  earlierMs = () => 0,
-  options: Partial<NodeOptions> = {},
-): Promise<TestNode> {
-  // The clock is stopped, so that the same keys have expired in every run.
-  const clock = { ...systemClock, nowMs: () => Date.UTC(2027, 0) - earlierMs() };
-  return openTestNode(disk, { ...withoutFlushes, ...options }, clock);
+/**
+ * Hazard: a node treats a wall clock that stands still as one that was set back, and continues on
+ * the monotonic clock. Keys and messages therefore keep expiring until that clock stops too.
+ */
+export class RecordingClock implements Clock {
+  /** Sets the wall clock back. */
+  earlierMs = 0;
+  private stoppedMs: number | null = null;
+  readonly nowMs = (): number => Date.UTC(2027, 0) - this.earlierMs;
+  readonly monotonicMs = (): number => this.stoppedMs ?? systemClock.monotonicMs();
+  readonly sinceBootMs = this.monotonicMs;
+
+  stop(): this {
+    this.stoppedMs = this.monotonicMs();
+    return this;
+  }
 }
 
+/** The clock must have stopped. Afterwards, no background job has anything left to propose. */
 export async function digestsOf(test: TestNode): Promise<Digests> {
+  ok(await replicaOf(test).maintenance.deleteExpired());
   await using client = await connect(test);
   const data = String(await client.call("DEBUG", "DIGEST"));
   const users = await client.call("ACL", "LIST");
@@ -94,7 +103,8 @@ export async function replay(files: Files) {
     const bytes = reply.take();
     if (bytes.length > 0) replies.push(`${index} ${hash("sha256", bytes).slice(0, 8)}`);
   };
-  const test = await openAtFixedTime(diskWith(files)).finally(() => {
+  const clock = new RecordingClock().stop();
+  const test = await openTestNode(diskWith(files), withoutFlushes, clock).finally(() => {
     StateMachine.prototype.apply = apply;
     EntryBudget.prototype.beginEntry = beginEntry;
   });

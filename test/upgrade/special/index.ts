@@ -6,6 +6,7 @@
 import type { TestNode } from "../../../src/node/testing/harness.ts";
 import type { Choices } from "../../differential/random.ts";
 import { connect } from "../connect.ts";
+import { examples, runExample, writeOnlyUser } from "../examples.ts";
 import { blockClients, useTransactions } from "./clients.ts";
 import { receiveKeys, removeKeys } from "./internal.ts";
 import { payloadCommands } from "./payloads.ts";
@@ -24,6 +25,8 @@ export async function useSpecialCases(test: TestNode, c: Choices, pass: (ms: num
   await blockClients(test);
   for (const commands of [payloadCommands(c), longStrings(c), jsonCommands(c), largeCollections])
     await sendLogged(client, commands);
+  await client.call("ACL", "SETUSER", ...writeOnlyUser, "nopass");
+  for (const example of examples) await runExample(client, example, example.feature);
   await receiveKeys(test, client);
   await removeKeys(test, client, () => pass(specialMs));
 }

@@ -1,0 +1,10 @@
+#!/bin/sh
+# `npm run test:upgrade -- --help`: upgrades databases from the real 1.0.0-rc.1 under load. Needs
+# Linux, OpenSSL 3, and the repository's history.
+set -eu
+here=$(dirname -- "$0")
+sh "$here/first-release.sh" >/dev/null
+sh "$here/install.sh"
+sh "$here/build.sh"
+sh "$here/etcd.sh"
+exec sh "$here/run.sh" "$here/../test/upgrade/rolling/main.ts" "$@"

@@ -1,0 +1,41 @@
+/**
+ * `npm run test:upgrade`: upgrades databases from the real 1.0.0-rc.1 under load. See
+ * docs/development/testing.md.
+ * @module
+ */
+import { randomInt } from "node:crypto";
+import { rmSync } from "node:fs";
+import { Argument, Command } from "commander";
+import { Run } from "./run.ts";
+import { scenarios } from "./scenarios.ts";
+
+const names = Object.keys(scenarios);
+const command = new Command("npm run test:upgrade --")
+  .description(
+    "Creates databases with 1.0.0-rc.1, and upgrades, downgrades and restores them under load. " +
+      "Exits with status 1 after a finding.",
+  )
+  .addArgument(new Argument("[scenario...]", "run only these").choices(names))
+  .option("--seed <n>", "seed of the random commands", Number, randomInt(1_000_000))
+  .parse();
+const { seed } = command.opts<{ seed: number }>();
+
+for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const)
+  process.on(signal, () => process.exit(1));
+
+let findings = 0;
+for (const name of command.args.length > 0 ? command.args : names) {
+  const run = new Run(seed);
+  process.on("exit", () => void run.close());
+  console.log(`${name} with seed ${seed} in ${run.site.directory}`);
+  try {
+    await scenarios[name](run).finally(() => run.close());
+    rmSync(run.site.directory, { recursive: true });
+  } catch (error) {
+    findings++;
+    console.log(`FINDING: ${(error as Error).stack}`);
+    console.log(`The logs, and the commands in operator.txt, are in ${run.site.directory}`);
+  }
+}
+console.log(`findings: ${findings}`);
+process.exit(findings === 0 ? 0 : 1);

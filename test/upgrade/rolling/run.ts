@@ -1,0 +1,155 @@
+/**
+ * One database during its upgrade: the steps of docs/operations/upgrade.md, and the checks that
+ * follow each of them.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { thisBuild } from "../../../src/base/feature-level.ts";
+import { Choices } from "../../differential/random.ts";
+import { filesWithPlaintext } from "../../lifecycle/checks.ts";
+import { adminOf, Cluster, type Node } from "../../lifecycle/cluster.ts";
+import { Operator } from "../../lifecycle/operator.ts";
+import { firstRelease } from "../../lifecycle/procedures/machines.ts";
+import { marker, Site } from "../../lifecycle/site.ts";
+import { Writer } from "../../lifecycle/writer.ts";
+import { program } from "../../support/program.ts";
+import { examples, resultAt, runExample, writeOnlyUser } from "../examples.ts";
+import { addDocuments, checkSearches } from "./searches.ts";
+import { keyIn, randomUser, Traffic } from "./traffic.ts";
+
+export const programs = { old: firstRelease(), new: program };
+export type Version = keyof typeof programs;
+
+const healthPort = 11390;
+const appUser = ["app", "on", `~${marker}:*`, "+@all", "-@dangerous"];
+
+export class Run {
+  readonly site = new Site();
+  readonly cluster = new Cluster(this.site);
+  readonly operator: Operator;
+  readonly traffic: Traffic;
+  /** The feature level that all nodes must have. */
+  level = 1;
+
+  constructor(seed: number) {
+    const { cluster } = this;
+    this.operator = new Operator(cluster, new Writer(cluster), new Choices(seed), "follower");
+    this.traffic = new Traffic(cluster, new Choices(seed));
+  }
+
+  /** Creates the database with the old version. Both versions get the same settings. */
+  async create(nodes: Node[]): Promise<void> {
+    const { cluster } = this;
+    const groups = cluster.groups.length;
+    cluster.overrides = ({ host }) => ({
+      "health-bind": host,
+      "health-port": healthPort,
+      "accept-risk": [],
+      ...(groups > 1 && { groups }),
+    });
+    for (const node of nodes) node.program = programs.old;
+    if (!cluster.isSingleNode) await cluster.etcd.create();
+    await cluster.start(nodes);
+    for (const group of cluster.groups) {
+      const leader = await cluster.leaderOf(group);
+      for (const user of [appUser, writeOnlyUser, randomUser])
+        await cluster.send(leader, "ACL", "SETUSER", ...user, `>${cluster.passwords[0]}`);
+    }
+    await this.operator.writer.addTenant();
+    await addDocuments(cluster);
+    this.traffic.start();
+  }
+
+  /** Step 2 of the guide, for one node. */
+  async install(version: Version, node: Node): Promise<void> {
+    const { cluster, site } = this;
+    if (node.program === programs[version]) return;
+    const leads = node === (await cluster.leaderOf(node.group));
+    await (leads ? this.traffic.duringHandover(() => cluster.stop(node)) : cluster.stop(node));
+    node.program = programs[version];
+    cluster.launch(node);
+    await site.eventually(`${node.name} is ready`, async () => {
+      const response = await fetch(`http://${node.host}:${healthPort}/readyz`);
+      assert.equal(response.status, 200, await response.text());
+    });
+    this.traffic.connectTo(node);
+  }
+
+  async installEverywhere(version: Version): Promise<void> {
+    const { cluster } = this;
+    for (const group of cluster.groups) {
+      const leader = await cluster.leaderOf(group);
+      const followers = cluster.runningIn(group).filter((node) => node !== leader);
+      for (const node of [...followers, leader]) await this.install(version, node);
+    }
+  }
+
+  /** Makes a node with this version the leader of a group. */
+  async lead(version: Version, group: number): Promise<void> {
+    const { cluster } = this;
+    if ((await cluster.leaderOf(group)).program === programs[version]) return;
+    const at = cluster.runningIn(group).find((node) => node.program === programs[version]);
+    assert(at !== undefined);
+    await this.traffic.duringHandover(() => this.operator.run(`cluster failover ${at.id}`, { at }));
+    assert.equal(await cluster.leaderOf(group), at);
+  }
+
+  /** Step 4 of the guide. */
+  async raise(): Promise<void> {
+    const { operator } = this;
+    assert.match(await operator.run("health"), /level 1 lacks .*JSONPath.*strongroom upgrade/);
+    assert.match(await operator.run("upgrade --check"), /would raise it/);
+    await operator.run("upgrade");
+    this.level = thisBuild.levelMax;
+    await this.checkLevel();
+    assert.doesNotMatch(await operator.run("health"), /old-feature-level/);
+  }
+
+  private async checkLevel(): Promise<void> {
+    for (const node of this.cluster.running)
+      await this.site.eventually(`${node.name} is at level ${this.level}`, async () =>
+        assert.equal((await adminOf(node).status()).node.featureLevel, this.level),
+      );
+  }
+
+  private async checkExamples(node: Node): Promise<void> {
+    const { cluster, site, level } = this;
+    for (const example of examples) {
+      const name = keyIn(node.group, example.feature);
+      // Indexes are built in the background.
+      await site.eventually(`${node.name} treats ${example.feature} as level ${level} does`, () =>
+        cluster.session(node, async (client) => {
+          const replies = await runExample(client, example, name, cluster.passwords[0]);
+          assert.match(replies, resultAt(level, example));
+        }),
+      );
+    }
+  }
+
+  async checkBehavior(): Promise<void> {
+    const { cluster, operator } = this;
+    await this.checkLevel();
+    for (const group of cluster.groups) await this.checkExamples(await operator.pick(group));
+    await checkSearches(cluster);
+  }
+
+  async step(title: string, work: () => Promise<unknown>): Promise<void> {
+    const { cluster, operator, site, traffic } = this;
+    site.note(`=== ${title}`);
+    await work();
+    await this.checkBehavior();
+    await operator.writer.check();
+    if (!cluster.isSingleNode) await operator.run("cluster doctor --deep");
+    const longestMs = await traffic.check();
+    assert.deepEqual(filesWithPlaintext(cluster), []);
+    site.signal.throwIfAborted();
+    console.log(
+      `  ${title.padEnd(34)} ${traffic.randomCommands} random commands, ${traffic.acknowledged} ` +
+        `appends, ${traffic.retries} retries, slowest ${Math.round(longestMs)} ms`,
+    );
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([this.site.close(), this.traffic.stop()]);
+  }
+}

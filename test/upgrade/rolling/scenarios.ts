@@ -1,0 +1,76 @@
+/**
+ * The databases that are upgraded, and the order of the steps.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { rotate } from "../../lifecycle/procedures/keys.ts";
+import { keepBackup, noteMoment, restore } from "./restores.ts";
+import { programs, type Run } from "./run.ts";
+
+/** Each version leads the other. With two groups, their leaders differ and exchange slots. */
+async function mixVersions(run: Run): Promise<void> {
+  const { cluster, operator } = run;
+  for (const group of cluster.groups) await run.install("new", await operator.pick(group));
+  for (const leaders of [
+    ["old", "new"],
+    ["new", "old"],
+  ] as const)
+    await run.step(`the ${leaders[0]} version leads group 0`, async () => {
+      for (const group of cluster.groups) await run.lead(leaders[group], group);
+      await rotate(operator, "storage");
+      await rotate(operator, "log");
+      if (cluster.groups.length > 1)
+        await operator.run("cluster move --from 1 --to 0 --count 1500");
+      const at = await cluster.leaderOf(0);
+      await operator.run("health", { at });
+      await operator.requireRefusal("upgrade", at, /UPGRADE_REFUSED/);
+    });
+}
+
+/** The refusal must leave the data directory usable. */
+async function refuseDowngrade({ cluster, operator, traffic }: Run): Promise<void> {
+  const node = await operator.pick();
+  await cluster.stop(node);
+  node.program = programs.old;
+  const group = node.group === 0 ? "" : ` --group ${node.group}`;
+  const serving = operator.run(`serve --config ${node.config}${group}`, { at: node });
+  await assert.rejects(serving, /FEATURE_LEVEL_UNSUPPORTED/);
+  node.program = programs.new;
+  await cluster.start([node]);
+  traffic.connectTo(node);
+}
+
+async function upgrade(run: Run, groups: readonly number[]): Promise<void> {
+  const { cluster, operator } = run;
+  const nodes = cluster.isSingleNode
+    ? [cluster.add(0)]
+    : groups.flatMap((group) => cluster.addMissing(group));
+  await run.step("create with the old version", () => run.create(nodes));
+  if (!cluster.isSingleNode) await mixVersions(run);
+  await run.step("install the new version", async () => {
+    await run.installEverywhere("new");
+    await rotate(operator, "storage");
+  });
+  await run.step("go back to the old version", async () => {
+    await run.installEverywhere("old");
+    await operator.run("verify");
+  });
+  await run.step("install the new version again", () => run.installEverywhere("new"));
+  const before = await noteMoment(run);
+  await run.step("raise the feature level", () => run.raise());
+  const after = await noteMoment(run);
+  await run.step("the old version no longer starts", () => refuseDowngrade(run));
+  await keepBackup(run);
+  await restore(run, after, "new");
+  await restore(run, before, "new");
+  await restore(run, before, "old");
+}
+
+export const scenarios: Readonly<Record<string, (run: Run) => Promise<void>>> = {
+  node(run) {
+    run.cluster.isSingleNode = true;
+    return upgrade(run, [0]);
+  },
+  cluster: (run) => upgrade(run, [0]),
+  groups: (run) => upgrade(run, [0, 1]),
+};

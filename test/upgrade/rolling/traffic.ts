@@ -1,0 +1,174 @@
+/**
+ * The load during an upgrade. Each node has a client that notices any interruption of the service,
+ * and each group has one that sends random commands and the examples of all features.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { setTimeout as delay } from "node:timers/promises";
+import { scriptCommands } from "../../differential/generate/scripts.ts";
+import { Words } from "../../differential/generate/words.ts";
+import { randomCommand } from "../../differential/generator.ts";
+import type { Choices } from "../../differential/random.ts";
+import { JsonInputs } from "../../fuzz/generate/json.ts";
+import { SearchInputs } from "../../fuzz/generate/search.ts";
+import { Appends } from "../../lifecycle/appends.ts";
+import { type Cluster, clientPort, type Node } from "../../lifecycle/cluster.ts";
+import { marker } from "../../lifecycle/site.ts";
+import { Client } from "../../support/resp.ts";
+import { examples, runExample } from "../examples.ts";
+import { type Command, fits } from "../special/session.ts";
+
+/** These hash tags lie in the middle of each group's slots, which the test does not move. */
+export const keyIn = (group: number, name: string): string => `${marker}:{${"bd"[group]}}${name}`;
+
+/** The arguments of ACL SETUSER for the random commands, which must not disturb the others. */
+export const randomUser = "random on ~* &* +@all -flushall -flushdb -swapdb -ft.config".split(" ");
+
+/** Makes a reply part of the data, so that replicas differ for good if they have ever disagreed. */
+const folding = `local reply = cmsgpack.pack(redis.pcall(unpack(ARGV)))
+redis.call('select', 0)
+return redis.call('set', KEYS[1], redis.sha1hex((redis.call('get', KEYS[1]) or '') .. reply))`;
+
+const handoverErrors = /connection lost|NODE_NOT_LEADER|NODE_STOPPING/;
+/** The nodes' failure timeout, for which a planned change of leader must not have to wait. */
+const writeMsMax = 6000;
+
+export class Traffic {
+  acknowledged = 0;
+  randomCommands = 0;
+  retries = 0;
+  private handoverEndMs = 0;
+  private readonly cluster: Cluster;
+  private readonly choices: Choices;
+  private readonly search: SearchInputs;
+  private readonly appends = [new Appends(), new Appends()];
+  private readonly outages: string[] = [];
+  private sent = 0;
+  private longestMs = 0;
+  private isRunning = false;
+  private loops: Promise<void>[] = [];
+
+  constructor(cluster: Cluster, choices: Choices) {
+    this.cluster = cluster;
+    this.choices = choices;
+    this.search = new SearchInputs(choices);
+  }
+
+  start(): void {
+    this.isRunning = true;
+    this.loops = this.cluster.groups.map((group) => this.sendRandom(group));
+    for (const node of this.cluster.running) this.connectTo(node);
+  }
+
+  async stop(): Promise<void> {
+    this.isRunning = false;
+    await Promise.all(this.loops);
+  }
+
+  /** While a leader hands over, a command in flight may fail, and its client tries again. */
+  async duringHandover(work: () => Promise<unknown>): Promise<void> {
+    this.handoverEndMs = Number.POSITIVE_INFINITY;
+    await work();
+    this.handoverEndMs = performance.now();
+  }
+
+  /** From now on, the node must serve every write until the operator stops it. */
+  connectTo(node: Node): void {
+    this.loops.push(this.keepAppending(node));
+  }
+
+  private async keepAppending(node: Node): Promise<void> {
+    const { site } = this.cluster;
+    const write = { firstMs: performance.now(), lastMs: 0 };
+    while (this.isRunning) {
+      try {
+        write.lastMs = performance.now();
+        await this.append(node, write);
+      } catch (error) {
+        site.note(`the client of ${node.name}: ${error}`);
+        if (!site.isRunning(node.name)) return;
+        if (write.lastMs > this.handoverEndMs || !handoverErrors.test(String(error)))
+          this.outages.push(`${node.name}: ${error}`);
+        this.retries++;
+        await delay(50);
+      }
+    }
+  }
+
+  /** @param write - The times of the first and the last attempt at the current write. */
+  private async append({ host, group }: Node, write: { firstMs: number; lastMs: number }) {
+    const { authority, passwords } = this.cluster;
+    const client = await Client.open({ host, port: clientPort, ca: authority.read("ca.pem") });
+    try {
+      await client.call("AUTH", "app", passwords[0]);
+      while (this.isRunning) {
+        const value = `${marker}-${++this.sent}`;
+        this.appends[group].record(value, "unknown");
+        await client.call("RPUSH", keyIn(group, "appends"), value);
+        this.appends[group].record(value, "acknowledged");
+        this.acknowledged++;
+        this.longestMs = Math.max(this.longestMs, performance.now() - write.firstMs);
+        await delay(this.choices.below(100));
+        write.firstMs = write.lastMs = performance.now();
+      }
+    } finally {
+      client.close();
+    }
+  }
+
+  private randomBatch(group: number): Command[] {
+    const c = this.choices;
+    const some = (count: number, next: () => Command): Command[] =>
+      c.list(count, next).filter((words) => fits(words, 1000));
+    const data = () => (c.once(5) ? new JsonInputs(c).command() : randomCommand(c));
+    return [
+      ...some(30, data),
+      ...some(30, data).map((words) => ["EVAL", folding, 1, keyIn(group, "replies"), ...words]),
+      ...[["MULTI"], ...some(3, data), ["EXEC"]],
+      ...some(3, () => c.of(scriptCommands(() => randomCommand(c)))(new Words(c))),
+      ...some(4, () => this.search.command()),
+    ];
+  }
+
+  private async sendRandom(group: number): Promise<void> {
+    const { cluster, choices } = this;
+    const [password] = cluster.passwords;
+    for (let round = 0; this.isRunning; round++) {
+      const node = choices.of(cluster.nodes.filter((one) => one.group === group));
+      const example = examples[round % examples.length];
+      const batch = this.randomBatch(group);
+      const send = async (client: Client): Promise<void> => {
+        await runExample(client, example, keyIn(group, `load:${example.feature}`), password);
+        await client.call("AUTH", randomUser[0], password);
+        await Promise.all(client.sendAll(batch));
+        this.randomCommands += batch.length;
+      };
+      // This client also tries nodes that are restarting.
+      await cluster.session(node, send).catch((error) => cluster.site.note(`load: ${error}`));
+      await delay(300);
+    }
+  }
+
+  /** @returns the longest time that a write has taken since the last check, in milliseconds. */
+  async check(): Promise<number> {
+    assert.deepEqual(this.outages, [], "the service was interrupted");
+    for (const node of this.cluster.running) {
+      const appends = this.appends[node.group];
+      const { required } = appends;
+      const { values } = await this.contentsAt(node);
+      assert.deepEqual(appends.compare(required, values), []);
+    }
+    const { longestMs } = this;
+    assert(longestMs < writeMsMax, `a write took ${longestMs} ms`);
+    this.longestMs = 0;
+    return longestMs;
+  }
+
+  /** What the clients have written to a node's group. */
+  contentsAt(node: Node) {
+    return this.cluster.session(node, async (client) => ({
+      values: (await client.call("LRANGE", keyIn(node.group, "appends"), 0, -1)) as string[],
+      replies: await client.call("GET", keyIn(node.group, "replies")),
+    }));
+  }
+}
