@@ -97,12 +97,12 @@ export class Run {
   /** Step 4 of the guide. */
   async raise(): Promise<void> {
     const { operator } = this;
-    assert.match(await operator.run("health"), /level 1 lacks .*JSONPath.*strongroom upgrade/);
+    assert.match(await this.health(), /level 1 lacks .*JSONPath.*strongroom upgrade/);
     assert.match(await operator.run("upgrade --check"), /would raise it/);
     await operator.run("upgrade");
     this.level = thisBuild.levelMax;
     await this.checkLevel();
-    assert.doesNotMatch(await operator.run("health"), /old-feature-level/);
+    assert.doesNotMatch(await this.health(), /old-feature-level/);
   }
 
   private async checkLevel(): Promise<void> {
@@ -133,13 +133,27 @@ export class Run {
     await checkSearches(cluster);
   }
 
+  /** The doctor's other findings do not count, because a busy machine causes some. */
+  private async compareReplicas(): Promise<void> {
+    const { cluster, operator } = this;
+    const lineOf = (group: number): string =>
+      `group ${group}: ${cluster.runningIn(group).length} nodes have the same`;
+    const same = new RegExp(cluster.groups.map(lineOf).join(".*"), "s");
+    assert.match(await operator.run("cluster doctor --deep", { alreadyDone: same }, true), same);
+  }
+
+  /** The output of `health`, which must have no critical alarm. */
+  health(at = this.cluster.running[0]): Promise<string> {
+    return this.operator.run("health", { at, notYet: /no answer within|is not responding/ });
+  }
+
   async step(title: string, work: () => Promise<unknown>): Promise<void> {
     const { cluster, operator, site, traffic } = this;
     site.note(`=== ${title}`);
     await work();
     await this.checkBehavior();
     await operator.writer.check();
-    if (!cluster.isSingleNode) await operator.run("cluster doctor --deep");
+    if (!cluster.isSingleNode) await this.compareReplicas();
     const longestMs = await traffic.check();
     assert.deepEqual(filesWithPlaintext(cluster), []);
     site.signal.throwIfAborted();

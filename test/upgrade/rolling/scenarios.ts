@@ -22,7 +22,7 @@ async function mixVersions(run: Run): Promise<void> {
       if (cluster.groups.length > 1)
         await operator.run("cluster move --from 1 --to 0 --count 1500");
       const at = await cluster.leaderOf(0);
-      await operator.run("health", { at });
+      await run.health(at);
       await operator.requireRefusal("upgrade", at, /UPGRADE_REFUSED/);
     });
 }
