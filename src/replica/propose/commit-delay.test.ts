@@ -35,7 +35,7 @@ function simulate({ clients = 0, writesPerMs = 0, writeBytes = 100 }: Traffic, i
       const [{ atMs, writes }] = sent.splice(0, 1);
       latencies.push(...writes.map((ms) => nowMs - ms));
       if (clients > 0) due.push(...writes.map((_, n) => nowMs + stepMs + n / 30));
-      if (isOn) delay.answered(writes.length, pending, atMs);
+      if (isOn) delay.answered(writes.length, writes.length * writeBytes, pending, atMs);
       entries++;
     }
     const isHeld = delay.holds(open.length, open.length * writeBytes, sent.length > 0, () => {});
@@ -51,10 +51,14 @@ test("commit delay: clients that wait for their replies share an entry", () => {
   expect(simulate({ clients: 50 }, true).writesPerEntry).toBeGreaterThan(40);
 });
 
+test("commit delay: writes that would not fit into one small entry are never delayed", () => {
+  const traffic = { clients: 50, writeBytes: 8000 };
+  expect(simulate(traffic, true)).toEqual(simulate(traffic, false));
+});
+
 test.each<Traffic>([
   { clients: 1 },
   { clients: 7 },
-  { clients: 50, writeBytes: 8000 },
   { writesPerMs: 0.5 },
   { writesPerMs: 2 },
   { writesPerMs: 8 },
@@ -74,7 +78,7 @@ test("commit delay: a timer ends it if the clients do not return", async () => {
       yieldNow: async () => {},
     },
   );
-  for (let n = 0; n < 100; n++) delay.answered(50, 50, 0);
+  for (let n = 0; n < 100; n++) delay.answered(50, 5000, 50, 0);
   await new Promise<void>((wake) => expect(delay.holds(1, 100, false, wake)).toBe(true));
   expect(nowMs).toBe(2 * appendMs);
   expect(delay.holds(1, 100, false, () => {})).toBe(false);

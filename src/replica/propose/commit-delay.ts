@@ -55,17 +55,19 @@ export class CommitDelay {
   /**
    * Call when an entry has been answered.
    * @param writes - The number of its writes.
-   * @param pending - That number, plus all writes that were submitted later.
+   * @param bytes - Their size.
+   * @param pending - Their number, plus all writes that were submitted later.
    * @param sentMs - The monotonic time of its append.
    */
-  answered(writes: number, pending: number, sentMs: number): void {
+  answered(writes: number, bytes: number, pending: number, sentMs: number): void {
     this.peak = Math.max(pending, this.peak * peakDecay, writesMin);
     const isAtPeak = pending >= this.peak * expectedShare;
     this.peakShare += (Number(isAtPeak) - this.peakShare) * newestWeight;
     if (this.credit > 0) this.judge(writes >= Math.max(writesMin, pending * sharedShareMin));
     else if (--this.entriesUntilAttempt <= 0 && this.peakShare >= peakShareMin)
       this.credit = creditAtStart;
-    const isOn = this.credit > 0 && pending >= writesMin;
+    const wouldFit = bytes * pending <= batchBytesMax * writes;
+    const isOn = this.credit > 0 && pending >= writesMin && wouldFit;
     this.expectedWrites = isOn ? pending * expectedShare : 0;
     if (!isOn) return;
     const nowMs = this.clock.monotonicMs();

@@ -458,7 +458,7 @@ export class Proposer {
     this.held--;
     assert(this.held >= this.inFlight, "a batch was released twice, or while it was in flight");
     this.growing -= batch.growth.bytes;
-    this.deps.commitDelay?.answered(batch.clients.length, this.writes, batch.sentMs);
+    this.deps.commitDelay?.answered(batch.clients.length, batch.counted, this.writes, batch.sentMs);
     if (batch.control !== null) this.exclusive = false;
     if (this.toRetry.at(-1) !== batch) this.recycle(batch);
     this.failUnsealed();

@@ -51,17 +51,10 @@ const noKeys: KeyRange = { first: 0, last: 0, step: 0 };
 /** Marks shard channels, which have a hash slot like keys. */
 const notKey = "not_key";
 
-/** The flags are constants of the command table, so there are only a few different ones. */
-const needsByFlags = new Map<string, number>();
-
 /** Returns the permissions required by flags such as "RW access update". */
 export function needOf(flags: string): number {
-  const known = needsByFlags.get(flags);
-  if (known !== undefined) return known;
-  const read = /\baccess\b/.test(flags) ? reads : 0;
-  const need = /\b(insert|update|delete)\b/.test(flags) ? read | writes : read;
-  needsByFlags.set(flags, need);
-  return need;
+  const need = /\baccess\b/.test(flags) ? reads : 0;
+  return /\b(insert|update|delete)\b/.test(flags) ? need | writes : need;
 }
 
 export class CommandAccess {

@@ -18,7 +18,6 @@ const recentBytesMax = 64 << 10;
 class Kept<Code extends { readonly image: MemoryImage }> {
   private readonly entries = new Map<string, Code>();
   private bytes = 0;
-  private newest: Code | null = null;
 
   /** Size of the loaded code. */
   get size(): number {
@@ -31,9 +30,7 @@ class Kept<Code extends { readonly image: MemoryImage }> {
 
   get(name: string, load: () => Code): Code {
     const known = this.entries.get(name);
-    if (known === this.newest) return known;
     const code = known ?? load();
-    this.newest = code;
     if (known === undefined) this.makeRoom(imageBytes(code.image));
     // Move the code to the end of the LRU order.
     else this.entries.delete(name);
@@ -43,7 +40,6 @@ class Kept<Code extends { readonly image: MemoryImage }> {
 
   clear(): void {
     this.entries.clear();
-    this.newest = null;
     this.bytes = 0;
   }
 
