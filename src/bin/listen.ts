@@ -9,7 +9,6 @@ import { StrongroomError } from "../base/errors.ts";
 import type { Logger } from "../cli/serve/logger.ts";
 import { loggableFields } from "../cli/serve/logger.ts";
 import type { Listening } from "../cli/serve/serve.ts";
-import type { StopRequest } from "../cli/serve/stop.ts";
 import type { Settings } from "../cli/settings/resolve.ts";
 import { openConfigFile } from "../cli/settings/rewrite.ts";
 import { settingNames } from "../cli/settings/table.ts";
@@ -125,7 +124,7 @@ export async function listen(
   peers: PeerConnections | null,
   node: StrongroomNode,
   settings: Settings,
-  _stop: StopRequest,
+  onCertificate: (pem: string) => void,
   logger: Logger,
   audit: Audit,
 ): Promise<Listening> {
@@ -139,6 +138,7 @@ export async function listen(
   const common = commonOptions(settings, logger, audit);
   const listening = await serveRedis({
     ...common,
+    onCertificate,
     engine: node.engine,
     cluster,
     commands,

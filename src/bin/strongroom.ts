@@ -62,6 +62,7 @@ const context: CliContext = {
   out: (line) => void process.stdout.write(`${line}\n`),
   err: (line) => void process.stderr.write(`${line}\n`),
   ...(process.stderr.isTTY ? { redraw: (text: string) => void process.stderr.write(text) } : {}),
+  streams: () => ({ input: process.stdin, output: process.stdout, error: process.stderr }),
   environment: process.env,
   home: homeOrNone(),
 };
@@ -212,9 +213,9 @@ const parts: Parts<StrongroomNode & ServedNode> = {
     reload = request;
     if (hungUp) request();
   },
-  listen: async (node, settings, stop, logger, audit) => {
+  listen: async (node, settings, onCertificate, logger, audit) => {
     const { listen } = await import("./listen.ts");
-    const listening = await listen(peers, node, settings, stop, logger, audit);
+    const listening = await listen(peers, node, settings, onCertificate, logger, audit);
     if (isService(process.env))
       notifyReady().catch(() => logger.error("systemd-notify failed, so systemd keeps waiting"));
     // The log's writer threads exist by now.
@@ -266,8 +267,10 @@ process.on("SIGUSR1", () => {});
 const serves = startsNode(process.argv.slice(2));
 // A node can do without its banner, as its output may be a file on a full disk. Other commands fail
 // if they cannot print.
-process.stdout.on("error", (error) => {
-  if (!serves) crash(error);
+process.stdout.on("error", (error: NodeJS.ErrnoException) => {
+  if (serves) return;
+  if (error.code === "EPIPE") exitNow(128 + constants.signals.SIGPIPE);
+  crash(error);
 });
 process.stderr.on("error", () => {});
 process.on("uncaughtException", crash);

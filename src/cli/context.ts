@@ -3,7 +3,15 @@
  * process.
  * @module
  */
+import type { Readable, Writable } from "node:stream";
 import type { Clock, Disk, Random } from "../base/ports.ts";
+
+/** The standard streams, for a command that is interactive or prints bytes. */
+export interface Streams {
+  readonly input: Readable & { readonly isTTY?: boolean };
+  readonly output: Writable & { readonly isTTY?: boolean };
+  readonly error: Writable;
+}
 
 export interface CliContext {
   readonly disk: Disk;
@@ -15,6 +23,7 @@ export interface CliContext {
   err(line: string): void;
   /** Writes raw text to standard error. Only set if that is a terminal. */
   readonly redraw?: (text: string) => void;
+  readonly streams?: () => Streams;
   readonly environment: Record<string, string | undefined>;
   /** The user's home directory, which contains the default key file. Empty if there is none. */
   readonly home: string;

@@ -15,6 +15,7 @@ import { addAudit } from "./audit.ts";
 import { addOfflineCommands } from "./backup/offline.ts";
 import { addPastCommands } from "./backup/past.ts";
 import { addBackupPrune } from "./backup/prune.ts";
+import { addClient, separateRedisCommand } from "./client/command.ts";
 import { addCluster } from "./cluster/commands.ts";
 import { addRecover } from "./cluster/recover.ts";
 import { addRemoveGroup } from "./cluster/remove-group.ts";
@@ -85,14 +86,15 @@ type Run = (status: number) => void;
 /** The commands in the order of the help text, by their heading. */
 const commandSections: Readonly<Record<string, readonly string[]>> = {
   "Run a node:": ["serve", "keygen", "status", "health", "console", "version"],
-  "Data:": ["import", "backup", "erase", "verify", "queues", "access-keys"],
+  "Data:": ["cli", "import", "backup", "erase", "verify", "queues", "access-keys"],
   "Keys and audit:": ["keys", "rotate-dek", "encryption", "audit"],
   "Clusters and maintenance:": ["cluster", "upgrade", "forget"],
 };
 
 const programExamples = `
 Examples:
-  $ strongroom serve --default-key-file    start a node; connect with: redis-cli -p 6380
+  $ strongroom serve --default-key-file    start a node on port 6380
+  $ strongroom cli                         send it Redis commands
   $ strongroom console                     open its web console
   $ strongroom backup --help               list the subcommands of a command`;
 
@@ -210,6 +212,7 @@ export function build<Node extends ServedNode>(
   addKeygen(program, on.context);
   addStatus(program, on.context);
   addConsole(program, on.context);
+  addClient(program, on.context, () => end(exitStatus.refused));
   addRotate(program, on.context);
   addVerify(program, on, end);
   addUpgrade(program, on.context);
@@ -273,7 +276,7 @@ export async function run<Node extends ServedNode>(
       for (const line of unknown) on.context.err(line);
       return exitStatus.usage;
     }
-    await program.parseAsync(rest, { from: "user" });
+    await program.parseAsync(separateRedisCommand(program, rest), { from: "user" });
     return status;
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : exitStatus.usage;

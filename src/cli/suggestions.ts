@@ -11,6 +11,7 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
   serve: ["start", "run", "server", "up", "init", "redis-server", "valkey-server"],
   status: ["info", "ping", "stats"],
   console: ["ui", "web", "gui", "dashboard"],
+  cli: ["redis-cli", "valkey-cli", "client", "shell", "connect", "get", "set"],
   keygen: ["genkey", "generate-key"],
   import: ["migrate"],
   "backup export": ["dump"],
@@ -19,7 +20,6 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
 /** Advice for words that no command corresponds to. */
 const advice: readonly (readonly [words: RegExp, text: string])[] = [
   [/^(stop|shutdown|down|restart)$/, "To stop a node, press Ctrl-C or send it SIGTERM."],
-  [/^(cli|redis-cli|shell|connect|get|set)$/, "Use any Redis client, such as: redis-cli -p 6380"],
 ];
 
 /** The commands that the word may stand for, each as its words after "strongroom". */

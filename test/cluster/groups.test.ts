@@ -69,6 +69,14 @@ test("groups: cluster clients find the leader of each slot", async () => {
   expect(Math.min(...sizes)).toBeGreaterThan(0);
 });
 
+test("groups: `strongroom cli` follows redirections, also for a script", async () => {
+  for (const { port } of [cluster.nodes[0], cluster.nodes[3]])
+    for (const words of [["GET"], ["EVAL", "return redis.call('GET', KEYS[1])", "1"]]) {
+      const { output } = await runProgram(["cli", "-p", String(port), ...words, names[0]]);
+      expect(output).toBe(`${names[0]}\n`);
+    }
+});
+
 test("groups: redis-cli finds no problem in the cluster", { tags: "redis" }, () => {
   for (const { port } of cluster.nodes) {
     const check = ["--cluster", "check", `127.0.0.1:${port}`];

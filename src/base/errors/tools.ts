@@ -5,6 +5,26 @@
 import type { ErrorRow } from "./row.ts";
 
 export const toolErrors = {
+  CLIENT_CONNECT_FAILED: {
+    retryable: true,
+    what: "the client could not connect or log in",
+    kept: "the command was not run",
+    todo:
+      "check that the node is running, and check its address, the user and the password; a TLS " +
+      "port needs rediss://, and possibly --tls-ca, --tls-cert and --tls-key",
+  },
+  CLIENT_CONNECTION_LOST: {
+    retryable: false,
+    what: "the connection ended while the client was waiting for a reply",
+    kept: "the command was not sent again",
+    todo: "check whether a write has taken effect before you repeat it",
+  },
+  CLIENT_PASSWORD_MISSING: {
+    retryable: false,
+    what: "the server requires a password",
+    kept: "no command was run",
+    todo: "run the command in a terminal, or set STRONGROOM_USER_PASSWORD",
+  },
   CONFIG_INVALID: {
     retryable: false,
     what: "a setting is not valid",

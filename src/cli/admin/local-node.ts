@@ -1,6 +1,7 @@
 /**
  * Lets commands find the local node from any folder. Hazard: the node that is found may not be the
- * one that the user has in mind, so this applies only to commands that change nothing themselves.
+ * one that the user has in mind, so this applies only to commands that change nothing themselves,
+ * and to `cli`, which says which node it has chosen.
  * @module
  */
 import type { Command } from "commander";
@@ -11,15 +12,15 @@ import { settingsOf } from "../settings/read.ts";
 import { settingTable } from "../settings/table.ts";
 
 /** The last words of these commands, so `status` includes `keys status`. */
-const readOnlyCommands = ["status", "health", "console", "doctor"];
+const findingCommands = ["status", "health", "console", "doctor", "cli"];
 
 /**
  * Sets `--data-dir` to that of the only running node, if the user has not chosen a node and the
  * default directory does not exist.
  */
 export function preferLocalNode(context: CliContext, command: Command): void {
-  const { dataDir, stateDir, config, url } = command.opts();
-  if (!readOnlyCommands.includes(command.name()) || (dataDir ?? url) !== undefined) return;
+  const { dataDir, stateDir, config, url, port } = command.opts();
+  if (!findingCommands.includes(command.name()) || (dataDir ?? url ?? port) !== undefined) return;
   const settings = settingsOf(context, { stateDir, config });
   const fallback = settingTable["data-dir"].default;
   if (settings["data-dir"] !== fallback) return;

@@ -3,14 +3,15 @@
  * the other commands that read the backup, they need no KEK, and act as one of today's ACL users.
  * @module
  */
-import { isUtf8 } from "node:buffer";
 import { type Command, Option } from "commander";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { takeVariable } from "../../platform/process/variables.ts";
 import type * as proto from "../../proto/strongroom/admin/v1/past_pb.ts";
 import { indexOf } from "../admin/arguments.ts";
 import { print, renderTime } from "../admin/print.ts";
 import { stepsOf } from "../admin/progress.ts";
 import { addTarget, type Options, readText, targetOf } from "../admin/target.ts";
+import { quoted } from "../client/format.ts";
 import type { CliContext } from "../context.ts";
 import { collect } from "../flags.ts";
 import type { StopRequest } from "../serve/stop.ts";
@@ -48,7 +49,7 @@ function commonOf(context: CliContext, { time, before, db, user, passwordFile }:
   const password =
     typeof passwordFile === "string"
       ? readText(context, passwordFile, "--password-file").trimEnd()
-      : (context.environment[passwordVariable] ?? "");
+      : (takeVariable(context.environment, [passwordVariable]) ?? "");
   return { moment, database: Number(db), login: { user: String(user), password } };
 }
 
@@ -82,17 +83,6 @@ async function lastOf<Response extends { readonly progress?: proto.PastProgress 
     steps.settle();
   }
   throw new StrongroomError("ADMIN_STREAM_BROKEN");
-}
-
-const inHex = (text: string, encoding: BufferEncoding): string =>
-  Buffer.from(text, encoding).toString("hex").replace(/../g, "\\x$&");
-
-/** Quotes bytes as redis-cli reads them. Control characters must not reach the terminal. */
-function quoted(cell: Uint8Array): string {
-  const encoding = isUtf8(cell) ? "utf8" : "latin1";
-  const hidden = encoding === "utf8" ? /\p{C}/gu : /[^ -~]/g;
-  const text = Buffer.from(cell).toString(encoding).replace(/["\\]/g, "\\$&");
-  return `"${text.replace(hidden, (found) => inHex(found, encoding))}"`;
 }
 
 /** @returns true if the key existed. */

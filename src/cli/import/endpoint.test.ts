@@ -20,6 +20,7 @@ test.each([
   ["redis://[::1]:7", "::1", 7, []],
   ["redis://user:p%40ss@host", "host", 6379, ["user", "p@ss"]],
   ["redis://:pass@host", "host", 6379, ["pass"]],
+  ["redis://:100%@host", "host", 6379, ["100%"]],
   ["redis://pass@host", "host", 6379, ["pass"]],
 ])("endpoint: %s", (address, host, port, login) => {
   expect(endpoint(address)).toEqual({ host, port, tls: null, login });

@@ -1,9 +1,10 @@
 /**
- * Parses the `redis://` and `rediss://` URLs of `strongroom import`. Hazard: other users can see
+ * Parses the `redis://` and `rediss://` URLs of `import` and `cli`. Hazard: other users can see
  * the arguments of a process, so a password can also come from a file or from the environment.
  * @module
  */
 
+import { unescape as percentDecode } from "node:querystring";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Endpoint } from "../../import/client.ts";
 import { readVariableFile } from "../../platform/process/variables.ts";
@@ -17,9 +18,9 @@ interface Secrets {
 
 type Options = Readonly<Record<string, unknown>>;
 
-/** The camel-case option prefix for one side of the import, and its environment variable. */
+/** The camel-case option prefix for one server, and the variable with its password. */
 interface SideOptions {
-  readonly prefix: "source" | "to";
+  readonly prefix: "source" | "to" | "tls";
   readonly variable: string;
 }
 
@@ -28,6 +29,7 @@ export const sourceOptions: SideOptions = {
   variable: "STRONGROOM_SOURCE_PASSWORD",
 };
 export const targetOptions: SideOptions = { prefix: "to", variable: "STRONGROOM_TO_PASSWORD" };
+export const clientOptions: SideOptions = { prefix: "tls", variable: "STRONGROOM_USER_PASSWORD" };
 
 const defaultPort = 6379;
 
@@ -51,7 +53,7 @@ function fileOf(context: Secrets, options: Options, name: string): Buffer | unde
  * separately.
  */
 function loginOf(url: URL, given: string | undefined): string[] {
-  const [user, password] = [url.username, url.password].map(decodeURIComponent) as [string, string];
+  const [user, password] = [url.username, url.password].map((part) => percentDecode(part));
   const secret = given ?? (password === "" ? user : password);
   const name = given === undefined && password === "" ? "" : user;
   return [name, secret].filter((word) => word !== "");
@@ -72,6 +74,7 @@ export function endpointOf(
   }
   if (!/^rediss?:$/.test(url.protocol) || url.hostname === "")
     throw invalid("an address must begin with redis:// or rediss:// and a host");
+  if (prefix === "tls" && url.pathname.length > 1) throw invalid("the database must be a number");
   if (!["", "/"].includes(url.pathname))
     throw invalid("an address must not name a database: all databases are imported");
   const secret = fileOf(context, options, `${prefix}PasswordFile`)?.toString().trimEnd();

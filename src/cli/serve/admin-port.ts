@@ -25,7 +25,6 @@ import {
   readTokenFile,
   removeRunFile,
   tokenFile,
-  writeRunFile,
 } from "../../servers/admin/run-file.ts";
 import {
   type AdminOptions,
@@ -40,6 +39,7 @@ import { bucketOptionsOf } from "../settings/bucket.ts";
 import type { Settings } from "../settings/resolve.ts";
 import type { Logger } from "./logger.ts";
 import type { StartProgress } from "./progress.ts";
+import { RunFileWriter } from "./run-file-writer.ts";
 
 const adminPortDefault = 6381;
 /** A new connection evicts the oldest one, so idle connections cannot block a probe. */
@@ -103,6 +103,10 @@ export interface AdminPort {
   readonly url: string;
   /** Marks startup as complete. The port answers calls from now on. */
   attach(node: AttachedNode): void;
+  /** Tells `strongroom cli` that the client ports are open. */
+  noteListening(): void;
+  /** Tells it the certificate that the TLS port uses from now on. */
+  noteCertificate(pem: string): void;
   /**
    * Reads the certificates again. The returned function applies them to new connections.
    * @throws ADMIN_TLS_INVALID.
@@ -204,10 +208,9 @@ export async function openAdminPort(
     ...(auditLog === null ? {} : { audit: auditLog }),
   };
   const server = await openPort(options, settings["admin-port"], logger);
+  const runFile = new RunFileWriter(disk, settings, logger, server.url);
   const announce = (used: HttpTls | undefined): void => {
-    const certificate = used === undefined ? {} : { certificate: used.cert.toString("latin1") };
-    const run = { pid: process.pid, url: server.url, ...certificate };
-    whereStateUsable(stateDir, () => writeRunFile(disk, folder, dataDir, run));
+    runFile.noteAdminPort(used && parseCertificates(used.cert)[0].toString());
     if (used !== undefined) usedCertificates.noteListener("admin port", used);
   };
   let health: HttpServer | null = null;
@@ -222,6 +225,8 @@ export async function openAdminPort(
   return {
     url: server.url,
     attach: (node) => server.attach(servicesOf(context, settings, auditLog, node)),
+    noteListening: () => runFile.noteListening(),
+    noteCertificate: (pem) => runFile.noteCertificate(pem),
     prepareTls: (next) => {
       const read = tlsOf(context, next);
       if (tls === undefined || read === undefined) return () => {};

@@ -59,11 +59,11 @@ function connectLine({ settings, port }: BannerFacts): string {
   return `redis-cli${host} -p ${settings["tls-port"]} --tls${password}`;
 }
 
-function consoleLine({ context, dataDir, settings }: BannerFacts): string {
+function commandLine(name: string, { context, dataDir, settings }: BannerFacts): string {
   const isClone = context.environment.npm_package_name === "strongroom";
   const stateDir = settings["state-dir"];
   const own = stateDir === `${context.home}/.strongroom` ? "" : ` --state-dir ${stateDir}`;
-  return `${isClone ? "npm run strongroom --" : "strongroom"} console --data-dir ${dataDir}${own}`;
+  return `${isClone ? "npm run strongroom --" : "strongroom"} ${name} --data-dir ${dataDir}${own}`;
 }
 
 /** Printed for a cluster member that cannot join at startup. */
@@ -109,9 +109,10 @@ export function banner(facts: BannerFacts): string[] {
   return [
     ...stateLines(facts),
     `  connect   ${connectLine(facts)}`,
+    `       or   ${commandLine("cli", facts)}`,
     ...sqsLines(settings),
     ...sentinelLines(settings),
-    `  console   ${consoleLine(facts)}`,
+    `  console   ${commandLine("console", facts)}`,
     `  data      ${facts.dataDir} (${sealed}${facts.created ? ", new and empty" : ""})`,
     ...(settings.appendfsync === "always" ? [] : [`  writes    ${everysecText}`]),
     `  state     ${settings["state-dir"]}`,

@@ -83,7 +83,7 @@ export interface ServeParts<Node extends ServedNode> {
   listen(
     node: Node,
     settings: Settings,
-    stop: StopRequest,
+    onCertificate: (pem: string) => void,
     logger: Logger,
     audit: Audit,
   ): Promise<Listening>;
@@ -192,7 +192,7 @@ async function start<Node extends ServedNode>(
   request: Starting,
   closers: Close[],
 ): Promise<string[]> {
-  const { settings, stop, logger, auditLog } = request;
+  const { settings, logger, auditLog } = request;
   const audit = auditLog ?? noAudit;
   const dataDir = resolve(settings["data-dir"]);
   // A new cluster node receives its data from the others.
@@ -224,9 +224,10 @@ async function start<Node extends ServedNode>(
     for (const line of waitingLines(request.version, status)) context.out(line);
   }
   await node.joined;
-  const opened = await parts.listen(node, settings, stop, logger, audit);
+  const opened = await parts.listen(node, settings, admin.noteCertificate, logger, audit);
   listening = opened;
   closers.push(() => opened.close());
+  admin.noteListening();
   reload.begin([
     ...certificates,
     async (next) => opened.prepareTls?.(next) ?? unchanged,

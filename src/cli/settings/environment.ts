@@ -17,10 +17,10 @@ const prefix = "STRONGROOM_";
 /**
  * Variables that are not settings, including those used by this repository's tests and benchmarks.
  */
-const otherSecrets = ["PKCS11_PIN", "SOURCE_PASSWORD", "TO_PASSWORD"].map((name) => prefix + name);
-const plain = ["CONFIG", "NATIVE", "PROGRAM_DIR", "HOME_PASSWORD", "USER_PASSWORD"].map(
+const otherSecrets = ["PKCS11_PIN", "SOURCE_PASSWORD", "TO_PASSWORD", "USER_PASSWORD"].map(
   (name) => prefix + name,
 );
+const plain = ["CONFIG", "NATIVE", "PROGRAM_DIR", "HOME_PASSWORD"].map((name) => prefix + name);
 const others = [...plain, ...otherSecrets];
 const ofTests = [
   ...["BENCH_DIR", "FAULT_SECONDS", "MUTATOR", "OTHER_KEK", "SEED", "SEEDS"],

@@ -5,7 +5,7 @@
  */
 import { connect as connectTcp, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
-import { clientContext } from "./trust.ts";
+import { clientContext, pinnedTo } from "./trust.ts";
 
 /** PEM files. By default, the system's authorities are trusted, with no client certificate. */
 export interface OutgoingTls {
@@ -14,11 +14,18 @@ export interface OutgoingTls {
   readonly key?: Buffer;
 }
 
-interface OutgoingPlace {
+export interface ServerAddress {
   readonly host: string;
   readonly port: number;
   /** Null disables TLS. */
   readonly tls: OutgoingTls | null;
+  /** With TLS: the only PEM certificate that the server may present. */
+  readonly pinned?: string | undefined;
+  /** Without TLS: a Unix socket, which replaces the host and the port. */
+  readonly path?: string | undefined;
+}
+
+interface OutgoingPlace extends ServerAddress {
   /** Milliseconds without traffic after which the connection fails, or 0 for no limit. */
   readonly idleMsMax: number;
 }
@@ -67,8 +74,9 @@ class OutgoingSocket implements Outgoing {
   }
 }
 
-function socketTo({ host, port, tls }: OutgoingPlace): Socket {
-  if (tls === null) return connectTcp({ host, port });
+function socketTo({ host, port, tls, pinned, path }: ServerAddress): Socket {
+  if (tls === null) return connectTcp(path === undefined ? { host, port } : { path });
+  if (pinned !== undefined) return connectTls({ host, port, ...tls, ...pinnedTo(pinned) });
   const name = isIP(host) === 0 ? { servername: host } : {};
   return connectTls({ host, port, secureContext: clientContext(tls), ...name });
 }

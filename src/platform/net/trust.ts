@@ -6,7 +6,8 @@
  * @module
  */
 
-import { createSecureContext, type SecureContext } from "node:tls";
+import { X509Certificate } from "node:crypto";
+import { createSecureContext, type PeerCertificate, type SecureContext } from "node:tls";
 import { defaultAuthorities } from "./authorities.ts";
 
 /** The contents of PEM files. */
@@ -36,6 +37,17 @@ export function clientContext(tls: ClientTls, ca = tls.ca): SecureContext {
   const context = createSecureContext({ ca: trusted, cert, key });
   contexts.set(owner, { trusted, context });
   return context;
+}
+
+/** Options for `tls.connect` that accept exactly this PEM certificate, regardless of its name. */
+export function pinnedTo(certificate: string) {
+  const { fingerprint256 } = new X509Certificate(certificate);
+  return {
+    ca: certificate,
+    allowPartialTrustChain: true,
+    checkServerIdentity: (_host: string, shown: PeerCertificate) =>
+      shown.fingerprint256 === fingerprint256 ? undefined : new Error("another certificate"),
+  };
 }
 
 const untrusted = new RegExp(

@@ -10,7 +10,13 @@ import { StrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
 import { stateFolderOf, stateFolders, whereStateUsable } from "../../node/state-directory.ts";
 import { whereUsable } from "../../platform/disk/path-errors.ts";
-import { type FoundRunFile, identityOf, readRunFile, tokenFile } from "./run-file.ts";
+import {
+  type ClientPort,
+  type FoundRunFile,
+  identityOf,
+  readRunFile,
+  tokenFile,
+} from "./run-file.ts";
 
 /** Certificates and keys are PEM text. */
 export interface AdminTarget {
@@ -72,11 +78,7 @@ export function runningDataDirs(disk: Disk, stateDir: string): string[] {
   });
 }
 
-/**
- * @throws ADMIN_NOT_RUNNING, STATE_DIR_UNUSABLE, DATA_DIR_UNUSABLE; ADMIN_UNAUTHENTICATED if the
- *   token cannot be read.
- */
-export function findNode(disk: Disk, stateDir: string, dataDir: string): AdminTarget {
+function requireRunning(disk: Disk, stateDir: string, dataDir: string) {
   const running = whereUsable(dataDir, () => runningIn(disk, stateDir, dataDir));
   if (running === null) {
     const others = runningDataDirs(disk, stateDir).join(", ");
@@ -84,6 +86,25 @@ export function findNode(disk: Disk, stateDir: string, dataDir: string): AdminTa
     const detail = `${dataDir}, state directory ${stateDir}${hint}`;
     throw new StrongroomError("ADMIN_NOT_RUNNING", detail);
   }
+  return running;
+}
+
+/** @throws ADMIN_NOT_RUNNING, CLIENT_CONNECT_FAILED, STATE_DIR_UNUSABLE, DATA_DIR_UNUSABLE. */
+export function findClientPort(disk: Disk, stateDir: string, dataDir: string): ClientPort {
+  const { pid, clients } = requireRunning(disk, stateDir, dataDir).run;
+  // Another program may have taken the port of a killed node, and would receive the password.
+  if (!isAlive(pid)) throw new StrongroomError("ADMIN_NOT_RUNNING", dataDir);
+  if (typeof clients?.host === "string") return clients;
+  const detail = "the node accepts no clients yet, or runs an older version and needs a URL";
+  throw new StrongroomError("CLIENT_CONNECT_FAILED", detail);
+}
+
+/**
+ * @throws ADMIN_NOT_RUNNING, STATE_DIR_UNUSABLE, DATA_DIR_UNUSABLE; ADMIN_UNAUTHENTICATED if the
+ *   token cannot be read.
+ */
+export function findNode(disk: Disk, stateDir: string, dataDir: string): AdminTarget {
+  const running = requireRunning(disk, stateDir, dataDir);
   const { url, certificate: pinned } = running.run;
   const host = /^(https?):\/\/(\[[0-9a-f:.]+\]|[\w.-]+):\d{1,5}$/.exec(url);
   const clear = host?.[1] === "http";

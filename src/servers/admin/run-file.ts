@@ -10,11 +10,23 @@ import { statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type { Disk } from "../../base/ports.ts";
 
+/** Where a Redis client on this machine reaches the node. */
+export interface ClientPort {
+  readonly host: string;
+  readonly port: number;
+  /** A Unix socket, which replaces the host and the port. */
+  readonly path?: string;
+  /** The port's PEM certificate, if it uses TLS. */
+  readonly certificate?: string | undefined;
+}
+
 interface RunFile {
   readonly pid: number;
   readonly url: string;
   /** The admin port's PEM certificate, if it uses TLS. Commands accept no other certificate. */
-  readonly certificate?: string;
+  readonly certificate?: string | undefined;
+  /** Set once the node accepts clients. */
+  readonly clients?: ClientPort | undefined;
 }
 
 const runFileVersion = 1;

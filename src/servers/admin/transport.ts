@@ -4,13 +4,13 @@
  * for a node found by its data directory, be exactly the one that the node saved.
  * @module
  */
-import { X509Certificate } from "node:crypto";
 import type { RequestOptions } from "node:https";
 import type { Interceptor, Transport } from "@connectrpc/connect";
 import { createConnectTransport } from "@connectrpc/connect-node";
 import { isLoopback } from "../../base/address.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { defaultAuthorities } from "../../platform/net/authorities.ts";
+import { pinnedTo } from "../../platform/net/trust.ts";
 import { type AdminTarget, groupHeader } from "./find.ts";
 
 const answerMsMax = 120_000;
@@ -19,14 +19,7 @@ const answerBytesMax = 64 * 2 ** 20;
 function tlsOptions({ ca, cert, key, pinned }: AdminTarget): RequestOptions {
   const own = cert === undefined || key === undefined ? {} : { cert, key };
   if (pinned === undefined) return { ...own, ca: ca ?? defaultAuthorities() };
-  const { fingerprint256 } = new X509Certificate(pinned);
-  return {
-    ...own,
-    ca: pinned,
-    allowPartialTrustChain: true,
-    checkServerIdentity: (_host, shown) =>
-      shown.fingerprint256 === fingerprint256 ? undefined : new Error("another certificate"),
-  };
+  return { ...own, ...pinnedTo(pinned) };
 }
 
 /**

@@ -15,7 +15,7 @@ import {
 import type { Audit } from "../../audit/event.ts";
 import { type BindAddress, parseBind } from "../../base/address.ts";
 import { StrongroomError } from "../../base/errors.ts";
-import { usedCertificates } from "../../platform/net/expiry.ts";
+import { parseCertificates, usedCertificates } from "../../platform/net/expiry.ts";
 import { type NativeSocket, nativeSockets } from "../../platform/net/sockets.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
 import type { ClusterAccess } from "../redis/cluster-api.ts";
@@ -35,6 +35,8 @@ import { UnixPath } from "./unix-path.ts";
 
 /** With port 0, the system chooses a port. Without a port, the server does not listen. */
 export interface Sockets extends TlsFiles {
+  /** Called whenever the TLS port starts to use a certificate. */
+  readonly onCertificate?: (pem: string) => void;
   readonly port?: number;
   /** Addresses to listen on, as in redis.conf. */
   readonly bind?: readonly string[];
@@ -245,7 +247,9 @@ class Listeners {
   }
 }
 
-function noteCertificates({ dataServer }: ListenOptions, tls: TlsSettings): void {
+function noteCertificates({ dataServer, onCertificate }: ListenOptions, tls: TlsSettings): void {
+  // The file may also contain the private key.
+  onCertificate?.(parseCertificates(tls.cert)[0].toString());
   usedCertificates.noteListener(dataServer === undefined ? "client port" : "sentinel port", tls);
 }
 
