@@ -42,6 +42,14 @@ test("verification: an intact node is clean, and serves meanwhile", async () => 
   await node.node.close();
 });
 
+test("verification: the records include a key that has only just been written", async () => {
+  const node = await openTestNode(new MemoryDisk());
+  const { records } = await verified(node);
+  await node.run("set", "k", "v");
+  expect((await verified(node)).records).toBeGreaterThan(records);
+  await node.node.close();
+});
+
 test("verification: a changed byte in the store is found, and its segment named", async () => {
   const disk = new MemoryDisk();
   const node = await openTestNode(disk);

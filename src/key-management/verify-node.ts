@@ -4,8 +4,8 @@
  * a limited rate, so that clients do not have to wait. It does not cover data written after it
  * started.
  *
- * Its only side effect is to close the current segment first, so that the segment can be read
- * completely.
+ * Its only side effect is to flush and close the current segment first, so that the latest
+ * records can be read.
  * @module
  */
 import { equalBytes } from "../base/bytes.ts";
@@ -53,7 +53,7 @@ const sliceBytes = 256 * 1024;
 
 type VerifiedReplica = Pick<
   Replica,
-  "node" | "store" | "log" | "control" | "session" | "place" | "machine"
+  "node" | "store" | "log" | "control" | "session" | "place" | "machine" | "flusher"
 >;
 
 type Steps = Generator<number> | AsyncGenerator<number>;
@@ -83,7 +83,8 @@ class Verification {
   }
 
   async *run(): AsyncGenerator<VerifyProgress> {
-    const { store, log } = this.replica;
+    const { store, log, flusher } = this.replica;
+    await flusher.flushIfPossible();
     await store.rotate();
     this.bytesTotal = store.stats().bytes + log.bytes;
     yield this.progress();

@@ -244,6 +244,11 @@ export class Flusher implements FrozenEntryObserver {
     await (this.under ?? this.start());
   }
 
+  /** Like `flush`, for a caller that can do without it. A failure raises the usual alarm. */
+  async flushIfPossible(): Promise<void> {
+    if (this.deps.mayFlush() && !this.failing) await this.flush().catch(() => {});
+  }
+
   /** True after a flush failed, until one succeeds. */
   get failing(): boolean {
     return this.retryAtMs !== 0;
