@@ -8,6 +8,13 @@ import { freePort, Process, root } from "../support/server.ts";
 
 const docs = (...args: string[]) => new Process(["sh", join(root, "scripts/docs.sh"), ...args]);
 
+const firstResults = {
+  production: "operations/production",
+  "replace a machine": "operations/machines",
+  "rotate keys": "operations/rotate",
+  KEK_REPLACED: "errors",
+};
+
 test("site: it builds, and has no dead links", async () => {
   const { status, output } = await docs("build").ended;
   expect(status, output).toBe(0);
@@ -24,11 +31,17 @@ test("site: the search finds a page, whose diagram is drawn", async () => {
   page.on("request", (request) => hosts.add(new URL(request.url()).hostname));
   await visitor.sees("How it compares");
   await page.getByRole("button", { name: "Search" }).click();
+  for (const [words, guide] of Object.entries(firstResults)) {
+    await page.getByRole("searchbox").fill(words);
+    const first = () => page.locator("a.result").first().getAttribute("href");
+    await expect.poll(first, { message: words }).toContain(`/docs/${guide}`);
+  }
   await page.getByRole("searchbox").fill("key hierarchy");
   await page.getByRole("link", { name: /The key hierarchy/ }).click();
   await visitor.sees("One subkey per segment", page.locator(".diagram svg"));
   expect([...hosts].filter(Boolean)).toEqual(["localhost"]);
   expect(visitor.faults).toEqual([]);
+  expect(server.output).not.toMatch(/warning|error|failed/i);
   await visitor.close();
 });
 

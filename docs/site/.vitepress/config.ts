@@ -27,6 +27,30 @@ const serveOnlyPages: Plugin = {
   },
 };
 
+/** VitePress asks Vite to prebundle packages that cannot be found from `srcDir`. None needs it. */
+const withoutPrebundling: Plugin = {
+  name: "without-prebundling",
+  configResolved({ optimizeDeps }) {
+    optimizeDeps.include = optimizeDeps.include?.filter((name) => !name.startsWith("vitepress >"));
+  },
+};
+
+/**
+ * Ranks guides above internals, and a page above a section of another. The browser receives this
+ * function's source text, so it cannot use anything outside itself.
+ */
+function boostDocument(id: string, _term: string, fields?: Record<string, unknown>): number {
+  const isInternal = /\/(decisions|development|formats)\/|CHANGELOG|architecture/.test(id);
+  const isPageTitle = (fields?.titles as string[] | undefined)?.length === 0;
+  return (isInternal ? 0.3 : id.includes("/operations/") ? 1.3 : 1) * (isPageTitle ? 2 : 1);
+}
+
+/** Keeps an error code in one piece, and lets "key rotation" match "rotate keys". */
+const terms = {
+  tokenize: (text: string) => text.split(/[^\p{L}\p{N}_]+/u),
+  processTerm: (term: string) => term.toLowerCase().replace(/(?<=\w{3})(ions?|es?|s)$/, ""),
+};
+
 export default defineConfig({
   title: "Strongroom",
   description: "A Redis-compatible database that encrypts everything it stores",
@@ -43,10 +67,13 @@ export default defineConfig({
     nav,
     sidebar,
     outline: [2, 3],
-    search: { provider: "local" },
+    search: {
+      provider: "local",
+      options: { miniSearch: { options: terms, searchOptions: { boostDocument } } },
+    },
   },
   vite: {
-    plugins: [serveOnlyPages],
+    plugins: [serveOnlyPages, withoutPrebundling],
     // The pages lie outside this folder, so they would not find its packages.
     resolve: {
       alias: [
