@@ -172,10 +172,12 @@ function printMeans(deployments: readonly Deployment[], rows: readonly Result[][
   }
 }
 
+/** @returns Strongroom's rate divided by Valkey's, by the name of the load. */
 export async function compareApplications(nodes: number, options: ApplicationOptions) {
   const { names, rounds, rate } = options;
   const loads = applicationLoads.filter(({ name }) => names.length === 0 || names.includes(name));
-  if (loads.length === 0) return;
+  const ratios = new Map<string, number>();
+  if (loads.length === 0) return ratios;
   const size = nodes === 1 ? "one node" : `${nodes} nodes`;
   const latency = rate > 0 ? `, latency at ${rate}/s` : "";
   console.log(`\nApplications, ${size}, TLS, ${clients} clients, ${rounds} rounds${latency}`);
@@ -188,9 +190,11 @@ export async function compareApplications(nodes: number, options: ApplicationOpt
     const rows: Result[][] = [];
     for (const load of loads) {
       const row = await compareLoad(deployments.all, load, options);
+      ratios.set(load.name, row[0].rate / row[1].rate);
       if (mainLoads.includes(load)) rows.push(row);
     }
     printMeans(deployments.all, rows);
+    return ratios;
   } finally {
     for (const { admin } of deployments.all) admin.disconnect();
     await closeAll(deployments.processes, folder);

@@ -4,8 +4,7 @@
  * machines.
  * @module
  */
-import { writeFileSync } from "node:fs";
-import { chart, type Panel } from "./chart.ts";
+import type { Panel } from "./chart.ts";
 import { commonKeys, commonLoads } from "./common-loads.ts";
 import { benchmark, benchmarkFor, fill, type Load, loads, type Measured, prepare } from "./load.ts";
 import { enterProduction, productionClient } from "./production.ts";
@@ -29,8 +28,6 @@ export interface CompareOptions extends Rivals {
   readonly seconds: number;
   /** Names of the loads to run; empty: all. */
   readonly names: readonly string[];
-  /** Path of an SVG file for the ratios of the common loads. */
-  readonly chart: string | undefined;
 }
 
 interface Result extends Measured {
@@ -148,8 +145,6 @@ export async function compareCommon(options: CompareOptions): Promise<void> {
   for (const profile of options.profiles) panels.push(...(await compareProfile(profile, options)));
   console.log();
   for (const panel of panels) printMean(panel);
-  const besideValkey = panels.filter(({ title }) => title.startsWith("Valkey"));
-  if (options.chart !== undefined) writeFileSync(options.chart, chart(besideValkey));
 }
 
 function printMean({ title, ratios }: Panel): void {

@@ -3,8 +3,10 @@
  * folder lists the parts and the options.
  * @module
  */
+import { writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { compareApplications } from "./applications.ts";
+import { chart, type Panel } from "./chart.ts";
 import { commonKeys, commonLoads } from "./common-loads.ts";
 import { type CompareOptions, compareCommon, compareLarge, profiles } from "./compare.ts";
 import { fill, type Load, loads, prepare } from "./load.ts";
@@ -94,7 +96,6 @@ const options: CompareOptions = {
   names: values.load,
   profiles: profiles.filter((name) => name === (values.profile ?? name)),
   beside: values.beside,
-  chart: values.chart,
   fsync: values.appendfsync,
   cacheBytes: values["cache-bytes"],
 };
@@ -102,8 +103,12 @@ if (options.profiles.length === 0) throw new Error(`--profile must be ${profiles
 const parts: Record<string, () => Promise<unknown> | unknown> = {
   applications: async () => {
     const own = { seconds: Number(values.seconds ?? 1), rate: Number(values.rate) };
-    for (const nodes of values.nodes)
-      await compareApplications(Number(nodes), { ...options, ...own });
+    const panels: Panel[] = [];
+    for (const nodes of values.nodes) {
+      const ratios = await compareApplications(Number(nodes), { ...options, ...own });
+      panels.push({ title: nodes === "1" ? "One node" : `${nodes} nodes`, ratios });
+    }
+    if (values.chart !== undefined) writeFileSync(values.chart, chart(panels));
   },
   primitives: async () => import("./primitives.ts"),
   log: async () => (await import("./log.ts")).run(),
