@@ -79,6 +79,7 @@ async function follow(markdown: string): Promise<void> {
   const port = await freePort();
   const page = markdown
     .replace(/\b(?:6380|700(\d))\b/g, (_, node = "0") => String(port + Number(node)))
+    .replaceAll("strongroom -- cli ", "$&--no-raw ")
     .replace("$ npm run cluster", `$& -- --port ${port}`);
   const isCluster = markdown.includes("7000");
   const env = {
