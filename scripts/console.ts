@@ -1,6 +1,6 @@
 /**
- * Builds the web console: one script, one style sheet, a page and an icon. `console.ts FOLDER`
- * writes them. A node serves those in the folder `web` of its bundle.
+ * Builds the web console: one script, one style sheet, a page, an icon and the guides.
+ * `console.ts FOLDER` writes them. A node serves those in the folder `web` of its bundle.
  * @module
  */
 import { copyFileSync, globSync, readFileSync, writeFileSync } from "node:fs";
@@ -30,6 +30,8 @@ export async function buildConsole(folder: string): Promise<void> {
   writeFileSync(join(folder, "console.css"), texts.join("\n"));
   for (const name of ["index.html", "icon.svg"])
     copyFileSync(join(sources, name), join(folder, name));
+  const { renderGuides } = await import("./guides.ts");
+  writeFileSync(join(folder, "guides.json"), JSON.stringify(renderGuides()));
 }
 
 if (import.meta.main) await buildConsole(process.argv[2]);

@@ -4,6 +4,7 @@
  */
 import type { ComponentChildren } from "preact";
 import { useId } from "preact/hooks";
+import { rootPath } from "../api/root.ts";
 import { Icon } from "./icon.tsx";
 
 export type Tone = "good" | "warn" | "bad" | "info" | "neutral";
@@ -70,11 +71,21 @@ export function Badge({
   return <span class={`badge ${tone}`}>{children}</span>;
 }
 
-/** Text in which `backticks` mark code. */
+const markup = /(`[^`]*`|\b[Dd]ocs\/[\w/-]+\.md(?:#[\w-]+)?)/;
+
+/** Text in which `backticks` mark code, and the path of a guide is a link to it. */
 export function Prose({ text }: { text: string }) {
-  return (
-    <>{text.split("`").map((part, n) => (n % 2 === 0 ? part : <code key={n}>{part}</code>))}</>
-  );
+  const parts = text.split(markup).map((part, n) => {
+    if (n % 2 === 0) return part;
+    if (part.startsWith("`")) return <code key={n}>{part.slice(1, -1)}</code>;
+    const path = part.replace(/^D/, "d");
+    return (
+      <a key={n} href={rootPath + path} target="_blank" rel="noopener">
+        {path}
+      </a>
+    );
+  });
+  return <>{parts}</>;
 }
 
 export function Banner({ tone, title, actions, children }: Omit<Titled, "note"> & { tone: Tone }) {

@@ -4,7 +4,7 @@
  */
 import { useState } from "preact/hooks";
 import { Icon } from "./icon.tsx";
-import type { Tone } from "./layout.tsx";
+import { Prose, type Tone } from "./layout.tsx";
 
 const shownMs = 6000;
 const shownMax = 3;
@@ -31,7 +31,9 @@ export function Toasts() {
       {all.map(({ text, tone }) => (
         <div key={text} class={`toast ${tone}`}>
           <Icon name={tone} />
-          {text}
+          <span>
+            <Prose text={text} />
+          </span>
         </div>
       ))}
     </div>

@@ -7,7 +7,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { type Problem, problemOf } from "../api/problem.ts";
 import { Button } from "./controls.tsx";
 import { percent, plural } from "./format.ts";
-import { Banner, Card, Progress } from "./layout.tsx";
+import { Banner, Card, Progress, Prose } from "./layout.tsx";
 import { ProblemBanner } from "./states.tsx";
 
 export interface Step {
@@ -30,7 +30,7 @@ function Outcome({ step: { checked, failures, findings } }: { step: Step }) {
     );
   return (
     <Banner tone="bad" title={`The check found ${plural(failures, "fault")}.`}>
-      Do not delete anything. docs/errors.md explains what to do for each code.
+      <Prose text="Do not delete anything. docs/errors.md explains what to do for each code." />
       {findings.slice(0, 10).map(({ code, place }) => (
         <p key={place}>
           <code>

@@ -124,7 +124,7 @@ await Promise.all(etcds.map((etcd) => etcd.ready()));
 const etcdUrls = etcds.map(({ urls }) => urls);
 const services = nodeServices(options, ports, layout, etcdUrls);
 const isNew = services.every((service) => !existsSync(service.dataDir));
-for (const service of services) void supervisor.run(service);
+for (const service of services) void supervisor.run(service, options.restartAfterMs);
 await untilServing(services);
 await Promise.all(services.filter(({ leadsFirst }) => isNew && leadsFirst).map(promote));
 await untilServing(services);

@@ -17,6 +17,8 @@ export interface ClusterOptions {
   readonly nodes: number;
   /** Number of etcds that hold logs. If there are several, the directory has another one. */
   readonly etcds: number;
+  /** Time for which a node stays down. */
+  readonly restartAfterMs: number;
   /** The backup flags, which are passed to every node. */
   readonly backup: readonly string[];
 }
@@ -34,6 +36,7 @@ Options:
   --etcds <n>          number of etcds among which the groups are spread (default 1)
   --sqs-port <n>       SQS port of the first node
   --sentinel-port <n>  Sentinel port of the first node
+  --restart-after <s>  seconds until a node that has exited starts again (default 0)
   --backup <place>     passed to every node, like the other --backup-* flags of \`serve\`
   -h, --help           show this text`;
 
@@ -57,6 +60,7 @@ export function clusterOptions(argv: readonly string[]): ClusterOptions {
       nodes: { ...text, default: "3" },
       groups: { ...text, default: "1" },
       etcds: { ...text, default: "1" },
+      "restart-after": { ...text, default: "0" },
       backup: text,
       "backup-endpoint": text,
       "backup-addressing": text,
@@ -78,6 +82,7 @@ export function clusterOptions(argv: readonly string[]): ClusterOptions {
     port: integer("port", values.port, 1, 65_000),
     sqsPort: integer("sqs-port", values["sqs-port"], 0, 65_000),
     sentinelPort: integer("sentinel-port", values["sentinel-port"], 0, 65_000),
+    restartAfterMs: 1000 * integer("restart-after", values["restart-after"], 0, 3600),
     groups,
     etcds: integer("etcds", values.etcds, 1, groups),
     nodes: integer("nodes", values.nodes, 1, 16),

@@ -82,9 +82,9 @@ export class Services {
   }
 
   /** Runs a service until `stop`. */
-  run(service: Service): Promise<void> {
+  run(service: Service, restartAfterMs = 0): Promise<void> {
     return this.supervisor.keep(
-      () => restartMs,
+      () => Math.max(restartMs, restartAfterMs),
       async () => {
         const argv = await service.command();
         if (!this.supervisor.stopping) await this.once(service, argv).ended;

@@ -77,6 +77,8 @@ function clusterMetrics({ cluster, machine, clusterRole }: Replica): ClusterMetr
 /** Counters that the servers keep outside the engine. */
 export interface CommandMetrics {
   readonly connections: number;
+  /** How often CONFIG RESETSTAT has run. */
+  readonly resets: number;
   readonly connectionsTotal: number;
   readonly rejectedTotal: number;
   readonly inputBytes: number;

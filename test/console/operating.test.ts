@@ -47,10 +47,11 @@ test("overview: an accepted risk is neither a passed check nor a backup", async 
   await visitor.sees("The database is healthy and encrypted, but it has no backup.");
   expect(await page.locator(".answer").last().getAttribute("class")).toBe("answer neutral");
   const check = (text: string) => page.locator(".checklist li").filter({ hasText: text });
-  expect(await check("There is a backup").innerText()).toContain("Accepted, not checked");
+  expect(await check("Accepted risk: no backup").getAttribute("class")).toBe("neutral");
+  expect(await check("There is a backup").count()).toBe(0);
   expect(await check("The audit log is on").getAttribute("class")).toBe("good");
   await call("ACL SETUSER open on nopass");
-  await visitor.sees(/Fails\. Find nopass/);
+  await visitor.sees(/Risk: another user without a password Find nopass/);
   await visitor.inspect("checklist");
   await call("ACL DELUSER open");
 });

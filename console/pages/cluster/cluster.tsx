@@ -6,7 +6,7 @@ import { admin } from "../../api/client.ts";
 import { alarmsIn, isCluster, useHealth } from "../../api/health.ts";
 import { usePoll } from "../../api/poll.ts";
 import { Alarms } from "../../ui/alarms.tsx";
-import { Page } from "../../ui/layout.tsx";
+import { Page, Prose } from "../../ui/layout.tsx";
 import { Empty, Loaded } from "../../ui/states.tsx";
 import { Picture } from "./picture.tsx";
 import { Slots } from "./slots.tsx";
@@ -20,8 +20,8 @@ function SingleNode() {
         <Empty icon="cluster" title="This is a single node">
           <p>
             If it stops, clients must wait until it restarts. In a cluster, another node takes over
-            within seconds. See docs/operations/production.md for how to turn this node into the
-            first node of a cluster.
+            within seconds. See <Prose text="docs/operations/production.md" /> for how to turn this
+            node into the first node of a cluster.
           </p>
         </Empty>
       </div>

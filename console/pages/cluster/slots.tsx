@@ -12,7 +12,7 @@ import { usePoll } from "../../api/poll.ts";
 import { Button, Field, Select } from "../../ui/controls.tsx";
 import { ChangeDialog, Opener } from "../../ui/dialog.tsx";
 import { count, plural } from "../../ui/format.ts";
-import { Badge, Card, Progress } from "../../ui/layout.tsx";
+import { Badge, Card, Progress, Prose } from "../../ui/layout.tsx";
 import { Loaded } from "../../ui/states.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
 
@@ -144,7 +144,11 @@ function lastMove({ move }: SlotGroup) {
   return (
     <>
       <Badge tone={tone}>{word}</Badge> {`${slots} to group ${target}`}{" "}
-      {problem && <p>{problem}</p>}
+      {problem && (
+        <p>
+          <Prose text={problem} />
+        </p>
+      )}
     </>
   );
 }

@@ -9,7 +9,7 @@ import { usePoll } from "../../api/poll.ts";
 import { Button, download, Field, Select } from "../../ui/controls.tsx";
 import { attempt, ChangeDialog, Opener } from "../../ui/dialog.tsx";
 import { count, time } from "../../ui/format.ts";
-import { Badge, Banner, Card } from "../../ui/layout.tsx";
+import { Badge, Banner, Card, Prose } from "../../ui/layout.tsx";
 import { Loaded } from "../../ui/states.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
 import { toArray, unescaped } from "../data/bytes.ts";
@@ -36,7 +36,8 @@ const columns: readonly Column<Erasure>[] = [
     title: "State",
     cell: ({ state, problem, expectedMs }) => (
       <>
-        <Badge tone={problem === "" ? toneOf(state) : "warn"}>{state}</Badge> {problem}
+        <Badge tone={problem === "" ? toneOf(state) : "warn"}>{state}</Badge>{" "}
+        <Prose text={problem} />
         {state === "expiring" && problem === "" && `with the backup, ${time(expectedMs)}`}
       </>
     ),

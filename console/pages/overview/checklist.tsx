@@ -8,29 +8,41 @@ import { sentence } from "../../api/problem.ts";
 import { Icon } from "../../ui/icon.tsx";
 import { Card, Prose, type Tone } from "../../ui/layout.tsx";
 
-/** What holds if the risk is absent. */
-const goals: Readonly<Record<RiskName, string>> = {
-  "kek-with-data": "No KEK is in the data directory",
-  "kek-with-backup": "No KEK is in the backup directory",
-  "kek-on-same-disk": "No KEK shares a disk with the data",
-  "single-kek": "There is a spare KEK",
-  "old-key": "No data key is older than a year",
-  "plaintext-in-etcd": "No migration has left plaintext in etcd",
-  swap: "No node can be swapped to an unencrypted disk",
-  "no-password": "Clients must authenticate",
-  "user-without-password": "Every other user has a password",
-  "no-tls": "No unencrypted Redis port is on the network",
-  "sqs-without-tls": "No unencrypted SQS port is on the network",
-  "sentinel-without-tls": "No unencrypted sentinel port is on the network",
-  "etcd-without-tls": "No etcd traffic crosses the network unencrypted",
-  "certificate-expiry": "No certificate expires within 30 days",
-  "no-audit-log": "The audit log is on",
-  "state-on-data-disk": "A rollback of the data disk would be noticed",
-  "no-backup": "There is a backup",
-  "backup-on-data-disk": "The backup is on another disk",
-  "backup-unchecked": "Each start compares the data with the backup",
-  "no-drill": "A restore was tested in the last 90 days",
-  "old-feature-level": "All fixes of this version are enabled",
+/** The fact is shown only if its check has passed. */
+const labels: Readonly<Record<RiskName, readonly [fact: string, risk: string]>> = {
+  "kek-with-data": ["No KEK is in the data directory", "a KEK in the data directory"],
+  "kek-with-backup": ["No KEK is in the backup directory", "a KEK in the backup directory"],
+  "kek-on-same-disk": ["No KEK shares a disk with the data", "a KEK on the same disk as the data"],
+  "single-kek": ["There is a spare KEK", "no spare KEK"],
+  "old-key": ["No data key is older than a year", "a data key older than a year"],
+  "plaintext-in-etcd": ["No migration has left plaintext in etcd", "plaintext left in etcd"],
+  swap: ["No node can be swapped to an unencrypted disk", "unencrypted swap space"],
+  "no-password": ["Clients must authenticate", "access without a password"],
+  "user-without-password": ["Every other user has a password", "another user without a password"],
+  "no-tls": ["No unencrypted Redis port is on the network", "an unencrypted Redis port"],
+  "sqs-without-tls": ["No unencrypted SQS port is on the network", "an unencrypted SQS port"],
+  "sentinel-without-tls": [
+    "No unencrypted sentinel port is on the network",
+    "an unencrypted sentinel port",
+  ],
+  "etcd-without-tls": [
+    "No etcd traffic crosses the network unencrypted",
+    "unencrypted etcd traffic",
+  ],
+  "certificate-expiry": ["No certificate expires within 30 days", "an expiring certificate"],
+  "no-audit-log": ["The audit log is on", "no audit log"],
+  "state-on-data-disk": [
+    "A rollback of the data disk would be noticed",
+    "an unnoticed rollback of the data disk",
+  ],
+  "no-backup": ["There is a backup", "no backup"],
+  "backup-on-data-disk": ["The backup is on another disk", "a backup on the data disk"],
+  "backup-unchecked": [
+    "Each start compares the data with the backup",
+    "a start without a check of the backup",
+  ],
+  "no-drill": ["A restore was tested in the last 90 days", "no recent test of a restore"],
+  "old-feature-level": ["All fixes of this version are enabled", "an old feature level"],
 };
 const needsBackup: readonly string[] = [
   "kek-with-backup",
@@ -42,44 +54,49 @@ const needsKeys: readonly string[] = ["single-kek", "old-key", "plaintext-in-etc
 
 interface Verdict {
   readonly tone: Tone;
-  readonly result: string;
-  readonly remedy?: string;
+  readonly result: "Passes" | "Risk" | "Accepted risk" | "Not checked";
+  readonly note?: string;
 }
+
+const unchecked = (note: string): Verdict => ({ tone: "neutral", result: "Not checked", note });
 
 function verdictOf(health: Health, isEncrypted: boolean | undefined, risk: string): Verdict {
   const { alarms, groups, acceptedRisks } = health;
   const found = alarms.find((alarm) => alarm.risk === risk);
   if (found !== undefined)
-    return { tone: found.isCritical ? "bad" : "warn", result: "fails", remedy: found.todo };
-  if (acceptedRisks.includes(risk)) return { tone: "neutral", result: "accepted, not checked" };
+    return { tone: found.isCritical ? "bad" : "warn", result: "Risk", note: found.todo };
+  if (acceptedRisks.includes(risk)) return { tone: "neutral", result: "Accepted risk" };
   const isComplete = groups.every(
     ({ answers, members }) => answers && members.every(({ state }) => state === "serving"),
   );
-  if (!isComplete) return { tone: "neutral", result: "unknown, because a node is not serving" };
+  if (!isComplete) return unchecked("a node is not serving");
   if (needsBackup.includes(risk) && groups.every(({ backup }) => backup === undefined))
-    return { tone: "neutral", result: "there is no backup to check" };
+    return unchecked("there is no backup");
   if (needsKeys.includes(risk) && isEncrypted !== true)
-    return { tone: "neutral", result: isEncrypted === false ? "there are no keys" : "unknown" };
-  return { tone: "good", result: "passes" };
+    return unchecked(isEncrypted === false ? "there are no keys" : "the keys are unknown");
+  return { tone: "good", result: "Passes" };
 }
 
 export function Checklist(props: { health: Health; isEncrypted: boolean | undefined }) {
-  const checks = Object.entries(goals).map(([risk, goal]) => {
-    return { goal, ...verdictOf(props.health, props.isEncrypted, risk) };
+  const checks = Object.entries(labels).map(([name, [fact, risk]]) => {
+    const { tone, result, note } = verdictOf(props.health, props.isEncrypted, name);
+    return { name, tone, note, text: result === "Passes" ? fact : `${result}: ${risk}` };
   });
   const passed = checks.filter(({ tone }) => tone === "good").length;
   return (
     <Card title="Setup checklist" note={`${passed} of ${checks.length} checks pass.`}>
       <ul class="checklist">
-        {checks.map(({ goal, tone, result, remedy }) => (
-          <li key={goal} class={tone}>
+        {checks.map(({ name, tone, note, text }) => (
+          <li key={name} class={tone}>
             <Icon name={tone} />
             <span>
-              {goal}
-              <small class={tone === "good" ? "unseen" : "muted"}>
-                {" "}
-                {sentence(result)} {remedy && <Prose text={sentence(remedy)} />}
-              </small>
+              {text}
+              {note && (
+                <small class="muted">
+                  {" "}
+                  <Prose text={sentence(note)} />
+                </small>
+              )}
             </span>
           </li>
         ))}

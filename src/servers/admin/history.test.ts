@@ -1,5 +1,6 @@
 // Goal: the samples are rates and percentiles of their own period, in order and bounded.
 import { expect, test } from "vitest";
+import type { CommandMetrics } from "../../replica/metrics.ts";
 import { History } from "./history.ts";
 import { NodeDouble } from "./testing/double.ts";
 
@@ -28,4 +29,14 @@ test("history: it has one hour, stays in order, and forgets events after ten min
   expect([history.eventsAt(599_000), history.eventsAt(600_000)]).toEqual([["flush-failed"], []]);
   history.add(3_000_000, at(4_000_000), null);
   expect(history.samples.slice(-2).map(({ timeMs }) => timeMs)).toEqual([2_998_001, 3_000_000]);
+});
+
+test("history: after CONFIG RESETSTAT, no sample includes the earlier load", () => {
+  const history = new History();
+  const after = (resets: number) => ({ resets, commands: [] }) as unknown as CommandMetrics;
+  history.add(1000, at(0), after(0));
+  history.add(2000, at(1000, { hits: 5000 }), after(0));
+  history.add(3000, at(2000, { hits: 9000 }), after(1));
+  history.add(4000, at(3000, { hits: 9010 }), after(1));
+  expect(history.samples.map(({ hits }) => hits)).toEqual([10]);
 });

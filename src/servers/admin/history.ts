@@ -1,6 +1,6 @@
 /**
  * Keeps the last hour of load samples in memory, so that a chart shows history as soon as it is
- * opened.
+ * opened. CONFIG RESETSTAT discards them.
  * @module
  */
 import type { LoadSample } from "../../proto/strongroom/admin/v1/admin_pb.ts";
@@ -28,6 +28,7 @@ function countersOf(node: NodeMetrics, commands: CommandMetrics | null) {
   return {
     atMs: node.uptimeMs,
     commands: commands?.commands.reduce((sum, { calls }) => sum + calls, 0) ?? 0,
+    resets: commands?.resets ?? 0,
     writes: node.writes.count,
     hits: node.hits,
     misses: node.misses,
@@ -56,7 +57,11 @@ export class History {
     for (const [name, count] of now.events)
       if (count > (last?.events.get(name) ?? 0)) this.#events.set(name, now.atMs);
     if (last === null || now.atMs <= last.atMs) return;
-    // CONFIG RESETSTAT and installing a snapshot reset the counters.
+    if (now.resets > last.resets) {
+      this.samples.length = 0;
+      return;
+    }
+    // Installing a snapshot resets the counters.
     const rate = (name: "commands" | "writes" | "hits" | "misses"): number =>
       (Math.max(0, now[name] - last[name]) * 1000) / (now.atMs - last.atMs);
     const since = (name: "writeCounts" | "readCounts") =>

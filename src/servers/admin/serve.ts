@@ -24,7 +24,7 @@ import { systemClock } from "../../platform/process/clock.ts";
 import { DataService } from "../../proto/strongroom/admin/v1/data_pb.ts";
 import { auditInterceptor, callerKey, callerOf, noteRefusal } from "./auditing.ts";
 import { type Visit, visitKey, visitOf } from "./console/browser.ts";
-import { consoleFiles } from "./console/files.ts";
+import { consoleFiles, guideAt } from "./console/files.ts";
 import { Sessions } from "./console/sessions.ts";
 import { Bodies } from "./data/body.ts";
 import { wireError } from "./errors.ts";
@@ -239,8 +239,8 @@ class AdminRouter {
     const user = visit.session && this.#sessions.userOf(visit.session);
     const who = { credential: this.#credentialOf(request, visit), user };
     const seesPages = who.credential !== null || this.#isLocal(request);
-    const page =
-      pageOf(this.#files, visit.path) ?? pageOf(seesPages ? this.#pages : {}, visit.path);
+    const file = pageOf(guideAt(visit.path) ?? this.#files, visit.path);
+    const page = file ?? pageOf(seesPages ? this.#pages : {}, visit.path);
     if (page === null) this.#call(request, response, visit, who);
     else
       page(request.method ?? "").then(
@@ -248,9 +248,7 @@ class AdminRouter {
         () => sendError(response, 500, new StrongroomError("ADMIN_INTERNAL")),
       );
     const route = this.#routes.get(visit.path);
-    const isOpen = route
-      ? methodRights.get(route.method) === "anyone"
-      : Object.hasOwn(this.#files, visit.path);
+    const isOpen = route ? methodRights.get(route.method) === "anyone" : file !== null;
     return isOpen && accessOf(who) === "unauthenticated" ? "anonymous" : accessOf(who);
   };
 

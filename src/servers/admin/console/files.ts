@@ -58,3 +58,24 @@ export function consoleFiles(root: string): Pages {
     "/icon.svg": file("icon.svg", "image/svg+xml", root),
   };
 }
+
+let guides: Promise<ReadonlyMap<string, Buffer>> | null = null;
+
+async function readGuides(): Promise<ReadonlyMap<string, Buffer>> {
+  const { status, text } = await read("guides.json", "application/json", "");
+  if (status !== 200) guides = null;
+  const pages: Record<string, string> = status === 200 ? JSON.parse(String(text)) : {};
+  return new Map(Object.entries(pages).map(([path, html]) => [path, Buffer.from(html)]));
+}
+
+/** The page for a path below `/docs/`, or null for any other path. */
+export function guideAt(path: string): Pages | null {
+  if (!path.startsWith("/docs/")) return null;
+  const render = async (): Promise<Page> => {
+    guides ??= readGuides();
+    const html = (await guides).get(path);
+    const text = html ?? "There is no such guide. docs/README.md lists them all.\n";
+    return { status: html ? 200 : 404, type: "text/html; charset=utf-8", text, headers };
+  };
+  return { [path]: render };
+}

@@ -16,6 +16,7 @@ export function commandMetrics(server: RedisServer): CommandMetrics {
   }));
   return {
     connections: clients.size,
+    resets: server.statResets,
     connectionsTotal: stats.connections,
     rejectedTotal: stats.rejected,
     inputBytes: stats.inputBytes,

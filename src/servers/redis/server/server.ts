@@ -110,6 +110,7 @@ export class RedisServer implements ConnectionServer {
     slowMs: 0,
     slowMsMax: 0,
   };
+  statResets = 0;
   readonly errorCounts = new Map<string, number>();
   readonly slowLog: SlowEntry[] = [];
   readonly latency = new Latency();
@@ -300,6 +301,7 @@ export class RedisServer implements ConnectionServer {
   }
 
   resetStats(): void {
+    this.statResets++;
     this.sampled.commands = this.sampled.inputBytes = this.sampled.outputBytes = 0;
     this.engine.resetCounters();
     this.errorCounts.clear();
