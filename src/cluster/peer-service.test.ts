@@ -25,3 +25,15 @@ test("position: a restored group expects its neighbours again once it has run", 
   await restored.node.joined;
   expect(hasNeighbours(replicaOf(restored))).toBe(true);
 });
+
+test("position: a node reports it while its store is closed, as for a snapshot", async () => {
+  const cluster = new TestCluster();
+  const first = await leaderOf([await cluster.open("a")]);
+  await first.run("set", "k", "v");
+  await first.node.close();
+  cluster.group.lose(0);
+  const { node } = await cluster.start("a");
+  await node.close();
+  const report = await node.cluster?.positionOf(node.cluster.self, []);
+  expect(report).toMatchObject({ hasData: true, hasNeighbours: false });
+});

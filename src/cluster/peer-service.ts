@@ -61,6 +61,14 @@ export class PeerService implements PositionSource, SnapshotSource {
     this.secret = secret;
   }
 
+  /** Answers for a replica that has just been opened, and has not joined its group yet. */
+  attach(replica: Replica, waiting: Waiting): void {
+    // This loads what `position` needs while the store is closed for a snapshot.
+    hasNeighbours(replica);
+    this.replica = replica;
+    this.waiting = waiting;
+  }
+
   async position(others: readonly Position[]): Promise<PositionReport> {
     const { replica } = this;
     const { node, store } = replica;

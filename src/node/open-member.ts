@@ -192,11 +192,11 @@ export class MemberOpening {
     const { node } = replica;
     serveReplicaCalls(replica);
     if (view.service !== null) {
-      Object.assign(view.service, { replica, waiting });
+      view.service.attach(replica, waiting);
       return;
     }
     const service = new PeerService(replica, snapshotSecretOf(node));
-    service.waiting = waiting;
+    service.attach(replica, waiting);
     view.service = service;
     node.peers.serve(service, serviceCalls);
     await node.peers.open({ nodeId: node.identity.id, keys: this.trust, snapshots: service }, view);
