@@ -33,7 +33,8 @@ const variants: readonly ConnectionOptions[] = [
 /** After a change, both sides may wait for each other. */
 const hostileMsMax = 200;
 
-let lastSession: Buffer | undefined;
+/** By `ciphers`, because a client must offer its session's cipher (RFC 5246, section 7.4.1.2). */
+const lastSessions = new Map<string | undefined, Buffer>();
 
 class Visit {
   private readonly c: Choices;
@@ -47,14 +48,15 @@ class Visit {
     this.c = c;
     this.isManual = c.once(2);
     this.isHostile = c.once(2);
-    this.client = new TlsClient(connect({ port, host: "127.0.0.1", noDelay: true }), {
+    const options: ConnectionOptions = {
       ...(this.isHostile && c.once(8) ? c.of([{}, identity("outsider")]) : identity("client")),
       ...(this.isManual ? {} : c.of(variants)),
-      ...(c.once(3) && !this.isHostile ? { session: lastSession } : {}),
-    });
+    };
+    if (c.once(3) && !this.isHostile) options.session = lastSessions.get(options.ciphers);
+    this.client = new TlsClient(connect({ port, host: "127.0.0.1", noDelay: true }), options);
     this.client.send = (bytes) => this.send(bytes);
     this.client.secure.on("session", (session) => {
-      if (!this.isHostile) lastSession = session;
+      if (!this.isHostile) lastSessions.set(options.ciphers, session);
     });
   }
 
