@@ -91,6 +91,12 @@ test("cli: its input is binary-safe, and ends at the first error", async () => {
   expect(await admin.call("EXISTS", "later")).toBe(0);
 });
 
+test.each(["MULTI\nSET k v", "UNSUBSCRIBE a b"])("cli: the input %j fails", async (lines) => {
+  const { input, ended } = open(false);
+  input.end(`AUTH ${password}\n${lines}\n`);
+  expect(await ended).toBe(false);
+});
+
 test("cli: a script cannot redirect the client", async () => {
   const script = `redis.call('INCR', KEYS[1]) return {err = 'MOVED 1 127.0.0.1:${server.port}'}`;
   expect((await cli("-p", `${server.port}`, "EVAL", script, "1", "runs")).output).toMatch(/MOVED/);

@@ -63,7 +63,8 @@ class Runner {
     } finally {
       if (!isSuccess) error.write(`Stopped at line ${number}. No later line was sent.\n`);
     }
-    return isSuccess;
+    if (!isSuccess || !this.session.isQueuing) return isSuccess;
+    return this.print(new ReplyError("ERR the transaction was not run, because EXEC is missing"));
   }
 
   private async print(reply: Value, title = ""): Promise<boolean> {

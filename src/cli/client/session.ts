@@ -14,7 +14,7 @@ import { printable } from "./format.ts";
 
 const redirectionsMax = 5;
 /** After these, the server would no longer send one RESP2 reply for each command. */
-const unsupported = /^(hello 3|p?sync|client reply)( |$)/;
+const unsupported = /^(hello 3|p?sync|replconf|client reply|[ps]?unsubscribe)( |$)/;
 const streaming = /^([ps]?subscribe|monitor)( |$)/;
 
 export interface SessionOptions {
@@ -50,6 +50,11 @@ export class Session {
   get prompt(): string {
     const database = this.database === "0" ? "" : `[${this.database}]`;
     return `${printable(addressText(this.address))}${database}${this.queued ? "(TX)" : ""}> `;
+  }
+
+  /** True between MULTI and EXEC. */
+  get isQueuing(): boolean {
+    return this.queued !== null;
   }
 
   private get isInTransaction(): boolean {
