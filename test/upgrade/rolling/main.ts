@@ -3,6 +3,7 @@
  * docs/development/testing.md.
  * @module
  */
+import assert from "node:assert/strict";
 import { randomInt } from "node:crypto";
 import { rmSync } from "node:fs";
 import { Argument, Command } from "commander";
@@ -30,6 +31,8 @@ for (const name of command.args.length > 0 ? command.args : names) {
   console.log(`${name} with seed ${seed} in ${run.site.directory}`);
   try {
     await scenarios[name](run).finally(() => run.close());
+    const { outages } = run.traffic;
+    assert(outages.length === 0, `the service was interrupted:\n${outages.join("\n")}`);
     rmSync(run.site.directory, { recursive: true });
   } catch (error) {
     findings++;

@@ -62,17 +62,24 @@ export class Run {
 
   /** Step 2 of the guide, for one node. */
   async install(version: Version, node: Node): Promise<void> {
-    const { cluster, site } = this;
-    if (node.program === programs[version]) return;
+    if (node.program !== programs[version]) await this.restart(node, async () => {
+      node.program = programs[version];
+    });
+  }
+
+  /** @param work - Runs while the node is stopped. */
+  async restart(node: Node, work: () => Promise<void>): Promise<void> {
+    const { cluster, site, traffic } = this;
     const leads = node === (await cluster.leaderOf(node.group));
-    await (leads ? this.traffic.duringHandover(() => cluster.stop(node)) : cluster.stop(node));
-    node.program = programs[version];
+    await traffic.duringRestart(node, async () => {
+    await (leads ? traffic.duringHandover(() => cluster.stop(node)) : cluster.stop(node));
+    await work();
     cluster.launch(node);
     await site.eventually(`${node.name} is ready`, async () => {
       const response = await fetch(`http://${node.host}:${healthPort}/readyz`);
       assert.equal(response.status, 200, await response.text());
     });
-    this.traffic.connectTo(node);
+});
   }
 
   async installEverywhere(version: Version): Promise<void> {
@@ -117,8 +124,8 @@ export class Run {
     for (const example of examples) {
       const name = keyIn(node.group, example.feature);
       // Indexes are built in the background.
-      await site.eventually(`${node.name} treats ${example.feature} as level ${level} does`, () =>
-        cluster.session(node, async (client) => {
+      await site.eventually(`${node.name} treats ${example.feature} as level ${level} does`, async () =>
+        cluster.session(await this.traffic.serverFor(node), async (client) => {
           const replies = await runExample(client, example, name, cluster.passwords[0]);
           assert.match(replies, resultAt(level, example));
         }),

@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { rotate } from "../../lifecycle/procedures/keys.ts";
+import { initCluster } from "../../lifecycle/procedures/own-etcd.ts";
 import { keepBackup, noteMoment, restore } from "./restores.ts";
 import { programs, type Run } from "./run.ts";
 
@@ -28,16 +29,16 @@ async function mixVersions(run: Run): Promise<void> {
 }
 
 /** The refusal must leave the data directory usable. */
-async function refuseDowngrade({ cluster, operator, traffic }: Run): Promise<void> {
+async function refuseDowngrade(run: Run): Promise<void> {
+  const { operator } = run;
   const node = await operator.pick();
-  await cluster.stop(node);
+  await run.restart(node, async () => {
   node.program = programs.old;
   const group = node.group === 0 ? "" : ` --group ${node.group}`;
   const serving = operator.run(`serve --config ${node.config}${group}`, { at: node });
   await assert.rejects(serving, /FEATURE_LEVEL_UNSUPPORTED/);
   node.program = programs.new;
-  await cluster.start([node]);
-  traffic.connectTo(node);
+});
 }
 
 async function upgrade(run: Run, groups: readonly number[]): Promise<void> {
@@ -66,6 +67,24 @@ async function upgrade(run: Run, groups: readonly number[]): Promise<void> {
   await restore(run, before, "old");
 }
 
+/** The cluster is formed at level 1, from the files that the old version has left. */
+async function formCluster(run: Run): Promise<void> {
+  const { cluster, operator, traffic } = run;
+  cluster.isSingleNode = true;
+  const node = cluster.add(0);
+  await run.step("create with the old version", () => run.create([node]));
+  await run.step("cluster init and cluster join", async () => {
+    await traffic.stop();
+    await cluster.stop(node);
+    node.program = programs.new;
+    cluster.isSingleNode = false;
+    cluster.hasOwnEtcd = true;
+    await initCluster(operator, node);
+    traffic.start();
+  });
+  await run.step("raise the feature level", () => run.raise());
+}
+
 export const scenarios: Readonly<Record<string, (run: Run) => Promise<void>>> = {
   node(run) {
     run.cluster.isSingleNode = true;
@@ -73,4 +92,5 @@ export const scenarios: Readonly<Record<string, (run: Run) => Promise<void>>> = 
   },
   cluster: (run) => upgrade(run, [0]),
   groups: (run) => upgrade(run, [0, 1]),
+  machines: formCluster,
 };

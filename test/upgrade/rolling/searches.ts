@@ -27,7 +27,7 @@ export async function addDocuments(cluster: Cluster): Promise<void> {
   for (let n = 0; n < 8; n++) {
     const group = n % groups.length;
     const write = `HSET ${prefixes[group]}${n} t apples n ${n} c c${n % 3} v ${n}AAA`;
-    await cluster.send(cluster.runningIn(group)[0], ...write.split(" "));
+    await cluster.send(await cluster.leaderOf(group), ...write.split(" "));
   }
 }
 

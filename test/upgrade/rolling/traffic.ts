@@ -29,7 +29,7 @@ const folding = `local reply = cmsgpack.pack(redis.pcall(unpack(ARGV)))
 redis.call('select', 0)
 return redis.call('set', KEYS[1], redis.sha1hex((redis.call('get', KEYS[1]) or '') .. reply))`;
 
-const handoverErrors = /connection lost|NODE_NOT_LEADER|NODE_STOPPING/;
+const handoverErrors = /connection lost|NODE_NOT_LEADER|NODE_STOPPING|ECONN|before secure TLS/;
 /** The nodes' failure timeout, for which a planned change of leader must not have to wait. */
 const writeMsMax = 6000;
 
@@ -37,12 +37,15 @@ export class Traffic {
   acknowledged = 0;
   randomCommands = 0;
   retries = 0;
+  /** The writes that have failed or were slow although the service should have been available. */
+  readonly outages: string[] = [];
   private handoverEndMs = 0;
   private readonly cluster: Cluster;
   private readonly choices: Choices;
   private readonly search: SearchInputs;
   private readonly appends = [new Appends(), new Appends()];
-  private readonly outages: string[] = [];
+  /** How often each node has been restarted, so that its earlier client knows to end. */
+  private readonly restarts = new Map<Node, number>();
   private sent = 0;
   private longestMs = 0;
   private isRunning = false;
@@ -57,7 +60,7 @@ export class Traffic {
   start(): void {
     this.isRunning = true;
     this.loops = this.cluster.groups.map((group) => this.sendRandom(group));
-    for (const node of this.cluster.running) this.connectTo(node);
+    for (const node of this.cluster.running) this.loops.push(this.keepAppending(node));
   }
 
   async stop(): Promise<void> {
@@ -72,21 +75,36 @@ export class Traffic {
     this.handoverEndMs = performance.now();
   }
 
-  /** From now on, the node must serve every write until the operator stops it. */
-  connectTo(node: Node): void {
+  /** The node's client may fail during the work. Afterwards, it must be served at once. */
+  async duringRestart(node: Node, work: () => Promise<void>): Promise<void> {
+    if (this.followsLeaders) return work();
+    this.restarts.set(node, (this.restarts.get(node) ?? 0) + 1);
+    await work();
     this.loops.push(this.keepAppending(node));
+  }
+
+  /** With several groups, a follower redirects its clients instead of relaying their commands. */
+  private get followsLeaders(): boolean {
+    return this.cluster.groups.length > 1;
+  }
+
+  /** The node to which a client of this node sends its commands. */
+  async serverFor(node: Node): Promise<Node> {
+    return this.followsLeaders ? this.cluster.leaderOf(node.group) : node;
   }
 
   private async keepAppending(node: Node): Promise<void> {
     const { site } = this.cluster;
+    const restarts = this.restarts.get(node);
     const write = { firstMs: performance.now(), lastMs: 0 };
     while (this.isRunning) {
       try {
         write.lastMs = performance.now();
-        await this.append(node, write);
+        await this.append(await this.serverFor(node), write);
       } catch (error) {
         site.note(`the client of ${node.name}: ${error}`);
-        if (!site.isRunning(node.name)) return;
+        if (this.restarts.get(node) !== restarts) return;
+        if (/MOVED/.test(String(error))) continue;
         if (write.lastMs > this.handoverEndMs || !handoverErrors.test(String(error)))
           this.outages.push(`${node.name}: ${error}`);
         this.retries++;
@@ -108,7 +126,7 @@ export class Traffic {
         this.appends[group].record(value, "acknowledged");
         this.acknowledged++;
         this.longestMs = Math.max(this.longestMs, performance.now() - write.firstMs);
-        await delay(this.choices.below(100));
+        await delay(this.choices.below(300));
         write.firstMs = write.lastMs = performance.now();
       }
     } finally {
@@ -144,14 +162,13 @@ export class Traffic {
         this.randomCommands += batch.length;
       };
       // This client also tries nodes that are restarting.
-      await cluster.session(node, send).catch((error) => cluster.site.note(`load: ${error}`));
-      await delay(300);
+      await this.serverFor(node).then((server) => cluster.session(server, send)).catch((error) => cluster.site.note(`load: ${error}`));
+      await delay(1000);
     }
   }
 
   /** @returns the longest time that a write has taken since the last check, in milliseconds. */
   async check(): Promise<number> {
-    assert.deepEqual(this.outages, [], "the service was interrupted");
     for (const node of this.cluster.running) {
       const appends = this.appends[node.group];
       const { required } = appends;
@@ -159,16 +176,20 @@ export class Traffic {
       assert.deepEqual(appends.compare(required, values), []);
     }
     const { longestMs } = this;
-    assert(longestMs < writeMsMax, `a write took ${longestMs} ms`);
+    if (longestMs > writeMsMax) this.outages.push(`a write took ${Math.round(longestMs)} ms`);
     this.longestMs = 0;
     return longestMs;
   }
 
   /** What the clients have written to a node's group. */
   contentsAt(node: Node) {
-    return this.cluster.session(node, async (client) => ({
+    const { cluster } = this;
+    const read = async (client: Client) => ({
       values: (await client.call("LRANGE", keyIn(node.group, "appends"), 0, -1)) as string[],
       replies: await client.call("GET", keyIn(node.group, "replies")),
-    }));
+    });
+    return cluster.site.eventually(`${node.name} returns the appends`, async () =>
+      cluster.session(await this.serverFor(node), read),
+    );
   }
 }
