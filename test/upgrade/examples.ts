@@ -102,7 +102,5 @@ export const resultAt = (level: number, { feature, results }: Example): RegExp =
 /** @param password - That of the default user and the write-only user. */
 export async function runExample(client: Client, example: Example, name: string, password = "any") {
   const text = example.commands.replaceAll("NAME", name).replaceAll("PASSWORD", password);
-  const replies = [];
-  for (const words of lines(text)) replies.push(await client.send(...words));
-  return replies.join();
+  return (await Promise.all(client.sendAll(lines(text)))).join();
 }

@@ -15,7 +15,7 @@ import { Writer } from "../../lifecycle/writer.ts";
 import { program } from "../../support/program.ts";
 import { examples, resultAt, runExample, writeOnlyUser } from "../examples.ts";
 import { addDocuments, checkSearches } from "./searches.ts";
-import { keyIn, randomUser, Traffic } from "./traffic.ts";
+import { failureTimeoutMs, keyIn, randomUser, Traffic } from "./traffic.ts";
 
 export const programs = { old: firstRelease(), new: program };
 export type Version = keyof typeof programs;
@@ -45,6 +45,7 @@ export class Run {
       "health-bind": host,
       "health-port": healthPort,
       "accept-risk": [],
+      ...(!cluster.isSingleNode && { "failure-timeout": `${failureTimeoutMs / 1000}s` }),
       ...(groups > 1 && { groups }),
     });
     for (const node of nodes) node.program = programs.old;
@@ -62,9 +63,10 @@ export class Run {
 
   /** Step 2 of the guide, for one node. */
   async install(version: Version, node: Node): Promise<void> {
-    if (node.program !== programs[version]) await this.restart(node, async () => {
-      node.program = programs[version];
-    });
+    if (node.program !== programs[version])
+      await this.restart(node, async () => {
+        node.program = programs[version];
+      });
   }
 
   /** @param work - Runs while the node is stopped. */
@@ -72,14 +74,14 @@ export class Run {
     const { cluster, site, traffic } = this;
     const leads = node === (await cluster.leaderOf(node.group));
     await traffic.duringRestart(node, async () => {
-    await (leads ? traffic.duringHandover(() => cluster.stop(node)) : cluster.stop(node));
-    await work();
-    cluster.launch(node);
-    await site.eventually(`${node.name} is ready`, async () => {
-      const response = await fetch(`http://${node.host}:${healthPort}/readyz`);
-      assert.equal(response.status, 200, await response.text());
+      await (leads ? traffic.duringHandover(() => cluster.stop(node)) : cluster.stop(node));
+      await work();
+      cluster.launch(node);
+      await site.eventually(`${node.name} is ready`, async () => {
+        const response = await fetch(`http://${node.host}:${healthPort}/readyz`);
+        assert.equal(response.status, 200, await response.text());
+      });
     });
-});
   }
 
   async installEverywhere(version: Version): Promise<void> {
@@ -124,11 +126,13 @@ export class Run {
     for (const example of examples) {
       const name = keyIn(node.group, example.feature);
       // Indexes are built in the background.
-      await site.eventually(`${node.name} treats ${example.feature} as level ${level} does`, async () =>
-        cluster.session(await this.traffic.serverFor(node), async (client) => {
-          const replies = await runExample(client, example, name, cluster.passwords[0]);
-          assert.match(replies, resultAt(level, example));
-        }),
+      await site.eventually(
+        `${node.name} treats ${example.feature} as level ${level} does`,
+        async () =>
+          cluster.session(await this.traffic.serverFor(node), async (client) => {
+            const replies = await runExample(client, example, name, cluster.passwords[0]);
+            assert.match(replies, resultAt(level, example));
+          }),
       );
     }
   }

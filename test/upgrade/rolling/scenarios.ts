@@ -33,12 +33,12 @@ async function refuseDowngrade(run: Run): Promise<void> {
   const { operator } = run;
   const node = await operator.pick();
   await run.restart(node, async () => {
-  node.program = programs.old;
-  const group = node.group === 0 ? "" : ` --group ${node.group}`;
-  const serving = operator.run(`serve --config ${node.config}${group}`, { at: node });
-  await assert.rejects(serving, /FEATURE_LEVEL_UNSUPPORTED/);
-  node.program = programs.new;
-});
+    node.program = programs.old;
+    const group = node.group === 0 ? "" : ` --group ${node.group}`;
+    const serving = operator.run(`serve --config ${node.config}${group}`, { at: node });
+    await assert.rejects(serving, /FEATURE_LEVEL_UNSUPPORTED/);
+    node.program = programs.new;
+  });
 }
 
 async function upgrade(run: Run, groups: readonly number[]): Promise<void> {

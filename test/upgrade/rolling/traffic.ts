@@ -30,8 +30,8 @@ redis.call('select', 0)
 return redis.call('set', KEYS[1], redis.sha1hex((redis.call('get', KEYS[1]) or '') .. reply))`;
 
 const handoverErrors = /connection lost|NODE_NOT_LEADER|NODE_STOPPING|ECONN|before secure TLS/;
-/** The nodes' failure timeout, for which a planned change of leader must not have to wait. */
-const writeMsMax = 6000;
+/** A planned change of leader must not wait for it. It is long, so that there are no others. */
+export const failureTimeoutMs = 15_000;
 
 export class Traffic {
   acknowledged = 0;
@@ -162,7 +162,9 @@ export class Traffic {
         this.randomCommands += batch.length;
       };
       // This client also tries nodes that are restarting.
-      await this.serverFor(node).then((server) => cluster.session(server, send)).catch((error) => cluster.site.note(`load: ${error}`));
+      await this.serverFor(node)
+        .then((server) => cluster.session(server, send))
+        .catch((error) => cluster.site.note(`load: ${error}`));
       await delay(1000);
     }
   }
@@ -176,7 +178,7 @@ export class Traffic {
       assert.deepEqual(appends.compare(required, values), []);
     }
     const { longestMs } = this;
-    if (longestMs > writeMsMax) this.outages.push(`a write took ${Math.round(longestMs)} ms`);
+    if (longestMs > failureTimeoutMs) this.outages.push(`a write took ${Math.round(longestMs)} ms`);
     this.longestMs = 0;
     return longestMs;
   }
