@@ -180,10 +180,11 @@ async function openServed(
   };
   collectWhenShort(settings);
   if (settings.etcd.length === 0) return openNode(nodeOptions(settings), deps);
-  await supervised?.convert(nodeOptions(settings), { alarm, stopping, version: deps.version });
   const { clusterOf } = await import("./cluster.ts");
   const waits = setTimeout(() => logger.warn({ etcd: settings.etcd }, "waiting for etcd"), 3000);
   const cluster = await clusterOf(settings, supervised).finally(() => clearTimeout(waits));
+  const converting = { alarm, stopping, version: deps.version };
+  await supervised?.convert(nodeOptions(settings), converting, cluster.root);
   peers = cluster.network;
   hooks.reloads(cluster.prepareTls);
   const node = await openNode(nodeOptions(settings), { ...deps, cluster });

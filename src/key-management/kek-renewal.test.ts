@@ -74,10 +74,10 @@ test("a key service that has failed is checked again before the next round", {
   onTestFinished(() => opened.node.close());
   const health = () => opened.node.keys.keyring().keks[0];
   await until(() => health().checkedMs > 0);
-  await server.close();
+  await server.fail("denied", 1000);
   await probeKeks(replicaOf(opened));
   expect(health().healthy).toBe(false);
-  await server.listen();
+  await server.calm();
   shift.ms += 11_000;
   await until(() => health().healthy);
 });

@@ -9,7 +9,8 @@ import { systemRandom } from "../platform/crypto/random.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { sized } from "../platform/testing/sized.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
-import { convertDirectory } from "./open.ts";
+import { attachToNewLog } from "./convert.ts";
+import { convertDirectory, withStoppedNode } from "./open.ts";
 import { fresh, openTestNode, provideKek, smallOptions, type TestNode } from "./testing/harness.ts";
 import { verifyDirectory } from "./verify/directory.ts";
 
@@ -149,3 +150,29 @@ test.for(["attach", "detach"] as const)(
     }
   },
 );
+
+test("init: a crash loses nothing, and only a crash needs a recovery", {
+  tags: "slow",
+}, async () => {
+  const before = await killedSingle();
+  for (let steps = 0, isDone = false; !isDone; steps += sized(5, 1)) {
+    const cluster = new TestCluster();
+    const disk = before.fork({ kind: "kept" });
+    const init = () => {
+      provideKek();
+      const root = cluster.storage.connect(Date.now);
+      return withStoppedNode(smallOptions, { disk }, (stopped) => attachToNewLog(stopped, root));
+    };
+    disk.stopAfter(steps);
+    isDone = await init().then(Boolean, () => false);
+    disk.crash({ kind: steps % 2 === 0 ? "dropped" : "kept" });
+    const hasLog = (await init()) !== null || isDone;
+    cluster.disks.set("a", disk);
+    const a = await cluster.start("a");
+    if (hasLog) expect(a.node.status().state).toBe("serving");
+    else await recover(a, { nodes: 1 });
+    await a.node.joined;
+    expect(await a.run("incr", "n")).toBe(":121\r\n");
+    await a.node.close();
+  }
+});

@@ -10,6 +10,8 @@ import { BackupWriter } from "../backup/write/writer.ts";
 import { assert } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
 import { allSlots } from "../base/slots.ts";
+import { encodeDocument } from "../cluster/document.ts";
+import { continuingEntry } from "../cluster/recovery/first-entries.ts";
 import { rewindKeyringFile } from "../cluster/recovery/generation.ts";
 import { removeFolder } from "../cluster/snapshot/send.ts";
 import { firstGeneration, newHistoryId } from "../control/document.ts";
@@ -19,6 +21,7 @@ import { listedErasures } from "../key-management/erasure/backups.ts";
 import { keyringGroup } from "../replica/api/data-directory.ts";
 import type { NodeSystem } from "../replica/node-context.ts";
 import type { Replica } from "../replica/replica.ts";
+import type { ClusterRoot } from "../storage/log/cluster-log.ts";
 import { createSegmentLog } from "../storage/log/segments/create.ts";
 import { manifestName } from "../storage/log/segments/format.ts";
 import { hasOwnLog, isMember } from "./directory-kind.ts";
@@ -77,17 +80,16 @@ async function completeBackup(replica: Replica): Promise<void> {
 }
 
 /**
- * Converts a single node into a cluster member. Does nothing if it already is one.
  * @param continuesBackup - Completes the backup first, which would otherwise have a gap.
- * @returns the position at which `cluster recover` continues.
- * @throws the error of an entry that cannot be applied; STORE_DISK_FULL.
+ * @returns the stopped replica, or null if the directory already belonged to a member.
  */
-export async function attach(stopped: StoppedNode, continuesBackup = false): Promise<Position> {
+async function dropOwnLog(stopped: StoppedNode, continuesBackup: boolean): Promise<Replica | null> {
   const { disk, options } = stopped.system;
   const { dataDir } = options;
   const found = readKeyringFile(disk, dataDir);
+  let replica: Replica | null = null;
   if (found === null || !isMember(disk, dataDir, found.document)) {
-    const replica = await stopped.withLog(continuesBackup);
+    replica = await stopped.withLog(continuesBackup);
     if (continuesBackup) await completeBackup(replica);
     await flushAs(replica, firstGeneration);
     await replica.log.close();
@@ -96,7 +98,35 @@ export async function attach(stopped: StoppedNode, continuesBackup = false): Pro
   }
   stopped.forgetPosition();
   tidyLog(stopped.system);
+  return replica;
+}
+
+/**
+ * Converts a single node into a cluster member. Does nothing if it already is one.
+ * @returns the position at which `cluster recover` continues.
+ * @throws the error of an entry that cannot be applied; STORE_DISK_FULL.
+ */
+export async function attach(stopped: StoppedNode): Promise<Position> {
+  await dropOwnLog(stopped, false);
   return (await stopped.withStore()).position;
+}
+
+/**
+ * Like `attach`, but also continues the backup, and starts the log in an etcd that no node has
+ * used. A recovery has the same effect, but opens the store again, which clients would wait for.
+ * @returns the new keyring, or null after an interrupted attempt, which may need that recovery.
+ */
+export async function attachToNewLog(stopped: StoppedNode, { recovery, place }: ClusterRoot) {
+  const replica = await dropOwnLog(stopped, stopped.system.destination !== null);
+  if (replica === null) return null;
+  const { node, position } = replica;
+  const { keeper } = node;
+  await keeper.write({ ...keeper.document, generation: firstGeneration + 1 });
+  const entry = await continuingEntry(replica);
+  const document = encodeDocument(keeper.document, place, node);
+  const closure = await recovery.close();
+  const adoption = { closure, index: position.index + 1, entry, document, keepsEarlier: false };
+  return (await recovery.adopt(adoption)) ? keeper.document : null;
 }
 
 /**

@@ -68,22 +68,28 @@ export function openNode(options: NodeOptions, deps: NodeDeps = {}): Promise<Str
 
 /**
  * Converts the directory of a stopped node: `attach` for a cluster, `detach` for a single node.
- * `init` is like `attach`, but also completes the backup.
  * @returns the position of the data.
  * @throws the same errors as `attach` and `detach` of `convert.ts`, and any startup error.
  */
 export function convertDirectory(
-  how: "attach" | "init" | "detach",
+  how: "attach" | "detach",
   options: NodeOptions,
   deps: Omit<NodeDeps, "cluster"> = {},
 ): Promise<Position> {
+  return withStoppedNode(options, deps, how === "detach" ? detach : attach);
+}
+
+/** Locks the directory of a stopped node for `work`. @throws any startup error. */
+export function withStoppedNode<T>(
+  options: NodeOptions,
+  deps: Omit<NodeDeps, "cluster">,
+  work: (stopped: StoppedNode) => Promise<T>,
+): Promise<T> {
   return withOpening(options, deps, async (opening, closers) => {
     requireData(deps.disk ?? new NodeDisk(), options.dataDir);
-    const stopped = await opening.stopped(deps);
-    const continuesBackup = how === "init" && stopped.system.destination !== null;
-    const position = await (how === "detach" ? detach(stopped) : attach(stopped, continuesBackup));
+    const result = await work(await opening.stopped(deps));
     await closeAll(closers);
-    return position;
+    return result;
   });
 }
 

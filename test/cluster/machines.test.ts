@@ -45,15 +45,18 @@ test("init: a killed single node keeps its data and its backup", { timeout }, as
   await a.kill();
   await a.init().says("converting");
   await a.kill();
-  await a.init("--recovery-wait-ms", "3600000").says();
-  expect(a.process.printed).toContain("No failover yet: it has 1 of 3 machines");
-  expect(a.process.printed).toContain(await a.token());
+  await a.init("--recovery-wait-ms", "3600000", "--setup-only").says();
+  const { status, output } = await a.process.ended;
+  expect(status).toBe(0);
+  await a.start("serve").says("is ready");
+  expect(output).toContain("No failover yet: it has 1 of 3 machines");
+  expect(output).toContain(await a.token());
   expect(await a.call("GET", "single")).toBe("kept");
   const { appliedIndex } = (await a.admin.status()).node;
   const backup = async () => (await a.admin.status()).node.backup;
   await until(async () => ((await backup())?.shippedIndex ?? 0) >= appliedIndex);
   expect(await backup()).toMatchObject({ timeline });
-  expect(a.process.output).not.toMatch(/LOG_LOST|BACKUP_GAP|WAITING/);
+  expect(output + a.process.output).not.toMatch(/LOG_LOST|BACKUP_GAP|WAITING/);
 });
 
 test("join: a machine that does not fit changes nothing", { timeout }, async () => {

@@ -7,10 +7,12 @@
 import { assert } from "../../base/assert.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { endpointsOf } from "../../cluster/machines/addresses.ts";
+import { tokenOf } from "../../cluster/machines/machines.ts";
 import { wrapSecret } from "../../cluster/machines/member-file.ts";
 import { systemDeps } from "../../crypto/kek/deps.ts";
 import { openKek } from "../../crypto/kek/open.ts";
-import { convertDirectory, type NodeDeps, type StrongroomNode } from "../../node/open.ts";
+import { attachToNewLog } from "../../node/convert.ts";
+import { type NodeDeps, type StrongroomNode, withStoppedNode } from "../../node/open.ts";
 import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
 import type { NodeOptions } from "../../replica/api/api.ts";
 import { keyringGroup } from "../../replica/api/data-directory.ts";
@@ -21,12 +23,13 @@ import {
   type MemberFile,
   startsLog,
 } from "../../replica/api/machine-api.ts";
+import type { ClusterRoot } from "../../storage/log/cluster-log.ts";
 import { progressLines } from "../cluster/recover.ts";
 import type { CliContext } from "../context.ts";
 import type { StopRequest } from "../serve/stop.ts";
 import { settingsOf } from "../settings/read.ts";
 import type { Settings } from "../settings/resolve.ts";
-import { Link, type NodeOrders, type SupervisorCalls, tlsPaths } from "./link.ts";
+import { Link, type NodeCalls, type NodeOrders, type SupervisorCalls, tlsPaths } from "./link.ts";
 
 const pauseMs = 100;
 
@@ -37,13 +40,11 @@ export class Supervised {
   private readonly endpoints: string[] = [];
   private readonly context: CliContext;
   private readonly stop: StopRequest;
-  private node: StrongroomNode | null = null;
+  /** Set before the supervisor is told that the node is ready. */
+  private describe!: NodeCalls["describe"];
   private readonly link = new Link<SupervisorCalls>(process, {
     changed: (file) => this.use(file),
-    describe: async () => {
-      const machines = this.node?.cluster?.machines as Machines;
-      return { problem: failoverProblem(await machines.list()), token: machines.token() };
-    },
+    describe: () => this.describe(null),
   });
 
   constructor(context: CliContext, stop: StopRequest) {
@@ -93,14 +94,27 @@ export class Supervised {
     };
   }
 
-  /** Converts the directory of a single node during `cluster init`. @throws startup errors. */
-  async convert(options: NodeOptions, deps: NodeDeps): Promise<void> {
+  /**
+   * Converts the directory of a single node during `cluster init`.
+   * @throws startup errors; NODE_STOPPING if nothing else is left to do.
+   */
+  async convert(options: NodeOptions, deps: NodeDeps, root: ClusterRoot): Promise<void> {
     const { disk, environment } = this.context;
     if (this.file.state !== "init" || disk.list(keyringGroup(options.dataDir).log).length === 0)
       return;
     // Opening a KEK removes its secrets from the environment, and the node needs them again.
     const kekDeps = { ...systemDeps(), environment: { ...environment } };
-    await convertDirectory("init", options, { ...deps, openKek: (spec) => openKek(spec, kekDeps) });
+    const all: NodeDeps = { ...deps, openKek: (spec) => openKek(spec, kekDeps) };
+    const keyring = await withStoppedNode(options, all, (stopped) => attachToNewLog(stopped, root));
+    if (keyring === null || this.orders.options.setupOnly !== true) return;
+    // Clients are waiting for the service, so the store is not opened only to be closed again.
+    const { address } = this.file;
+    await this.link.call("update", { state: "member", nodes: { [address]: keyring.nodeId } });
+    const problem = failoverProblem([{ address, isVoter: true, isMemberUp: true, hasStore: true }]);
+    this.describe = async () => ({ problem, token: tokenOf(keyring, this.file) });
+    await this.ready();
+    await this.stop.requested;
+    throw new StrongroomError("NODE_STOPPING");
   }
 
   /** `ClusterParts.machine`. */
@@ -121,7 +135,10 @@ export class Supervised {
    * @throws RECOVERY_*; NODE_STOPPING, which is also how a step of a recovery ends.
    */
   async opened(node: StrongroomNode): Promise<void> {
-    this.node = node;
+    this.describe = async () => {
+      const machines = node.cluster?.machines as Machines;
+      return { problem: failoverProblem(await machines.list()), token: machines.token() };
+    };
     if (!startsLog(this.file)) return;
     try {
       if (node.status().state === "waiting") await this.startLog(node);

@@ -9,13 +9,14 @@ import { assert } from "../../base/assert.ts";
 import type { KeyId } from "../../base/brand.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { retry } from "../../base/retry.ts";
-import { activeKey } from "../../control/document.ts";
+import { activeKey, type KeyringFileDocument } from "../../control/document.ts";
 import { askPositions } from "../../replica/api/ask-positions.ts";
 import type {
   LocalMachine,
   MachineReport,
   MachineStatus,
   Machines,
+  MemberFile,
 } from "../../replica/api/machine-api.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { statusCall } from "../../replica/status.ts";
@@ -50,6 +51,17 @@ export function findMachine<T extends Pick<MachineStatus, "address" | "nodeId">>
 export function requireOtherStore(machines: readonly MachineStatus[], leaving: MachineStatus) {
   if (!machines.some((one) => one !== leaving && one.hasStore))
     throw new StrongroomError("CLUSTER_LAST_NODE", `machine ${leaving.address}`);
+}
+
+/** See `Machines.token`. */
+export function tokenOf(document: KeyringFileDocument, { etcdId, nodes }: MemberFile): string {
+  const peerKeyId = activeKey(document, "peer") as KeyId;
+  const wrapped = (document.keys.get(peerKeyId)?.wrappedKeys ?? []).map(({ kekId, bytes }) => [
+    kekId,
+    Buffer.from(bytes).toString("base64"),
+  ]);
+  const clusterId = document.cluster.toString("hex");
+  return encodeToken({ clusterId, etcdId, peerKeyId, wrapped: Object.fromEntries(wrapped), nodes });
 }
 
 export class NodeMachines implements Machines {
@@ -136,19 +148,7 @@ export class NodeMachines implements Machines {
   }
 
   token(): string {
-    const { document } = this.replica.node.keeper;
-    const peerKeyId = activeKey(document, "peer") as KeyId;
-    const wrapped = (document.keys.get(peerKeyId)?.wrappedKeys ?? []).map(({ kekId, bytes }) => [
-      kekId,
-      Buffer.from(bytes).toString("base64"),
-    ]);
-    return encodeToken({
-      clusterId: document.cluster.toString("hex"),
-      etcdId: this.local.file.etcdId,
-      peerKeyId,
-      wrapped: Object.fromEntries(wrapped),
-      nodes: this.nodes,
-    });
+    return tokenOf(this.replica.node.keeper.document, { ...this.local.file, nodes: this.nodes });
   }
 
   /**
