@@ -39,6 +39,7 @@ prepare() {
   power_on "$1"
   soon prints 'running|degraded' on "$1" 'systemctl is-system-running'
   prints 'was not started' on "$1" "$(block 2)"
+  prints '^disabled$' on "$1" 'systemctl is-enabled strongroom'
   local etc=host$1/etc
   [ ! -e "$etc/strongroom/kek" ]
   block 3 1 >"$etc/strongroom/strongroom.conf"
