@@ -22,7 +22,7 @@ test("faults: operations are linearizable, nodes are equal, and nothing is in pl
 test("faults: the same holds for a cluster that runs its own etcd", {
   tags: ["salvage", "networks"],
 }, async () => {
-  const flags = ["--own-etcd", "--minutes", sized("0.15", "5")];
+  const flags = ["--own-etcd", "--minutes", sized("0.3", "5")];
   const { status, output } = await new Process(["sh", join(root, "scripts/faults.sh"), ...flags])
     .ended;
   expect(status, output).toBe(0);

@@ -6,18 +6,16 @@ import { spawnSync } from "node:child_process";
 import { appendFileSync, rmSync, statfsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { portOffsets } from "../../src/cluster/machines/addresses.ts";
 import type { Choices } from "../differential/random.ts";
 import type { FaultCluster } from "./cluster.ts";
 import { ask } from "./healing.ts";
-import { partsOf } from "./machines.ts";
+import { machinePorts, partsOf } from "./machines.ts";
 import type { LinkState, Network } from "./network.ts";
 import { directoryEtcd, etcds, groups, hasOwnEtcd, members, nodes } from "./options.ts";
 import { nodeStates } from "./states.ts";
 
 const all = [...members, ...nodes];
 const processes = hasOwnEtcd ? partsOf("supervisor", "etcd", "node") : all;
-const machinePorts = Object.values(portOffsets).map((offset) => 6382 + offset);
 const cut: LinkState = { lossPercent: 100 };
 const zeros = Buffer.alloc(2 ** 20);
 

@@ -6,11 +6,14 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { portOffsets } from "../../src/cluster/machines/addresses.ts";
 import { readMemberFile } from "../../src/cluster/machines/member-file.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
 import { childOf } from "../support/children.ts";
 import { FaultCluster } from "./cluster.ts";
 import { nodes } from "./options.ts";
+
+export const machinePorts = Object.values(portOffsets).map((offset) => 6382 + offset);
 
 /** Faults accept these names, besides those of whole machines. */
 export const partsOf = (...parts: ("supervisor" | "etcd" | "node" | "data")[]): string[] =>

@@ -13,6 +13,7 @@ import { Clients } from "./clients.ts";
 import { clientPort, FaultCluster } from "./cluster.ts";
 import { Faults } from "./faults.ts";
 import { checkHealing, checkOutage } from "./healing.ts";
+import { checkLastingFault } from "./lasting.ts";
 import { MachineCluster } from "./machines.ts";
 import { Network, program } from "./network.ts";
 import { durationMs, etcds, groups, hasOwnEtcd, members, nodes, seed } from "./options.ts";
@@ -53,6 +54,7 @@ async function loseOneEtcd(number: number): Promise<string[]> {
 /** @returns what went wrong. */
 async function round(number: number): Promise<string[]> {
   const clients = new Clients({ choices, marker, hosts, port: clientPort, note });
+  const wrong = hasOwnEtcd ? await checkLastingFault(cluster, network, number, note) : [];
   await faults.run(Math.min(endMs, performance.now() + roundMsMax), clients.counts);
   for (const node of nodes) cluster.setClock(node, 0);
   note("all faults have ended");
@@ -60,7 +62,7 @@ async function round(number: number): Promise<string[]> {
   mkdirSync(results);
   const history = join(results, "history");
   await clients.stop();
-  const wrong = await checkHealing(cluster, network, note);
+  wrong.push(...(await checkHealing(cluster, network, note)));
   if (wrong.length === 0 && etcds.length > 1) wrong.push(...(await loseOneEtcd(number)));
   if (wrong.length === 0) wrong.push(...(await compareGroups()));
   if (wrong.length > 0) return wrong;
@@ -82,7 +84,7 @@ function noteErrors(): string[] {
   const counts = new Map<string, number>();
   for (const name of nodes)
     for (const line of readFileSync(join(directory, `${name}.log`), "utf8").split("\n")) {
-      if (!/^\{"level":[56]0|^strongroom: |"etcd":"panic: /.test(line)) continue;
+      if (!/^\{"level":[56]0|^\[[A-Z_]+\] |"etcd":"panic: /.test(line)) continue;
       const text = line.replace(/^.*"pid":\d+,/, "").slice(0, 300);
       counts.set(text, (counts.get(text) ?? 0) + 1);
     }
