@@ -54,6 +54,7 @@ export class Leadership {
     this.log = log;
     this.encryption = encryption;
     replica.role.follow(this.notLeader());
+    log.continueClock(() => replica.machine.timeMs);
     log.onChange(() => {
       // The error for writes identifies the current leader.
       if (replica.state.clientRefusal !== null && replica.state.waitReason === null && !this.ends)

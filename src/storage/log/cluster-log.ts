@@ -128,6 +128,11 @@ export interface ClusterLog extends ReplicatedLog {
    */
   readonly clockFloorMs: number;
   /**
+   * Keeps the floor of later terms at or above the time of the last applied entry. Otherwise, the
+   * ceiling could be below that time, and no key would expire until the wall clock had caught up.
+   */
+  continueClock(appliedTimeMs: () => number): void;
+  /**
    * Upper limit for the timestamps of new entries and for the time of reads while this node leads.
    * The next leader's lower limit is not below it. As long as the shared log is reachable, it
    * advances with the wall clock, or at 15/16 of real time if the wall clock is behind

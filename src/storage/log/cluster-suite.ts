@@ -145,6 +145,18 @@ export function clusterSuite(name: string, harness: ClusterHarness): void {
       await close(nodes);
     });
 
+    test("the clock of a new leader continues from a log that is far ahead", async () => {
+      const nodes = await openNodes("A", "B");
+      const [a, b] = nodes as [ListNode, ListNode];
+      const aheadMs = a.log.clockCeilingMs + 1_800_000;
+      b.log.continueClock(() => aheadMs);
+      await a.appendMany(1, 1);
+      await close([a]);
+      await until(() => b.log.leads);
+      expect(b.log.clockCeilingMs).toBeGreaterThan(aheadMs);
+      await close([b]);
+    });
+
     test("after the death of the leader, another node leads with all its entries", async () => {
       const nodes = await openNodes("A", "B", "C");
       const [a, b, c] = nodes as [ListNode, ListNode, ListNode];

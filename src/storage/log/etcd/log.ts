@@ -357,6 +357,10 @@ export class EtcdLog implements ClusterLog {
     this.listeners.push(run);
   }
 
+  continueClock(appliedTimeMs: () => number): void {
+    this.view.appliedTimeMs = appliedTimeMs;
+  }
+
   get clockFloorMs(): number {
     return this.heartbeat.floorMs;
   }

@@ -251,6 +251,7 @@ export class SharedLog implements ClusterLog {
   isUnfit = (): boolean => false;
   keptFrom = Number.POSITIVE_INFINITY;
   clockFloorMs = 0;
+  private appliedTimeMs = (): number => 0;
   private readonly group: SharedGroup;
   private readonly local: LocalMember;
   private readonly scheduler: Scheduler;
@@ -380,7 +381,8 @@ export class SharedLog implements ClusterLog {
         if (reader.next <= group.last) continue;
         if (group.lost || reader.next > group.last + 1) throw new StrongroomError("LOG_LOST");
         if (group.leader === null && group.mayLead(this.local.nodeId)) {
-          this.clockFloorMs = Math.max(group.clockMs, this.nowMs()) + validMs;
+          const usedMs = Math.max(group.clockMs, this.nowMs()) + validMs;
+          this.clockFloorMs = Math.max(usedMs, this.appliedTimeMs());
           group.clockMs = this.clockFloorMs;
           group.lead(this);
           return;
@@ -403,6 +405,10 @@ export class SharedLog implements ClusterLog {
     if (this.closed) return;
     this.synced = Math.max(this.synced, Math.min(before - 1, this.last));
     this.group.truncate();
+  }
+
+  continueClock(appliedTimeMs: () => number): void {
+    this.appliedTimeMs = appliedTimeMs;
   }
 
   get clockCeilingMs(): number {

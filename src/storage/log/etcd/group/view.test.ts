@@ -3,6 +3,7 @@
 
 import { expect, test } from "vitest";
 import { systemClock } from "../../../../platform/process/clock.ts";
+import type { LivenessKeys } from "../../cluster-log.ts";
 import { GroupKeys } from "../format/keys.ts";
 import { encodeLiveness } from "../format/liveness.ts";
 import { GroupView } from "./view.ts";
@@ -16,8 +17,8 @@ const validMs = 2000;
  * Liveness record `a` leads with the clock 10,000. Liveness record `b` follows with the clock
  * 11,000.
  */
-function watch() {
-  const view = new GroupView(systemClock, { incarnation: "c".repeat(32) }, null);
+function watch(clock = systemClock, livenessKeys: LivenessKeys | null = null) {
+  const view = new GroupView(clock, { incarnation: "c".repeat(32) }, livenessKeys);
   const at = (modRevision: number) => ({ createRevision: 1, modRevision });
   const renew = (incarnation: string, clockMs: number, revision: number): void => {
     const key = keys.liveness(incarnation);
@@ -48,4 +49,33 @@ test("view: a leader that goes without a last renewal keeps its whole period", (
   view.livenessRecords.delete(a);
   name("", 3);
   expect(view.newestClockMs).toBe(10_000 + validMs);
+});
+
+/** This node's clock is ten minutes behind the log, whose last entry has the time 9,000. */
+function watchFromBehind(livenessKeys: LivenessKeys | null = null) {
+  const time = { elapsedMs: 0 };
+  const clock = { ...systemClock, nowMs: () => -600_000, monotonicMs: () => time.elapsedMs };
+  const watched = watch(clock, livenessKeys);
+  watched.view.appliedTimeMs = () => 9000;
+  return { ...watched, time };
+}
+
+test("view: a node that is far behind continues the leader's clock, but never hurries it", () => {
+  const { view, renew, name, time } = watchFromBehind();
+  time.elapsedMs = 500;
+  expect(view.newestClockMs).toBe(10_500);
+  time.elapsedMs = 5000;
+  expect(view.newestClockMs).toBe(10_000 + validMs);
+  renew(a, 15_000, 3);
+  name("", 3);
+  time.elapsedMs = 9000;
+  expect(view.newestClockMs).toBe(15_000);
+});
+
+test("view: it continues from the log if the leader's record is implausible or forged", () => {
+  const { view, renew } = watchFromBehind();
+  renew(a, 400_000, 3);
+  expect(view.newestClockMs).toBe(9000);
+  const requiringMac = { report() {} } as unknown as LivenessKeys;
+  expect(watchFromBehind(requiringMac).view.newestClockMs).toBe(9000);
 });

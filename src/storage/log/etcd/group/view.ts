@@ -52,6 +52,10 @@ export class GroupView {
    * The liveness record that the `leader` key last referred to, and the upper limit of its clock.
    */
   private named = { incarnation: "", ceilingMs: 0 };
+  /** The last authentic record of another leader, with `validMs` 0 if it has resigned. */
+  private lastLeader: Pick<SeenLiveness, "clockMs" | "validMs" | "seenMs"> | null = null;
+  /** See `ClusterLog.continueClock`. */
+  appliedTimeMs = (): number => 0;
   private readonly keys: LivenessKeys | null;
   private readonly clock: Clock;
   private readonly delayMs: number;
@@ -98,9 +102,15 @@ export class GroupView {
     const hasTold =
       (this.livenessRecords.get(this.named.incarnation)?.modRevision ?? -1) >= revision;
     if (!hasTold) this.clockMs = Math.max(this.clockMs, this.named.ceilingMs);
+    else if (this.lastLeader !== null) this.lastLeader = { ...this.lastLeader, validMs: 0 };
     this.named = { incarnation, ceilingMs: 0 };
     const liveness = this.livenessRecords.get(incarnation);
     if (liveness !== undefined) this.noteClock(incarnation, liveness);
+    if (liveness?.isMember) this.noteLeader(incarnation, liveness);
+  }
+
+  private noteLeader(incarnation: string, record: GroupView["lastLeader"]): void {
+    this.lastLeader = incarnation === this.self.incarnation ? null : record;
   }
 
   livenessChanged({ key, value, createRevision, modRevision }: KeyValue): void {
@@ -125,6 +135,8 @@ export class GroupView {
     if (verdict === "unsigned" || (!isProved && !mayRotate))
       keys?.report(new StrongroomError("CLUSTER_LIFE_REFUSED", `liveness record ${incarnation}`));
     this.noteClock(incarnation, record);
+    if (isProved && incarnation === this.named.incarnation)
+      this.noteLeader(incarnation, { ...record, seenMs });
   }
 
   /**
@@ -146,11 +158,24 @@ export class GroupView {
 
   /**
    * An upper bound for every other leader's clock, in milliseconds since 1970, unless that clock
-   * was more than `clockAheadMsMax` ahead of this node's.
+   * was more than `clockAheadMsMax` ahead of both this node's and the last entry's.
    */
   get newestClockMs(): number {
     const newestMs = Math.max(this.clockMs, this.named.ceilingMs);
-    return Math.min(newestMs, this.clock.nowMs() + clockAheadMsMax);
+    return Math.max(Math.min(newestMs, this.clock.nowMs() + clockAheadMsMax), this.provenClockMs);
+  }
+
+  /**
+   * The time that the group is known to have reached, however far behind this node's clock is.
+   * Hazard: whoever can write to etcd can force takeovers, so only the elapsed part of a lease
+   * counts. Otherwise, each takeover would move the time further ahead.
+   */
+  private get provenClockMs(): number {
+    const appliedMs = this.appliedTimeMs();
+    const last = this.lastLeader;
+    if (last === null || last.clockMs > appliedMs + clockAheadMsMax) return appliedMs;
+    const elapsedMs = Math.floor(this.clock.monotonicMs() - last.seenMs);
+    return Math.max(appliedMs, last.clockMs + Math.min(last.validMs, elapsedMs));
   }
 
   syncedChanged({ key, value, modRevision }: KeyValue): void {
