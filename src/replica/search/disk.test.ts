@@ -52,3 +52,14 @@ test("disk: a build skips a corrupted document, and raises an alarm", async () =
   await client.setUp("DEL bad", "HSET bad t word");
   expect(await client.keys("i", "word")).toEqual(["bad", "good"]);
 });
+
+test("disk: after a push to a list, each cold hash is indexed with its own fields", async () => {
+  const { client } = await openSearchNode();
+  const padding = (count: number) => Array.from({ length: count }, (_, n) => [`f${n}`, n]).flat();
+  const sizes = Array.from({ length: 40 }, (_, n) => (n % 4 === 0 ? 600 : n));
+  await client.setUp(...sizes.map((size, n) => ["HSET", `k${n}`, ...padding(size), "tag", "a"]));
+  await client.node.node.checkpoint();
+  await client.node.node.engine.evictAll();
+  await client.setUp("FT.CREATE i SCHEMA tag TAG", "RPUSH list x");
+  expect(await client.keys("i", "@tag:{a}")).toHaveLength(sizes.length);
+});

@@ -121,7 +121,7 @@ export class EntryTable {
   private readonly shards: Int32Array[] = [];
   private readonly shardUsed = new Int32Array(shardCount);
   readonly secret: HashSecret;
-  /** Incremented on each change and each eviction. While it stays the same, ids remain valid. */
+  /** Incremented on each change and each eviction. Until then, earlier ids remain valid. */
   version = 0;
   private moves = 0;
   private moved: EntryTables | null = null;

@@ -70,6 +70,8 @@ export class OpenCollections {
       const taken = open[this.next];
       // Collections used by earlier commands can be reused for a command's first views.
       if (taken.visits > 0 || (taken.owner !== null && open.length < sharedMax)) continue;
+      // Its next key may be resident only for one read, after which another key gets the same id.
+      if (taken === this.kept) this.kept = null;
       taken.owner = owner;
       return taken;
     }
