@@ -3,6 +3,7 @@
  * heals the cluster, and checks it. docs/simulation.md.
  * @module
  */
+import { getEventListeners } from "node:events";
 import { attacks, directoryAttacks } from "./attacks.ts";
 import { backupActions } from "./backup/actions.ts";
 import { addGuests, checkBackups } from "./backup/checks.ts";
@@ -194,6 +195,27 @@ async function runWithOneEtcd(cluster: Cluster, clients: Clients[]): Promise<voi
 }
 
 /**
+ * Node.js never frees a result of `AbortSignal.any` while it has a listener. A killed node does not
+ * remove its listeners, so they would keep every run in memory.
+ * @returns a function that removes them.
+ */
+function trackSignals(): () => void {
+  const { any } = AbortSignal;
+  const made: AbortSignal[] = [];
+  AbortSignal.any = (sources) => {
+    const signal = any(sources);
+    made.push(signal);
+    return signal;
+  };
+  return () => {
+    AbortSignal.any = any;
+    for (const signal of made)
+      for (const listener of getEventListeners(signal, "abort"))
+        signal.removeEventListener("abort", listener as () => void);
+  };
+}
+
+/**
  * Only one simulation at a time may run in a process, because it replaces the global timers.
  * @param scene - For a seed with several etcds: play only this scene, without any faults.
  */
@@ -206,6 +228,7 @@ export async function simulate(
   const mode = modeOf(seed);
   const cluster = new Cluster(world, drawPlan(world, seed));
   const restoreSockets = replaceSockets(world, cluster.network);
+  const releaseSignals = trackSignals();
   const finding = await world
     .run(() => script(cluster, scene))
     .then(() => null)
@@ -213,6 +236,7 @@ export async function simulate(
       error instanceof Finding ? error : new Finding("crash", `${error.stack}`),
     );
   restoreSockets();
+  releaseSignals();
   const { fingerprint, events, nowMs: virtualMs } = world;
   return { seed, mode, finding, fingerprint, events, virtualMs, counts: cluster.counts };
 }
