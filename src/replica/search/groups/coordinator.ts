@@ -160,7 +160,7 @@ export class Coordinator {
     const answers = await Promise.all(groups.map((group) => this.send(group, call, command)));
     // This node merges the parts with its own copy of the definition, even if it is a follower.
     const own = new IndexCatalog(this.deps.databases.indexes).basisOf(command.index);
-    if (answers.some(({ basis }) => basis !== own)) {
+    if (answers.some((answer) => answer.basis !== own && !isSyntaxError(answer))) {
       await this.share(groups);
       throw differ("their definitions differ");
     }
@@ -200,6 +200,15 @@ export class Coordinator {
     };
     return retry(this.deps, policy, attempt);
   }
+}
+
+/**
+ * During an upgrade, a group may not know an option that this node has accepted. It then answers
+ * without looking at its definitions, and another attempt would not help.
+ */
+function isSyntaxError({ slots, basis, error }: GroupAnswer): boolean {
+  const isTemporary = /^(CLUSTERDOWN|TRYAGAIN|LOADING) |\[[A-Z_]+\]/.test(error ?? "");
+  return error !== null && slots === "none" && basis === "" && !isTemporary;
 }
 
 /** @throws CommandError with the first error reply. */

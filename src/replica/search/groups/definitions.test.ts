@@ -131,3 +131,20 @@ test("groups: transactions refuse search commands", async () => {
   expect(String(await dropped)).toMatch(/EXECABORT.*not allowed in a transaction/);
   expect(namesIn(cluster)).toEqual(["i", "i"]);
 });
+
+test("groups: the client learns that a group with an older version lacks an option", {
+  tags: "slow",
+}, async () => {
+  const cluster = await SearchCluster.open();
+  await cluster.at(0).setUp(create);
+  skipDelays(cluster);
+  const { local } = replicaOf(cluster.nodes[1]).search.groups;
+  const part = local.part.bind(local);
+  // Only this group sees the option, so only its parser fails.
+  vi.spyOn(local, "part").mockImplementation((command) =>
+    part({ ...command, args: command.args.toSpliced(2, 0, Buffer.from("NEWOPTION")) }),
+  );
+  for (const line of ["FT.SEARCH i *", "FT.CREATE j NOHL SCHEMA t TEXT"])
+    expect(await cluster.at(0).send(line)).toMatch(/^-.*NEWOPTION/);
+  expect(namesIn(cluster)).toEqual(["i", "i"]);
+});
