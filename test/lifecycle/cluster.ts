@@ -220,7 +220,8 @@ export class Cluster {
   leaderOf(group: number): Promise<Node> {
     return this.site.eventually(`group ${group} has a leader`, async () => {
       for (const node of this.runningIn(group)) {
-        const role = await this.session(node, (client) => client.call("ROLE"));
+        // A node that is starting refuses the connection.
+        const role = await this.session(node, (client) => client.call("ROLE")).catch(String);
         if (Array.isArray(role) && role[0] === "master") return node;
       }
       assert.fail("no node is the master");

@@ -20,8 +20,9 @@ async function mixVersions(run: Run): Promise<void> {
       for (const group of cluster.groups) await run.lead(leaders[group], group);
       await rotate(operator, "storage");
       await rotate(operator, "log");
+      // The random commands give the groups different functions.
       if (cluster.groups.length > 1)
-        await operator.run("cluster move --from 1 --to 0 --count 1500");
+        await operator.run("cluster move --from 1 --to 0 --count 1500 --force");
       const at = await cluster.leaderOf(0);
       await run.health(at);
       await operator.requireRefusal("upgrade", at, /UPGRADE_REFUSED/);

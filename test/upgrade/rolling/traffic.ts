@@ -29,6 +29,7 @@ const folding = `local reply = cmsgpack.pack(redis.pcall(unpack(ARGV)))
 redis.call('select', 0)
 return redis.call('set', KEYS[1], redis.sha1hex((redis.call('get', KEYS[1]) or '') .. reply))`;
 
+const restMsMax = 5000;
 const handoverErrors = /connection lost|NODE_NOT_LEADER|NODE_STOPPING|ECONN|before secure TLS/;
 /** A planned change of leader must not wait for it. It is long, so that there are no others. */
 export const failureTimeoutMs = 15_000;
@@ -105,7 +106,9 @@ export class Traffic {
         site.note(`the client of ${node.name}: ${error}`);
         if (this.restarts.get(node) !== restarts) return;
         if (/MOVED/.test(String(error))) continue;
-        if (write.lastMs > this.handoverEndMs || !handoverErrors.test(String(error)))
+        // A client that follows the leader learns only at its next write that it has stopped.
+        const lateMs = this.followsLeaders ? restMsMax : 0;
+        if (write.lastMs > this.handoverEndMs + lateMs || !handoverErrors.test(String(error)))
           this.outages.push(`${node.name}: ${error}`);
         this.retries++;
         await delay(50);
@@ -126,12 +129,17 @@ export class Traffic {
         this.appends[group].record(value, "acknowledged");
         this.acknowledged++;
         this.longestMs = Math.max(this.longestMs, performance.now() - write.firstMs);
-        await delay(this.choices.below(300));
+        await this.rest(write.lastMs);
         write.firstMs = write.lastMs = performance.now();
       }
     } finally {
       client.close();
     }
+  }
+
+  /** Adapts the load to the machine, which must also run the operator's commands. */
+  private rest(beginMs: number): Promise<void> {
+    return delay(Math.min(50 + 8 * (performance.now() - beginMs), restMsMax));
   }
 
   private randomBatch(group: number): Command[] {
@@ -154,6 +162,7 @@ export class Traffic {
     for (let round = 0; this.isRunning; round++) {
       const node = choices.of(cluster.nodes.filter((one) => one.group === group));
       const example = examples[round % examples.length];
+      const beginMs = performance.now();
       const batch = this.randomBatch(group);
       const send = async (client: Client): Promise<void> => {
         await runExample(client, example, keyIn(group, `load:${example.feature}`), password);
@@ -165,7 +174,7 @@ export class Traffic {
       await this.serverFor(node)
         .then((server) => cluster.session(server, send))
         .catch((error) => cluster.site.note(`load: ${error}`));
-      await delay(1000);
+      await this.rest(beginMs);
     }
   }
 
