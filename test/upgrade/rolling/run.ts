@@ -76,6 +76,8 @@ export class Run {
     await traffic.duringRestart(node, async () => {
       await (leads ? traffic.duringHandover(() => cluster.stop(node)) : cluster.stop(node));
       await work();
+      // The guide explains why `/readyz` is unreliable in the old version.
+      if (node.program === programs.old) return cluster.start([node]);
       cluster.launch(node);
       await site.eventually(`${node.name} is ready`, async () => {
         const response = await fetch(`http://${node.host}:${healthPort}/readyz`);
