@@ -5,7 +5,15 @@
  */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { appendFileSync, globSync, mkdirSync, readdirSync, readFileSync, statSync } from "node:fs";
+import {
+  appendFileSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+} from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { memoryOf } from "../../bench/servers.ts";
@@ -46,7 +54,7 @@ export class Database {
   private readonly folder: string;
   private readonly children: ChildProcess[] = [];
   private readonly stopping = new AbortController();
-  private initialPids = "";
+  private processes: ProcessRow[] = [];
 
   /** @param port - The first of about 120 ports that a cluster uses. */
   constructor(kind: Kind, folder: string, port: number) {
@@ -65,7 +73,7 @@ export class Database {
     const cluster = [join(scripts, "cluster.sh"), "--data-dir", folder];
     if (this.kind === "own-etcd") await this.startMachines(periodS);
     else await this.launch([...(this.kind === "node" ? node : cluster), ...ports], periodS);
-    this.initialPids = this.pids;
+    this.processes = this.findProcesses();
   }
 
   private async startMachines(periodS: number): Promise<void> {
@@ -121,7 +129,7 @@ export class Database {
     return (await promisify(execFile)("sh", argv, { signal: this.stopping.signal })).stdout.trim();
   }
 
-  private get processes(): ProcessRow[] {
+  private findProcesses(): ProcessRow[] {
     const { folder } = this;
     if (this.kind === "cluster")
       return JSON.parse(readFileSync(join(folder, "cluster.json"), "utf8")).processes;
@@ -137,18 +145,15 @@ export class Database {
     });
   }
 
-  private get pids(): string {
-    return String(this.processes.map(({ pid }) => pid));
-  }
-
   /**
    * The highest figures among the processes, by the names of their charts. Live objects are added
    * up, so that the leader cannot hide a leak in a follower.
    * @throws if a process has exited, because a restart would hide a leak.
    */
   resources(): Record<string, number> {
-    if (this.pids !== this.initialPids) throw new Error(`a process of ${this.kind} has exited`);
     const { processes } = this;
+    if (processes.some(({ pid }) => !existsSync(`/proc/${pid}`)))
+      throw new Error(`a process of ${this.kind} has exited`);
     const most = (kind: string, of: (row: ProcessRow) => number): number =>
       Math.max(...processes.filter((row) => row.kind === kind).map(of));
     const memory = ({ pid }: ProcessRow): number => memoryOf(pid, "VmRSS") / mebibyte;
