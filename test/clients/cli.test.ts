@@ -91,7 +91,25 @@ test("cli: its input is binary-safe, and ends at the first error", async () => {
   expect(await admin.call("EXISTS", "later")).toBe(0);
 });
 
-test.each(["MULTI\nSET k v", "UNSUBSCRIBE a b"])("cli: the input %j fails", async (lines) => {
+test("cli: a carriage return in its input does not begin a command", async () => {
+  const { input, ended, screen } = open(false);
+  input.end(`AUTH ${password}\r\nECHO "a\rb"\r\nECHO a\rSET injected 1`);
+  expect(await ended).toBe(false);
+  await expect.poll(screen).toMatch(/^OK\na\rb\n.*\nStopped at line 3/);
+  expect(await admin.call("EXISTS", "injected")).toBe(0);
+});
+
+test("cli: it refuses arguments that would reach another server, database or key", async () => {
+  const url = `redis://127.0.0.1:${server.port}`;
+  expect((await cli(url, "DEL", "k", "-n", "1")).output).toContain("put -n before");
+  expect((await cli(`${url}?db=1`, "PING")).output).toContain("must not contain ?");
+  expect((await cli("-p", "", "PING")).output).toContain("--port must be a number");
+  expect((await cli(url, "DEL", "\ufffd")).output).toContain("is not UTF-8");
+});
+
+const failing = ["MULTI\nSET k v", "UNSUBSCRIBE a b", "WATCH k\nSET k v\nMULTI\nEXEC"];
+
+test.each(failing)("cli: the input %j fails", async (lines) => {
   const { input, ended } = open(false);
   input.end(`AUTH ${password}\n${lines}\n`);
   expect(await ended).toBe(false);

@@ -46,6 +46,16 @@ export function addClient(program: Command, context: CliContext, fail: () => voi
     });
 }
 
+/** A short option counts only if a value follows it. */
+function optionAmong({ options }: Command, words: readonly string[]): string | undefined {
+  return (
+    words
+      .map((word) => word.split("=", 1)[0])
+      .find((name) => options.some(({ long }) => long === name)) ??
+    words.slice(0, -1).find((word) => options.some(({ short }) => short === word))
+  );
+}
+
 /**
  * Puts `--` before the Redis command, whose arguments may look like options, and `--url` before a
  * URL. Other command lines are returned unchanged. Hazard: an option after the command would be
@@ -55,6 +65,9 @@ export function separateRedisCommand(program: Command, argv: readonly string[]):
   const words = [...argv];
   if (words[0] !== "cli") return words;
   const cli = program.commands.find((command) => command.name() === "cli") as Command;
+  // Node.js has replaced the invalid bytes, so the command would use another key or value.
+  if (words.some((word) => word.includes("\ufffd")))
+    cli.error('error: an argument is not UTF-8; send the command as input, with bytes as "\\xff"');
   for (let at = 1; at < words.length && words[at] !== "--"; at++) {
     const word = words[at];
     if (word === "-h" && at + 1 < words.length)
@@ -62,8 +75,7 @@ export function separateRedisCommand(program: Command, argv: readonly string[]):
     if (/^\w+:\/\//.test(word)) words[at] = `--url=${word}`;
     else if (cli.options.some((one) => one.required && [one.short, one.long].includes(word))) at++;
     else if (!word.startsWith("-")) {
-      const names = words.slice(at).map((one) => one.split("=", 1)[0]);
-      const late = cli.options.find(({ long = "" }) => names.includes(long))?.long;
+      const late = optionAmong(cli, words.slice(at));
       if (late === undefined) return words.toSpliced(at, 0, "--");
       cli.error(`error: put ${late} before the Redis command; if it is data, put -- there instead`);
     }

@@ -3,7 +3,6 @@
  * @module
  */
 import { once } from "node:events";
-import { createInterface } from "node:readline";
 import { StrongroomError } from "../../base/errors.ts";
 import { splitInline } from "../../resp/inline.ts";
 import { ReplyError, type Value } from "../../resp/values.ts";
@@ -15,9 +14,22 @@ import { Session, titleOf } from "./session.ts";
 import { sessionOptionsOf } from "./target.ts";
 
 const newline = Buffer.from("\n");
+const aborted = "ERR the transaction was not run, because a watched key has changed";
 
 function hasError(reply: Value): boolean {
   return reply instanceof ReplyError || (Array.isArray(reply) && reply.some(hasError));
+}
+
+/** Unlike `node:readline`, does not take a carriage return in a value for the end of a command. */
+async function* linesOf(input: Streams["input"]): AsyncGenerator<Buffer> {
+  let rest = "";
+  for await (const text of input.setEncoding("latin1") as AsyncIterable<string>) {
+    const lines = text.split("\n");
+    lines[0] = rest + lines[0];
+    rest = lines.pop() as string;
+    for (const line of lines) yield Buffer.from(line, "latin1");
+  }
+  yield Buffer.from(rest, "latin1");
 }
 
 /** Each method returns false if a reply was an error, or contained one. */
@@ -33,9 +45,12 @@ class Runner {
   }
 
   async command(words: readonly Buffer[]): Promise<boolean> {
+    const title = titleOf(words);
     let isSuccess = true;
-    for await (const reply of this.session.run(words))
-      isSuccess = await this.print(reply, titleOf(words));
+    for await (const reply of this.session.run(words)) {
+      const isAborted = reply === null && title === "exec" && !this.streams.input.isTTY;
+      isSuccess = await this.print(isAborted ? new ReplyError(aborted) : reply, title);
+    }
     return isSuccess;
   }
 
@@ -54,10 +69,10 @@ class Runner {
     let number = 0;
     let isSuccess = true;
     try {
-      for await (const line of createInterface({ input: input.setEncoding("latin1") })) {
+      for await (const line of linesOf(input)) {
         number++;
         isSuccess = false;
-        isSuccess = await this.line(Buffer.from(line, "latin1"));
+        isSuccess = await this.line(line);
         if (!isSuccess) break;
       }
     } finally {

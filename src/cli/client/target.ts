@@ -19,6 +19,12 @@ interface Place {
 
 function placeOf(context: CliContext, options: Options): Place {
   const { url, port, dataDir, stateDir, config } = options;
+  // Other clients read the database from `?db=`, so ignoring it would select the wrong one.
+  if (typeof url === "string" && /[?#]/.test(url))
+    throw new StrongroomError("CONFIG_INVALID", "a URL must not contain ? or #; use HOST:PORT/DB");
+  // An empty shell variable must not lead to a Redis on the default port.
+  if (typeof port === "string" && !/^\d+$/.test(port))
+    throw new StrongroomError("CONFIG_INVALID", "--port must be a number");
   if (typeof url === "string") return { url };
   if (typeof port === "string") return { url: `redis://127.0.0.1:${port}` };
   const settings = settingsOf(context, { dataDir, stateDir, config });
