@@ -29,6 +29,8 @@ function rendererFor(path: string, paths: readonly string[]): RendererObject {
     // Angle brackets in the pages are placeholders.
     html: ({ text }) => escaped(text),
     image: () => "",
+    code: ({ lang }) =>
+      lang === "mermaid" && "<p><em>This copy of the guide omits a diagram.</em></p>",
   };
 }
 

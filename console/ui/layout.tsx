@@ -71,13 +71,10 @@ export function Badge({
   return <span class={`badge ${tone}`}>{children}</span>;
 }
 
-const markup = /(`[^`]*`|\b[Dd]ocs\/[\w/-]+\.md(?:#[\w-]+)?)/;
-
-/** Text in which `backticks` mark code, and the path of a guide is a link to it. */
-export function Prose({ text }: { text: string }) {
-  const parts = text.split(markup).map((part, n) => {
+/** Text in which the path of a guide is a link to it. */
+export function GuideLinks({ text }: { text: string }) {
+  const parts = text.split(/(\b[Dd]ocs\/[\w/-]+\.md(?:#[\w-]+)?)/).map((part, n) => {
     if (n % 2 === 0) return part;
-    if (part.startsWith("`")) return <code key={n}>{part.slice(1, -1)}</code>;
     const path = part.replace(/^D/, "d");
     return (
       <a key={n} href={rootPath + path} target="_blank" rel="noopener">
@@ -86,6 +83,13 @@ export function Prose({ text }: { text: string }) {
     );
   });
   return <>{parts}</>;
+}
+
+/** The same for text in which `backticks` mark code. */
+export function Prose({ text }: { text: string }) {
+  const render = (part: string, n: number) =>
+    n % 2 === 0 ? <GuideLinks key={n} text={part} /> : <code key={n}>{part}</code>;
+  return <>{text.split("`").map(render)}</>;
 }
 
 export function Banner({ tone, title, actions, children }: Omit<Titled, "note"> & { tone: Tone }) {

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { runClient } from "../../src/cli/client/run.ts";
+import { Session } from "../../src/cli/client/session.ts";
 import type { CliContext } from "../../src/cli/context.ts";
 import { stateFolderOf } from "../../src/node/state-directory.ts";
 import { until } from "../../src/platform/testing/wait.ts";
@@ -79,6 +80,8 @@ test("cli: a URL names the user and the database, and errors do not quote it", a
   expect((await at("app:p%40ss@", 3)).output).toMatch(/ db=3 .* user=app /);
   expect((await at("app:p%40ss@", 99)).output).toMatch(/^\[CLIENT_CONNECT_FAILED.*out of range/);
   expect((await at("app:guess@", 0)).output).toMatch(/^(?!.*guess).*WRONGPASS/);
+  const url = `redis://app:p%40ss@127.0.0.1:${server.port}`;
+  expect((await cli(url, "ACL", "WHOAMI")).output).toBe("app\n");
   expect((await at("", 0)).output).toMatch(/^\[CLIENT_PASSWORD_MISSING/);
 });
 
@@ -113,6 +116,15 @@ test.each(failing)("cli: the input %j fails", async (lines) => {
   const { input, ended } = open(false);
   input.end(`AUTH ${password}\n${lines}\n`);
   expect(await ended).toBe(false);
+});
+
+test("cli: a command is not sent if it is interrupted while it is connecting", async () => {
+  const address = { host: "127.0.0.1", port: server.port, tls: null };
+  const session = new Session({ address, login: [password], database: "0" });
+  const reply = session.run([Buffer.from("INCR"), Buffer.from("interrupted")]).next();
+  session.close();
+  await expect(reply).rejects.toThrow("interrupted");
+  expect(await admin.call("EXISTS", "interrupted")).toBe(0);
 });
 
 test("cli: a script cannot redirect the client", async () => {

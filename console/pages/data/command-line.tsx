@@ -8,7 +8,7 @@ import { problemOf } from "../../api/problem.ts";
 import { Button, Select } from "../../ui/controls.tsx";
 import { ChangeDialog, type Outcome } from "../../ui/dialog.tsx";
 import { bytes, count } from "../../ui/format.ts";
-import { Card } from "../../ui/layout.tsx";
+import { Card, GuideLinks } from "../../ui/layout.tsx";
 import { type Bytes, escaped, quoted, wordsOf } from "./bytes.ts";
 import { isCut, type Redis, type Reply } from "./redis.ts";
 
@@ -185,7 +185,9 @@ export function CommandLine({ redis, onWrite }: { redis: Redis; onWrite: () => v
           {log.map(({ id, line, output: text, failed }) => (
             <pre key={id}>
               <strong>{`> ${line}\n`}</strong>
-              <span class={failed ? "invalid" : ""}>{text}</span>
+              <span class={failed ? "invalid" : ""}>
+                {failed ? <GuideLinks text={text} /> : text}
+              </span>
             </pre>
           ))}
         </div>

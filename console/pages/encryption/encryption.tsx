@@ -11,7 +11,7 @@ import { Alarms } from "../../ui/alarms.tsx";
 import { Button, Tabs } from "../../ui/controls.tsx";
 import { attempt } from "../../ui/dialog.tsx";
 import { ago, bytes, duration, plural } from "../../ui/format.ts";
-import { Badge, Card, Page, Stat } from "../../ui/layout.tsx";
+import { Badge, Card, GuideLinks, Page, Stat } from "../../ui/layout.tsx";
 import { Loaded } from "../../ui/states.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
 import { type Step, Verification } from "../../ui/verification.tsx";
@@ -28,7 +28,8 @@ const kekColumns: readonly Column<Kek>[] = [
         <Badge>not checked yet</Badge>
       ) : (
         <>
-          <Badge tone={healthy ? "good" : "bad"}>{healthy ? "works" : "fails"}</Badge> {reason}
+          <Badge tone={healthy ? "good" : "bad"}>{healthy ? "works" : "fails"}</Badge>{" "}
+          <GuideLinks text={reason} />
         </>
       ),
   },

@@ -14,7 +14,7 @@ import { useSession } from "../../api/session.ts";
 import { Button } from "../../ui/controls.tsx";
 import { attempt, Dialog, Opener } from "../../ui/dialog.tsx";
 import { ago, bytes, count, duration, plural, time } from "../../ui/format.ts";
-import { Badge, Card, Facts, Progress, type Tone } from "../../ui/layout.tsx";
+import { Badge, Card, Facts, GuideLinks, Progress, type Tone } from "../../ui/layout.tsx";
 import { UserLogin } from "../../ui/login.tsx";
 import { Loaded } from "../../ui/states.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
@@ -105,7 +105,8 @@ const taskColumns: Column<QueueMoveTask>[] = [
     title: "State",
     cell: ({ status, failure }) => (
       <>
-        <Badge tone={taskTones[status] ?? "neutral"}>{status.toLowerCase()}</Badge> {failure}
+        <Badge tone={taskTones[status] ?? "neutral"}>{status.toLowerCase()}</Badge>{" "}
+        <GuideLinks text={failure} />
       </>
     ),
   },

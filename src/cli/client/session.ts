@@ -39,6 +39,7 @@ export class Session {
   /** The commands since MULTI, or null outside a transaction. */
   private queued: (readonly Buffer[])[] | null = null;
   private isWatching = false;
+  private isClosed = false;
 
   constructor({ address, login, database }: SessionOptions) {
     this.first = address;
@@ -68,8 +69,10 @@ export class Session {
    */
   async connect(address = this.first): Promise<boolean> {
     this.close();
+    this.isClosed = false;
     this.address = address;
     const connection = await Connection.open(address);
+    if (this.isClosed) connection.close();
     this.connection = connection;
     if (this.login.length > 0) this.check(await connection.call(["AUTH", ...this.login]));
     // PING reveals a wrong port or certificate before any command is at risk.
@@ -107,6 +110,7 @@ export class Session {
 
   /** Also interrupts a command that is waiting. The next one opens a new connection. */
   close(): void {
+    this.isClosed = true;
     this.connection?.close();
   }
 

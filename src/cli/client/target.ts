@@ -38,7 +38,9 @@ function placeOf(context: CliContext, options: Options): Place {
 export function sessionOptionsOf(context: CliContext, options: Options): SessionOptions {
   const { url, path, pinned } = placeOf(context, options);
   const [, server = url, inUrl = "0"] = /^(\w+:\/\/[^/]*)\/(\d+)$/.exec(url) ?? [];
-  const { login, ...endpoint } = endpointOf(context, options, server, clientOptions);
+  // The variable may hold the password for another server.
+  const secrets = URL.parse(server)?.password ? { ...context, environment: {} } : context;
+  const { login, ...endpoint } = endpointOf(secrets, options, server, clientOptions);
   if (endpoint.tls === null && (options.tlsCa ?? options.tlsCert ?? options.tlsKey) !== undefined)
     throw new StrongroomError("CONFIG_INVALID", "the options for TLS require a rediss:// URL");
   const password = login.at(-1) ?? context.environment.REDISCLI_AUTH;

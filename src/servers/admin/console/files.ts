@@ -73,7 +73,7 @@ export function guideAt(path: string): Pages | null {
   if (!path.startsWith("/docs/")) return null;
   const render = async (): Promise<Page> => {
     guides ??= readGuides();
-    const html = (await guides).get(path);
+    const html = (await guides).get(path === "/docs/" ? "/docs/README.md" : path);
     const text = html ?? "There is no such guide. docs/README.md lists them all.\n";
     return { status: html ? 200 : 404, type: "text/html; charset=utf-8", text, headers };
   };
