@@ -91,7 +91,10 @@ export class Run {
     for (const group of cluster.groups) {
       const leader = await cluster.leaderOf(group);
       const followers = cluster.runningIn(group).filter((node) => node !== leader);
-      for (const node of [...followers, leader]) await this.install(version, node);
+      for (const node of followers) await this.install(version, node);
+      // As the guide says, the old version may not take over promptly by itself.
+      if (version === "old" && followers.length > 0) await this.lead(version, group);
+      await this.install(version, leader);
     }
   }
 
