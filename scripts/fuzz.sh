@@ -2,6 +2,6 @@
 # `npm run fuzz -- [--minutes 1] [--seed N] [--sanitize]`: see docs/fuzzing.md, or --help.
 set -eu
 here=$(dirname -- "$0")
-sh "$here/install.sh"
+sh "$here/install.sh" --tools
 sh "$here/build.sh"
 exec sh "$here/run.sh" "$here/../test/fuzz/main.ts" "$@"

@@ -2,7 +2,7 @@
 # `npm run simulate -- [--seed N] [--count N] [--trace]`: see docs/simulation.md, or --help.
 set -eu
 here=$(dirname -- "$0")
-sh "$here/install.sh"
+sh "$here/install.sh" --tools
 sh "$here/build.sh"
 # Each start of a node allocates large buffers. A larger heap needs fewer collections.
 exec sh "$here/run.sh" --max-semi-space-size=32 --initial-old-space-size=1024 \

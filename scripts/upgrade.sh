@@ -4,7 +4,7 @@
 set -eu
 here=$(dirname -- "$0")
 sh "$here/first-release.sh" >/dev/null
-sh "$here/install.sh"
+sh "$here/install.sh" --tools
 sh "$here/build.sh"
 sh "$here/etcd.sh"
 exec sh "$here/run.sh" "$here/../test/upgrade/rolling/main.ts" "$@"

@@ -32,3 +32,10 @@ test("tiers: every test file is where the runner looks for it", () => {
   const paths = sourceFiles("", [".test.ts", ".test.tsx"]).map(({ path }) => path);
   expect(paths.filter((path) => !/^(src|native|bench|test)\/.*\.ts$/.test(path))).toEqual([]);
 });
+
+test("tiers: a script that runs test code installs the development dependencies", () => {
+  const runners = sourceFiles("scripts", [".sh"]).filter(({ text }) => text.includes("/../test/"));
+  expect(runners).not.toEqual([]);
+  const lacking = runners.filter(({ text }) => !text.includes('install.sh" --tools'));
+  expect(lacking.map(({ path }) => path)).toEqual([]);
+});
