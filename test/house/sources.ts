@@ -9,22 +9,12 @@ import { fileURLToPath } from "node:url";
 
 export const root = fileURLToPath(new URL("../..", import.meta.url));
 
+/** The directories in `.gitignore`, as paths from the root. */
 const ignored = new Set([
   ".git",
-  "docs/site/.vitepress/.temp",
-  "docs/site/.vitepress/cache",
-  "docs/site/.vitepress/dist",
-  "coverage",
-  "dist",
-  ".bundle",
-  "native/build",
-  "data",
-  "cluster",
-  ".moto",
-  ".search-clients",
-  ".conda",
-  ".release",
-  "release",
+  ...readFileSync(join(root, ".gitignore"), "utf8")
+    .split("\n")
+    .map((line) => line.replace(/^\/|\/$/g, "")),
 ]);
 
 export interface SourceFile {
