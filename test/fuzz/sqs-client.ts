@@ -80,9 +80,7 @@ export class SqsClient {
     const mayWait = `${request.path}${request.body}`.includes("WaitTime");
     const { status, body } = await this.send(node, request, mayWait ? replyTimeoutMs : 0);
     if (status === 0 && mayWait) return;
-    const isWellFormed = request.headers["x-amz-target"]
-      ? isJson(body)
-      : /^<\?xml[^>]*><(\w+) .*<\/\1>$/s.test(body) && !/[^\t\n -\ufffd]|&(?!#?\w+;)/.test(body);
+    const isWellFormed = request.headers["x-amz-target"] ? isJson(body) : isXml(body);
     const detail = `${status} ${body.slice(0, 300)}`;
     if (status === 500) this.found({ kind: "internal error", detail });
     else if (!isWellFormed) this.found({ kind: "broken reply", detail });
@@ -125,6 +123,11 @@ export class SqsClient {
   close(): void {
     this.agent.destroy();
   }
+}
+
+function isXml(text: string): boolean {
+  const hasOneRoot = /^<\?xml[^>]*><(\w+)( .*<\/\1>|\/>)$/s.test(text);
+  return hasOneRoot && !/[^\t\n -\ufffd]|&(?!#?\w+;)/.test(text);
 }
 
 function isJson(text: string): boolean {
