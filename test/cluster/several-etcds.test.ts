@@ -42,6 +42,8 @@ async function flagsOf(group: number, founders: number, place: string[]): Promis
     "--peer-port",
     `${await freePort()}`,
     ...size,
+    // If etcd stalls for longer, a leader stops without its last entries, and a move is refused.
+    "--failure-timeout=5s",
     ...backup,
   ];
 }
