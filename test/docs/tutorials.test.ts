@@ -105,9 +105,10 @@ test("README: its commands work, and the first tutorial can continue with the sa
   return follow(start + read("README.md") + storing);
 });
 
-test.each(["first-node", "backup", "keys"])("tutorials: the commands of %s work", (name) =>
-  follow(read(`docs/tutorials/${name}.md`)),
-);
+test("tutorials: those for one node work in sequence, in one clone", { timeout: 900_000 }, () => {
+  const pages = ["first-node", "backup", "keys"].map((name) => read(`docs/tutorials/${name}.md`));
+  return follow(pages.join("```console\n^C\n```\n"));
+});
 
 test.each(["cluster", "encrypt-a-cluster"])(
   "tutorials: the commands of %s work",
