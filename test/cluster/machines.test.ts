@@ -50,6 +50,7 @@ test("init: a killed single node keeps its data and its backup", { timeout }, as
   expect(status).toBe(0);
   await a.start("serve").says("is ready");
   expect(output).toContain("No failover yet: it has 1 of 3 machines");
+  expect(output).toMatch(/the same KEKs.*cluster join.*the same settings/s);
   expect(output).toContain(await a.token());
   expect(await a.call("GET", "single")).toBe("kept");
   const { appliedIndex } = (await a.admin.status()).node;

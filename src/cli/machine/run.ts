@@ -164,10 +164,11 @@ export class MachineRun {
     context.out(`\nMachine ${file.address} is part of the cluster.`);
     context.out(problem ? `No failover yet: ${problem}.` : "The cluster can lose any one machine.");
     if (request.command !== "join" && file.voters.length < voterCount) {
-      context.out("Run this on two other machines, and protect the token like a copy of the data:");
+      context.out("Run this on two other machines, with the same KEKs and backup settings.");
+      context.out("Protect the token like a copy of the data.");
       context.out(`\n  strongroom cluster join ${token} --announce HOST\n`);
     }
-    context.out("From now on, start this machine with `strongroom serve`.");
+    context.out("From now on, start this machine with `strongroom serve` and the same settings.");
     if (request.options.setupOnly === true) this.end();
   }
 
