@@ -8,16 +8,20 @@ import { call } from "./clients.ts";
 import { type DemoNode, restartSeconds, type Servers } from "./servers.ts";
 
 const strongroom = "npm run -s strongroom --";
+const followerNote = `\
+This console is on a follower, so that it stays open when you kill the leader. Its charts show no
+writes or latencies, because the leader measures those.
+`;
 
 /**
  * @param node - The one that serves the console.
  * @param pastMs - A time that the backup covers.
  */
-export function tour({ directory }: Servers, node: DemoNode, pastMs: number): string {
+export function tour({ directory, nodes }: Servers, node: DemoNode, pastMs: number): string {
   const place = `--config ${node.config}`;
   const time = new Date(pastMs).toISOString();
   return `For another address: ${strongroom} console --user default ${place}
-
+${nodes.length > 1 ? followerNote : ""}
 Things to try in another terminal, in this folder:
 
 Read some data, and look for it in the files:

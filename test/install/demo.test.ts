@@ -62,6 +62,7 @@ test("demo: a cluster survives everything that it suggests", { tags: "etcd" }, a
   const { demo, port, leftovers } = await startDemo("--cluster");
   const leaders = () => new Set(demo.output.match(/kill -9 \d+/g)).size;
   await expect.poll(leaders).toBeGreaterThan(0);
+  expect(demo.output).toContain("This console is on a follower");
   const script = demo.output
     .match(/^ {2}(?!.* console ).*/gm)
     ?.slice(0, 6)
