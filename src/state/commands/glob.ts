@@ -125,9 +125,15 @@ function inRange(byte: number, one: number, other: number): boolean {
 /**
  * True if the pattern matches the whole `text`. For channels, permissions and names of settings: a
  * match that takes more than linear time in the length of the text is treated as a mismatch.
+ * @param stepsLeft - A further limit. If the match reaches it, `meter` grows by more than this.
  */
-export function globMatches(pattern: Uint8Array, text: Uint8Array, meter?: StepMeter): boolean {
-  const stepsMax = Math.min(freeSteps + freeStepsPerByte * text.length, freeStepsMax);
+export function globMatches(
+  pattern: Uint8Array,
+  text: Uint8Array,
+  meter?: StepMeter,
+  stepsLeft = freeStepsMax,
+): boolean {
+  const stepsMax = Math.min(freeSteps + freeStepsPerByte * text.length, freeStepsMax, stepsLeft);
   const matcher = new Matcher(pattern, text, text.length, stepsMax);
   const matches = matcher.match(0, 0, 0);
   if (meter !== undefined) meter.steps += commandPrice.globMatch + stepsMax - matcher.stepsLeft;
@@ -135,7 +141,7 @@ export function globMatches(pattern: Uint8Array, text: Uint8Array, meter?: StepM
 }
 
 /** Sums the work of matches. A step takes about 5 ns. */
-export interface StepMeter {
+interface StepMeter {
   steps: number;
 }
 

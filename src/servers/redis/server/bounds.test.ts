@@ -51,6 +51,35 @@ test("patterns: a costly subscriber is disconnected, and the others get the mess
   expect(other.transport.sent()).toContain("pmessage");
 });
 
+test("patterns: more connections do not get more time for matching", () => {
+  const server = new FakeServer();
+  server.redis.pubsub.stepsMax = 1_000_000;
+  const [other, publisher] = range(2).map(() => server.connect());
+  other.call("PSUBSCRIBE 199:*");
+  // Each of these takes about 50,000 steps for one channel, and none for the others.
+  const costly = range(200).map(() => server.connect());
+  for (const [n, client] of costly.entries()) client.call(`PSUBSCRIBE ${n}:*${"a".repeat(100)}b*`);
+  publisher.call("MULTI");
+  for (const n of range(200)) publisher.call(`PUBLISH ${n}:${"a".repeat(500)} m`);
+  publisher.call("EXEC");
+  const served = costly.findLastIndex(({ transport }) => !transport.destroyed);
+  expect(served).toBeGreaterThan(5);
+  expect(served).toBeLessThan(25);
+  expect(other.transport.sent()).toContain("pmessage");
+});
+
+test("patterns: many short comparisons count, and nobody misses a message silently", () => {
+  const server = new FakeServer();
+  server.redis.pubsub.stepsMax = 100_000;
+  const [costly, other, publisher] = range(3).map(() => server.connect());
+  // The steps run out during the comparison with the pattern that both have.
+  costly.call(`PSUBSCRIBE ${words(850, (n) => `[q]${n}`)} *${"a".repeat(100)}b`);
+  other.call(`PSUBSCRIBE *${"a".repeat(100)}b`);
+  publisher.call(`PUBLISH ${"a".repeat(200)}b m`);
+  expect(costly.transport.destroyed).toBe(true);
+  expect(other.transport.sent()).toContain("pmessage");
+});
+
 test("patterns: PUBSUB CHANNELS and CONFIG GET end at the budget", () => {
   const server = new FakeServer();
   Object.assign(server.engine.settings, { get: () => "100000" });

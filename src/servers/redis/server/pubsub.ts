@@ -8,7 +8,7 @@
 
 import { longNameBytesMax, longNamesMax, shortNameBytesMax } from "../../../base/long-names.ts";
 import type { Reply } from "../../../resp/reply.ts";
-import { globMatches, type StepMeter } from "../../../state/commands/glob.ts";
+import { globMatches } from "../../../state/commands/glob.ts";
 import { nameOverheadBytes } from "../client-eviction.ts";
 import type { ClientConnection, PubSub, ServerContext, SubscriptionKind } from "../context.ts";
 import { deliverTo } from "../delivery.ts";
@@ -18,19 +18,18 @@ import { SubscriberCounts } from "./subscriber-counts.ts";
 
 type Listeners = Map<string, Set<ClientConnection>>;
 
-/** `steps` is the work spent on matching it in this tick. */
-interface Pattern extends StepMeter {
+interface Pattern {
   readonly bytes: Buffer;
   readonly clients: ReadonlySet<ClientConnection>;
 }
 
 /**
- * Subscribers are disconnected once all patterns have taken this many steps in one tick (a few
- * seconds).
+ * Once all patterns have taken this many steps in one tick (a few seconds), each subscriber is
+ * limited to its share of them.
  */
 const stepsMax = 400_000_000;
-/** The fraction of the count that remains afterwards. */
-const remainingShare = 3 / 4;
+/** Finding, sorting and attributing a candidate takes far longer than a short comparison. */
+const candidateSteps = 100;
 const costlyReason = "its patterns take too long to match the published channels";
 
 type Audience = (client: ClientConnection) => boolean;
@@ -57,12 +56,11 @@ export class PubSubChannels implements PubSub {
   /** The clients with patterns, and the one with the most, which is null after a change. */
   private readonly patternClients = new Set<ClientConnection>();
   private largest: ClientConnection | null = null;
-  /** The patterns that have done matching work in this tick. */
-  private used: Pattern[] = [];
   /** Number of long names in `listeners`. */
   private longNames = 0;
-  /** Total matching steps of all patterns in this tick. */
-  private steps = 0;
+  /** The matching steps in this tick, in total and for each subscriber. */
+  private readonly meter = { steps: 0 };
+  private readonly stepsOf = new Map<ClientConnection, number>();
   /** Tests may lower this value. */
   stepsMax = stepsMax;
   private readonly server: Pick<ServerContext, "host" | "engine">;
@@ -122,9 +120,15 @@ export class PubSubChannels implements PubSub {
   private matching(channel: string, name: Buffer): Pattern[] {
     const { engine } = this.server;
     const matches = (pattern: Pattern): boolean => {
-      const [oldest] = pattern.clients;
-      if (oldest === undefined) return false;
-      return deliverTo(engine, oldest, "patterns", () => this.matches(pattern, name));
+      for (const client of pattern.clients) {
+        const found = deliverTo(engine, client, "patterns", () =>
+          this.match(client, pattern, name),
+        );
+        if (found !== null) return found;
+        this.server.host.disconnected(client.address, costlyReason);
+        client.kill();
+      }
+      return false;
     };
     this.largest ??= [...this.patternClients].reduce((one, other) =>
       other.session.patterns.size > one.session.patterns.size ? other : one,
@@ -134,37 +138,25 @@ export class PubSubChannels implements PubSub {
     );
   }
 
-  private matches(pattern: Pattern, name: Buffer): boolean {
-    if (this.steps === 0) this.server.host.tick(() => this.forgetSteps());
-    const before = pattern.steps;
-    if (before === 0) this.used.push(pattern);
-    const matches = globMatches(pattern.bytes, name, pattern);
-    this.steps += pattern.steps - before;
-    if (this.steps > this.stepsMax) this.disconnectCostly();
-    return matches;
+  /** @returns null if the subscriber has no steps left for the comparison. */
+  private match(client: ClientConnection, pattern: Pattern, name: Buffer): boolean | null {
+    const { meter, stepsOf } = this;
+    const before = meter.steps;
+    if (before === 0) this.server.host.tick(() => this.forgetSteps());
+    const own = stepsOf.get(client) ?? 0;
+    // Disconnected subscribers still count, or their shares would be spent again.
+    const share = Math.floor(this.stepsMax / Math.max(stepsOf.size, this.patternClients.size));
+    const left = Math.max(0, this.stepsMax - before, share - own);
+    meter.steps += candidateSteps;
+    const matches = globMatches(pattern.bytes, name, meter, left);
+    const steps = meter.steps - before;
+    stepsOf.set(client, own + steps);
+    return steps > left ? null : matches;
   }
 
   private forgetSteps(): void {
-    this.steps = 0;
-    for (const pattern of this.used) pattern.steps = 0;
-    this.used = [];
-  }
-
-  /** Disconnects the subscribers whose patterns have taken at least the average number of steps. */
-  private disconnectCostly(): void {
-    const costs = new Map<ClientConnection, number>();
-    let sum = 0;
-    for (const { clients, steps } of this.used)
-      for (const client of clients) {
-        costs.set(client, (costs.get(client) ?? 0) + steps);
-        sum += steps;
-      }
-    for (const [client, steps] of costs) {
-      if (steps < sum / costs.size) continue;
-      this.server.host.disconnected(client.address, costlyReason);
-      client.kill();
-    }
-    this.steps = this.stepsMax * remainingShare;
+    this.meter.steps = 0;
+    this.stepsOf.clear();
   }
 
   hasRoomFor(kind: SubscriptionKind, names: readonly string[]): boolean {
@@ -210,7 +202,7 @@ export class PubSubChannels implements PubSub {
     this.changed(client, kind, name, 1);
     if (clients.size > 1) return;
     if (name.length > shortNameBytesMax) this.longNames++;
-    if (kind === "patterns") this.patterns.add(name, { bytes: latin1(name), clients, steps: 0 });
+    if (kind === "patterns") this.patterns.add(name, { bytes: latin1(name), clients });
   }
 
   unsubscribe(client: ClientConnection, kind: SubscriptionKind, name: string): void {
