@@ -70,6 +70,8 @@ export function endCaching({ tracking, transaction }: Session, command: string):
 export class ClientTracking implements TrackingTable {
   /** `tracking-table-max-keys`, or 0 for no limit. */
   keysMax = 1_000_000;
+  /** The size of the keys that one tick broadcasts to all clients, which takes about a second. */
+  broadcastBytesMax = 128 << 20;
   private readonly server: Server;
   private readonly clients = new Set<ClientConnection>();
   /** Ids of the clients that have read a key. Most keys have only one reader. */
@@ -288,22 +290,33 @@ export class ClientTracking implements TrackingTable {
     }
   }
 
-  /** Announces the changes of this tick, with one message for each prefix. */
+  /**
+   * Announces the changes of this tick, with one message for each prefix. Hazard: the work is the
+   * product of keys and clients. Beyond a limit, clients are therefore told to drop all keys.
+   */
   private broadcast(): void {
+    const { cluster, engine } = this.server;
+    const skipped = new Set<ClientConnection>();
+    let bytesLeft = this.broadcastBytesMax;
     for (const prefix of this.prefixes.values()) {
       const { changed } = prefix;
       if (changed.size === 0) continue;
       prefix.changed = new Map();
+      const bytes = changed.keys().reduce((sum, key) => sum + key.length + keyOverheadBytes, 0);
       const announce = (client: ClientConnection): void => this.announce(client, changed);
-      for (const client of prefix.clients)
-        deliverTo(this.server.engine, client, "tracking", announce);
+      for (const client of prefix.clients) {
+        // The leader notifies the other clients, because it runs their reads.
+        if (cluster?.view.leads === false && !client.session.localReads) continue;
+        bytesLeft -= bytes;
+        if (bytesLeft < 0) skipped.add(client);
+        else deliverTo(engine, client, "tracking", announce);
+      }
     }
+    for (const client of skipped) this.report(client, null);
   }
 
   private announce(client: ClientConnection, changed: Prefix["changed"]): void {
-    const { tracking, user, localReads } = client.session;
-    // The leader notifies the other clients, because it runs their reads.
-    if (this.server.cluster?.view.leads === false && !localReads) return;
+    const { tracking, user } = client.session;
     const keys = [...changed]
       .filter(([, by]) => tracking?.ignoresOwn !== true || !isSame(client, by))
       .map(([key]) => key)

@@ -90,6 +90,24 @@ test("patterns: PUBSUB CHANNELS and CONFIG GET end at the budget", () => {
   expect(client.call(`CONFIG GET ${words(1000, () => "*x?")}`)).toContain("REQUEST_TOO_LONG");
 });
 
+test("tracking: if a broadcast is too large, the remaining clients flush their caches", () => {
+  const server = new FakeServer();
+  server.redis.tracking.broadcastBytesMax = 100_000;
+  const clients = range(100).map(() => server.connect());
+  for (const client of clients)
+    client.call("HELLO 3", "CLIENT TRACKING ON BCAST PREFIX a PREFIX b");
+  const change = (keys: string[]): string[] => {
+    for (const observer of server.engine.observers.all) observer.keysChanged?.(new Set(keys), null);
+    return clients.map((client) => client.call());
+  };
+  const flush = ">2\r\n$10\r\ninvalidate\r\n_\r\n";
+  const messages = change(range(100).flatMap((n) => [`a${n}`, `b${n}`]));
+  expect(messages[0]).toContain("a99");
+  expect(messages.slice(20)).toEqual(Array(80).fill(flush));
+  for (const message of messages) expect(message).toContain(flush);
+  for (const message of change(["a:next"])) expect(message).toContain("a:next");
+});
+
 test("subscriptions: long names are limited, and give their room back", () => {
   const server = new FakeServer();
   const one = server.connect();
