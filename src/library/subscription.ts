@@ -21,8 +21,8 @@ export interface Message {
 export interface Subscription {
   /**
    * Resolves when the subscription has ended: with null if it or the database was closed, otherwise
-   * with the reason. The node ends it if its user loses the permission, or if its patterns take
-   * seconds to match.
+   * with the reason. The node ends it if its user loses the permission, or if its messages take
+   * seconds to match or deliver.
    */
   readonly closed: Promise<ReplyError | null>;
   /** The callback receives no messages after this call. */
@@ -33,7 +33,7 @@ export interface Subscription {
 export type OnMessage = (message: Message) => void;
 
 const forbidden = "NOPERM the user of this subscription may no longer use its channels";
-const costly = "ERR the patterns of this subscription take too long to match the channels";
+const costly = "ERR the messages of this subscription take too long to match or deliver";
 
 function messageOf(push: Value): Message {
   const [, ...parts] = push as Buffer[];

@@ -90,6 +90,19 @@ test("patterns: PUBSUB CHANNELS and CONFIG GET end at the budget", () => {
   expect(client.call(`CONFIG GET ${words(1000, () => "*x?")}`)).toContain("REQUEST_TOO_LONG");
 });
 
+test.each(["", "P", "S"])("%sSUBSCRIBE: the deliveries of one tick are limited", (letter) => {
+  const server = new FakeServer();
+  server.redis.pubsub.stepsMax = 100_000;
+  const [other, publisher, ...crowd] = range(100).map(() => server.connect());
+  other.call("SUBSCRIBE quiet");
+  for (const client of crowd) client.call(`${letter}SUBSCRIBE busy`);
+  const publishing = Array(100).fill(`${letter === "S" ? "S" : ""}PUBLISH busy m`);
+  for (const line of publishing) expect(publisher.call(line)).toBe(":98\r\n");
+  publisher.call("MULTI", ...publishing, "PUBLISH quiet last", "EXEC");
+  expect(crowd.filter(({ transport }) => transport.destroyed)).toHaveLength(98);
+  expect(other.transport.sent()).toContain("last");
+});
+
 test("tracking: if a broadcast is too large, the remaining clients flush their caches", () => {
   const server = new FakeServer();
   server.redis.tracking.broadcastBytesMax = 100_000;

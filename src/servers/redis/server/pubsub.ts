@@ -1,8 +1,8 @@
 /**
  * Publish and subscribe within one process (redis.io, Pub/Sub). Messages are not stored.
- * Hazard: a script can publish a million messages, and each may be compared with every pattern.
- * The subscribers whose patterns take too long are disconnected, so that none misses a message
- * silently.
+ * Hazard: a script can publish a million messages, and each may be compared with every pattern and
+ * sent to every client. The subscribers that take too long are disconnected, so that none misses a
+ * message silently.
  * @module
  */
 
@@ -24,13 +24,14 @@ interface Pattern {
 }
 
 /**
- * Once all patterns have taken this many steps in one tick (a few seconds), each subscriber is
- * limited to its share of them.
+ * Once matching and delivery have taken this many steps in one tick (a few seconds), each
+ * subscriber is limited to its share of them.
  */
 const stepsMax = 400_000_000;
 /** Finding, sorting and attributing a candidate takes far longer than a short comparison. */
 const candidateSteps = 100;
-const costlyReason = "its patterns take too long to match the published channels";
+const deliverySteps = 100;
+const costlyReason = "its messages take too long to match or deliver";
 
 type Audience = (client: ClientConnection) => boolean;
 
@@ -58,8 +59,8 @@ export class PubSubChannels implements PubSub {
   private largest: ClientConnection | null = null;
   /** Number of long names in `listeners`. */
   private longNames = 0;
-  /** The matching steps in this tick, in total and for each subscriber. */
-  private readonly meter = { steps: 0 };
+  /** The steps in this tick, in total and for each subscriber. */
+  private steps = 0;
   private readonly stepsOf = new Map<ClientConnection, number>();
   /** Tests may lower this value. */
   stepsMax = stepsMax;
@@ -78,6 +79,7 @@ export class PubSubChannels implements PubSub {
   ): number {
     const all = isMeant === undefined ? [...clients] : [...clients].filter(isMeant);
     const send = (client: ClientConnection): void => {
+      if (!this.charge(client, deliverySteps)) return;
       client.reply.unmuted(write);
       client.wake();
     };
@@ -120,13 +122,13 @@ export class PubSubChannels implements PubSub {
   private matching(channel: string, name: Buffer): Pattern[] {
     const { engine } = this.server;
     const matches = (pattern: Pattern): boolean => {
+      // If a subscriber runs out of steps, the comparison is repeated for the next one.
       for (const client of pattern.clients) {
-        const found = deliverTo(engine, client, "patterns", () =>
-          this.match(client, pattern, name),
+        const meter = { steps: candidateSteps };
+        const isMatch = deliverTo(engine, client, "patterns", () =>
+          globMatches(pattern.bytes, name, meter, this.stepsLeft(client)),
         );
-        if (found !== null) return found;
-        this.server.host.disconnected(client.address, costlyReason);
-        client.kill();
+        if (this.charge(client, meter.steps)) return isMatch;
       }
       return false;
     };
@@ -138,26 +140,29 @@ export class PubSubChannels implements PubSub {
     );
   }
 
-  /** @returns null if the subscriber has no steps left for the comparison. */
-  private match(client: ClientConnection, pattern: Pattern, name: Buffer): boolean | null {
-    const { meter, stepsOf } = this;
-    const before = meter.steps;
-    if (before === 0) this.server.host.tick(() => this.forgetSteps());
-    const own = stepsOf.get(client) ?? 0;
+  private stepsLeft(client: ClientConnection): number {
+    const { stepsMax, stepsOf } = this;
     // Disconnected subscribers still count, or their shares would be spent again.
-    const share = Math.floor(this.stepsMax / Math.max(stepsOf.size, this.patternClients.size));
-    const left = Math.max(0, this.stepsMax - before, share - own);
-    meter.steps += candidateSteps;
-    const matches = globMatches(pattern.bytes, name, meter, left);
-    const steps = meter.steps - before;
-    stepsOf.set(client, own + steps);
-    return steps > left ? null : matches;
+    const share = Math.floor(stepsMax / Math.max(1, stepsOf.size, this.patternClients.size));
+    return Math.max(0, stepsMax - this.steps, share - (stepsOf.get(client) ?? 0));
   }
 
-  private forgetSteps(): void {
-    this.meter.steps = 0;
-    this.stepsOf.clear();
+  /** @returns false if the subscriber had too few steps left, and has been disconnected. */
+  private charge(client: ClientConnection, steps: number): boolean {
+    if (this.steps === 0) this.server.host.tick(this.forgetSteps);
+    const isAllowed = steps <= this.stepsLeft(client);
+    this.steps += steps;
+    this.stepsOf.set(client, (this.stepsOf.get(client) ?? 0) + steps);
+    if (isAllowed) return true;
+    this.server.host.disconnected(client.address, costlyReason);
+    client.kill();
+    return false;
   }
+
+  private readonly forgetSteps = (): void => {
+    this.steps = 0;
+    this.stepsOf.clear();
+  };
 
   hasRoomFor(kind: SubscriptionKind, names: readonly string[]): boolean {
     const long = names.filter(({ length }) => length > shortNameBytesMax);
