@@ -157,6 +157,37 @@ test("migration: a store stays usable if etcd loses the storage cutover", slow, 
   expect(await (await open("b", migrate)).run("get", "new")).toContain("value");
 });
 
+test("migration: a group recovers if it loses etcd right after the bootstrap", slow, async () => {
+  await closeAll([a, b]);
+  const unflushed = { ...migrate, flushIntervalMs: Infinity };
+  a = await leaderOf([await open("a", unflushed)]);
+  b = await open("b", unflushed);
+  await a.node.checkpoint();
+  await runSteps(0, 1);
+  await Promise.all([cluster.kill(a), cluster.kill(b)]);
+  cluster.group.lose(0);
+  const back = await cluster.start("a", migrate);
+  opened.push(back);
+  await recover(back, { from: "a" });
+  a = await leaderOf([back]);
+  expect(await a.run("get", "old")).toContain(canary);
+});
+
+test("migration: a store from before the bootstrap can follow a recovery", slow, async () => {
+  await b.node.close();
+  b = await open("b", { ...migrate, flushIntervalMs: Infinity });
+  await b.node.checkpoint();
+  await runSteps(0, 1);
+  await until(() => replicaOf(b).node.keeper.document.clear === null);
+  await cluster.kill(b);
+  await recover(a, { from: "a" });
+  await leaderOf([a]);
+  b = await open("b", migrate);
+  await runSteps(1);
+  expect(await b.run("get", "old")).toContain(canary);
+  expect(hasPlaintext("b")).toBe(false);
+});
+
 test("migration: an empty node never applies the unauthenticated entries", slow, async () => {
   await runSteps(0, 3);
   await enableLogUnchecked();

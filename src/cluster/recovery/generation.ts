@@ -70,7 +70,10 @@ export async function takeDocument(
     const hasPeerKey = activeKey(own, "peer") === activeKey(document, "peer");
     return document.logCutover === 0 && hasPeerKey && !isRecovered ? "unchanged" : "behind";
   }
-  if (isRecovered && control.keyringIndex > 0) await rewindKeyringFile(replica);
+  // A file with keys never becomes an unencrypted one again. The node applies the bootstrap anew.
+  const precedesBootstrap = !control.bootstrapped && own.clear === null;
+  if (isRecovered && control.keyringIndex > 0 && !precedesBootstrap)
+    await rewindKeyringFile(replica);
   await shared.take(document);
   return "taken";
 }
