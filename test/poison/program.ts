@@ -11,8 +11,10 @@
  *   ACL SETUSER poison-FAULT            a background job
  * @module
  */
+import assert from "node:assert";
 import { outputGate } from "../../src/base/output-gate.ts";
 import { ThreadWatchdog } from "../../src/platform/process/watchdog.ts";
+import type { ClientConnection } from "../../src/servers/redis/context.ts";
 import type { Args } from "../../src/state/commands/args.ts";
 import {
   type CommandContext,
@@ -94,6 +96,7 @@ const { PubSubChannels } = await import("../../src/servers/redis/server/pubsub.t
 function before<Self, First>(owner: Self, name: string, hook: (self: Self, first: First) => void) {
   const methods = owner as Record<string, (...args: unknown[]) => unknown>;
   const method = methods[name];
+  assert(method !== undefined, `the method ${name} has been renamed or removed`);
   methods[name] = function (...args) {
     hook(this as Self, args[0] as First);
     return method.apply(this, args);
@@ -102,8 +105,8 @@ function before<Self, First>(owner: Self, name: string, hook: (self: Self, first
 
 for (const spec of [lcs, poison])
   before(spec, "parse", (_, args: Args) => failIfNamed(args.text(0)));
-before(PubSubChannels.prototype, "matches", (_, { bytes }: { bytes: Buffer }) =>
-  failIfNamed(String(bytes)),
+before(PubSubChannels.prototype, "stepsLeft", (_, { session }: ClientConnection) =>
+  failIfNamed([...session.patterns].join()),
 );
 before(SearchIndex.prototype, "indexNext", ({ schema }) =>
   failIfNamed(schema.definition.prefixes.join()),
