@@ -67,7 +67,7 @@ export class ClusterConnections implements ClusterAccess, RelayNetwork {
   /** Offers this server's services to the other nodes. */
   serve(server: RedisServer): void {
     this.network.serve(serviceNumbers.relay, relayService(server));
-    this.network.serve(serviceNumbers.publish, publishService(server.pubsub));
+    this.network.serve(serviceNumbers.publish, publishService(server));
     this.network.serve(serviceNumbers.subscriptions, subscriptionsService(server.pubsub));
     this.server = server;
     server.pubsub.onChange = (kind, name, change) => {

@@ -6,7 +6,7 @@
  * @module
  */
 import type { MessageKind } from "../redis/cluster-api.ts";
-import type { PubSub } from "../redis/context.ts";
+import type { ServerContext } from "../redis/context.ts";
 import type { PeerLink } from "./link.ts";
 import { type Service, serviceNumbers } from "./services.ts";
 import type { PeerStream, StreamEvents } from "./stream.ts";
@@ -46,11 +46,12 @@ export class Publisher implements StreamEvents {
       void this.open();
       return;
     }
-    while (this.waiting.length > 0 && !stream.congested) {
-      const next = this.waiting.shift() as Buffer;
-      this.waitingBytes -= next.length;
-      stream.send(next);
+    let count = 0;
+    while (count < this.waiting.length && !stream.congested) {
+      this.waitingBytes -= this.waiting[count].length;
+      stream.send(this.waiting[count++]);
     }
+    this.waiting.splice(0, count);
   }
 
   private async open(): Promise<void> {
@@ -80,17 +81,41 @@ export class Publisher implements StreamEvents {
   }
 }
 
-/** Delivers messages from other nodes to this node's subscribers. */
-export function publishService(pubsub: PubSub): Service {
-  return (_, stream) => ({
-    message: (bytes) => {
-      stream.consumed(bytes.length);
-      const end = headBytes + bytes.readUInt32BE(1);
-      const channel = bytes.toString("latin1", headBytes, end);
-      const message = Buffer.from(bytes.subarray(end));
-      if (bytes[0] === 0) pubsub.publish(channel, message);
-      else pubsub.publishShard(channel, message);
-    },
-    closed: () => {},
-  });
+function decode(bytes: Buffer) {
+  const end = headBytes + bytes.readUInt32BE(1);
+  return {
+    isShard: bytes[0] !== 0,
+    channel: bytes.toString("latin1", headBytes, end),
+    message: Buffer.from(bytes.subarray(end)),
+    size: bytes.length,
+  };
+}
+
+/**
+ * Delivers messages from other nodes to this node's subscribers. A burst is spread over several
+ * turns, and the stream's window limits how many messages wait.
+ */
+export function publishService(server: Pick<ServerContext, "pubsub" | "engine">): Service {
+  const { pubsub, engine } = server;
+  return (_, stream) => {
+    const waiting: ReturnType<typeof decode>[] = [];
+    const deliver = (): void => {
+      let count = 0;
+      while (count < waiting.length && !pubsub.isTurnLong) {
+        const { isShard, channel, message, size } = waiting[count++];
+        stream.consumed(size);
+        if (isShard) pubsub.publishShard(channel, message);
+        else pubsub.publish(channel, message);
+      }
+      waiting.splice(0, count);
+      if (waiting.length > 0) void engine.nextTurn().then(deliver);
+    };
+    return {
+      message: (bytes) => {
+        waiting.push(decode(bytes));
+        if (waiting.length === 1) deliver();
+      },
+      closed: () => {},
+    };
+  };
 }

@@ -374,6 +374,11 @@ export interface PubSub {
     isMeant?: (client: ClientConnection) => boolean,
   ): number;
   publishShard(channel: string, message: Buffer): number;
+  /**
+   * True if messages have kept the node busy in this tick. A publisher that can wait must then do
+   * so, because subscribers are disconnected if the work continues for too long.
+   */
+  readonly isTurnLong: boolean;
   /** The number of messages that `publish` would send. */
   receivers(channel: string): number;
   /** False if too many of the names are long ones. */

@@ -103,6 +103,20 @@ test.each(["", "P", "S"])("%sSUBSCRIBE: the deliveries of one tick are limited",
   expect(other.transport.sent()).toContain("last");
 });
 
+test("PUBLISH: a pipeline waits for the next turn, and loses no subscriber", async () => {
+  const server = new FakeServer();
+  server.redis.pubsub.stepsMax = 5_000_000;
+  const [publisher, ...crowd] = range(101).map(() => server.connect());
+  for (const client of crowd) client.call("SUBSCRIBE busy");
+  let replies = publisher.call(...range(1000).map((n) => `PUBLISH busy m${n}`));
+  for (const _ of range(3)) {
+    await server.engine.nextTurn();
+    replies += publisher.call();
+  }
+  expect(replies).toBe(":100\r\n".repeat(1000));
+  expect(crowd[99].transport.sent()).toContain("m999");
+});
+
 test("tracking: if a broadcast is too large, the remaining clients flush their caches", () => {
   const server = new FakeServer();
   server.redis.tracking.broadcastBytesMax = 100_000;

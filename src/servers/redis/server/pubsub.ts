@@ -28,6 +28,8 @@ interface Pattern {
  * subscriber is limited to its share of them.
  */
 const stepsMax = 400_000_000;
+/** After this many steps (about 100 ms), messages that can wait are published in a later turn. */
+const turnStepsMax = 4_000_000;
 /** Finding, sorting and attributing a candidate takes far longer than a short comparison. */
 const candidateSteps = 100;
 const deliverySteps = 100;
@@ -140,6 +142,10 @@ export class PubSubChannels implements PubSub {
     );
   }
 
+  get isTurnLong(): boolean {
+    return this.steps > turnStepsMax;
+  }
+
   private stepsLeft(client: ClientConnection): number {
     const { stepsMax, stepsOf } = this;
     // Disconnected subscribers still count, or their shares would be spent again.
@@ -185,13 +191,14 @@ export class PubSubChannels implements PubSub {
   ): number {
     const clients = this.listeners[kind].get(channel);
     if (clients === undefined) return 0;
+    const name = latin1(channel);
     return this.sendTo(
       kind,
       clients,
       (out) => {
         out.push(3);
         out.bulkText(word);
-        out.bulk(latin1(channel));
+        out.bulk(name);
         out.bulk(message);
       },
       isMeant,

@@ -442,8 +442,9 @@ export class RedisServer implements ConnectionServer {
   }
 
   private isTurnLong({ flags }: TableEntry): boolean {
-    if (flags.has("admin") || (flags.has("fast") && this.pubsub.group.patternCount === 0))
-      return false;
+    if (flags.has("admin")) return false;
+    if (this.pubsub.isTurnLong) return true;
+    if (flags.has("fast") && this.pubsub.group.patternCount === 0) return false;
     this.refreshClock();
     return this.host.clock.nowMs() - this.nowMs > turnMsMax;
   }
