@@ -97,7 +97,7 @@ export class NativeTransport implements Transport, SocketEvents, Sender {
 
   ended(): void {
     this.socket.watchReading(false);
-    this.connection?.closeAfterReplies();
+    this.connection?.inputEnded();
   }
 
   broken(): void {

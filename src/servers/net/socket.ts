@@ -110,7 +110,7 @@ export class SocketTransport implements Transport {
   }
 
   ended(): void {
-    this.connection?.closeAfterReplies();
+    this.connection?.inputEnded();
   }
 
   get fd(): number {

@@ -242,6 +242,17 @@ function ends(name: string, rig: Rig): void {
     expect((await read(socket, 1000)).toString()).toBe("+OK\r\n$1\r\n1\r\n");
   });
 
+  test(`${name}: the commands of a half-closed client still run after a long reply`, async () => {
+    const socket = await rig.open();
+    const bytes = 16 << 20;
+    await exchange(socket, `SETRANGE big ${bytes - 1} x\r\n`, `:${bytes}\r\n`);
+    socket.pause().end("GET big\r\nINCR n\r\nGET big\r\nINCR n\r\n");
+    await pause(200);
+    const length = 2 * (`$${bytes}\r\n\r\n:1\r\n`.length + bytes);
+    const replies = await read(socket.resume(), length + 1);
+    expect([replies.length, replies.subarray(-4).toString()]).toEqual([length, ":2\r\n"]);
+  });
+
   test(`${name}: clients that reset or close leave no resources behind`, async () => {
     const descriptors = (): number => readdirSync("/proc/self/fd").length;
     await exchange(await rig.open(), "PING\r\n", "+PONG\r\n");

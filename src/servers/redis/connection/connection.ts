@@ -146,11 +146,9 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   get scriptUser(): string | null {
     return this.restricted ? this.session.user.name : null;
   }
-
   get userName(): string {
     return this.session.user.name;
   }
-
   get lacksReplicas(): boolean {
     return this.server.lacksReplicas;
   }
@@ -396,13 +394,17 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   get awaitsServer(): boolean {
     return !this.idle || !(this.wait.awaitsClient || this.wait.hasEnded);
   }
-
   get listens(): boolean {
     return listens(this.session);
   }
-
   get ending(): boolean {
     return this.wait.hasEnded;
+  }
+
+  /** Called when the client has closed its side. Commands behind unread replies still run. */
+  inputEnded(): void {
+    this.input.hasEnded = true;
+    if (this.wait.kind !== "output") this.closeAfterReplies();
   }
 
   closeAfterReplies(): void {
@@ -463,7 +465,10 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     }
     const watchesSocket = this.wait.isUnbounded && parser.pendingBytes <= blockedBytesMax;
     if (!this.wait.awaitsClient && !watchesSocket) this.pauseReading();
-    else if (parser.error !== null) this.endBroken(parser.error);
+    else if (parser.error !== null) {
+      this.refuse(null, parser.error);
+      this.closeAfterReplies();
+    } else if (this.input.hasEnded) this.inputEnded();
     else if (this.readingPaused) {
       this.readingPaused = false;
       this.transport.resume();
@@ -475,11 +480,6 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     if (this.readingPaused) return;
     this.readingPaused = true;
     this.transport.pause();
-  }
-
-  private endBroken(text: string): void {
-    this.refuse(null, text);
-    this.closeAfterReplies();
   }
 
   /** True if all received commands have been answered and the replies passed to the socket. */

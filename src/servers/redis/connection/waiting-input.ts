@@ -17,6 +17,8 @@ const blockBytes = 64 * 1024;
 export class WaitingInput {
   /** Number of buffered bytes. */
   bytes = 0;
+  /** True if the client has closed its side, so that no more bytes will arrive. */
+  hasEnded = false;
   private blocks: Buffer[] = [];
   /** Number of used bytes in the last block. */
   private end = 0;
