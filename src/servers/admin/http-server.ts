@@ -15,8 +15,8 @@ import {
 } from "node:http2";
 import { createServer as createHttps, type Server as HttpsServer } from "node:https";
 import { type AddressInfo, Socket } from "node:net";
-import { createSecureContext } from "node:tls";
 import { StrongroomError } from "../../base/errors.ts";
+import { checkServerFiles } from "../../platform/net/server-files.ts";
 
 /** RFC 9113, section 3.4. */
 const preface = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "latin1");
@@ -165,6 +165,7 @@ function firstVersion(
     maxHeaderSize: limits.headerBytesMax,
     connectionsCheckingInterval: Math.ceil(limits.requestMsMax / 4),
   };
+  if (tls !== undefined) checkServerFiles(tls);
   const server =
     tls === undefined
       ? createServer(options, answer)
@@ -354,7 +355,7 @@ export async function openHttpServer(
     port: (first.address() as AddressInfo).port,
     prepareTls: (tls) => {
       const options = { ...tls, minVersion } as const;
-      whereTlsValid(() => createSecureContext(options));
+      whereTlsValid(() => checkServerFiles(options));
       return () => (first as HttpsServer).setSecureContext(options);
     },
     close: () =>

@@ -1,5 +1,6 @@
 // Goal: with TLS, a client certificate from the CA replaces the token, and no other certificate
 // does. The token is only sent to the right server.
+import { generateKeyPairSync } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { request } from "node:https";
 import { connect } from "node:net";
@@ -47,6 +48,9 @@ test("tls: invalid certificate files are refused", async () => {
   await expect(openTestPort({ tls: bad })).rejects.toMatchObject({ code: "ADMIN_TLS_INVALID" });
   const other = { cert: tls.cert, key: Buffer.from(outsider.key) };
   await expect(openTestPort({ tls: other })).rejects.toMatchObject({ code: "ADMIN_TLS_INVALID" });
+  const key = generateKeyPairSync("ed25519").privateKey.export({ type: "pkcs8", format: "pem" });
+  const mixed = { cert: tls.cert, key: Buffer.from(key) };
+  await expect(openTestPort({ tls: mixed })).rejects.toMatchObject({ code: "ADMIN_TLS_INVALID" });
 });
 
 test("tls: a certificate from the CA replaces the token; another does not", async () => {

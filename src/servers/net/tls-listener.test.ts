@@ -1,7 +1,7 @@
 // Goal: TLS accepts and refuses the same clients with the addon's sockets and with `node:tls`, and
 // no client can harm others before it has authenticated.
 // @module-tag slow
-import { createPrivateKey } from "node:crypto";
+import { createPrivateKey, generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
@@ -152,6 +152,13 @@ function certificates(): void {
     expect(await outcome({ maxVersion, session, ...identity("client") })).toBeNull();
     expect(await outcome({ maxVersion, ...identity("outsider") })).not.toBeNull();
     expect(await isServed(second)).toBe(true);
+  });
+
+  test("tls: a key of another type than the certificate's is refused", () => {
+    const tlsKey = join(folder, "ed25519");
+    const { privateKey } = generateKeyPairSync("ed25519");
+    writeFileSync(tlsKey, privateKey.export({ type: "pkcs8", format: "pem" }));
+    expect(() => tlsOptions({ ...issued, tlsKey })).toThrow(/does not belong to the certificate/);
   });
 
   test("tls: a handshake in progress survives reloads", async () => {

@@ -8,13 +8,13 @@
 import { readFileSync } from "node:fs";
 import type { Server, Socket } from "node:net";
 import nodeTls, {
-  createSecureContext,
   createServer as createTlsServer,
   type TLSSocket,
   type TlsOptions,
 } from "node:tls";
 import { StrongroomError } from "../../base/errors.ts";
 import { parseCertificates } from "../../platform/net/expiry.ts";
+import { checkServerFiles } from "../../platform/net/server-files.ts";
 import type { NativeSockets } from "../../platform/net/sockets.ts";
 import { NativeTlsContext, type ServerTls } from "../../platform/net/tls-context.ts";
 import type { RedisServer } from "../redis/server/server.ts";
@@ -55,7 +55,7 @@ export function tlsOptions(options: TlsFiles): TlsSettings {
       key,
       ...(options.tlsCa === undefined ? {} : { ca: readFileSync(options.tlsCa) }),
     };
-    createSecureContext(files);
+    checkServerFiles(files);
     if (files.ca !== undefined) parseCertificates(files.ca);
     return {
       ...files,

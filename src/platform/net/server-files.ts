@@ -1,0 +1,17 @@
+/**
+ * Checks the PEM files of a TLS listener. Hazard: OpenSSL compares a private key only with a
+ * certificate of the same type. It accepts an RSA key next to an ECDSA certificate, for example,
+ * and then fails every handshake.
+ * @module
+ */
+import { createPrivateKey, X509Certificate } from "node:crypto";
+import { createSecureContext, type SecureContextOptions } from "node:tls";
+
+/** @throws if a listener could not serve clients with these files. */
+export function checkServerFiles(
+  files: SecureContextOptions & { readonly cert: Buffer; readonly key: Buffer },
+): void {
+  createSecureContext(files);
+  if (!new X509Certificate(files.cert).checkPrivateKey(createPrivateKey(files.key)))
+    throw new TypeError("the private key does not belong to the certificate");
+}
