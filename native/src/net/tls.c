@@ -27,6 +27,8 @@
 #define PARSED_FACTOR 8
 /* What it may allocate as soon as a header announces the longest handshake message. */
 #define MESSAGE_BYTES_MAX (176 * 1024)
+/* OpenSSL keeps the lists of a ClientHello. Up to this length, they are part of the fixed state. */
+#define USUAL_HELLO_BYTES (8 * 1024)
 
 static void clear_errors(void) {
   if (ERR_peek_error() != 0) ERR_clear_error();
@@ -55,6 +57,7 @@ static void on_message(int is_sent, int version, int type, const void *message, 
     tls->is_incomplete = true;
   } else if (type == SSL3_RT_HANDSHAKE) {
     tls->is_incomplete = SSL_has_pending(ssl);
+    if (length > 0 && bytes[0] == SSL3_MT_CLIENT_HELLO) tls->hello_bytes += length;
     if (tls->is_established && !may_update_keys(tls)) tls->wire.error = -EPROTO;
   }
 }
@@ -167,7 +170,10 @@ int32_t tls_send(struct tls *tls, const uint8_t *data, size_t length) {
 
 size_t tls_buffer_bytes(const struct tls *tls) {
   size_t bytes = tls->wire.unsent_end;
-  if (tls->is_established) return bytes + (tls->is_incomplete ? INCOMPLETE_BYTES : 0);
+  if (tls->is_established) {
+    if (tls->hello_bytes > USUAL_HELLO_BYTES) bytes += PARSED_FACTOR * tls->hello_bytes;
+    return bytes + (tls->is_incomplete ? INCOMPLETE_BYTES : 0);
+  }
   if (tls->handshake_bytes == 0) return 0;
   bytes += HANDSHAKE_BYTES + PARSED_FACTOR * tls->handshake_bytes;
   return bytes + (tls->is_incomplete ? MESSAGE_BYTES_MAX : 0);

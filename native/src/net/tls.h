@@ -49,6 +49,7 @@ struct tls {
   bool has_ended;      /* The client has sent close_notify. */
   bool is_incomplete;  /* OpenSSL may be holding a part of a record or of a handshake message. */
   size_t handshake_bytes; /* Received before the connection was established. */
+  size_t hello_bytes;     /* The length of its ClientHello messages. */
   size_t unreported;      /* Plaintext that is encrypted, but not yet reported as sent. */
   uint64_t updates_since_ns;
   uint32_t updates; /* KeyUpdate messages since that time. */
@@ -66,7 +67,7 @@ int32_t tls_receive(struct tls *tls, uint8_t *to, size_t room);
  * is writable, and then offer the same bytes again.
  */
 int32_t tls_send(struct tls *tls, const uint8_t *data, size_t length);
-/* An estimate of the connection's buffers, including OpenSSL's. It is 0 for an idle connection. */
+/* An estimate of the connection's buffers, including OpenSSL's. It is usually 0 when idle. */
 size_t tls_buffer_bytes(const struct tls *tls);
 /* Frees the connection, but leaves its socket open. Accepts NULL. */
 void tls_close(struct tls *tls, bool orderly);

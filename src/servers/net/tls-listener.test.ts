@@ -362,6 +362,16 @@ function onlyAddon(): void {
     expect(eviction.bytes).toBe(idle);
   });
 
+  test("tls: a long ClientHello still counts as memory after the handshake", async () => {
+    const { eviction } = redis();
+    expect([await isServed(await open()), eviction.bytes < 10_000]).toEqual([true, true]);
+    const client = await open({ ALPNProtocols: Array(200).fill("x".repeat(250)) });
+    expect(await isServed(client)).toBe(true);
+    expect(eviction.bytes).toBeGreaterThan(50_000);
+    client.raw.destroy();
+    await until(() => eviction.bytes < 10_000);
+  });
+
   test("tls: a failed handshake leaves no error behind for node:crypto", async () => {
     const socket = await rig.openPlain();
     socket.write("GET / HTTP/1.1\r\n");
