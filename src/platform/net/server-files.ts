@@ -11,6 +11,8 @@ import { createSecureContext, type SecureContextOptions } from "node:tls";
 export function checkServerFiles(
   files: SecureContextOptions & { readonly cert: Buffer; readonly key: Buffer },
 ): void {
+  if (files.key.includes("-BEGIN ENCRYPTED") || files.key.includes(",ENCRYPTED"))
+    throw new TypeError("the private key has a passphrase; remove it with `openssl pkey`");
   createSecureContext(files);
   if (!new X509Certificate(files.cert).checkPrivateKey(createPrivateKey(files.key)))
     throw new TypeError("the private key does not belong to the certificate");

@@ -161,6 +161,14 @@ function certificates(): void {
     expect(() => tlsOptions({ ...issued, tlsKey })).toThrow(/does not belong to the certificate/);
   });
 
+  test("tls: a key with a passphrase is refused for that reason", () => {
+    const tlsKey = join(folder, "protected");
+    const format = { type: "pkcs8", format: "pem", cipher: "aes-256-cbc" } as const;
+    const key = createPrivateKey(readFileSync(issued.tlsKey));
+    writeFileSync(tlsKey, key.export({ ...format, passphrase: "secret" }));
+    expect(() => tlsOptions({ ...issued, tlsKey })).toThrow(/has a passphrase/);
+  });
+
   test("tls: a handshake in progress survives reloads", async () => {
     const raw = await rig.openPlain();
     await until(() => redis().handshakes === 1);

@@ -67,6 +67,11 @@ test("a few slow writes among fast ones change nothing", () => {
   }
 });
 
+test("a stalled disk blocks the event loop for only one write", () => {
+  const watch = new Watch();
+  expect(onLoop(new InlineWritePolicy(watch), watch, 50, 4096, 2000)).toBe(1);
+});
+
 /** Records the kind of each write: W on the event loop, A asynchronous. */
 class KindsDisk extends MemoryDisk {
   kinds = "";

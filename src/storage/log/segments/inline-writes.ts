@@ -18,6 +18,8 @@ const loopMsMax = 0.5;
  * Caps the time that a single write contributes to the mean, so that one outlier has little effect.
  */
 const writeMsMax = 2;
+/** A write that takes this long is a stall rather than an outlier, so the next ones do not try. */
+const stallMs = 500;
 /** Number of writes on a thread after the disk was slow. Doubled each time it is still slow. */
 const restWritesMin = 64;
 const restWritesMax = 4096;
@@ -64,7 +66,7 @@ export class InlineWritePolicy {
     write();
     const ms = (this.clock?.monotonicMs() ?? 0) - begin;
     this.meanMs += (Math.min(ms, writeMsMax) - this.meanMs) * msShare;
-    if (this.meanMs > loopMsMax) this.slow();
+    if (this.meanMs > loopMsMax || ms >= stallMs) this.slow();
     else if (++this.sound >= soundWrites) this.restNext = restWritesMin;
   }
 
