@@ -60,6 +60,16 @@ test("init: a killed single node keeps its data and its backup", { timeout }, as
   expect(output + a.process.output).not.toMatch(/LOG_LOST|BACKUP_GAP|WAITING/);
 });
 
+test("init: a second machine with the same backup is told to join", { timeout }, async () => {
+  const settings = { kek: [kek], backup: temporaryFolder() };
+  const [first, second] = [1, 2].map(() => new Machine(settings));
+  await first.start("serve", "--bind", first.host).says("is ready");
+  await until(async () => (await first.admin.status()).node.backup?.state === "current");
+  await first.kill();
+  await second.init().fails("BACKUP_AHEAD");
+  expect(second.process.output).toContain("use `cluster join`");
+});
+
 test("join: a machine that does not fit changes nothing", { timeout }, async () => {
   const revoked = await a.token();
   await a.admin.rotateKey({ purpose: "peer" });

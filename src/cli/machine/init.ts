@@ -3,7 +3,7 @@
  * already belongs to a cluster would give the database two histories.
  * @module
  */
-import { StrongroomError } from "../../base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { memberFilePath, wrapSecret } from "../../cluster/machines/member-file.ts";
 import { type Kek, unwrapAll, wrappedDeks } from "../../control/deks.ts";
 import { firstGeneration, type KeyringFileDocument } from "../../control/document.ts";
@@ -95,4 +95,12 @@ export function undoInit(host: Host): void {
   host.update({ memberId: "" });
   host.remove(host.file.folder);
   disk.unlink(memberFilePath(host.etcdDir));
+}
+
+/** If a new database finds its backup in use, the cluster probably exists already. */
+export function withJoinAdvice({ file }: Host, error: unknown): unknown {
+  const isNew = file.state === "init" && file.clusterId === "";
+  if (!isNew || !isStrongroomError(error, "BACKUP_AHEAD")) return error;
+  const advice = "if another machine has already run `cluster init`, use `cluster join` here";
+  return new StrongroomError("BACKUP_AHEAD", `${error.detail}; ${advice}`);
 }

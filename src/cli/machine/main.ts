@@ -12,7 +12,7 @@ import type { CliContext } from "../context.ts";
 import type { StopRequest } from "../serve/stop.ts";
 import { findEtcd, withTlsFiles } from "./etcd-process.ts";
 import { Host } from "./host.ts";
-import { beginInit, undoInit } from "./init.ts";
+import { beginInit, undoInit, withJoinAdvice } from "./init.ts";
 import { beginJoin } from "./join.ts";
 import { recoverMachine } from "./recover.ts";
 import { type MachineRequest, machineSettings } from "./request.ts";
@@ -71,7 +71,7 @@ export async function superviseMachine(
     parts.onHangup?.(() => run.node.running?.child.kill("SIGHUP"));
     await run.run().catch((error) => {
       undoInit(host);
-      throw error;
+      throw withJoinAdvice(host, error);
     });
     if (run.mustConclude) throw new StrongroomError("NODE_STOPPING");
     // A failure status would make a service manager undo the stop that a recovery has asked for.
