@@ -70,6 +70,21 @@ test("init: a second machine with the same backup is told to join", { timeout },
   expect(second.process.output).toContain("use `cluster join`");
 });
 
+test("join: a second machine must first forget its former database", { timeout }, async () => {
+  const [first, second] = [1, 2].map(() => new Machine({ kek: [kek] }));
+  first.init();
+  await second.start("serve", "--bind", second.host).says("is ready");
+  await second.kill();
+  rmSync(second.dataDir, { recursive: true });
+  await first.says();
+  const token = await first.token();
+  await second.join(token, "--setup-only").fails("strongroom forget");
+  expect(existsSync(`${second.etcdDir}/member.json`)).toBe(false);
+  expect(await second.run("forget")).toMatchObject({ status: 0 });
+  await second.join(token).says();
+  await Promise.all([first.kill(), second.kill()]);
+});
+
 test("join: a machine that does not fit changes nothing", { timeout }, async () => {
   const revoked = await a.token();
   await a.admin.rotateKey({ purpose: "peer" });

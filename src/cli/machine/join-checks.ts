@@ -6,9 +6,11 @@
 import { createHash } from "node:crypto";
 import { timelinesOf } from "../../backup/read/listing.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import type { Disk } from "../../base/ports.ts";
 import { findMachine, requireOtherStore } from "../../cluster/machines/machines.ts";
 import type { KeyringFileDocument } from "../../control/document.ts";
 import type { Enrollment } from "../../node/enrollment.ts";
+import { checkKnown } from "../../node/known-database.ts";
 import { within } from "../../platform/objects/objects.ts";
 import { openObjectStore } from "../../platform/objects/open.ts";
 import type { MachineStatus } from "../../replica/api/machine-api.ts";
@@ -73,6 +75,23 @@ export function requirePlace(
   const isHandedOver = old?.isVoter && old.isMemberUp && old.hasStore;
   if (old !== undefined && !isHandedOver && old !== original) requireOtherStore(machines, old);
   return old;
+}
+
+/**
+ * The node refuses another database than the one that the state directory remembers, but it starts
+ * only after the machine has been added, and perhaps given a vote.
+ * @throws JOIN_MISMATCH, STATE_DIR_UNUSABLE.
+ */
+export function requireNoOtherDatabase(disk: Disk, own: Settings, clusterId: string): void {
+  const { "data-dir": dataDir, "state-dir": stateDir } = own;
+  const database = { cluster: Buffer.from(clusterId, "hex"), clear: null };
+  try {
+    checkKnown(disk, { dataDir, stateDir }, database);
+  } catch (error) {
+    if (!isStrongroomError(error, "DATA_DIR_EXCHANGED")) throw error;
+    const command = `strongroom forget --data-dir ${dataDir} --state-dir ${stateDir}`;
+    mismatch(`this machine has held another database; run \`${command}\` as the node's user`);
+  }
 }
 
 /** @throws JOIN_MISMATCH, DESTINATION_*. */

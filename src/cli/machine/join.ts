@@ -17,7 +17,13 @@ import { Peers } from "../../replica/api/peers.ts";
 import { networkOf } from "./contact.ts";
 import type { Host } from "./host.ts";
 import { inspectData } from "./init.ts";
-import { mismatch, passwordDigestOf, requirePlace, requireSameBackup } from "./join-checks.ts";
+import {
+  mismatch,
+  passwordDigestOf,
+  requireNoOtherDatabase,
+  requirePlace,
+  requireSameBackup,
+} from "./join-checks.ts";
 import { requireListeners } from "./listeners.ts";
 
 const whileBusy: RetryPolicy = {
@@ -85,6 +91,7 @@ async function check(host: Host, peers: Peers, token: MachineToken, former?: Mem
   host.say("checking the settings, and the ports in both directions");
   const replace = host.request.options.replace as string | undefined;
   const old = requirePlace(cluster, { address: host.own.address, replace, data });
+  requireNoOtherDatabase(host.context.disk, host.settings, token.clusterId);
   if (!cluster.acceptsPassword) mismatch("requirepass is not the cluster's password");
   await requireSameBackup(cluster, host.settings);
   for (const other of cluster.machines) await requireReach(host, peers, other);
