@@ -6,6 +6,7 @@
 import { nodePrimitives } from "../../../src/platform/crypto/node.ts";
 import type { Replica } from "../../../src/replica/replica.ts";
 import { Catalog } from "../../../src/state/commands/queues/catalog.ts";
+import { Queue } from "../../../src/state/commands/queues/queue.ts";
 import { keyState } from "../../../src/state/machine/key-state.ts";
 import { stateHash } from "../../../src/state/machine/testing/state-hash.ts";
 import { secret } from "../clients.ts";
@@ -34,6 +35,14 @@ export function stateOf({ databases }: Replica): State {
   return { hash: sum.toString("hex"), guests: present };
 }
 
+/** A restored node moves and expires messages immediately, so it does not stay in such a state. */
+function hasQueueWork(internal: Replica["databases"]["internal"]): boolean {
+  const catalog = new Catalog(internal);
+  const hasExpired = ({ name }: { name: string }): boolean =>
+    new Queue(internal, name).hasExpired(catalog.get(name)?.retentionMs ?? 0);
+  return catalog.running("", 1).length > 0 || catalog.list("", Infinity).some(hasExpired);
+}
+
 export class Database {
   readonly name: string;
   /** The guests whose erasure an operator has asked for. */
@@ -53,8 +62,7 @@ export class Database {
   record(replica: Replica): void {
     const { machine, control, databases, state } = replica;
     if (!state.isServing || machine.midEntry) return;
-    // A restored node resumes a message move task immediately, so it does not stay in such a state.
-    if (new Catalog(databases.internal).running("", 1).length > 0) return;
+    if (hasQueueWork(databases.internal)) return;
     const point = pointOf(machine.appliedIndex, control.logDigest);
     if (!this.states.has(point.digest))
       this.states.set(point.digest, { ...point, ...stateOf(replica) });
