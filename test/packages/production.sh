@@ -85,6 +85,7 @@ on 2 "$(block 4 2 | sed "s/TOKEN/$token/")" >join.log
 (umask 077 && echo "$token" >host3/root/token)
 on 3 'sudo strongroom cluster join --token-file token --announce 10.0.0.3' >>join.log
 soon prints 'can lose any one machine' admin 3 'cluster status'
+prints 'can lose any one machine' on 3 'sudo strongroom cluster status'
 use 3 && keeps_data
 
 step "users, the backup and alerts"

@@ -112,7 +112,10 @@ export async function beginJoin(host: Host, token: MachineToken): Promise<void> 
     return host.update({ peerKeyMin: Math.max(host.file.peerKeyMin, peerKeyId) });
   }
   if (former !== undefined && former.clusterId !== clusterId)
-    mismatch(`${host.etcdDir} belongs to another cluster`);
+    mismatch(
+      `${host.etcdDir} belongs to another cluster; if that one is no longer needed, move this ` +
+        `directory and ${host.settings["data-dir"]} aside`,
+    );
   host.say(`contacting ${Object.keys(token.nodes).join(", ")}`);
   const network = await host.withKeks(({ keks }) => networkOf(token, keks));
   const checking = check(host, new Peers(keepAliveTime, network), token, former);

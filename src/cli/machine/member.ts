@@ -95,7 +95,8 @@ export class Member {
     const members = await this.list.read();
     const own = this.find(members);
     this.signal.throwIfAborted();
-    if (!own?.clientUrl) throw new StrongroomError("LOG_UNREACHABLE", "this member is not listed");
+    if (!own?.clientUrl)
+      throw new StrongroomError("LOG_UNREACHABLE", "this machine's member is still starting");
     return { members, own };
   }
 
