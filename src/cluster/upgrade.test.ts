@@ -5,6 +5,7 @@ import { expect, test } from "vitest";
 import type { Build } from "../base/feature-level.ts";
 import { fresh, openTestNode, type TestNode } from "../node/testing/harness.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { until } from "../platform/testing/wait.ts";
 import { closeAll, hashOf, inStep, leaderOf, TestCluster } from "./testing/nodes.ts";
 
 const commandLevels = new Map([["append", 2]]);
@@ -48,8 +49,9 @@ test("upgrade: a new command needs the new level, and the level needs all nodes"
 test("upgrade: a cluster without keys refuses it before anything is logged", async () => {
   const cluster = new TestCluster();
   const node = await cluster.open("a", { encryption: "off" }, { build: newBuild });
-  // The node logs its own registration when it becomes the leader.
+  // A new leader logs its registration, and a background job adds a second entry shortly after.
   await leaderOf([node]);
+  await until(() => cluster.group.last >= 2);
   const { last } = cluster.group;
   await expect(raise(node)).rejects.toThrow("UPGRADE_NEEDS_KEYS");
   expect(cluster.group.last).toBe(last);
