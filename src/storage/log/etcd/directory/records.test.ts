@@ -52,6 +52,14 @@ test("copies: an old value in a restored home does not replace a newer one", () 
   expect(copier().round(records(["a"], 5), records(["a"], 9))).toHaveLength(1);
 });
 
+test("copies: a later one that cannot be verified gives way only to a running node", () => {
+  const { round } = copier();
+  const unverified = records(["a"], 9, null);
+  expect(round(unverified, records(["a"], 5))).toEqual([]);
+  expect(round(unverified, records(["a"], 5))).toEqual([]);
+  expect(round(unverified, records(["a"], 6))).toEqual(["put /r/copy/1/life/a"]);
+});
+
 test("copies: a record that has left the home is deleted immediately", () => {
   const { round } = copier();
   round(records(["a"], 1), records(["a"], 2));

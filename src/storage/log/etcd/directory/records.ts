@@ -40,6 +40,8 @@ export class RecordCopies {
   private copies: Records = new Map();
   /** The clock in the last value that the home had for each record, even if it is gone now. */
   private readonly homeClocks = new Map<string, number>();
+  /** The records whose clock in the home has advanced since the previous `load`. */
+  private readonly renewed = new Set<string>();
   /** The copies that did not come from this node's home. */
   private foreign = new Map<string, Sighting>();
 
@@ -58,7 +60,12 @@ export class RecordCopies {
     this.copies = copies;
     this.originals = originals;
     for (const name of homeClocks.keys()) if (!copies.has(name)) homeClocks.delete(name);
-    for (const [name, original] of originals) homeClocks.set(name, clockOf(original));
+    this.renewed.clear();
+    for (const [name, original] of originals) {
+      const clockMs = clockOf(original);
+      if (clockMs > (homeClocks.get(name) ?? clockMs)) this.renewed.add(name);
+      homeClocks.set(name, clockMs);
+    }
     const foreign = new Map<string, Sighting>();
     for (const [name, { value, modRevision: revision }] of copies) {
       const { clockMs, validMs } = decodeLiveness(value);
@@ -116,8 +123,10 @@ export class RecordCopies {
       const copy = copies.get(name);
       if (copy === undefined ? room <= 0 : copy.value.equals(original.value)) continue;
       if (!this.isValid(name, original, keys)) continue;
-      // A restored etcd has old values of the records of nodes that are still running.
-      if (copy && clockOf(copy) > clockOf(original) && this.isValid(name, copy, keys)) continue;
+      // A restored etcd has old values of the records of nodes that are still running, and these
+      // may sign with a newer key. A later copy is thus garbage only if the node is running here.
+      const isLater = copy !== undefined && clockOf(copy) > clockOf(original);
+      if (isLater && (!this.renewed.has(name) || this.isValid(name, copy, keys))) continue;
       if (copy === undefined) room--;
       const put = { kind: "put", key: this.copy.liveness(name), value: original.value } as const;
       changes.push({ operation: put, revision: copy?.modRevision ?? 0 });
