@@ -19,8 +19,10 @@ export function addEntryRepairJob(replica: Replica, log: ClusterLog): void {
   jobs.whileServing("entry-repair", { isDue }, async (signal) => {
     const isOver = async (): Promise<boolean> =>
       node.stopping() || log.isLost || leaderHasApplied(replica, applier.haltedAt);
-    if (entryGuard.remedy === "peer")
-      await waitUntil(node, { pollMs, deadlineMs: haltMsMax, signal }, isOver);
+    // Reopening would abort a snapshot, which the proposer may need before it can drop the entry.
+    const progress = (): number => entryGuard.snapshotSentMs;
+    if (entryGuard.remedy === "peer" || node.clock.monotonicMs() - progress() < haltMsMax)
+      await waitUntil(node, { pollMs, deadlineMs: haltMsMax, progress, signal }, isOver);
     if (!signal.aborted && !node.stopping()) await replica.clusterRole.reopen();
   });
 }

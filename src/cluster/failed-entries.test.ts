@@ -1,11 +1,15 @@
 // Goal: whichever nodes fail at an entry, all of them end with the same data, without an operator.
 // Method: APPEND throws on chosen nodes. The failure timeout is short.
 import { expect, test } from "vitest";
+import { StrongroomError } from "../base/errors.ts";
 import type { Watchdog } from "../base/ports.ts";
 import type { TestNode } from "../node/testing/harness.ts";
 import { poisonAppend, poisonKey } from "../node/testing/poison.ts";
+import { systemScheduler } from "../platform/process/scheduler.ts";
 import { throwBug } from "../platform/testing/bug.ts";
 import { until } from "../platform/testing/wait.ts";
+import type { PeerNetwork } from "../replica/api/peer-network.ts";
+import type { Replica } from "../replica/replica.ts";
 import { closeAll, hashOf, inStep, leaderOf, TestCluster } from "./testing/nodes.ts";
 
 const names = ["a", "b", "c"];
@@ -21,10 +25,11 @@ class Rig implements Disposable {
   readonly runs: string[] = [];
   /** The nodes that do not take over. */
   readonly barred = new Set<string>();
+  fail = (): void => throwBug("poison");
   private applying = "";
   private readonly poison = poisonAppend(() => {
     this.runs.push(this.applying);
-    if (this.failing.has(this.applying)) throwBug("poison");
+    if (this.failing.has(this.applying)) this.fail();
   });
 
   constructor() {
@@ -92,6 +97,39 @@ test("the proposer drops what all nodes fail at; a returning node never runs it"
   expect(await rig.converged()).toBe(false);
   expect(rig.runs.toSorted()).toEqual([nameOf(leader), nameOf(follower)].toSorted());
   expect(rig.nodes.some(hasCopied)).toBe(false);
+});
+
+test("a proposer behind the log copies a failing node, and drops the entry", async () => {
+  using rig = new Rig();
+  const [leader, follower, away] = await rig.start();
+  const { group } = rig.cluster;
+  group.truncates = false;
+  await rig.cluster.kill(away);
+  await follower.node.checkpoint();
+  group.drop(follower.node.status().appliedIndex + 1);
+  // The follower retries after this error at once, and never gets to register its store again.
+  rig.fail = () => {
+    throw new StrongroomError("REQUEST_OVERRAN", "poison");
+  };
+  for (const name of names) rig.failing.add(name);
+  const network = (leader.node as unknown as { replica: Replica }).replica.node.peers.network;
+  const { snapshot: whole } = network as PeerNetwork;
+  // Every transfer outlasts the follower's wait for a verdict.
+  (network as PeerNetwork).snapshot = async function* (member, need, held) {
+    const runs = rig.runs.length;
+    let chunks = 0;
+    for await (const chunk of whole(member, need, held)) {
+      yield chunk;
+      if (++chunks !== 2) continue;
+      await until(() => rig.runs.length > runs);
+      await systemScheduler.delay(300);
+    }
+  };
+  await expect(leader.run("append", poisonKey, "x")).rejects.toThrow();
+  await until(() => leader.alarms.join().includes("entry-dropped"));
+  rig.nodes = [leader, follower];
+  expect(await rig.converged()).toBe(false);
+  expect(rig.nodes.filter(hasCopied)).toEqual([leader]);
 });
 
 test("if only the proposer fails, the entry stands, and it copies a follower", async () => {

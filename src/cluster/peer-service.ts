@@ -6,6 +6,7 @@
 
 import type { LogIndex } from "../base/brand.ts";
 import { StrongroomError } from "../base/errors.ts";
+import { migratedAt } from "../control/document.ts";
 import type { Position } from "../control/positions.ts";
 import { KeyRequests } from "../key-management/requests.ts";
 import { Rotation } from "../key-management/rotation.ts";
@@ -114,6 +115,19 @@ export class PeerService implements PositionSource, SnapshotSource {
       throw new StrongroomError("PEER_BEHIND", `at entry ${replica.machine.appliedIndex}`);
     if (replica.control.logCutover > 0 && hasPlaintextSegments(replica))
       throw new StrongroomError("PEER_BEHIND", "it has not finished `keys rewrite 0`");
-    yield* sendSnapshot(replica, secret, held);
+    // A restarted node cannot flush until a leader has registered its store, and the receiver may
+    // be the only node that can become the leader.
+    const indexMin = Math.max(
+      1,
+      from - 1,
+      position.index,
+      migratedAt(replica.node.keeper.document),
+    );
+    if (replica.storageKeys.mayWrite || replica.store.durable.appliedIndex < indexMin)
+      await replica.flusher.flush();
+    for await (const chunk of sendSnapshot(replica, secret, held)) {
+      replica.entryGuard.noteSnapshotSent();
+      yield chunk;
+    }
   }
 }

@@ -1,7 +1,7 @@
 /**
- * Sends this node's state to another node, in the form of the store's files after a flush. They
- * contain exactly the state after one log entry, encrypted under keys that every member holds. Hard
- * links preserve the files while the node continues to write and compact.
+ * Sends this node's state to another node, in the form of the store's files. They contain exactly
+ * the state after one log entry, encrypted under keys that every member holds. Hard links
+ * preserve the files while the node continues to write and compact.
  * @module
  */
 import { ByteWriter } from "../../base/bytes.ts";
@@ -29,7 +29,6 @@ export async function* sendSnapshot(
   const { store, place } = replica;
   const parent = `${options.dataDir}/${folders.snapshot}`;
   const directory = `${parent}/${++streams}`;
-  await replica.flusher.flush();
   try {
     for (const path of [parent, directory])
       if (disk.status(path) === null) disk.makeDirectory(path);

@@ -100,6 +100,8 @@ export class EntryGuard {
    * another node applies or drops it.
    */
   remedy: "restart" | "retry" | "peer" | null = null;
+  /** When this node last sent a part of a snapshot, on the monotonic clock. It delays a retry. */
+  snapshotSentMs = Number.NEGATIVE_INFINITY;
   private readonly deps: EntryGuardDeps;
   private omittedSession = 0n;
   /** The entry that `decide` has found to be valid. No limits apply to it. */
@@ -209,6 +211,10 @@ export class EntryGuard {
   /** Call after each control entry. `decide` has compared it with the omitted entries. */
   confirmed(): void {
     this.omittedFrom = 0;
+  }
+
+  noteSnapshotSent(): void {
+    this.snapshotSentMs = this.deps.clock.monotonicMs();
   }
 
   /** Must be called before this process proposes in a session. */
