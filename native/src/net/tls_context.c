@@ -92,6 +92,8 @@ static bool configure(SSL_CTX *context, const struct settings *settings) {
   SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_AUTO_RETRY);
   /* Sessions are resumed only with tickets, which take no memory on the server. */
   SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_SERVER | SSL_SESS_CACHE_NO_INTERNAL);
+  /* See `sessionOptions` in server-files.ts. */
+  if (settings->checks_clients) SSL_CTX_set_options(context, SSL_OP_NO_TICKET);
   int required = SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
   SSL_CTX_set_verify(context, settings->checks_clients ? required : SSL_VERIFY_NONE, NULL);
   /* The cipher list comes first, because it can set the security level for the certificates. */

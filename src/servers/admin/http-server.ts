@@ -16,7 +16,7 @@ import {
 import { createServer as createHttps, type Server as HttpsServer } from "node:https";
 import { type AddressInfo, Socket } from "node:net";
 import { StrongroomError } from "../../base/errors.ts";
-import { checkServerFiles } from "../../platform/net/server-files.ts";
+import { checkServerFiles, sessionOptions } from "../../platform/net/server-files.ts";
 
 /** RFC 9113, section 3.4. */
 const preface = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "latin1");
@@ -173,6 +173,7 @@ function firstVersion(
           {
             ...options,
             ...tls,
+            ...sessionOptions(tls),
             ALPNProtocols: ["h2", "http/1.1"],
             minVersion,
             handshakeTimeout: limits.requestMsMax,
@@ -354,7 +355,7 @@ export async function openHttpServer(
   return {
     port: (first.address() as AddressInfo).port,
     prepareTls: (tls) => {
-      const options = { ...tls, minVersion } as const;
+      const options = { ...tls, ...sessionOptions(tls), minVersion } as const;
       whereTlsValid(() => checkServerFiles(options));
       return () => (first as HttpsServer).setSecureContext(options);
     },

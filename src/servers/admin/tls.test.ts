@@ -98,7 +98,7 @@ test("tls: gRPC with a certificate, over HTTP/2", async () => {
   expect(refused).toBe(Code.Unauthenticated);
 });
 
-test("tls: a session resumed without a certificate is not authenticated", async () => {
+test("tls: with a client CA, sessions are not resumed", async () => {
   port = await openTestPort({ tls: mutual });
   const { hostname, port: number } = new URL(port.url);
   const options = { host: hostname, port: Number(number), ca, servername: "localhost" };
@@ -119,7 +119,7 @@ test("tls: a session resumed without a certificate is not authenticated", async 
   expect(await ask(first)).toBe("HTTP/1.1 401");
   const second = connectTls({ ...options, session: await session });
   expect(await ask(second)).toBe("HTTP/1.1 401");
-  expect(second.isSessionReused()).toBe(true);
+  expect(second.isSessionReused()).toBe(false);
   for (const socket of [first, second]) socket.destroy();
 });
 

@@ -143,8 +143,7 @@ function certificates(): void {
   });
 
   test.each(versions)("tls: a session is resumed until a reload, %s", async (maxVersion) => {
-    await restart({ tlsCa: path("ca") });
-    const first = new TlsClient(await rig.openPlain(), { maxVersion, ...identity("client") });
+    const first = new TlsClient(await rig.openPlain(), { maxVersion });
     const [session] = await once(first.secure, "session");
     const second = await open({ maxVersion, session });
     expect([await isServed(second), second.secure.isSessionReused()]).toEqual([true, true]);
@@ -152,6 +151,14 @@ function certificates(): void {
     expect(await outcome({ maxVersion, session, ...identity("client") })).toBeNull();
     expect(await outcome({ maxVersion, ...identity("outsider") })).not.toBeNull();
     expect(await isServed(second)).toBe(true);
+  });
+
+  test.each(versions)("tls: a session does not replace a certificate, %s", async (maxVersion) => {
+    await restart({ tlsCa: path("ca") });
+    const first = new TlsClient(await rig.openPlain(), { maxVersion, ...identity("client") });
+    const [session] = await once(first.secure, "session");
+    expect(await outcome({ maxVersion, session })).toBeNull();
+    expect(await outcome({ maxVersion, session, ...identity("client") })).not.toBeNull();
   });
 
   test("tls: a key of another type than the certificate's is refused", () => {

@@ -14,7 +14,7 @@ import nodeTls, {
 } from "node:tls";
 import { StrongroomError } from "../../base/errors.ts";
 import { parseCertificates } from "../../platform/net/expiry.ts";
-import { checkServerFiles } from "../../platform/net/server-files.ts";
+import { checkServerFiles, sessionOptions } from "../../platform/net/server-files.ts";
 import type { NativeSockets } from "../../platform/net/sockets.ts";
 import { NativeTlsContext, type ServerTls } from "../../platform/net/tls-context.ts";
 import type { RedisServer } from "../redis/server/server.ts";
@@ -59,6 +59,7 @@ export function tlsOptions(options: TlsFiles): TlsSettings {
     if (files.ca !== undefined) parseCertificates(files.ca);
     return {
       ...files,
+      ...sessionOptions(files),
       requestCert: options.tlsCa !== undefined,
       rejectUnauthorized: options.tlsCa !== undefined,
       minVersion: nodeTls.DEFAULT_MIN_VERSION === "TLSv1.3" ? "TLSv1.3" : "TLSv1.2",
