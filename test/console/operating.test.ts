@@ -49,6 +49,8 @@ test("overview: an accepted risk is neither a passed check nor a backup", async 
   const check = (text: string) => page.locator(".checklist li").filter({ hasText: text });
   expect(await check("Accepted risk: no backup").getAttribute("class")).toBe("neutral");
   expect(await check("There is a backup").count()).toBe(0);
+  await visitor.sees("4 cannot run, because there is no backup. An accepted risk is not checked.");
+  expect(await check("restore").count()).toBe(0);
   expect(await check("The audit log is on").getAttribute("class")).toBe("good");
   await call("ACL SETUSER open on nopass");
   await visitor.sees(/Risk: another user without a password Find nopass/);

@@ -38,7 +38,7 @@ const labels: Readonly<Record<RiskName, readonly [fact: string, risk: string]>> 
   "no-backup": ["There is a backup", "no backup"],
   "backup-on-data-disk": ["The backup is on another disk", "a backup on the data disk"],
   "backup-unchecked": [
-    "Each start compares the data with the backup",
+    "No node is set to start a new backup timeline",
     "a start without a check of the backup",
   ],
   "no-drill": ["A restore was tested in the last 90 days", "no recent test of a restore"],
@@ -78,13 +78,21 @@ function verdictOf(health: Health, isEncrypted: boolean | undefined, risk: strin
 }
 
 export function Checklist(props: { health: Health; isEncrypted: boolean | undefined }) {
-  const checks = Object.entries(labels).map(([name, [fact, risk]]) => {
+  const all = Object.entries(labels).map(([name, [fact, risk]]) => {
     const { tone, result, note } = verdictOf(props.health, props.isEncrypted, name);
-    return { name, tone, note, text: result === "Passes" ? fact : `${result}: ${risk}` };
+    return { name, tone, result, note, text: result === "Passes" ? fact : `${result}: ${risk}` };
   });
-  const passed = checks.filter(({ tone }) => tone === "good").length;
+  const having = (wanted: Verdict["result"]) => all.filter(({ result }) => result === wanted);
+  // In the list, a check that has not run would read like a finding.
+  const checks = all.filter(({ result }) => result !== "Not checked");
+  const reasons = Map.groupBy(having("Not checked"), ({ note }) => note);
+  const summary = [
+    `${having("Passes").length} of ${all.length} checks pass.`,
+    ...[...reasons].map(([reason, { length }]) => `${length} cannot run, because ${reason}.`),
+    ...(having("Accepted risk").length > 0 ? ["An accepted risk is not checked."] : []),
+  ];
   return (
-    <Card title="Setup checklist" note={`${passed} of ${checks.length} checks pass.`}>
+    <Card title="Setup checklist" note={summary.join(" ")}>
       <ul class="checklist">
         {checks.map(({ name, tone, note, text }) => (
           <li key={name} class={tone}>
