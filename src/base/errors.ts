@@ -67,7 +67,9 @@ export class StrongroomError extends Error {
   /** The text for users: `[CODE] what is wrong (detail); what is safe; what to do`. */
   explain(): string {
     const row = errorTable[this.code];
-    const what = this.detail === row.what ? row.what : `${row.what} (${this.detail})`;
+    // An error from another node has that node's id in front of its text.
+    const detail = this.detail.replace(`: ${row.what}`, "");
+    const what = detail === row.what ? row.what : `${row.what} (${detail})`;
     return `[${this.code}] ${what}; ${row.kept}; ${row.todo}`;
   }
 }

@@ -5,13 +5,13 @@ import { resolveSettings } from "../settings/resolve.ts";
 import { type BannerFacts, banner } from "./banner.ts";
 
 const { settings } = resolveSettings({ flags: {}, environment: {} });
-const lines = (change: Partial<BannerFacts["status"]>): string[] => {
+const lines = (change: Partial<BannerFacts["status"]>, bind = settings.bind): string[] => {
   const status = { ...nodeStatus, ...change };
   const context = { environment: {}, home: "/h" };
   return banner({
     context,
     version: "1.2.3",
-    settings,
+    settings: { ...settings, bind },
     dataDir: "/d",
     port: 7,
     created: false,
@@ -32,4 +32,9 @@ test("banner: ready only if writes are served; else the reason and a way out", (
     expect(printed.join("\n")).toMatch(resolve);
     expect(printed.join("\n")).not.toMatch(/ready/);
   }
+});
+
+test("banner: the command for connecting names any address that is not the default", () => {
+  expect(lines({}).join()).toContain("redis-cli -p 7");
+  expect(lines({}, ["127.0.0.11"]).join()).toContain("redis-cli -h 127.0.0.11 -p 7");
 });

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { isLoopback, parseBind } from "../../base/address.ts";
+import { parseBind } from "../../base/address.ts";
 import { parseError } from "../../base/errors.ts";
 import type { NodeStatus } from "../../replica/api/api.ts";
 import type { CliContext } from "../context.ts";
@@ -29,10 +29,11 @@ export interface BannerFacts {
   readonly seriousRisks?: number;
 }
 
-/** One of the node's addresses. Null if it listens on loopback. */
+/** One of the node's addresses. Null if a client reaches it without naming a host. */
 function otherHost(settings: Settings): string | null {
   const hosts = settings.bind.map((one) => parseBind(one).host);
-  return hosts.some((host) => isLoopback(host) || /^(0\.0\.0\.0|::)$/.test(host)) ? null : hosts[0];
+  const defaults = ["127.0.0.1", "localhost", "0.0.0.0", "::"];
+  return hosts.some((host) => defaults.includes(host)) ? null : hosts[0];
 }
 
 function sqsLines(settings: Settings): string[] {

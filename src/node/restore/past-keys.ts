@@ -111,13 +111,15 @@ async function visitGroup(
   using erased = erasedLater(replica, cut.erasures);
   const isWanted = (key: Buffer): boolean =>
     cut.slots[slotOf(key)] === 1 && erased.match(key) === null && read(({ db }) => db.exists(key));
+  const step = `group ${cut.group}: reading the keys`;
   for (const { found, part } of candidates(read, request)) {
-    source.progress(`group ${cut.group}: reading the keys`, part);
+    source.progress(step, part);
     const keys = found.filter(isWanted);
     if (keys.length > 0) await visit({ keys, read, confirm: () => guard.check() });
     await node.scheduler.yieldNow();
     checkSignal(source);
   }
+  source.progress(step, 1);
 }
 
 /**

@@ -7,7 +7,7 @@ import { ManualTime } from "../../platform/testing/manual-time.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
 import { definePeerCall } from "./peer-call.ts";
 import type { LocalPeer } from "./peer-network.ts";
-import { Peers, type Topology } from "./peers.ts";
+import { errorAtNode, Peers, type Topology } from "./peers.ts";
 
 type Handler = (signal: AbortSignal) => Promise<string>;
 const once = definePeerCall("once", { idempotent: false }, (run: Handler, _, signal) =>
@@ -197,4 +197,11 @@ test("peers: only registered calls run, and their names are unique", async () =>
   await expect(a.atNode(members[1], unknown)).rejects.toThrow('does not serve "constructor"');
   const duplicate = definePeerCall("once", { idempotent: true }, async () => {});
   expect(() => a.serve(null, [duplicate])).toThrow('two peer calls are named "once"');
+});
+
+test("an error from another node names that node, and gives its text once", () => {
+  const own = new StrongroomError("KEK_NOT_CONFIGURED");
+  const told = errorAtNode(own, "b") as StrongroomError;
+  expect(told.message).toBe(`[KEK_NOT_CONFIGURED] node b: ${own.detail}`);
+  expect(told.explain()).toBe(own.explain().replace(";", " (node b);"));
 });

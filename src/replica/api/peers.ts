@@ -94,7 +94,7 @@ function notServed(name: string): NotStarted {
 /** Returns the same error with the node's id in its detail. */
 export function errorAtNode(error: unknown, nodeId: string): unknown {
   if (!isStrongroomError(error)) return error;
-  return new StrongroomError(error.code, `node ${nodeId}: ${error.message}`, { cause: error });
+  return new StrongroomError(error.code, `node ${nodeId}: ${error.detail}`, { cause: error });
 }
 
 function failAtNode(error: unknown, member: Member | null): never {
