@@ -31,7 +31,9 @@ test("metrics: every line has the exposition format, and every series exists onc
   const name = `[a-z_][a-z0-9_]*(\\{${label}(,${label})*\\})?`;
   const series = new RegExp(`^${name} (-?[\\d.e+-]+|Nan)$`, "i");
   for (const line of lines) expect(line).toMatch(line.startsWith("#") ? /^# (HELP|TYPE) / : series);
-  const names = lines.filter((line) => !line.startsWith("#")).map((line) => line.split(" ")[0]);
+  // A label's value may contain spaces, like the name of a certificate from an earlier test file.
+  const samples = lines.filter((line) => !line.startsWith("#"));
+  const names = samples.map((line) => line.slice(0, line.lastIndexOf(" ")));
   expect(new Set(names).size).toBe(names.length);
   expect(lines).toContain('strongroom_encryption_failures_total{code="CRYPTO_TAG_MISMATCH"} 2');
   expect(lines).toContain(
