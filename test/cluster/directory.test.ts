@@ -49,12 +49,13 @@ async function flagsOf(group: number, home: string[]): Promise<string[]> {
 }
 
 async function untilWaiting(server: Server): Promise<void> {
-  const started = await server.spawn();
-  await until(() => started.output.includes("is WAITING") || !started.alive);
-  expect(started.output).toContain("is WAITING");
+  await server.spawn();
+  await server.untilPrinted("is WAITING");
 }
 
+/** A recovered node leads, and is announced to other groups, before it opens its client port. */
 async function untilRouted(): Promise<void> {
+  await one.untilPrinted("is ready");
   const client = await zero.client();
   const reply = () => client.send("GET", "a").then((found) => (found as Error).message);
   await until(async () => (await reply()) === `MOVED 15495 127.0.0.1:${one.port}`);

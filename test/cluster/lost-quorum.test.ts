@@ -5,7 +5,6 @@
 
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { until } from "../../src/platform/testing/wait.ts";
 import { EtcdCluster, etcdProgram } from "../support/etcd.ts";
 import { createCertificates, requireLogin } from "../support/etcd-access.ts";
 import {
@@ -22,16 +21,11 @@ async function succeeds(command: Promise<Ended>): Promise<void> {
   expect(status, output).toBe(0);
 }
 
-async function untilPrinted({ process }: Server, text: string): Promise<void> {
-  await until(() => process?.printed.includes(text) === true || process?.alive === false);
-  expect(process?.output).toContain(text);
-}
-
 async function recover(server: Server): Promise<void> {
   await server.spawn();
-  await untilPrinted(server, "is WAITING");
+  await server.untilPrinted("is WAITING");
   await succeeds(server.run("cluster", "recover", "--nodes", "1"));
-  await untilPrinted(server, "is ready");
+  await server.untilPrinted("is ready");
 }
 
 test("lost quorum: the writes that only the surviving etcd member has are recovered", async () => {

@@ -15,11 +15,6 @@ async function count(server: Server, times: number): Promise<unknown> {
   return (await Promise.all(replies).finally(() => client.close())).at(-1);
 }
 
-async function untilPrinted({ process }: Server, text: string): Promise<void> {
-  await until(() => process?.printed.includes(text) === true || process?.alive === false);
-  expect(process?.output).toContain(text);
-}
-
 async function need(command: Promise<Ended>, status: number, text: string | RegExp): Promise<void> {
   const ended = await command;
   expect(ended.output).toMatch(text);
@@ -40,11 +35,11 @@ test("recovery: from a single node to a cluster, through a restored etcd, and ba
   await need(a.refused(), 1, "strongroom cluster attach");
   await need(a.run("cluster", "attach"), 0, "cluster recover --nodes 1");
   await a.spawn();
-  await untilPrinted(a, "is WAITING");
+  await a.untilPrinted("is WAITING");
   await need(a.run("cluster", "doctor"), 3, /waits: \[LOG_LOST\].*cluster recover/);
   await need(a.run("cluster", "slots"), 1, "[LOG_LOST]");
   await need(a.run("cluster", "recover", "--nodes", "1"), 0, "recovered: the log continues");
-  await untilPrinted(a, "is ready");
+  await a.untilPrinted("is ready");
   const b = await new Server({ kek: a.kek, flags: await flags() }).start();
   expect(await count(b, 10)).toBe(130);
 
@@ -57,11 +52,11 @@ test("recovery: from a single node to a cluster, through a restored etcd, and ba
   await etcd.interrupt("restore");
   await need(runProgram(["cluster", "close", ...place]), 0, /group 0 is closed\n/);
   await b.spawn();
-  await untilPrinted(b, "is WAITING");
+  await b.untilPrinted("is WAITING");
   const recovery = b.run("cluster", "recover", "--nodes", "2");
   await a.spawn();
   await need(recovery, 0, "recovered: the log continues");
-  await untilPrinted(b, "is ready");
+  await b.untilPrinted("is ready");
   expect(await count(b, 10)).toBe(150);
 
   const appliedOf = async (server: Server) => (await server.status()).appliedIndex as number;

@@ -60,11 +60,6 @@ async function need(command: Promise<Ended>, status: number, text: string | RegE
   expect(ended.status, ended.output).toBe(status);
 }
 
-async function untilPrinted({ process }: Server, text: string): Promise<void> {
-  await until(() => process?.output.includes(text) === true || process?.alive === false);
-  expect(process?.output).toContain(text);
-}
-
 /** @returns the reply, an error's message, or null if the connection has failed. */
 async function send(server: Server, ...command: string[]): Promise<unknown> {
   const client = await server.client().catch(() => null);
@@ -135,7 +130,7 @@ test("several etcds: groups with new etcds join a running cluster, and take slot
 
   const twin = new Server({ kek, flags: await flagsOf(1, 1, homeIn(2)) });
   await twin.spawn();
-  await untilPrinted(twin, "CLUSTER_NOT_FOUNDED");
+  await twin.untilPrinted("CLUSTER_NOT_FOUNDED");
   await twin.kill();
 });
 
@@ -156,7 +151,7 @@ test("several etcds: a group moves to another etcd, and its old home stays close
     await server.stop();
     server.flags = await flagsOf(1, 2, homeIn(etcd));
     await server.spawn();
-    await untilPrinted(server, "is WAITING");
+    await server.untilPrinted("is WAITING");
   };
   await restart(ones[0], 2);
   await need(recover(), 1, "RECOVERY_HOME_CHANGED");
@@ -182,7 +177,7 @@ test("several etcds: groups serve and restart without the directory, and refill 
   await etcds[0].stop();
   await two.stop();
   await two.start();
-  await untilPrinted(ones[0], "directory-unreachable");
+  await ones[0].untilPrinted("directory-unreachable");
   expect(await send(ones[0], "GET", "{a}guest")).toMatch(/^MOVED 15495/);
   for (const list of ["{c}", "{a}"]) {
     const tokens = acknowledged.get(list) as string[];
@@ -190,7 +185,7 @@ test("several etcds: groups serve and restart without the directory, and refill 
     await until(() => tokens.length > before);
   }
   await etcds[0].interrupt("lose");
-  await untilPrinted(zero, "recovery-needed");
+  await zero.untilPrinted("recovery-needed");
   // The test skips the wait of a recovery, during which the other groups would reach the new etcd.
   const directory = channelTo(0);
   const success = [{ kind: "get", key: Buffer.from("/strongroom/copy/1/leader") }] as const;
@@ -219,7 +214,7 @@ test("several etcds: a point-in-time recovery restores every group", async () =>
   const flags = await flagsOf(2, 1, homeIn(1));
   const drill = new Server({ kek, dataDir: join(dataDir, "group-2"), flags: flags.slice(0, -2) });
   await drill.spawn();
-  await untilPrinted(drill, "is WAITING");
+  await drill.untilPrinted("is WAITING");
   await need(drill.run("cluster", "recover", "--nodes", "1"), 1, "RECOVERY_GROUP_EXISTS");
   await drill.kill();
   await checkWrites();
@@ -243,7 +238,7 @@ test("several etcds: a lost group's log is closed before its slots get a new own
   await need(remove("--home", urlOf(2)), 0, "group 2 has been removed");
   two.flags = await flagsOf(2, 1, homeIn(2));
   await two.spawn();
-  await untilPrinted(two, "is WAITING");
+  await two.untilPrinted("is WAITING");
   await need(two.run("cluster", "recover", "--nodes", "1"), 1, "RECOVERY_GROUP_REMOVED");
   await checkWrites();
 });

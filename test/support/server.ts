@@ -12,7 +12,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll } from "vitest";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
-import { pause } from "../../src/platform/testing/wait.ts";
+import { pause, until } from "../../src/platform/testing/wait.ts";
 import { connectAdmin, findNode } from "../../src/servers/admin/client.ts";
 import { freePort } from "./ports.ts";
 import { program } from "./program.ts";
@@ -202,6 +202,16 @@ export class Server {
     } catch {
       return false;
     }
+  }
+
+  /** @throws with the node's output if it exits first, or has not printed `text` in a minute. */
+  async untilPrinted(text: string): Promise<void> {
+    const started = this.process as Process;
+    await until(
+      () => started.output.includes(text) || !started.alive,
+      () => started.output,
+    );
+    if (!started.output.includes(text)) throw new Error(`no "${text}" in: ${started.output}`);
   }
 
   /** Starts the node and expects it to exit by itself. */
