@@ -205,6 +205,9 @@ export function build<Node extends ServedNode>(
     .configureOutput({
       writeOut: (text) => on.context.out(text.trimEnd()),
       writeErr: (text) => on.context.err(text.trimEnd()),
+      // The value of a misspelled option may be a password.
+      outputError: (text, write) =>
+        write(text.replace(/(unknown option '(?:--[^=]*(?==)|-[^-])).*'/s, "$1'")),
     })
     .exitOverride();
   const start: Start = async (...given) => end(await runNode(on, ...given));

@@ -82,6 +82,8 @@ test("cli: a URL names the user and the database, and errors do not quote it", a
   expect((await at("app:guess@", 0)).output).toMatch(/^(?!.*guess).*WRONGPASS/);
   const url = `redis://app:p%40ss@127.0.0.1:${server.port}`;
   expect((await cli(url, "ACL", "WHOAMI")).output).toBe("app\n");
+  const named = ["cli", url.replace(":p%40ss", ""), "ACL", "WHOAMI"];
+  expect((await runProgram(named, { REDISCLI_AUTH: "p@ss" })).output).toBe("app\n");
   expect((await at("", 0)).output).toMatch(/^\[CLIENT_PASSWORD_MISSING/);
 });
 
@@ -105,9 +107,14 @@ test("cli: a carriage return in its input does not begin a command", async () =>
 test("cli: it refuses arguments that would reach another server, database or key", async () => {
   const url = `redis://127.0.0.1:${server.port}`;
   expect((await cli(url, "DEL", "k", "-n", "1")).output).toContain("put -n before");
+  expect((await cli(url, "DEL", "k", "-h", "other")).output).toContain("put -h before");
   expect((await cli(`${url}?db=1`, "PING")).output).toContain("must not contain ?");
   expect((await cli("-p", "", "PING")).output).toContain("--port must be a number");
   expect((await cli(url, "DEL", "\ufffd")).output).toContain("is not UTF-8");
+});
+
+test.each(["--pass=secret", "-asecret"])("cli: the error for %s omits its value", async (word) => {
+  expect((await cli(word, "PING")).output).toMatch(/^error: unknown option '(--pass|-a)'\n/);
 });
 
 const failing = ["MULTI\nSET k v", "UNSUBSCRIBE a b", "WATCH k\nSET k v\nMULTI\nEXEC"];
@@ -149,6 +156,13 @@ test("cli: Ctrl-C ends a subscription, and the login and the database remain", a
   await Promise.all([type("", /3\) "hello"/), admin.call("PUBLISH", "news", "hello")]);
   await type("\x03", /\[2\]> /);
   await type("client info\r", / db=2 sub=0 /);
+});
+
+test("cli: Ctrl-C also discards the lines that were pasted after a command", async () => {
+  const { type } = await openPrompt();
+  await type("subscribe news\rincr pasted\rincr pasted\r", /\(integer\) 1/);
+  await type("\x03", /were not sent/);
+  await type("exists pasted\r", /\(integer\) 0/);
 });
 
 test("cli: a transaction does not continue on another connection", async () => {

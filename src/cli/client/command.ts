@@ -46,13 +46,13 @@ export function addClient(program: Command, context: CliContext, fail: () => voi
     });
 }
 
-/** A short option counts only if a value follows it. */
+/** A short option counts only if a value follows it. In `redis-cli`, `-h` names the host. */
 function optionAmong({ options }: Command, words: readonly string[]): string | undefined {
   return (
     words
       .map((word) => word.split("=", 1)[0])
       .find((name) => options.some(({ long }) => long === name)) ??
-    words.slice(0, -1).find((word) => options.some(({ short }) => short === word))
+    words.slice(0, -1).find((word) => word === "-h" || options.some(({ short }) => short === word))
   );
 }
 

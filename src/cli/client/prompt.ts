@@ -56,6 +56,9 @@ export async function prompt(
   const lines = createInterface({ input, output, completer, historySize: 1000 });
   let state: "reading" | "running" | "interrupted" = "reading";
   let isOpen = true;
+  // Lines that were pasted or typed ahead wait in the iterator. Ctrl-C discards them.
+  let waiting = 0;
+  let discarded = 0;
   const show = (): void => {
     state = "reading";
     lines.setPrompt(session.prompt);
@@ -65,7 +68,9 @@ export async function prompt(
     isOpen = false;
   });
   lines.on("history", (history) => withPassword.test(history[0]) && history.shift());
+  lines.on("line", () => waiting++);
   lines.on("SIGINT", () => {
+    discarded = waiting;
     if (state !== "reading") {
       state = "interrupted";
       session.close();
@@ -74,6 +79,13 @@ export async function prompt(
   });
   show();
   for await (const line of lines) {
+    waiting--;
+    if (discarded > 0) {
+      if (--discarded > 0) continue;
+      error.write("(the remaining lines were not sent)\n");
+      show();
+      continue;
+    }
     if (/^\s*(exit|quit)\s*$/i.test(line)) return lines.close();
     state = "running";
     if (/^\s*(help|\?)(\s|$)/i.test(line)) output.write(help);

@@ -34,16 +34,24 @@ function placeOf(context: CliContext, options: Options): Place {
   return { url: `${pinned === undefined ? "redis" : "rediss"}://${address}`, path, pinned };
 }
 
+/** Uses the password variable of `redis-cli` unless one of ours is set. */
+function withFallback(environment: CliContext["environment"]): CliContext["environment"] {
+  const { variable } = clientOptions;
+  const isSet = environment[variable] || environment[`${variable}_FILE`];
+  return isSet ? environment : { [variable]: environment.REDISCLI_AUTH };
+}
+
 /** @throws ADMIN_NOT_RUNNING, CONFIG_INVALID, CONFIG_UNREADABLE. */
 export function sessionOptionsOf(context: CliContext, options: Options): SessionOptions {
   const { url, path, pinned } = placeOf(context, options);
   const [, server = url, inUrl = "0"] = /^(\w+:\/\/[^/]*)\/(\d+)$/.exec(url) ?? [];
-  // The variable may hold the password for another server.
-  const secrets = URL.parse(server)?.password ? { ...context, environment: {} } : context;
+  // A variable may hold the password for another server.
+  const environment = URL.parse(server)?.password ? {} : withFallback(context.environment);
+  const secrets = { ...context, environment };
   const { login, ...endpoint } = endpointOf(secrets, options, server, clientOptions);
   if (endpoint.tls === null && (options.tlsCa ?? options.tlsCert ?? options.tlsKey) !== undefined)
     throw new StrongroomError("CONFIG_INVALID", "the options for TLS require a rediss:// URL");
-  const password = login.at(-1) ?? context.environment.REDISCLI_AUTH;
+  const password = login.at(-1);
   const user = (options.user as string | undefined) ?? login.at(-2);
   return {
     address: { ...endpoint, path, pinned },
