@@ -12,7 +12,7 @@ import { constants, homedir } from "node:os";
 import { setFlagsFromString } from "node:v8";
 import type { Audit } from "../audit/event.ts";
 import type { AlarmListener } from "../base/alarm.ts";
-import { isStrongroomError, type StrongroomError } from "../base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import { installCollector } from "../base/garbage.ts";
 import type { CliContext } from "../cli/context.ts";
 import type { Supervised } from "../cli/machine/supervised.ts";
@@ -266,12 +266,14 @@ function version(): string {
 // scripts/run.sh disables it with a flag, but an installed package may run without that flag.
 process.on("SIGUSR1", () => {});
 const serves = startsNode(process.argv.slice(2));
+let hasFinished = false;
 // A node can do without its banner, as its output may be a file on a full disk. Other commands fail
-// if they cannot print.
+// if they cannot print, unless a reader like `head` leaves after they have finished.
 process.stdout.on("error", (error: NodeJS.ErrnoException) => {
-  if (serves) return;
+  if (serves || (hasFinished && error.code === "EPIPE")) return;
   if (error.code === "EPIPE") exitNow(128 + constants.signals.SIGPIPE);
-  crash(error);
+  context.err(new StrongroomError("OUTPUT_FAILED", error.code).explain());
+  exitNow(exitStatus.refused);
 });
 process.stderr.on("error", () => {});
 process.on("uncaughtException", crash);
@@ -287,9 +289,8 @@ for (const name of ["SIGTERM", "SIGINT", "SIGHUP"] as const)
   });
 
 const status = await run(process.argv.slice(2), { context, parts, stop, version: version() });
-// Output that a pipe has not accepted yet would be lost. A reader like `head` may leave early.
-if (!serves && process.stdout.writableLength > 0) {
-  process.stdout.removeAllListeners("error").on("error", () => {});
+hasFinished = true;
+// Output that a pipe has not accepted yet would be lost, as would the error of the last write.
+if (!serves)
   await Promise.race([new Promise((end) => process.stdout.write("", end)), stop.requested]);
-}
 exitNow(status);

@@ -1,8 +1,10 @@
 // Goal: a full disk under a node's output neither keeps the node from starting nor stops it.
+// Other commands report that they cannot print.
 
 import { expect, test } from "vitest";
 import { pause } from "../../src/platform/testing/wait.ts";
-import { Server } from "../support/server.ts";
+import { program } from "../support/program.ts";
+import { Process, Server } from "../support/server.ts";
 
 test("availability: a node whose output cannot be written starts, serves and stops", async () => {
   const prefix = ["sh", "-c", 'exec "$@" >/dev/full 2>/dev/full', "sh"];
@@ -16,4 +18,10 @@ test("availability: a node whose output cannot be written starts, serves and sto
   expect(await client.call("SET", "a", "b")).toBe("OK");
   client.close();
   expect((await server.stop()).status).toBe(0);
+});
+
+test("output: a command that cannot print says so, and does not report a bug", async () => {
+  const argv = ["sh", "-c", 'exec "$@" >/dev/full', "sh", process.execPath, program, "--help"];
+  const output = expect.stringMatching(/^\[OUTPUT_FAILED\].*ENOSPC/);
+  expect(await new Process(argv).ended).toEqual({ status: 1, output });
 });

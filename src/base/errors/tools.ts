@@ -95,6 +95,12 @@ export const toolErrors = {
     kept: "nothing was changed",
     todo: "repeat the command with --yes to confirm",
   },
+  OUTPUT_FAILED: {
+    retryable: false,
+    what: "the command could not write its output, and has stopped",
+    kept: "any change that it had already made remains in effect",
+    todo: "free some space or redirect the output, and check the result before you repeat a change",
+  },
   VERIFY_RUNNING: {
     retryable: true,
     what: "another process is using the data directory, so its files would change during the check",
