@@ -2,8 +2,9 @@
 // and all other nodes continue. Key changes reach every node.
 // Method: whole nodes on a shared log, with copied disks.
 
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
+import { LogOpener, LogSealer } from "../formats/sealed/log.ts";
 import { Providers } from "../key-management/testing/providers.ts";
 import { fresh, type TestNode, testClient } from "../node/testing/harness.ts";
 import { interceptCall } from "../node/testing/local-peers.ts";
@@ -339,6 +340,37 @@ test("membership: a key is retired only when no node has data under it", {
     for await (const progress of node.verify(0)) last = progress;
     expect(last).toMatchObject({ phase: "done", clean: true });
   }
+  await closeAll(nodes);
+});
+
+test("membership: every node zeroes the subkeys of a retired log key", async () => {
+  const sealer = LogSealer.prototype;
+  const opener = LogOpener.prototype;
+  const uses = [vi.spyOn(sealer, "seal"), vi.spyOn(opener, "open")];
+  const disposals = [vi.spyOn(sealer, "dispose"), vi.spyOn(opener, "dispose")];
+  onTestFinished(() => void vi.restoreAllMocks());
+  const cluster = new TestCluster();
+  const nodes = await started(cluster, "a", "b");
+  const handOver = async (from: TestNode): Promise<TestNode> => {
+    cluster.group.mayLead = (nodeId) => nodeId !== from.node.status().nodeId;
+    await from.node.cluster?.resign();
+    return leaderOf(nodes.filter((one) => one !== from));
+  };
+  const former = await leaderOf(nodes);
+  await former.run("set", "k", "v");
+  const leader = await handOver(former);
+  await leader.run("set", "k", "w");
+  await inStep(nodes);
+  const used = new Set(uses.flatMap(({ mock }): unknown[] => mock.contexts));
+  await leader.node.rotate("log");
+  await leader.node.keys.retire(fresh(), 2);
+  const disposed = () => new Set(disposals.flatMap(({ mock }): unknown[] => mock.contexts));
+  // Each node has used one sealer and one opener. The spies may also see nodes of other tests.
+  await until(() => used.intersection(disposed()).size >= 4);
+  await handOver(leader);
+  await former.run("set", "k", "x");
+  await inStep(nodes);
+  expect(await leader.run("get", "k")).toBe("$1\r\nx\r\n");
   await closeAll(nodes);
 });
 

@@ -56,7 +56,6 @@ export async function retire(
       const retired = await requests.entry({
         stamp: requests.stamp(id),
         make: (stamp) => proposeChange({ kind: "retire", keyId: row.id }, stamp),
-        accepted: () => replica.session.dropOpeners(),
       });
       await purgeWrappedKeys(clearing(replica), [keyId]);
       await replica.backup?.requestBase();

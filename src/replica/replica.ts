@@ -282,8 +282,11 @@ export class Replica implements ReplicaParts {
       alarm,
       stopping,
       retiring: (keyId) => this.checkRetired(keyId),
-      // Other nodes may close the old session of a node that is no longer the leader.
-      session: { isOwn: (id) => this.state.notLeader === null && id === session.session },
+      session: {
+        // Other nodes may close the old session of a node that is no longer the leader.
+        isOwn: (id) => this.state.notLeader === null && id === session.session,
+        forget: (keyId) => session.forget(keyId),
+      },
       store,
       log,
     });

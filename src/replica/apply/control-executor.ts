@@ -57,7 +57,7 @@ interface ControlExecutorDeps {
   /** True once the node has been asked to stop, even during startup. */
   readonly stopping: () => boolean;
   /** `isOwn` is true for the session in which this process proposes. */
-  readonly session: { isOwn(session: bigint): boolean };
+  readonly session: { isOwn(session: bigint): boolean; forget(keyId: number): void };
   /** Called before a retired key is dropped. @throws if this node's store still needs it. */
   readonly retiring: (keyId: number) => void;
   /** Lets the store and the log prepare for their cutover before the keyring file records it. */
@@ -206,7 +206,10 @@ export class ControlExecutor implements ControlApplier {
     const { result, deps } = this;
     for (const keyId of result?.effects.forget ?? []) deps.retiring(keyId);
     if (result?.effects.keyringFile === true) await this.writeKeyringFile();
-    for (const keyId of result?.effects.forget ?? []) deps.keystore.drop(keyId);
+    for (const keyId of result?.effects.forget ?? []) {
+      deps.keystore.drop(keyId);
+      deps.session.forget(keyId);
+    }
     this.effectsPending = false;
   }
 

@@ -136,7 +136,16 @@ export class LogSession implements EntrySealer, EntryOpener {
     return { at: entryTextAt, end: entryTextAt + length };
   }
 
-  dropOpeners(): void {
+  /**
+   * Zeroes the subkeys of a retired key. A former leader may still have a sealer, which it never
+   * uses again, because it enters a new session before it proposes any command.
+   */
+  forget(keyId: number): void {
+    if (keyId === this.keyId) this.dispose();
+    else this.dropOpeners();
+  }
+
+  private dropOpeners(): void {
     for (const opener of this.openers.values()) opener.dispose();
     this.openers.clear();
   }
