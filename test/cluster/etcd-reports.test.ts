@@ -88,7 +88,9 @@ test("etcds: another group names a dead home, and keeps serving", async () => {
 test("etcds: a dead directory is named once", async () => {
   await isHealthy();
   takeDown("etcd-");
-  const mentions = async () => (await run("group-1-node-1", "cluster doctor")).match(/.*quorum/g);
+  const report = () => run("group-1-node-1", "cluster doctor");
+  // This etcd also holds the log of group 0, whose node soon reports that as a problem of its own.
+  const mentions = async () => (await report()).match(/the etcd of .*? has no quorum/g);
   const once = ["the etcd of group 0 (the directory) has no quorum"];
   await expect.poll(mentions, eventually).toEqual(once);
 });
