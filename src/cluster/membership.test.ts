@@ -61,25 +61,39 @@ test("membership: an old copy of a disk is refused even if no other node runs", 
   await expect(cluster.open("a")).rejects.toMatchObject({ code: "WRITER_ROLLED_BACK" });
 });
 
-test("membership: a directory that ended during its first registration is still new", async () => {
-  const cluster = new TestCluster();
-  cluster.group.truncates = false;
-  const nodes = await started(cluster, "a");
-  let planned: MemoryDisk | undefined;
-  const peers = interceptCall(cluster.peers.at("b"), registerWriterCall, (send) => {
-    planned ??= cluster.disks.get("b")?.fork({ kind: "kept" });
-    return send();
-  });
-  const root = cluster.storage.connect(Date.now);
-  const parts = { root, peers, peerAddress: "b", clientAddress: "b:6379" };
-  // These starts register epochs that the new directory does not know.
-  await (await cluster.open("b", {}, { cluster: parts })).node.close();
-  await (await cluster.open("b")).node.close();
-  cluster.disks.set("b", planned as MemoryDisk);
-  nodes.push(await cluster.open("b"));
-  await requireUnharmed(nodes);
-  await closeAll(nodes);
-});
+test.for([
+  { source: "the log", role: "follows" },
+  { source: "a snapshot", role: "follows" },
+  { source: "a snapshot", role: "leads" },
+])(
+  "membership: a directory is new until it has registered, if it copies $source and $role",
+  async ({ source, role }) => {
+    const cluster = new TestCluster();
+    cluster.group.truncates = false;
+    const nodes = await started(cluster, "a");
+    if (source === "a snapshot") {
+      await nodes[0]?.node.checkpoint();
+      cluster.group.drop(cluster.group.last);
+    }
+    let planned: MemoryDisk | undefined;
+    const peers = interceptCall(cluster.peers.at("b"), registerWriterCall, (send) => {
+      planned ??= cluster.disks.get("b")?.fork({ kind: "kept" });
+      return send();
+    });
+    const root = cluster.storage.connect(Date.now);
+    const parts = { root, peers, peerAddress: "b", clientAddress: "b:6379" };
+    // These starts register epochs that the new directory does not know.
+    const first = await cluster.open("b", {}, { cluster: parts });
+    expect(/snapshot-received/.test(first.alarms.join())).toBe(source === "a snapshot");
+    await first.node.close();
+    await (await cluster.open("b")).node.close();
+    if (role === "leads") await nodes.pop()?.node.close();
+    cluster.disks.set("b", planned as MemoryDisk);
+    nodes.push(await cluster.open("b"));
+    await requireUnharmed(nodes);
+    await closeAll(nodes);
+  },
+);
 
 test("membership: a clone of a running node is refused, and halts nobody", async () => {
   const cluster = new TestCluster();

@@ -6,6 +6,7 @@
  * @module
  */
 
+import type { Epoch } from "../base/brand.ts";
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import { planIncarnation } from "../control/planning.ts";
 import {
@@ -19,16 +20,9 @@ import { definePeerCall } from "../replica/api/peer-call.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { ClusterLog } from "../storage/log/cluster-log.ts";
 
-/** True for a data directory that has never registered. */
+/** True for a new data directory, which has never registered and may replace a lost one. */
 export const hasNoEpochs = ({ keeper }: Replica["node"]): boolean =>
   [...keeper.document.keys.values()].every(({ localEpoch }) => localEpoch === 0);
-
-/**
- * True for a directory that may replace the node's lost directory. If the process exited during its
- * first registration, the directory has epochs, but its store is empty.
- */
-const isNewDirectory = ({ node, store }: Replica): boolean =>
-  hasNoEpochs(node) || store.durable.appliedIndex === 0;
 
 /**
  * Refuses a data directory that was copied before the node's last incarnation, unless it is new.
@@ -39,7 +33,7 @@ export function refuseOldCopy(replica: Replica, keyId: number): void {
   const { keeper, identity } = node;
   const lastSeen = control.writer(keyId, identity.node16)?.lastSeen ?? 0;
   const known = keeper.epochOf(keyId);
-  if (isNewDirectory(replica) || lastSeen <= known) return;
+  if (hasNoEpochs(node) || lastSeen <= known) return;
   throw new StrongroomError(
     "WRITER_ROLLED_BACK",
     `epoch ${known}, but epoch ${lastSeen} is registered`,
@@ -84,15 +78,17 @@ export class StorageRegistration {
    * log.
    */
   private replaced: number | null = null;
-  /** True until the first registration of a new data directory. */
+  /** True if `planned` is the first registration of a new data directory. */
   private isNew: boolean;
+  /** The last epoch that a new data directory has tried. */
+  private triedEpoch = 0;
   private reported = "";
 
   constructor(replica: Replica, log: ClusterLog) {
     this.replica = replica;
     this.log = log;
     const { keys } = replica.node.keeper.document;
-    this.isNew = keys.size > 0 && isNewDirectory(replica);
+    this.isNew = keys.size > 0 && hasNoEpochs(replica.node);
   }
 
   private get passing(): typeof passing | typeof passingIfNew {
@@ -138,7 +134,7 @@ export class StorageRegistration {
       else if (!error.retryable) this.report(error);
       return false;
     }
-    this.isNew = false;
+    if (this.isNew) await this.recordFirst(dek, epoch);
     storageKeys.registered(dek, epoch);
     await this.replica.store.rotate();
     return true;
@@ -149,16 +145,34 @@ export class StorageRegistration {
     this.reported = error.message;
   }
 
+  /**
+   * Plans an incarnation, and makes its epoch durable unless the directory is new. Hazard: a new
+   * directory may not know the lost directory's last epoch yet. If it recorded a lower one, it
+   * would look like an old copy after a restart or an election.
+   */
   private async plan(): Promise<Registration> {
-    const { keeper, random } = this.replica.node;
-    const { control } = this.replica;
-    const { storage } = await keeper.take((document) => {
-      const { storage } = planIncarnation(control, document, random);
+    const { control, node } = this.replica;
+    const { storage } = await node.keeper.take((document) => {
+      const { storage } = planIncarnation(control, document, node.random);
       if (storage === null) throw new StrongroomError("CONTROL_NOT_BOOTSTRAPPED");
-      if (!this.isNew) refuseOldCopy(this.replica, storage.dek);
+      this.isNew &&= hasNoEpochs(node);
+      if (this.isNew) {
+        this.triedEpoch = Math.max(storage.epoch, this.triedEpoch + 1);
+        return { storage: { ...storage, epoch: this.triedEpoch as Epoch }, epochs: new Map() };
+      }
+      refuseOldCopy(this.replica, storage.dek);
       return { storage, epochs: new Map([[storage.dek, storage.epoch]]) };
     });
     this.replica.executor.planned(storage.salt, this.passing);
     return storage;
+  }
+
+  /** Makes the accepted epoch of a new directory durable, before anything is encrypted with it. */
+  private async recordFirst(dek: number, epoch: number): Promise<void> {
+    const { keeper } = this.replica.node;
+    // This node may have been elected in the meantime, and have taken a later epoch.
+    await keeper.take(() => ({
+      epochs: new Map(epoch > keeper.epochOf(dek) ? [[dek, epoch]] : []),
+    }));
   }
 }

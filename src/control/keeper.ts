@@ -1,9 +1,9 @@
 /**
  * Maintains the keyring file on disk. The file is always replaced as a whole (`.tmp`, fsync,
  * rename, directory fsync), so a crash leaves the old or the new file. An epoch is durable in this
- * file before the registration that uses it is proposed, and a keyring change is durable before a
- * store commit includes its entry. The file is therefore never behind the store, although it may be
- * ahead by entries that are still in the log. Writes do not block the event loop.
+ * file before anything is encrypted with it, and a keyring change is durable before a store commit
+ * includes its entry. The file is therefore never behind the store, although it may be ahead by
+ * entries that are still in the log. Writes do not block the event loop.
  * @module
  */
 
@@ -143,6 +143,7 @@ export class KeyringFileKeeper {
   }
 
   private async raise(epochs: ReadonlyMap<number, number>): Promise<void> {
+    if (epochs.size === 0) return;
     const { document } = this;
     const keys = new Map(document.keys);
     let { clear } = document;
