@@ -10,6 +10,34 @@ import { Worker } from "node:worker_threads";
 import type { ScratchPlace } from "../../platform/disk/scratch.ts";
 import type { Job, JobExecutor, JobOutcome } from "../../storage/store/segments/worker/jobs.ts";
 
+/**
+ * Replaces the keys of a job with copies that can be transferred to the worker, which zeroes them.
+ * Hazard: `postMessage` serializes everything else into memory that is freed without being zeroed.
+ * @param transfers - Receives the memory of the copies.
+ */
+function withTransferredKeys(job: Job, transfers: ArrayBuffer[]): Job {
+  const copyOf = (key: Uint8Array): Uint8Array => {
+    // A small array without its own buffer would be on the heap, where the collector copies it.
+    const copy = new Uint8Array(new ArrayBuffer(key.length));
+    copy.set(key);
+    transfers.push(copy.buffer);
+    return copy;
+  };
+  switch (job.type) {
+    case "begin": {
+      const { subkey, macKey } = job.plan;
+      return { ...job, plan: { ...job.plan, subkey: copyOf(subkey), macKey: copyOf(macKey) } };
+    }
+    case "copy":
+      return { ...job, source: { ...job.source, key: copyOf(job.source.key) } };
+    case "hint":
+    case "inspect":
+      return { ...job, macKey: copyOf(job.macKey) };
+    default:
+      return job;
+  }
+}
+
 export class WorkerExecutor implements JobExecutor {
   private readonly worker: Worker;
   private readonly waiting: ((outcome: JobOutcome) => void)[] = [];
@@ -51,7 +79,8 @@ export class WorkerExecutor implements JobExecutor {
         if (this.waiting.length === 0) this.worker.unref();
         resolve(outcome);
       });
-      this.worker.postMessage(job);
+      const transfers: ArrayBuffer[] = [];
+      this.worker.postMessage(withTransferredKeys(job, transfers), transfers);
     });
   }
 
