@@ -28,6 +28,9 @@ export function raiseLevel(
     // The entry would be ignored, and leave a gap in its session that halts every follower.
     if (!replica.control.bootstrapped) throw new StrongroomError("UPGRADE_NEEDS_KEYS");
     await requireLevelAtMembers(replica, level);
+    // A backup gives a control entry the time of the entry before it. Without this one, a restore
+    // to any time since the last write would have the new level, which the old version cannot read.
+    if (replica.maintenance.canPropose) replica.maintenance.commitTime();
     return requests.entry({
       stamp: requests.stamp(id),
       make: (stamp) => proposeChange({ kind: "feature-level", level }, stamp),

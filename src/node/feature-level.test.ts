@@ -15,6 +15,7 @@ import {
 } from "../cluster/testing/nodes.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../platform/testing/memory-objects.ts";
+import { pause } from "../platform/testing/wait.ts";
 import { submit } from "../replica/api/call.ts";
 import type { Indexer } from "../replica/search/indexer.ts";
 import { SearchClient } from "../replica/search/testing/client.ts";
@@ -25,7 +26,7 @@ import type { CommandSpec } from "../state/commands/command.ts";
 import { commandNamed } from "../state/commands/table.ts";
 import type { ClusterGroups } from "../storage/log/cluster-groups.ts";
 import { convertDirectory } from "./open.ts";
-import { atIndex, BackupRig, replicaOf, shipped } from "./restore/testing/rig.ts";
+import { atIndex, atTime, BackupRig, replicaOf, shipped } from "./restore/testing/rig.ts";
 import { fresh, openTestNode, provideKek, smallOptions, type TestNode } from "./testing/harness.ts";
 
 const older: { build: Build } = { build: { ...thisBuild, levelMax: 1, initialLevel: 1 } };
@@ -113,6 +114,22 @@ test("feature level: a replay and a restore give each entry its own level", {
     await copy.node.close();
   }
   expect(await rig.restored({ target }, levelOf)).toBe(1);
+});
+
+test("feature level: a time between the last write and a raise has the old level", async () => {
+  const rig = new BackupRig(new MemoryObjects());
+  const node = await rig.open(new MemoryDisk(), rareFlushes, notRaised);
+  await shipped(node);
+  await node.run("set", "last", "write");
+  await pause(5);
+  const target = atTime(Date.now());
+  await pause(5);
+  await raise(node);
+  await node.run("del", "last");
+  await shipped(node);
+  await node.node.close();
+  const found = async (copy: TestNode) => [levelOf(copy), await copy.run("exists", "last")];
+  expect(await rig.restored({ target }, found)).toEqual([1, ":1\r\n"]);
 });
 
 test("feature level: reads and search indexes follow a raise", async () => {

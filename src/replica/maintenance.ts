@@ -141,8 +141,13 @@ export class Maintenance {
     if (this.sharedSpace.isShort) return;
     const now = Math.max(machine.timeMs, guard.nowMs());
     if (!this.expiry.busy) this.expire(now);
-    const due = now - machine.timeMs >= idleMsMax;
-    if (machine.timeMs > 0 && due && proposer.bytes === 0) proposer.expire(0, []);
+    if (now - machine.timeMs >= idleMsMax && proposer.bytes === 0) this.commitTime();
+  }
+
+  /** Proposes an entry that only advances the time, unless nothing has ever been written. */
+  commitTime(): void {
+    const { machine, proposer } = this.replica;
+    if (machine.timeMs > 0) proposer.expire(0, []);
   }
 
   /**
