@@ -228,6 +228,25 @@ test("recovery: a node that has missed a rotation of the peer key takes part", a
   await closeAll(nodes);
 });
 
+test("recovery: a node that has missed the start of a migration takes part", async () => {
+  const cluster = new EtcdNodes(etcd);
+  const migrate = { encryption: "migrate" } as const;
+  await (await cluster.open("a", { encryption: "off" })).node.close();
+  const a = await cluster.open("a", migrate);
+  const b = await cluster.open("b", migrate);
+  await count([a, b], 5);
+  await b.node.close();
+  await a.node.cluster?.remove("b");
+  await a.node.keys.bootstrap(fresh());
+  await count([a], 5);
+  await a.node.close();
+  await etcd.interrupt("lose");
+  const nodes = await startAll(cluster, "ab", migrate);
+  expect(await recover(nodes[1], { nodes: 2 })).toMatchObject({ phase: "done", chosen: "a" });
+  await requireCount(nodes, 10);
+  await closeAll(nodes);
+});
+
 test("recovery: a node with a later peer key than the chosen node says so", async () => {
   const cluster = new EtcdNodes(etcd);
   const [a, ...others] = await startAll(cluster, "abc");

@@ -6,7 +6,12 @@
  */
 import { assert } from "../../base/assert.ts";
 import { StrongroomError } from "../../base/errors.ts";
-import { activeKey, type KeyringFileDocument, migratedAt } from "../../control/document.ts";
+import {
+  activeKey,
+  bornEncrypted,
+  type KeyringFileDocument,
+  migratedAt,
+} from "../../control/document.ts";
 import { documentOf } from "../../control/keyring-file.ts";
 import { firstKeyIds } from "../../control/planning.ts";
 import { KeyRequests } from "../../key-management/requests.ts";
@@ -80,14 +85,15 @@ export async function takeDocument(
 
 /**
  * While the log is lost, writes this node's keys to etcd if it has a newer peer key. Otherwise,
- * nodes that missed the rotation could not take part in the recovery.
+ * nodes that missed a rotation, or the start of a migration, could not take part in the recovery.
  * @param seen - The document in etcd.
  */
 export async function offerPeerKey(replica: Replica, root: ClusterRoot, seen: Buffer | null) {
   const { node, control } = replica;
   const own = node.keeper.document;
   const claimed = claimedDocument(seen, root.place);
-  const known = claimed === null ? firstKeyIds.peer : activeKey(claimed, "peer");
+  const knownToAll = bornEncrypted(own) ? firstKeyIds.peer : 0;
+  const known = claimed === null ? knownToAll : activeKey(claimed, "peer");
   // A key whose log entry was lost must not become the minimum peer key of other nodes.
   if (activeKey(own, "peer") <= known || own.appliedIndex > control.keyringIndex) return;
   // No node can have missed a key created by a restore, and its document would lock out the
