@@ -213,20 +213,25 @@ test("recovery: keys whose entries are lost give way to new keys with the same i
   await closeAll(nodes);
 });
 
-test("recovery: a node that has missed a rotation of the peer key takes part", async () => {
-  const cluster = new EtcdNodes(etcd);
-  const [a, ...others] = await startAll(cluster, "abc", rareFlushes);
-  await count([a, ...others], 5);
-  await a.node.close();
-  await count(others, 5);
-  await (await leaderOf(others)).node.keys.rotate(fresh(), "peer", 0);
-  await Promise.all(others.map((node) => cluster.kill(node)));
-  await etcd.interrupt("lose");
-  const nodes = await startAll(cluster, "abc");
-  expect(await recover(nodes[0], { nodes: 3 })).toMatchObject({ phase: "done" });
-  await requireCount(nodes, 10);
-  await closeAll(nodes);
-});
+test.for(["nothing else", "a key change that no store has"])(
+  "recovery: a node takes part after it has missed a peer key and %s",
+  async (missed) => {
+    const cluster = new EtcdNodes(etcd);
+    const [a, ...others] = await startAll(cluster, "abc", rareFlushes);
+    await count([a, ...others], 5);
+    await a.node.close();
+    await count(others, 5);
+    const { keys } = (await leaderOf(others)).node;
+    await keys.rotate(fresh(), "peer", 0);
+    if (missed !== "nothing else") await keys.rotate(fresh(), "log", 0);
+    await Promise.all(others.map((node) => cluster.kill(node)));
+    await etcd.interrupt("lose");
+    const nodes = await startAll(cluster, "abc");
+    expect(await recover(nodes[0], { nodes: 3 })).toMatchObject({ phase: "done" });
+    await requireCount(nodes, 10);
+    await closeAll(nodes);
+  },
+);
 
 test("recovery: a node that has missed the start of a migration takes part", async () => {
   const cluster = new EtcdNodes(etcd);

@@ -94,8 +94,9 @@ export async function offerPeerKey(replica: Replica, root: ClusterRoot, seen: Bu
   const claimed = claimedDocument(seen, root.place);
   const knownToAll = bornEncrypted(own) ? firstKeyIds.peer : 0;
   const known = claimed === null ? knownToAll : activeKey(claimed, "peer");
+  const active = activeKey(own, "peer");
   // A key whose log entry was lost must not become the minimum peer key of other nodes.
-  if (activeKey(own, "peer") <= known || own.appliedIndex > control.keyringIndex) return;
+  if (active <= known || active !== control.active("peer")?.id) return;
   // No node can have missed a key created by a restore, and its document would lock out the
   // original's nodes.
   if (new Rotation(new KeyRequests(replica)).wasBecause("restore", "peer")) return;
