@@ -1,8 +1,8 @@
 #!/bin/sh
 # Puts an etcd server into `.etcd`, for the tests and for `npm run cluster`. Builds etcd 3.6 from
 # its Go module if Go is installed. Otherwise takes the server from Debian's package, which is etcd
-# 3.4. Quick and silent if the server is up to date. Returns an error if neither works; the caller
-# decides whether that matters.
+# 3.4, or else links to the one in PATH. Quick and silent if the server is up to date. Returns an
+# error if none of these works; the caller decides whether that matters.
 set -eu
 cd "$(dirname -- "$0")/.."
 wanted=$(sed -n 's|.*go.etcd.io/etcd/server/v3 v||p' scripts/etcd/go.mod)
@@ -16,35 +16,41 @@ build() {
   command -v go >/dev/null 2>&1 || return 1
   version=$(go env GOVERSION 2>/dev/null | sed -n 's/^go1\.\([0-9]*\).*/\1/p')
   [ "${version:-0}" -ge 21 ] || return 1
-  echo "strongroom: building etcd, which takes about a minute" >&2
+  echo "strongroom: building etcd, which takes one to three minutes" >&2
   (cd scripts/etcd && CGO_ENABLED=0 go build -trimpath -buildvcs=false -ldflags='-s -w' \
     -o ../../.etcd/etcd.new . >&2)
 }
 
-download() { apt-get download -qq etcd-server >/dev/null 2>&1; }
+# The package lists of a new machine may be missing or old, and only root can update them.
+download() {
+  apt-get download -qq etcd-server >/dev/null 2>&1 && return
+  set -- -qq -o "Dir::State::Lists=$PWD/apt" -o "Dir::Cache=$PWD/apt" -o APT::Sandbox::User=root
+  mkdir -p apt/partial && apt-get "$@" update >&2 && apt-get "$@" download etcd-server >&2
+}
 
 # Installing the package would also start the server.
 unpack() {
   command -v apt-get >/dev/null 2>&1 && command -v dpkg-deb >/dev/null 2>&1 || return 1
   echo "strongroom: downloading Debian's etcd" >&2
   cd .etcd
-  # The package lists of a new machine may be missing or old.
-  { download || { [ "$(id -u)" = 0 ] && apt-get update -qq >&2 && download; }; } &&
-    dpkg-deb --extract etcd-server_*.deb unpacked && mv unpacked/usr/bin/etcd etcd.new
+  download && dpkg-deb --extract etcd-server_*.deb unpacked && mv unpacked/usr/bin/etcd etcd.new
   status=$?
-  rm -rf unpacked etcd-server_*.deb
+  rm -rf apt unpacked etcd-server_*.deb
   cd ..
   return "$status"
 }
 
+link() { installed=$(command -v etcd) && ln -sf "$installed" .etcd/etcd.new; }
+
 if ! build; then
   if [ -x .etcd/etcd ]; then
-    echo "strongroom: keeping another version of etcd, because $wanted could not be built" >&2
+    echo "strongroom: using the existing etcd; building $wanted needs Go 1.21 or later" >&2
     exit 0
   fi
-  sources=debian
-  unpack || {
-    echo "strongroom: etcd is missing: install Go 1.21 or later, or Debian's etcd-server" >&2
+  sources=other
+  unpack || link || {
+    echo "strongroom: etcd is missing: install Go 1.21 or later (https://go.dev/dl), or put" \
+      "etcd 3.4 or later (https://etcd.io/docs/latest/install) in PATH, and try again" >&2
     exit 1
   }
 fi
