@@ -118,6 +118,9 @@ test("risks: a key file next to the data or the backup is found, even through a 
     "",
     "",
   ]);
+  const required = { "state-dir": home, "backup-required": true };
+  expect(found("env:KEK", "/dev/backup", required)).toBe("");
+  expect(found("env:KEK", `${home}/backup`, required)).toMatch(/^state-on-data-disk advisory/);
   expect(found("env:MOUNTED")).toBe("kek-with-data critical");
   expect(found(`file:${home}/data-kek`)).toBe("kek-on-same-disk advisory");
   expect(found("env:KEK", `${home}/not/yet`)).toBe("backup-on-data-disk advisory");

@@ -57,15 +57,22 @@ function keyFileOf(spec: string, environment: CliContext["environment"]): string
   return scheme === "file" ? rest : undefined;
 }
 
-/** The other nodes of a cluster, or a backup that must respond, would reveal the rollback. */
-function rollbackRisk(settings: Settings, data: Place, state: Place): Risk | false {
-  if (settings.etcd.length > 0 || settings["backup-required"] || !shareDisk(state, data))
-    return false;
+/**
+ * The other nodes of a cluster would reveal the rollback, and so would a backup that must respond,
+ * unless it is rolled back with the data.
+ */
+function rollbackRisk(
+  settings: Settings,
+  isStateNear: boolean,
+  isBackupNear: boolean,
+): Risk | false {
+  const isCheckedByBackup = settings["backup-required"] && !isBackupNear;
+  if (settings.etcd.length > 0 || isCheckedByBackup || !isStateNear) return false;
   return {
     name: "state-on-data-disk",
     level: "advisory",
     what: "the state directory is on the data disk, so an old snapshot of it would be accepted",
-    todo: "move --state-dir to another disk, or use a backup with --backup-required",
+    todo: "move --state-dir to another disk, or back up to another disk with --backup-required",
   };
 }
 
@@ -78,6 +85,7 @@ export function placementRisks(
   const { backup: destination = "" } = settings;
   const isDirectory = destination !== "" && !destination.startsWith("s3://");
   const backup = isDirectory ? placeOf(disk, destination) : null;
+  const isBackupNear = backup !== null && shareDisk(backup, data);
   const keyFiles = settings.kek
     .flatMap((spec) => keyFileOf(spec, environment) ?? [])
     .map((path) => placeOf(disk, path));
@@ -108,14 +116,13 @@ export function placementRisks(
       what: "a KEK file is on the same disk as the data or the backup, so a stolen disk has both",
       todo: "use a key service, or keep the file on another disk (docs/operations/keks.md)",
     },
-    rollbackRisk(settings, data, placeOf(disk, settings["state-dir"])),
-    backup !== null &&
-      shareDisk(backup, data) && {
-        name: "backup-on-data-disk",
-        level: "advisory",
-        what: "the backup is on the same disk as the data, so one failure can destroy both",
-        todo: "point --backup at another disk or at `s3://BUCKET/PATH`",
-      },
+    rollbackRisk(settings, shareDisk(placeOf(disk, settings["state-dir"]), data), isBackupNear),
+    isBackupNear && {
+      name: "backup-on-data-disk",
+      level: "advisory",
+      what: "the backup is on the same disk as the data, so one failure can destroy both",
+      todo: "point --backup at another disk or at `s3://BUCKET/PATH`",
+    },
   ];
   return found.filter((one) => one !== false);
 }
