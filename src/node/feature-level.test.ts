@@ -15,7 +15,7 @@ import {
 } from "../cluster/testing/nodes.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../platform/testing/memory-objects.ts";
-import { pause } from "../platform/testing/wait.ts";
+import { pause, until } from "../platform/testing/wait.ts";
 import { submit } from "../replica/api/call.ts";
 import type { Indexer } from "../replica/search/indexer.ts";
 import { SearchClient } from "../replica/search/testing/client.ts";
@@ -130,6 +130,30 @@ test("feature level: a time between the last write and a raise has the old level
   await node.node.close();
   const found = async (copy: TestNode) => [levelOf(copy), await copy.run("exists", "last")];
   expect(await rig.restored({ target }, found)).toEqual([1, ":1\r\n"]);
+});
+
+test("feature level: a lagging backup uploads older entries in the older format", async () => {
+  const objects = new MemoryObjects();
+  const rig = new BackupRig(objects);
+  const node = await rig.open(new MemoryDisk(), { ...rareFlushes, flushBytes: 1 << 26 }, notRaised);
+  onTestFinished(() => node.node.close());
+  await shipped(node);
+  const outage = Promise.withResolvers<null>();
+  let isWaiting = false;
+  objects.fault = () => {
+    isWaiting = true;
+    return outage.promise;
+  };
+  await node.run("set", "first", "write");
+  await until(() => isWaiting);
+  await node.run("set", "before", "b".repeat(1_100_000));
+  await raise(node);
+  await node.run("set", "after", "a".repeat(1_200_000));
+  outage.resolve(null);
+  await shipped(node);
+  const parts = [...objects.objects].filter(([name]) => name.includes("/entries/"));
+  const isDerived = parts.map(([, part]) => part.readBigUInt64BE("STRMPART\x01".length) !== 0n);
+  expect(isDerived).toEqual([false, true]);
 });
 
 test("feature level: reads and search indexes follow a raise", async () => {

@@ -80,7 +80,7 @@ export class BaseAttempt {
       this.hasLinks = true;
       state = await links.make(scope);
       this.plan.linked();
-      await this.uploadAll(state.segments, writerEpoch);
+      await this.uploadAll(state, writerEpoch);
     } finally {
       this.left.clear();
       links.remove();
@@ -125,7 +125,7 @@ export class BaseAttempt {
   }
 
   private async uploadAll(
-    segments: readonly ManifestSegment[],
+    { segments, featureLevel }: LinkedState,
     writerEpoch: number,
   ): Promise<void> {
     const { scope, left, links } = this;
@@ -135,6 +135,7 @@ export class BaseAttempt {
       place,
       kind: "data",
       writerEpoch,
+      featureLevel,
       partBytes,
       free: this.plan.free,
     });

@@ -16,6 +16,8 @@ interface PartsPlan {
   readonly place: TimelineName;
   readonly kind: "data" | "entries";
   readonly writerEpoch: number;
+  /** The level of the content, so that an older version can restore a time before an upgrade. */
+  readonly featureLevel: number;
   /** The plaintext size of a full part. */
   readonly partBytes: number;
   /** Unused buffers, all of this size. */
@@ -40,7 +42,7 @@ export class Parts {
    */
   async add(bytes: number, fill: (target: Buffer, from: number) => void) {
     const { scope, running } = this;
-    const { place, kind, writerEpoch, partBytes, free } = this.plan;
+    const { place, kind, writerEpoch, featureLevel, partBytes, free } = this.plan;
     const { random, primitives } = scope.context.replica.node;
     while (running.size >= uploadsMax) await Promise.race(running);
     scope.signal.throwIfAborted();
@@ -48,7 +50,7 @@ export class Parts {
     const part: Part = { writerEpoch, id, bytes, key: random.secret(keyBytes, "part-key") };
     const buffer = free.pop() ?? Buffer.allocUnsafeSlow(sealedPartBytes(partBytes));
     const object = buffer.subarray(0, sealedPartBytes(bytes));
-    const derives = hasFeature(scope.context.replica.control.featureLevel, "derived-part-nonces");
+    const derives = hasFeature(featureLevel, "derived-part-nonces");
     const nonceKeys = derives ? random.secret(nonceKeyBytes, "part-nonces") : null;
     for (const _ of sealPart(primitives, part, object, fill, nonceKeys)) await scope.yieldNow();
     const job = scope.context.jobs[kind === "data" ? "base" : "entries"];

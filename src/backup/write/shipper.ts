@@ -141,15 +141,21 @@ export class Shipper {
       ...logRetention.mark(),
     };
     const { isFinal } = scope.context.destination;
+    // A record ends where the level is raised, because all of its parts have the same format.
+    const raises = [...replica.control.history.events.values()].filter(
+      ({ kind, index }) => kind === "feature-level" && index > progress.lastIndex,
+    );
+    const to = raises.at(0)?.index ?? goal.index;
     const plan = {
       place,
       kind: "entries",
       writerEpoch: chain.writerEpoch.number,
+      featureLevel: replica.control.featureLevel - raises.length,
       partBytes,
     } as const;
     const text = new RecordText(this.buffer, new Parts(scope, { ...plan, free: this.free }));
     const sessions = new Sessions(replica, progress.sessions);
-    const { obstacle, ...end } = await this.collect(goal.index, text, sessions).finally(() =>
+    const { obstacle, ...end } = await this.collect(to, text, sessions).finally(() =>
       sessions.close(),
     );
     const count = end.lastIndex - progress.lastIndex;
