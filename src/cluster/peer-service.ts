@@ -77,6 +77,7 @@ export class PeerService implements PositionSource, SnapshotSource {
       position: replica.position,
       contains: others.map((position) => replica.contains(position)),
       generation: node.keeper.document.generation,
+      isLogEncrypted: replica.control.logCutover > 0,
       hasData: store.durable.appliedIndex > 0 || !hasNoEpochs(node),
       hasNeighbours: this.waiting !== null && hasNeighbours(replica),
       follows: this.follows,

@@ -8,6 +8,7 @@
 import type { KeyId } from "../base/brand.ts";
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import { type RetryPolicy, retry } from "../base/retry.ts";
+import { waitUntil } from "../base/wait-until.ts";
 import type { NodeStatus } from "../replica/api/api.ts";
 import { durableCall } from "../replica/api/ask-positions.ts";
 import { definePeerCall, longCallMsMax } from "../replica/api/peer-call.ts";
@@ -267,6 +268,13 @@ export async function appliedByMembers(replica: KeyFiles, all: boolean): Promise
       const status = statusAt(replica, member);
       return (await (all ? status : status.catch(() => null)))?.appliedIndex ?? 0;
     }),
+  );
+}
+
+/** Gives the other live nodes five seconds to apply an entry, and does not fail if one is late. */
+export async function awaitApplied(replica: KeyFiles, index: number): Promise<void> {
+  await waitUntil(replica.node, { pollMs: 20, deadlineMs: 5000 }, async () =>
+    (await appliedByMembers(replica, false)).every((applied) => applied >= index),
   );
 }
 

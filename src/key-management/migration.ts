@@ -10,7 +10,6 @@
 import { assert } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
 import { exponentialBackoff } from "../base/retry.ts";
-import { waitUntil } from "../base/wait-until.ts";
 import { moveToKeystore, wrappedDeks } from "../control/deks.ts";
 import { planIncarnation, planMigration } from "../control/planning.ts";
 import { proposeBootstrap, proposeChange, proposeRegistration } from "../control/start.ts";
@@ -22,16 +21,13 @@ import type { Replica } from "../replica/replica.ts";
 import { incapacityOf } from "../replica/status.ts";
 import { requireUnwrappable } from "./gate.ts";
 import {
-  appliedByMembers,
+  awaitApplied,
   requireCapableMembers,
   requireEncryptedStores,
   requireKekAtMembers,
   requireKekInOtherGroups,
 } from "./members.ts";
 import { clearing } from "./retirement.ts";
-
-/** How long a step waits for the other nodes, so that the next command finds them ready. */
-const memberWait = { pollMs: 20, deadlineMs: 5000 };
 
 function stampFor(replica: Replica, request: RequestId): Stamp {
   return { request: Buffer.from(request, "hex"), timeMs: replica.node.clock.nowMs() };
@@ -118,9 +114,8 @@ export function enableStorage(replica: Replica, request: RequestId): Promise<App
     await clearing(replica).flush();
     const proposal = proposeChange({ kind: "enable-storage" }, stampFor(replica, request));
     const appliedIndex = await replica.propose(proposal, null);
-    await waitUntil(replica.node, memberWait, async () =>
-      (await appliedByMembers(replica, false)).every((index) => index >= appliedIndex),
-    );
+    // The next command should find the other nodes ready.
+    await awaitApplied(replica, appliedIndex);
     return { appliedIndex, changed: true };
   });
 }

@@ -23,7 +23,7 @@ import type { KeyRow } from "../control/state.ts";
 import type { KekSet } from "../crypto/kek/kek-set.ts";
 import type { Applied, RequestId } from "../replica/api/key-api.ts";
 import { passGate, requireUnwrappable } from "./gate.ts";
-import { requireHeld } from "./members.ts";
+import { awaitApplied, flushMembers, requireHeld } from "./members.ts";
 import { doneBefore, type KeyRequests, reused } from "./requests.ts";
 
 type Rotated = Applied & { readonly keyId: number };
@@ -125,9 +125,11 @@ export class Rotation {
       stamp: requests.stamp(request),
       make: (stamp) => proposeChange({ kind: "activate", ...change }, stamp),
     });
-    // Nodes reject older peer keys from now on, so losing etcd must not undo the entry. A failed
-    // flush raises its own alarm.
+    // Nodes reject older peer keys from now on, so losing etcd, even together with this node, must
+    // not undo the entry. A failed flush raises its own alarm.
     await requests.replica.flusher.flush().catch(() => {});
+    await awaitApplied(requests.replica, applied.appliedIndex);
+    await flushMembers(requests.replica).catch(() => {});
     return applied;
   }
 

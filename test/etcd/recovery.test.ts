@@ -2,7 +2,7 @@
 // Method: whole nodes on a real etcd, whose files are deleted or replaced by older ones.
 // @module-tag etcd
 
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import {
   closeAll,
   hashOf,
@@ -11,6 +11,7 @@ import {
   recover,
   untilWaiting,
 } from "../../src/cluster/testing/nodes.ts";
+import { SessionStarts } from "../../src/control/positions.ts";
 import { fresh, type TestNode } from "../../src/node/testing/harness.ts";
 import { systemRandom } from "../../src/platform/crypto/random.ts";
 import { systemClock } from "../../src/platform/process/clock.ts";
@@ -233,13 +234,46 @@ test.for(["nothing else", "a key change that no store has"])(
   },
 );
 
+test("recovery: a rotation of the peer key survives the loss of the leader and etcd", async () => {
+  const cluster = new EtcdNodes(etcd);
+  const [a, ...others] = await startAll(cluster, "abc", rareFlushes);
+  await count([a, ...others], 5);
+  await a.node.close();
+  await count(others, 5);
+  const leader = await leaderOf(others);
+  await leader.node.keys.rotate(fresh(), "peer", 0);
+  await Promise.all(others.map((node) => cluster.kill(node)));
+  await etcd.interrupt("lose");
+  const nodes = await startAll(cluster, leader === others[0] ? "ac" : "ab");
+  expect(await recover(nodes[0], { nodes: 2 })).toMatchObject({ phase: "done" });
+  await requireCount(nodes, 10);
+  await closeAll(nodes);
+});
+
+const migrate = { encryption: "migrate" } as const;
+
+/** Starts nodes a and b, and counts to 5 without encryption. */
+async function unencrypted(cluster: EtcdNodes): Promise<TestNode[]> {
+  await (await cluster.open("a", { encryption: "off" })).node.close();
+  const nodes = [await cluster.open("a", migrate), await cluster.open("b", migrate)];
+  await count(nodes, 5);
+  return nodes;
+}
+
+/** Removes the stopped node b, migrates node a to encryption, and stops it. */
+async function finishMigration({ node }: TestNode): Promise<void> {
+  await node.cluster?.remove("b");
+  await node.keys.bootstrap(fresh());
+  await node.keys.enableStorage(fresh());
+  await node.keys.startRewrite(fresh(), 0, 0);
+  await until(() => node.keys.rewrite(0)?.state === "done");
+  await node.keys.enableLog(fresh());
+  await node.close();
+}
+
 test("recovery: a node that has missed the start of a migration takes part", async () => {
   const cluster = new EtcdNodes(etcd);
-  const migrate = { encryption: "migrate" } as const;
-  await (await cluster.open("a", { encryption: "off" })).node.close();
-  const a = await cluster.open("a", migrate);
-  const b = await cluster.open("b", migrate);
-  await count([a, b], 5);
+  const [a, b] = await unencrypted(cluster);
   await b.node.close();
   await a.node.cluster?.remove("b");
   await a.node.keys.bootstrap(fresh());
@@ -249,6 +283,45 @@ test("recovery: a node that has missed the start of a migration takes part", asy
   const nodes = await startAll(cluster, "ab", migrate);
   expect(await recover(nodes[1], { nodes: 2 })).toMatchObject({ phase: "done", chosen: "a" });
   await requireCount(nodes, 10);
+  await closeAll(nodes);
+});
+
+test("recovery: an empty node joins although an unfinished migration was offered", async () => {
+  const cluster = new EtcdNodes(etcd);
+  const before = await unencrypted(cluster);
+  await before[0].node.keys.bootstrap(fresh());
+  await inStep(before);
+  await before[1].node.checkpoint();
+  await before[1].node.close();
+  await finishMigration(before[0]);
+  await etcd.interrupt("lose");
+  const b = await cluster.start("b", migrate);
+  const offered = async () => (await cluster.operate((recovery) => recovery.inspect())).document;
+  await until(async () => (await offered()) !== null);
+  const unfinished = String(await offered());
+  const a = await cluster.start("a");
+  await until(async () => String(await offered()) !== unfinished);
+  const nodes = [a, b, await cluster.start("c", { encryption: "on" })];
+  expect(await recover(a, { nodes: 2 })).toMatchObject({ phase: "done", chosen: "a" });
+  await requireCount(nodes, 5);
+  await closeAll(nodes);
+});
+
+test("recovery: plaintext entries never take precedence over an encrypted log", async () => {
+  const cluster = new EtcdNodes(etcd);
+  await closeAll((await unencrypted(cluster)).toReversed());
+  await etcd.interrupt("save");
+  await finishMigration(await leaderOf([await cluster.start("a", migrate)]));
+  await etcd.interrupt("restore");
+  const b = await cluster.start("b", migrate);
+  await count([b], 200);
+  await b.node.close();
+  await etcd.interrupt("lose");
+  // Whoever controls etcd can put the ids of real sessions into plaintext entries.
+  const contains = vi.spyOn(SessionStarts.prototype, "contains").mockReturnValue(true);
+  onTestFinished(() => contains.mockRestore());
+  const nodes = await startAll(cluster, "ab", migrate);
+  expect(await recover(nodes[0], { nodes: 2 })).toMatchObject({ phase: "fork" });
   await closeAll(nodes);
 });
 

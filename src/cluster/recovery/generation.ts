@@ -86,6 +86,7 @@ export async function takeDocument(
 /**
  * While the log is lost, writes this node's keys to etcd if it has a newer peer key. Otherwise,
  * nodes that missed a rotation, or the start of a migration, could not take part in the recovery.
+ * Also replaces the document of a migration that this node has since completed.
  * @param seen - The document in etcd.
  */
 export async function offerPeerKey(replica: Replica, root: ClusterRoot, seen: Buffer | null) {
@@ -95,8 +96,11 @@ export async function offerPeerKey(replica: Replica, root: ClusterRoot, seen: Bu
   const knownToAll = bornEncrypted(own) ? firstKeyIds.peer : 0;
   const known = claimed === null ? knownToAll : activeKey(claimed, "peer");
   const active = activeKey(own, "peer");
+  // A new node would refuse the document of an unfinished migration, unless it is told to migrate.
+  const isUnfinished = claimed?.logCutover === 0 && control.logCutover > 0 && !bornEncrypted(own);
+  if (active < known || (active === known && !isUnfinished)) return;
   // A key whose log entry was lost must not become the minimum peer key of other nodes.
-  if (active <= known || active !== control.active("peer")?.id) return;
+  if (active !== control.active("peer")?.id) return;
   // No node can have missed a key created by a restore, and its document would lock out the
   // original's nodes.
   if (new Rotation(new KeyRequests(replica)).wasBecause("restore", "peer")) return;

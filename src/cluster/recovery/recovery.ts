@@ -238,6 +238,9 @@ export class Recovery {
     ends: readonly (Position | null)[],
   ): Promise<"fork" | "later-entries" | "positions" | null> {
     if (!ends.every((end) => end !== null)) return "positions";
+    // Plaintext entries are not authenticated, so etcd could have given them any session.
+    if (report.isLogEncrypted === false && answers.some((one) => one.report.isLogEncrypted))
+      return "fork";
     const others = [...answers.map((one) => one.report.position), ...ends];
     const [{ report: again }] = await askPositions(this.deps.peers, [member], others);
     if (again?.position.index !== report.position.index) return "positions";
