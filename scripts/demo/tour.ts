@@ -29,7 +29,7 @@ Read some data, and look for it in the files:
   ${strongroom} cli -p ${node.port} FT.SEARCH products "wool @price:[0 50]" LIMIT 0 2
   grep -r example.org ${directory} || echo "in no file"
 
-See a key's past. On the Data page, open stats:visits and choose Past, or run:
+See a key's past. On the Data page, search for stats:visits, open it and choose Past, or run:
   ${strongroom} backup get stats:visits --time ${time} ${place}
 
 Rotate a data key while you watch the Encryption page:
