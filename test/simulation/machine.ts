@@ -315,6 +315,7 @@ export class Machine {
     const { lineage, cluster } = this.group;
     if (this.disk.crashed) {
       this.note("loses power in the middle of a write");
+      cluster.poison.lostPower(this);
       this.kill({ kind: "torn", seed: cluster.world.events });
       return;
     }

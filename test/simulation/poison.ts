@@ -61,6 +61,8 @@ export class Poison {
   private readonly strikes = new Map<string, Strike>();
   /** The proposer of each poison, until it has a record of it that survives a reboot. */
   private readonly unrecorded = new Map<string, Machine>();
+  /** The last time that a proposer began to write such a record. */
+  private recording: { machine: Machine; token: string; atMs: number } | null = null;
   /** By node and index: 1 for each death in the entry, and 2 for each trigger. */
   private readonly evidence = new Map<string, number>();
 
@@ -130,7 +132,10 @@ export class Poison {
       this.unrecorded.set(token, leader);
       this.strikes.set(token, (at) => {
         if (!victims.includes(at)) return;
-        if (at === leader && effect !== "crashes") this.unrecorded.delete(token);
+        if (at === leader && effect !== "crashes") {
+          this.unrecorded.delete(token);
+          this.recording = { machine: at, token, atMs: this.cluster.world.nowMs };
+        }
         this.suffer(at, effect);
       });
     });
@@ -217,6 +222,13 @@ export class Poison {
   rebooted(machine: Machine): void {
     for (const [token, proposer] of this.unrecorded)
       if (proposer === machine) this.strikes.delete(token);
+  }
+
+  /** The interrupted write may have been the record of a poison. */
+  lostPower(machine: Machine): void {
+    const { recording } = this;
+    if (recording?.machine === machine && recording.atMs === this.cluster.world.nowMs)
+      this.strikes.delete(recording.token);
   }
 
   /** For a lost progress file, or a log that the proposer cannot continue. */
