@@ -390,7 +390,8 @@ export class BackupWriter implements GroupBackup {
 
   describe(name: TimelineName) {
     const { scope } = this.requireLeaderBackup();
-    return describeOther(scope.reader, name, scope.timeMs);
+    // The time of the data can be ahead of the clock, which would make a live timeline look silent.
+    return describeOther(scope.reader, name, this.replica.node.clock.nowMs());
   }
 
   readBack(base: BasePlace): Promise<void> {

@@ -27,13 +27,15 @@ function closing(test: TestNode): TestNode {
 async function originalAndCopy() {
   const objects = new MemoryObjects();
   const rig = new BackupRig(objects);
-  const { shift, clock } = shiftedClock();
+  const { shift, clock: shifted } = shiftedClock();
+  const step = { ms: 0 };
+  const clock = { ...shifted, nowMs: () => shifted.nowMs() + step.ms };
   const original = closing(await rig.open(new MemoryDisk(), {}, { host: "production" }));
   await original.run("set", "customer:1", "old");
   await shipped(original);
   const copy = closing(await rig.open(await rig.restore(), {}, { host: "drill", clock }));
   await shipped(copy);
-  return { objects, rig, original, copy, shift };
+  return { objects, rig, original, copy, shift, step };
 }
 
 test("copies: the operator decides about an erasure of another timeline", {
@@ -57,6 +59,18 @@ test("copies: the operator decides about an erasure of another timeline", {
   expect(await keys([other], [])).toBe(":0\r\n");
   await expect(keys([other], [other])).rejects.toThrow("CONFIG_INVALID");
   await expect(keys([], [own, other])).rejects.toThrow("CONFIG_INVALID");
+});
+
+test("copies: a copy whose data is ahead of its clock sees that the original runs", {
+  tags: "slow",
+}, async () => {
+  const { copy, shift, step } = await originalAndCopy();
+  step.ms = 120_000;
+  await copy.run("set", "k", "v");
+  step.ms = 0;
+  const id = await erase(copy, "customer:");
+  await untilState(copy, id, "expiring");
+  expect(await untilBlocked(copy, id, shift)).toContain("a running database writes it");
 });
 
 test("copies: an erasure from before a restore needs no decision, but a later one does", {
