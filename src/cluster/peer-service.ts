@@ -1,9 +1,10 @@
 /**
- * Answers other nodes' requests for this node's position, digest and snapshot. The answers depend
- * on whether the node has joined its group or is still waiting.
+ * Answers other nodes' requests for this node's position, digest, keys and snapshot. The answers
+ * depend on whether the node has joined its group or is still waiting.
  * @module
  */
 
+import { assert } from "../base/assert.ts";
 import type { LogIndex } from "../base/brand.ts";
 import { StrongroomError } from "../base/errors.ts";
 import { migratedAt } from "../control/document.ts";
@@ -19,6 +20,7 @@ import { hasPlaintextSegments } from "../replica/keystate/key-usage.ts";
 import type { Replica } from "../replica/replica.ts";
 import { readGroupList } from "../state/keyspace/slots/group-list.ts";
 import { RunningDigest } from "./doctor/running-digest.ts";
+import { encodeDocument } from "./document.ts";
 import { adoptCall } from "./recovery/recovery.ts";
 import type { Waiting } from "./recovery/waiting.ts";
 import { sendSnapshot } from "./snapshot/send.ts";
@@ -34,7 +36,17 @@ export const digestCall = definePeerCall(
   (service: PeerService, index: number) => service.digest(index),
 );
 
-export const serviceCalls = [positionCall, durableCall, digestCall, adoptCall];
+/** The node's keyring document, in the form that a leader writes to etcd. */
+export const keyringCall = definePeerCall(
+  "keyring-document",
+  { idempotent: true },
+  async ({ replica: { node } }: PeerService) => {
+    assert(node.cluster !== null);
+    return encodeDocument(node.keeper.document, node.cluster.root.place, node);
+  },
+);
+
+export const serviceCalls = [positionCall, durableCall, digestCall, keyringCall, adoptCall];
 
 /** A restore ends by rotating the peer key, and every recovery begins a new session. */
 function isFreshlyRestored(replica: Replica): boolean {

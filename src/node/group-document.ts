@@ -5,7 +5,9 @@
  * @module
  */
 import { assert } from "../base/assert.ts";
+import { isStrongroomError } from "../base/errors.ts";
 import { acceptDocument, compareDocuments, isRefusal, withEpochs } from "../cluster/document.ts";
+import { keyringCall } from "../cluster/peer-service.ts";
 import type { GroupDocument } from "../cluster/recovery/generation.ts";
 import { activeKey, type KeyringFileDocument } from "../control/document.ts";
 import { KeyringFileKeeper } from "../control/keeper.ts";
@@ -13,6 +15,7 @@ import { macSource } from "../control/macs.ts";
 import { waitForKek } from "../crypto/kek/kek-retry.ts";
 import { Keystore } from "../crypto/keystore.ts";
 import type { NodeContext } from "../replica/node-context.ts";
+import type { Member } from "../storage/log/cluster-log.ts";
 import { unwrapInto } from "./key-material.ts";
 
 export class SharedDocument implements GroupDocument {
@@ -23,15 +26,43 @@ export class SharedDocument implements GroupDocument {
    */
   private judged: { bytes: Buffer; document: KeyringFileDocument | null } | null = null;
 
+  /** The document that `take` has written, which the node does not know until it reopens. */
+  private taken: KeyringFileDocument | null = null;
+
   constructor(node: NodeContext) {
     this.node = node;
   }
 
   async read(): Promise<KeyringFileDocument | null> {
+    const { cluster } = this.node;
+    assert(cluster !== null);
+    return this.accept(await cluster.root.keyring());
+  }
+
+  async readListed(): Promise<KeyringFileDocument | null> {
+    const groups = this.node.cluster?.groups;
+    return groups?.directory ? this.accept((await groups.directory.inspect()).document) : null;
+  }
+
+  /**
+   * Like `read`, but asks the sender of a snapshot. Its store may already use a key that has
+   * reached neither the store's own records nor etcd.
+   * @throws PEER_UNREACHABLE, and the errors of `read`.
+   */
+  async readAt(sender: Member): Promise<KeyringFileDocument | null> {
+    try {
+      return await this.accept(await this.node.peers.atNode(sender, keyringCall));
+    } catch (error) {
+      // Version 1.0.0-rc.1 does not serve the call.
+      if (!isStrongroomError(error, "PEER_BEHIND")) throw error;
+      return this.read();
+    }
+  }
+
+  private async accept(bytes: Buffer | null): Promise<KeyringFileDocument | null> {
     const { node } = this;
     const { cluster, keeper, options, kekSet, primitives } = node;
     assert(cluster !== null);
-    const bytes = await cluster.root.keyring();
     if (bytes === null) return null;
     if (this.judged?.bytes.equals(bytes) === true) return this.judged.document;
     const expected = {
@@ -55,12 +86,13 @@ export class SharedDocument implements GroupDocument {
     const { node } = this;
     const { keeper, disk, options, primitives, kekSet } = node;
     const own = keeper.document;
-    if (shared === null || compareDocuments(shared, own) <= 0) return false;
+    if (shared === null || compareDocuments(shared, this.taken ?? own) <= 0) return false;
     const keystore = new Keystore(primitives);
     try {
       await unwrapInto(keystore, shared, { keks: kekSet.keks, waiting: node });
       const macs = macSource(keystore, primitives);
       await new KeyringFileKeeper(disk, options.dataDir, macs, null).write(withEpochs(shared, own));
+      this.taken = shared;
       return true;
     } finally {
       keystore.close();

@@ -16,10 +16,11 @@ import { isDeparture } from "../cluster/recovery/leave-log.ts";
 import { type Entrance, Waiting } from "../cluster/recovery/waiting.ts";
 import { snapshotSecretOf } from "../cluster/snapshot/chunks.ts";
 import { fetchSnapshot } from "../cluster/snapshot/fetch.ts";
-import { discardIncoming } from "../cluster/snapshot/receive.ts";
+import { discardIncoming, type Receiver } from "../cluster/snapshot/receive.ts";
 import { removeFolder } from "../cluster/snapshot/send.ts";
 import type { ClusterTrust } from "../cluster/trust.ts";
 import { MemberView } from "../cluster/view.ts";
+import type { KeyringFileDocument } from "../control/document.ts";
 import { confirmReplayed } from "../control/reconcile.ts";
 import { folders } from "../replica/api/data-directory.ts";
 import type { NodeContext, NodeSystem } from "../replica/node-context.ts";
@@ -163,7 +164,12 @@ export class MemberOpening {
     const { disk, primitives, options } = node;
     assert(log !== null);
     const shared = new SharedDocument(node);
-    const to = {
+    // The new store may use keys that the cluster added while this node was down.
+    const take = async (document: KeyringFileDocument | null, index: number): Promise<void> => {
+      // A store from before the storage cutover does not open with a later document.
+      if (document !== null && document.storageCutover <= index) await shared.take(document);
+    };
+    const receiverFor = (sender: Member): Receiver => ({
       disk,
       primitives,
       dataDir: options.dataDir,
@@ -171,17 +177,12 @@ export class MemberOpening {
       position,
       cluster: node.keeper.document.cluster,
       secret: snapshotSecretOf(node),
-      // The new store may use keys that the cluster added while this node was down.
-      replacing: async (index: number) => {
-        const document = await shared.read();
-        // A store from before the storage cutover does not open with a later document.
-        if (document !== null && document.storageCutover <= index) await shared.take(document);
-      },
-    };
+      replacing: async (index) => take(await shared.readAt(sender), index),
+    });
     await store.close();
-    const index = await fetchSnapshot(node, log, senders, to);
+    const index = await fetchSnapshot(node, log, senders, receiverFor);
     if (index === null) return false;
-    await to.replacing(index);
+    await take(await shared.read(), index);
     this.holder = await joinLog(node);
     return true;
   }

@@ -109,6 +109,16 @@ test("keyring file lost before the first flush: rebuilt from the first log entry
   }
 });
 
+test("keyring file lost after a crash that followed a rotation: rebuilt", async () => {
+  const disk = await filled();
+  const node = await openTestNode(disk, { flushBytes: 1 << 20, flushIntervalMs: 3_600_000 });
+  await node.node.keys.rotate(request(1), "storage", 0);
+  const crashed = copyOf(disk);
+  await node.node.close();
+  crashed.unlink(keyringFile);
+  await expectWhole(crashed);
+});
+
 test("keyring file lost: if it cannot be rebuilt, the start fails and writes nothing", async () => {
   const disk = await filled({ nodeId: "alpha" });
   disk.unlink(keyringFile);

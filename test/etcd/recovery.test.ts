@@ -250,6 +250,21 @@ test("recovery: a rotation of the peer key survives the loss of the leader and e
   await closeAll(nodes);
 });
 
+test("recovery: a chosen node that missed a peer key rotation skips that key's id", async () => {
+  const cluster = new EtcdNodes(etcd);
+  const [a, ...others] = await startAll(cluster, "abc");
+  await count([a, ...others], 5);
+  await a.node.close();
+  const { keyId } = await (await leaderOf(others)).node.keys.rotate(fresh(), "peer", 0);
+  await closeAll(others);
+  await etcd.interrupt("lose");
+  const nodes = await startAll(cluster, "ab");
+  expect(await recover(nodes[0], { nodes: 2, from: "a" })).toMatchObject({ phase: "done" });
+  // Other groups never accept an id up to the highest one that they have seen.
+  await until(() => nodes[0].node.keys.keyring().active.peer > keyId);
+  await closeAll(nodes);
+});
+
 const migrate = { encryption: "migrate" } as const;
 
 /** Starts nodes a and b, and counts to 5 without encryption. */

@@ -18,12 +18,14 @@ import { KeyRequests } from "../../key-management/requests.ts";
 import { Rotation } from "../../key-management/rotation.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { ClusterRoot } from "../../storage/log/cluster-log.ts";
-import { claimedDocument, compareDocuments, encodeDocument } from "../document.ts";
+import { claimedDocument, compareDocuments, encodeDocument, peerKeyIdOf } from "../document.ts";
 
 /** The keyring document of this node's group in etcd. */
 export interface GroupDocument {
   /** Null if there is no document that this node accepts. @throws KEK_*, LOG_UNREACHABLE. */
   read(): Promise<KeyringFileDocument | null>;
+  /** Like `read`, for the copy in the directory. @throws KEK_*, DIRECTORY_UNREACHABLE. */
+  readListed(): Promise<KeyringFileDocument | null>;
   /**
    * Replaces the keyring file with a result of `read` if that is newer, keeping the node's epochs.
    * The node must reopen its keys afterwards.
@@ -49,6 +51,17 @@ export async function rewindKeyringFile({ node, control, store, executor }: Repl
   const document = documentOf(control, identity.id, (id) => keeper.epochOf(id), keeper.document);
   assert(document !== null, "a node without state has nothing to rewind to");
   await keeper.write(document);
+}
+
+/**
+ * The highest peer key that was active in the history that a recovery discards, or 0 if this node
+ * has not missed one. Other groups may have seen it, and then refuse every key up to its id.
+ */
+export async function missedPeerKey({ node }: Replica, shared: GroupDocument): Promise<number> {
+  const documents = [await shared.read(), await shared.readListed()];
+  const ids = documents.map((one) => (one === null ? 0 : activeKey(one, "peer")));
+  const highest = Math.max(node.trust?.keysOf()?.active ?? 0, ...ids);
+  return highest > peerKeyIdOf(node.keeper.document) ? highest : 0;
 }
 
 /**

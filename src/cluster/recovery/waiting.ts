@@ -30,7 +30,13 @@ import {
 import type { LogCondition } from "../../storage/log/cluster-recovery.ts";
 import { encodeDocument } from "../document.ts";
 import { continuingEntry } from "./first-entries.ts";
-import { type GroupDocument, offerPeerKey, rewindKeyringFile, takeDocument } from "./generation.ts";
+import {
+  type GroupDocument,
+  missedPeerKey,
+  offerPeerKey,
+  rewindKeyringFile,
+  takeDocument,
+} from "./generation.ts";
 import {
   hasLaterPeerKey,
   knownIndex,
@@ -236,7 +242,10 @@ export class Waiting {
       await rewindKeyringFile(replica);
       const entry = await continuingEntry(replica);
       const { root } = this.parts;
-      const next = { ...keeper.document, generation: before + 1, ...replaced, givenUpSlots };
+      const kept = { ...keeper.document, generation: before + 1, ...replaced, givenUpSlots };
+      const missed = await missedPeerKey(replica, shared);
+      const isHigher = missed > (kept.replacedPeerKey ?? 0);
+      const next = isHigher ? { ...kept, replacedPeerKey: missed } : kept;
       const document = encodeDocument(next, root.place, replica.node);
       const index = position.index + 1;
       const keepsEarlier = this.logMatch === "continues";

@@ -26,6 +26,7 @@ function ranked(log: ClusterLog, senders: readonly Member[]): Member[] {
 /**
  * Replaces the store, which must be closed. Tries each node in turn until one has sent its whole
  * state.
+ * @param receiverFor - Describes this node for a transfer from one sender.
  * @returns its last entry; null if none did, in which case the store is unchanged or empty.
  * @throws NODE_STOPPING, and errors of this node's disk.
  */
@@ -33,10 +34,11 @@ export async function fetchSnapshot(
   system: NodeSystem,
   log: ClusterLog,
   senders: readonly Member[],
-  receiver: Receiver,
+  receiverFor: (sender: Member) => Receiver,
 ): Promise<number | null> {
   const { scheduler, stopping, alarm } = system;
   for (const member of ranked(log, senders)) {
+    const receiver = receiverFor(member);
     try {
       const index = await fetchFrom(system, log, member, receiver);
       alarm("snapshot-received", `entry ${index} from node ${member.nodeId}`);

@@ -5,12 +5,14 @@
 
 import { expect, test } from "vitest";
 import { StrongroomError } from "../../base/errors.ts";
-import type { TestNode } from "../../node/testing/harness.ts";
+import { fresh, type TestNode } from "../../node/testing/harness.ts";
+import { interceptCall } from "../../node/testing/local-peers.ts";
 import { loadPrimitives } from "../../platform/crypto/primitives.ts";
 import type { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { until } from "../../platform/testing/wait.ts";
 import type { PeerNetwork } from "../../replica/api/peer-network.ts";
 import type { LocalMember } from "../../storage/log/cluster-log.ts";
+import { registerWriterCall } from "../storage-registration.ts";
 import { closeAll, hashOf, inStep, leaderOf, TestCluster } from "../testing/nodes.ts";
 import { encodeHeader, SnapshotChunks } from "./chunks.ts";
 
@@ -216,6 +218,38 @@ const header = encodeHeader({
   index: 7,
   logDigest: Buffer.alloc(32, 2),
   salt: Buffer.alloc(32, 3),
+});
+
+test("snapshot: it opens with a key that neither its records nor etcd have yet", async () => {
+  const cluster = new TestCluster();
+  const rareFlushes = { flushIntervalMs: 600_000, flushBytes: 1 << 20 };
+  const nodes = [await cluster.open("a", rareFlushes), await cluster.open("b", rareFlushes)];
+  await nodes[0].run("set", "k", "v");
+  await truncate(nodes, cluster);
+  const root = cluster.storage.connect(Date.now);
+  const outdated = await root.keyring();
+  await nodes[0].node.keys.rotate(fresh(), "storage", 0);
+  await inStep(nodes);
+  // After a restart, a node replays the rotation, but cannot flush it until it has registered.
+  await cluster.kill(nodes[1]);
+  const at = (name: string) => ({ peerAddress: name, clientAddress: `${name}:6379` });
+  const asked = Promise.withResolvers<void>();
+  const allowed = Promise.withResolvers<void>();
+  const peers = interceptCall(cluster.peers.at("b"), registerWriterCall, (send) => {
+    asked.resolve();
+    return allowed.promise.then(send);
+  });
+  const restarted = cluster.open("b", rareFlushes, {
+    cluster: { ...at("b"), root: cluster.storage.connect(Date.now), peers },
+  });
+  await asked.promise;
+  root.keyring = async () => outdated;
+  const parts = { ...at("c"), root, peers: cluster.peers.at("c") };
+  const added = await cluster.open("c", {}, { cluster: parts });
+  allowed.resolve();
+  expect(added.alarms.join("\n")).toMatch(/snapshot-received.* from node b/);
+  expect(await added.run("get", "k")).toBe("$1\r\nv\r\n");
+  await closeAll([nodes[0], await restarted, added]);
 });
 
 test("snapshot: a chunk opens only in its place, unchanged, and with its header", () => {
