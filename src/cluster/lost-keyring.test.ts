@@ -48,3 +48,21 @@ test.for(Object.entries(histories))(
     await closeAll([leader, back]);
   },
 );
+
+test("lost keyring file: a follower that crashed after a rotation rebuilds it", async () => {
+  const cluster = new TestCluster();
+  const rareFlushes = { flushIntervalMs: 600_000, flushBytes: 1 << 20 };
+  const nodes = [await cluster.open("a", rareFlushes), await cluster.open("b", rareFlushes)];
+  await nodes[0].run("set", "k", "v");
+  await inStep(nodes);
+  await nodes[1].node.checkpoint();
+  await nodes[0].node.keys.rotate(fresh(), "storage", 0);
+  await inStep(nodes);
+  await nodes[1].node.keys.registerWriter(fresh());
+  await cluster.kill(nodes[1]);
+  cluster.disks.get("b")?.unlink("/data/encryption/keys.json");
+  nodes[1] = await cluster.open("b");
+  await inStep(nodes);
+  expect(hashOf(nodes[1])).toBe(hashOf(nodes[0]));
+  await closeAll(nodes);
+});

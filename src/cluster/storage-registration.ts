@@ -16,6 +16,7 @@ import {
 } from "../formats/codec/control.ts";
 import type { Registration } from "../formats/codec/registration.ts";
 import { noStamp } from "../formats/codec/stamp.ts";
+import { useRegistration } from "../key-management/registration.ts";
 import { definePeerCall } from "../replica/api/peer-call.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { ClusterLog } from "../storage/log/cluster-log.ts";
@@ -136,7 +137,7 @@ export class StorageRegistration {
     }
     if (this.isNew) await this.recordFirst(dek, epoch);
     storageKeys.registered(dek, epoch);
-    await this.replica.store.rotate();
+    await useRegistration(this.replica);
     return true;
   }
 

@@ -90,7 +90,7 @@ export const peerErrors = {
       "find out who can write to etcd, and for an external etcd, check the configured root and " +
       "group; the leader of that group rewrites the document within seconds, so restart any node " +
       "that failed to start; if that group was recovered from older data, run `keys rotate peer` " +
-      "there until its peer key has a higher id than the one named here",
+      "there until its peer key has a higher id than both ids named here",
   },
   CLUSTER_LIFE_REFUSED: {
     retryable: false,
