@@ -4,6 +4,7 @@
 
 import fc from "fast-check";
 import { expect, test, vi } from "vitest";
+import { StrongroomError } from "../../../base/errors.ts";
 import { sized } from "../../../platform/testing/sized.ts";
 import { CommandError } from "../../../state/keyspace/errors.ts";
 import { outputBytesHigh } from "../output-limits.ts";
@@ -392,6 +393,18 @@ test("connection: SAVE replies after the checkpoint, and later commands wait", a
   for (let i = 0; i < 5; i++) await Promise.resolve();
   host.settle();
   expect(client.transport.sent()).toBe("+OK\r\n+PONG\r\n");
+});
+
+test("connection: a checkpoint on a full disk is not reported as a bug", async () => {
+  const client = new FakeServer().connect();
+  const { engine, host } = client.server;
+  vi.spyOn(engine, "checkpoint").mockRejectedValue(new StrongroomError("STORE_DISK_FULL"));
+  const report = vi.spyOn(host, "report");
+  client.send("bgsave", "bgrewriteaof", "save");
+  for (let i = 0; i < 5; i++) await Promise.resolve();
+  host.settle();
+  expect(client.transport.sent()).toMatch(/started\r\n-ERR \[STORE_DISK_FULL\] .*free disk space/);
+  expect(report).not.toHaveBeenCalled();
 });
 
 test("connection: CLIENT PAUSE delays commands until it ends", () => {

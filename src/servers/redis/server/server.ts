@@ -9,6 +9,7 @@
 
 import { type Audit, noAudit } from "../../../audit/event.ts";
 import { isLoopbackEndpoint } from "../../../base/address.ts";
+import { isStrongroomError } from "../../../base/errors.ts";
 import { callsPerSample } from "../../../base/sampling.ts";
 import { defaultRespLimits } from "../../../resp/limits.ts";
 import { queryLimitText } from "../../../resp/parser.ts";
@@ -458,6 +459,9 @@ export class RedisServer implements ConnectionServer {
 
   errorText(error: unknown): string {
     if (error instanceof CommandError) return error.message;
+    // SAVE and DEBUG RELOAD wait for a flush.
+    if (isStrongroomError(error, "STORE_DISK_FULL", "STORE_WRITE_FAILED", "NODE_HALTED"))
+      return `ERR ${error.explain()}`;
     this.host.report(error);
     return "ERR internal error";
   }
