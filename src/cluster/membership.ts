@@ -161,7 +161,8 @@ export class Membership implements ClusterRole {
       enrolled = self.incarnation;
     });
     const mustRegister = (): boolean => !log.leads && this.follows && !registration.done;
-    jobs.whileServing("storage-registration", every(mustRegister), () => this.register());
+    const registering = { ...every(mustRegister), alarm: "disk-full" };
+    jobs.whileServing("storage-registration", registering, () => this.register());
     // The leader adds the groups that it has accepted to the replicated list.
     const changes = () => listChanges(engine.slots.rows, trust.accepted);
     const mustList = (): boolean => this.isListCurrent && changes().length > 0;
