@@ -58,9 +58,13 @@ test("lost keyring file: a follower that crashed after a rotation rebuilds it", 
   await nodes[1].node.checkpoint();
   await nodes[0].node.keys.rotate(fresh(), "storage", 0);
   await inStep(nodes);
-  await nodes[1].node.keys.registerWriter(fresh());
+  const { durableIndex } = nodes[1].node.status();
+  for (let n = 0; n < 20; n++) await nodes[1].node.keys.registerWriter(fresh());
+  // The store uses the new key, but its records have neither the key nor the registrations.
+  expect(nodes[1].node.status().durableIndex).toBe(durableIndex);
   await cluster.kill(nodes[1]);
-  cluster.disks.get("b")?.unlink("/data/encryption/keys.json");
+  cluster.disks.get("b")?.unlink(path);
+  await (await cluster.open("b")).node.close();
   nodes[1] = await cluster.open("b");
   await inStep(nodes);
   expect(hashOf(nodes[1])).toBe(hashOf(nodes[0]));

@@ -16,12 +16,14 @@ import {
 } from "../formats/codec/control.ts";
 import type { Registration } from "../formats/codec/registration.ts";
 import { noStamp } from "../formats/codec/stamp.ts";
-import { useRegistration } from "../key-management/registration.ts";
 import { definePeerCall } from "../replica/api/peer-call.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { ClusterLog } from "../storage/log/cluster-log.ts";
 
-/** True for a new data directory, which has never registered and may replace a lost one. */
+/**
+ * True until the first registration of a new data directory, which may replace a lost one, or of
+ * one whose keyring file was rebuilt.
+ */
 export const hasNoEpochs = ({ keeper }: Replica["node"]): boolean =>
   [...keeper.document.keys.values()].every(({ localEpoch }) => localEpoch === 0);
 
@@ -137,7 +139,7 @@ export class StorageRegistration {
     }
     if (this.isNew) await this.recordFirst(dek, epoch);
     storageKeys.registered(dek, epoch);
-    await useRegistration(this.replica);
+    await this.replica.store.rotate();
     return true;
   }
 

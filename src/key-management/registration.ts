@@ -10,7 +10,6 @@
 import { planIncarnation } from "../control/planning.ts";
 import { proposeRegistration } from "../control/start.ts";
 import type { Applied, RequestId } from "../replica/api/key-api.ts";
-import type { Replica } from "../replica/replica.ts";
 import { doneBefore, type KeyRequests } from "./requests.ts";
 
 /**
@@ -26,17 +25,6 @@ export function renewIncarnation(requests: KeyRequests): Promise<Applied> {
   return requests.exclusive(() => newIncarnation(requests, null));
 }
 
-/**
- * Moves the store to the key and epoch under which this node has just registered. After a rotation
- * it flushes first, because a rebuild of the keyring file finds only the keys in the store's
- * records.
- */
-export async function useRegistration({ control, store, flusher }: Replica): Promise<void> {
-  const { created = 0, activated = 0 } = control.active("storage") ?? {};
-  if (activated > created && created > store.durable.appliedIndex) await flusher.flushIfPossible();
-  await store.rotate();
-}
-
 async function newIncarnation(requests: KeyRequests, request: Buffer | null): Promise<Applied> {
   const { replica } = requests;
   if (replica.state.notLeader !== null) {
@@ -45,7 +33,7 @@ async function newIncarnation(requests: KeyRequests, request: Buffer | null): Pr
     return { appliedIndex: replica.machine.appliedIndex, changed: true };
   }
   const { keeper, random } = replica.node;
-  const { control, session, storageKeys } = replica;
+  const { control, session, storageKeys, store } = replica;
   const incarnation = await keeper.take((document) => planIncarnation(control, document, random));
   replica.executor.planned(incarnation.log.salt);
   const { storage } = incarnation;
@@ -56,7 +44,7 @@ async function newIncarnation(requests: KeyRequests, request: Buffer | null): Pr
       make: (stamp) => proposeRegistration(incarnation, "storage", stamp),
       accepted: () => storageKeys.registered(storage.dek, storage.epoch),
     });
-    await useRegistration(replica);
+    await store.rotate();
   }
   return requests.entry({
     stamp: requests.stamp(request),

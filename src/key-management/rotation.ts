@@ -167,9 +167,6 @@ export class Rotation {
     const { replica } = requests;
     const { keeper, random } = replica.node;
     const { control, session, storageKeys, store } = replica;
-    // The manifest is about to be signed with the new key, and a rebuild of the keyring file finds
-    // only the keys in the store's records.
-    if (control.keys.get(keyId)?.purpose === "storage") await replica.flusher.flushIfPossible();
     const plan = planActivation(control, keeper.document, keyId, random);
     await keeper.raiseEpochs(plan.epochs);
     replica.executor.planned(plan.registration.salt);

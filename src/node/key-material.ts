@@ -55,7 +55,7 @@ import { awaitsRecovery } from "../storage/log/cluster-recovery.ts";
 import { clusterOfLog } from "../storage/log/segments/salvage.ts";
 import { clusterOfStore } from "../storage/store/segments/recovery/salvage.ts";
 import type { DatabaseIdentity, KnownData } from "./known-database.ts";
-import { rebuildDocument } from "./rebuild-keyring-file.ts";
+import { addUnflushedKeys, rebuildDocument } from "./rebuild-keyring-file.ts";
 
 export interface KeyMaterialDeps {
   /** Decides the feature level of a new database. Defaults to `thisBuild`. */
@@ -191,11 +191,12 @@ export async function openKeyMaterial(
       const nodeId = options.nodeId ?? null;
       const formerNodeId = rebuild?.formerNodeId ?? null;
       const ids = { nodeId, formerNodeId, servedBy: known?.nodeId ?? null };
-      const input = { disk, dataDir, primitives, keks, waiting, encryption, reading, ...ids };
-      const inCluster = root !== undefined;
-      const rebuilt = await rebuildDocument({ ...input, inCluster }, keystore);
+      const source = { disk, dataDir, primitives, keks, waiting, inCluster: root !== undefined };
+      const input = { ...source, encryption, reading, ...ids };
+      const rebuilt = await rebuildDocument(input, keystore);
       confirm(rebuilt);
-      const document = await withLineage(options, rebuilt, rebuild, deps);
+      const { document, shared } = await withLineage(options, rebuilt, rebuild, deps);
+      await addUnflushedKeys(input, document, shared, keystore);
       const keeper = new KeyringFileKeeper(disk, dataDir, macs, document);
       return { document, keeper, keystore, macs, first: false, rebuilt: true };
     }
@@ -237,22 +238,23 @@ export async function openKeyMaterial(
 
 /**
  * Adds the fields that exist only in a keyring file. A member without an older file gets them from
- * its group.
+ * its group's document, which is also returned.
  */
 async function withLineage(
   options: NodeOptions,
   rebuilt: KeyringFileDocument,
   older: Rebuild | null,
   deps: KeyMaterialDeps,
-): Promise<KeyringFileDocument> {
+): Promise<{ document: KeyringFileDocument; shared: KeyringFileDocument | null }> {
   const { root } = deps;
   const own = { ...rebuilt, generation: older?.generation ?? 0, historyId: older?.historyId ?? "" };
-  if (root === undefined) return own;
+  if (root === undefined) return { document: own, shared: null };
   const shared = await checkGroup(options, own, { ...deps, root });
   const generation = Math.max(own.generation, firstGeneration);
   const historyId = own.historyId || (shared?.historyId ?? "");
   const { replaces, replacedPeerKey, givenUpSlots, groups } = shared ?? {};
-  return { ...own, generation, historyId, replaces, replacedPeerKey, givenUpSlots, groups };
+  const lineage = { generation, historyId, replaces, replacedPeerKey, givenUpSlots, groups };
+  return { document: { ...own, ...lineage }, shared };
 }
 
 /** @param found - Null if the node would create a database. @throws CLUSTER_OTHER. */

@@ -9,13 +9,20 @@
  * registration is applied before anything is sealed under it. It adds a margin for incarnations
  * that were planned but never registered. Even a repeated epoch would not repeat a nonce, because
  * each incarnation and each segment has its own random salt and therefore its own subkey
- * (docs/formats/keyring-file.md).
+ * (docs/formats/keyring-file.md). A cluster member registers before it has replayed the log, so it
+ * starts without epochs, like a new directory, and the leader refuses those that are taken.
  * @module
  */
 import { equalBytes } from "../base/bytes.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Disk } from "../base/ports.ts";
-import { type Kek, moveToKeystore, unwrapAll, wrappedDeks } from "../control/deks.ts";
+import {
+  type Kek,
+  moveToKeystore,
+  unwrapAll,
+  type WrappedDek,
+  wrappedDeks,
+} from "../control/deks.ts";
 import {
   beforeFirstEntry,
   type KeyringFileDocument,
@@ -30,7 +37,7 @@ import { controlRows } from "../control/row-text.ts";
 import { type KekWaiting, waitForKek } from "../crypto/kek/kek-retry.ts";
 import type { Keystore } from "../crypto/keystore.ts";
 import { type Bootstrap, bootstrapIn, controlOpcodes } from "../formats/codec/control.ts";
-import { decodeKeyChange } from "../formats/codec/key-change.ts";
+import { decodeKeyChange, keyChangeIn } from "../formats/codec/key-change.ts";
 import { entryHeaderBytes } from "../formats/codec/log-entry.ts";
 import { purposes } from "../formats/codec/wrapped-keys.ts";
 import type { Primitives } from "../platform/crypto/primitives.ts";
@@ -39,7 +46,7 @@ import { keyringGroup } from "../replica/api/data-directory.ts";
 import { readLocalRows } from "../replica/keystate/local-records.ts";
 import { openSegmentLog, type SegmentLog } from "../storage/log/segments/open.ts";
 import { clusterOfLog } from "../storage/log/segments/salvage.ts";
-import { salvageControls } from "../storage/store/segments/recovery/salvage.ts";
+import { keysOfStore, salvageControls } from "../storage/store/segments/recovery/salvage.ts";
 
 /** Margin for incarnations that consecutive failed starts planned but never registered. */
 const epochJump = 16;
@@ -83,6 +90,39 @@ export async function rebuildDocument(
   return document;
 }
 
+/**
+ * Adds the keys that the store uses but does not list to the keystore: it switches to a new storage
+ * key before the next flush records that key. The store's MACs verify these keys when it is opened,
+ * and the replay adds them to the keyring file.
+ * @param shared - The document of a member's group. A single node has the keys in its log.
+ * @throws FILE_*, FORMAT_*, LOG_*, KEK_*, KEY_WRAP_DAMAGED.
+ */
+export async function addUnflushedKeys(
+  input: RebuildInput,
+  { cluster }: KeyringFileDocument,
+  shared: KeyringFileDocument | null,
+  keystore: Keystore,
+): Promise<void> {
+  const { store } = keyringGroup(input.dataDir);
+  const missing = keysOfStore(input.disk, store).filter((keyId) => !keystore.has(keyId));
+  if (missing.length === 0) return;
+  const known = shared === null ? keysInLog(input) : wrappedDeks(shared.keys);
+  const keys = missing.flatMap((id) => known.findLast(({ keyId }) => keyId === id) ?? []);
+  const open = () => unwrapAll(keys, cluster, input.keks);
+  moveToKeystore(await waitForKek(open, input.waiting), keystore);
+}
+
+function keysInLog(input: RebuildInput): WrappedDek[] {
+  const log = openedLog(input);
+  const keys: WrappedDek[] = [];
+  for (const { entry } of log?.read(log.first, log.last) ?? []) {
+    const change = keyChangeIn(entry);
+    if (change !== null && "wrappedKeys" in change)
+      keys.push({ keyId: change.keyId, purpose: "storage", wrappedKeys: change.wrappedKeys });
+  }
+  return keys;
+}
+
 function plan(input: RebuildInput): KeyringFileDocument {
   const { disk, dataDir, primitives, encryption } = input;
   const { group, store } = keyringGroup(dataDir);
@@ -99,7 +139,8 @@ function plan(input: RebuildInput): KeyringFileDocument {
     [...state.writers.values()].some(({ fullNodeId }) => fullNodeId === full);
   const nodeId = nodeIdFor(input, local.nodeId, wrote);
   const { node16 } = identityOf(nodeId);
-  const epochs = (keyId: number): number => beyond(state.writer(keyId, node16)?.lastSeen ?? 0);
+  const epochs = (keyId: number): number =>
+    input.inCluster ? 0 : beyond(state.writer(keyId, node16)?.lastSeen ?? 0);
   const document = documentOf(state, nodeId, epochs);
   if (document === null) throw new StrongroomError("SIDECAR_MISSING");
   return document;

@@ -119,6 +119,19 @@ test("keyring file lost after a crash that followed a rotation: rebuilt", async 
   await expectWhole(crashed);
 });
 
+test("keyring file lost after rotations before the first flush: rebuilt", async () => {
+  const disk = new MemoryDisk();
+  const node = await openTestNode(disk, { flushBytes: 1 << 20, flushIntervalMs: 3_600_000 });
+  for (let n = 0; n < 50; n++) await node.run("set", `k${n}`, `${n}`.repeat(500));
+  for (const n of [1, 2]) await node.node.keys.rotate(request(n), "storage", 0);
+  expect(node.node.status().durableIndex).toBe(0);
+  const crashed = copyOf(disk);
+  await node.node.close();
+  crashed.unlink(keyringFile);
+  await expectWhole(crashed);
+  await expectWhole(crashed);
+});
+
 test("keyring file lost: if it cannot be rebuilt, the start fails and writes nothing", async () => {
   const disk = await filled({ nodeId: "alpha" });
   disk.unlink(keyringFile);

@@ -8,9 +8,7 @@
 import { StrongroomError } from "../../base/errors.ts";
 import type { BasePlace, Point } from "../../formats/backup/content.ts";
 import type { ShippedEntry } from "../../formats/backup/entries.ts";
-import { controlOpcodes, splitTrailer } from "../../formats/codec/control.ts";
-import { decodeKeyChange, type KeyChange, type Skip } from "../../formats/codec/key-change.ts";
-import { entryHeaderBytes, entryHeaderIn } from "../../formats/codec/log-entry.ts";
+import { keyChangeIn, type Skip } from "../../formats/codec/key-change.ts";
 import { CommandReader } from "./commands.ts";
 import { type EntryBatch, historyAfter } from "./history.ts";
 import { locate, type Overview, type Target } from "./overview.ts";
@@ -25,19 +23,6 @@ export interface Survey extends Point {
   readonly skips: ReadonlyMap<number, Skip>;
   /** The slot rows at the base backup, and after each later change. */
   readonly steps: readonly SlotStep[];
-}
-
-/** Null if the entry is not a key change, or if no node can apply it. */
-export function keyChangeIn(entry: Buffer): KeyChange | null {
-  const isChange = entry[entryHeaderBytes] === controlOpcodes.keyChange;
-  if (!isChange || entryHeaderIn(entry)?.keyId !== 0) return null;
-  const trailer = splitTrailer(entry.subarray(entryHeaderBytes + 1));
-  try {
-    return trailer === null ? null : decodeKeyChange(Buffer.from(trailer.body));
-  } catch (error) {
-    if (!(error instanceof StrongroomError)) throw error;
-    return null;
-  }
 }
 
 type Goal = Exclude<Target, { by: "newest" }>;

@@ -192,9 +192,11 @@ export const controlErrors = {
   },
   SIDECAR_OLDER: {
     retryable: false,
-    what: "encryption/keys.json is an old copy and lacks keys that the store uses",
+    what: "encryption/keys.json is missing or outdated, and a key of the store was not found",
     kept: "nothing was changed",
-    todo: "restore the encryption/keys.json of this store from a backup",
+    todo:
+      "restore the encryption/keys.json of this store from a backup; a cluster member can " +
+      "instead start with an empty data directory, and copies the data from the other nodes",
   },
   SIDECAR_CONFLICT: {
     retryable: false,

@@ -12,11 +12,14 @@ import { ByteReader, ByteWriter } from "../../base/bytes.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import {
   clusterBytes,
+  controlOpcodes,
   readHead,
   readInitialLevel,
+  splitTrailer,
   writeHead,
   writeInitialLevel,
 } from "./control.ts";
+import { entryHeaderBytes, entryHeaderIn } from "./log-entry.ts";
 import {
   type Registration,
   readRegistration,
@@ -237,4 +240,17 @@ function readSkip(reader: ByteReader): KeyChange {
   const length = reader.u16();
   if (length > reasonBytesMax) throw new StrongroomError("FORMAT_RANGE", "reason too long");
   return { kind: "skip", index, digest, next, reason: readText(reader, length) };
+}
+
+/** Null if the entry is not a key change, or if no node can apply it. */
+export function keyChangeIn(entry: Buffer): KeyChange | null {
+  const isChange = entry[entryHeaderBytes] === controlOpcodes.keyChange;
+  if (!isChange || entryHeaderIn(entry)?.keyId !== 0) return null;
+  const trailer = splitTrailer(entry.subarray(entryHeaderBytes + 1));
+  try {
+    return trailer === null ? null : decodeKeyChange(Buffer.from(trailer.body));
+  } catch (error) {
+    if (!(error instanceof StrongroomError)) throw error;
+    return null;
+  }
 }

@@ -115,13 +115,20 @@ function readEntries(reader: ByteReader, path: string): Buffer[] {
   return entries;
 }
 
+export interface UnverifiedManifest {
+  /** 0 if the manifest is not signed. */
+  readonly keyId: number;
+  readonly entries: readonly Buffer[];
+}
+
 /**
- * Returns the entries without checking the MAC, in order to find the key that verifies it. The
- * caller must compare the result with that of `decodeManifest` once it has the key.
+ * Returns the signing key's id and the entries without checking the MAC, in order to find that key.
+ * The caller must compare the result with that of `decodeManifest` once it has the key.
  * @throws FILE_MANIFEST_DAMAGED, FORMAT_VERSION.
  */
-export function readUnverified(kind: FileKind, data: Buffer, path: string): readonly Buffer[] {
-  return readEntries(readHead(kind, data, path).reader, path);
+export function readUnverified(kind: FileKind, data: Buffer, path: string): UnverifiedManifest {
+  const { keyId, reader } = readHead(kind, data, path);
+  return { keyId, entries: readEntries(reader, path) };
 }
 
 /** Compares in constant time. */

@@ -17,7 +17,11 @@ import {
   readControl,
 } from "../../../../formats/codec/record.ts";
 import { fileSeed } from "../../../../formats/files/framing.ts";
-import { manifestBytesMax, readUnverified } from "../../../../formats/files/manifest.ts";
+import {
+  manifestBytesMax,
+  readUnverified,
+  type UnverifiedManifest,
+} from "../../../../formats/files/manifest.ts";
 import { FrameScanner } from "../../../../formats/files/scanner.ts";
 import { manifestKind, manifestPath, segmentPath } from "../format/file-names.ts";
 import { decodeManifestEntries, type ManifestState } from "../format/manifest.ts";
@@ -29,7 +33,7 @@ interface Salvaged {
   readonly controls: readonly ControlRecord[];
 }
 
-function manifestEntries(disk: Disk, directory: string): readonly Buffer[] | null {
+function manifestOf(disk: Disk, directory: string): UnverifiedManifest | null {
   const path = manifestPath(directory);
   const status = disk.status(path);
   if (status === null) return null;
@@ -46,8 +50,19 @@ function manifestEntries(disk: Disk, directory: string): readonly Buffer[] | nul
  * @throws FILE_MANIFEST_DAMAGED, FORMAT_*.
  */
 export function clusterOfStore(disk: Disk, directory: string): Buffer | null {
-  const first = manifestEntries(disk, directory)?.[0];
+  const first = manifestOf(disk, directory)?.entries[0];
   return first === undefined ? null : Buffer.from(new ByteReader(first).bytes(16));
+}
+
+/**
+ * Returns the ids of the keys that are needed to open the store.
+ * @throws FILE_MANIFEST_DAMAGED, FORMAT_*.
+ */
+export function keysOfStore(disk: Disk, directory: string): number[] {
+  const manifest = manifestOf(disk, directory);
+  if (manifest === null) return [];
+  const users = [manifest, ...decodeManifestEntries(manifest.entries).segments];
+  return [...new Set(users.map(({ keyId }) => keyId))].filter((keyId) => keyId !== 0);
 }
 
 /**
@@ -55,11 +70,11 @@ export function clusterOfStore(disk: Disk, directory: string): Buffer | null {
  * @throws STORE_FILE_MISSING, FILE_*, FORMAT_*.
  */
 export function salvageControls(disk: Disk, directory: string): Salvaged | null {
-  const entries = manifestEntries(disk, directory);
-  const first = entries?.[0];
-  if (entries === null || first === undefined) return null;
+  const manifest = manifestOf(disk, directory);
+  const first = manifest?.entries[0];
+  if (manifest === null || first === undefined) return null;
   const cluster = Buffer.from(new ByteReader(first).bytes(16));
-  const state = decodeManifestEntries(entries);
+  const state = decodeManifestEntries(manifest.entries);
   const newest = new Map<string, ControlRecord>();
   for (const segment of state.segments)
     for (const record of controlsOf(disk, directory, segment)) {
