@@ -1,9 +1,11 @@
 // Goal: a member that has lost its keyring file returns by itself, with its own id and all keys.
 // Method: delete the file of a stopped node, and let the cluster go on in several ways.
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { fresh, type TestNode } from "../node/testing/harness.ts";
 import { until } from "../platform/testing/wait.ts";
+import { peekDocument } from "./document.ts";
+import { KeyringPublisher } from "./keyring.ts";
 import { closeAll, hashOf, inStep, TestCluster } from "./testing/nodes.ts";
 
 const path = "/data/encryption/keys.json";
@@ -56,7 +58,10 @@ test("lost keyring file: a follower that crashed after a rotation rebuilds it", 
   await nodes[0].run("set", "k", "v");
   await inStep(nodes);
   await nodes[1].node.checkpoint();
-  await nodes[0].node.keys.rotate(fresh(), "storage", 0);
+  const { keyId } = await nodes[0].node.keys.rotate(fresh(), "storage", 0);
+  const root = cluster.storage.connect(Date.now);
+  const published = async () => peekDocument((await root.keyring())!, root.place);
+  await expect.poll(async () => (await published()).keys.has(keyId)).toBe(true);
   await inStep(nodes);
   const { durableIndex } = nodes[1].node.status();
   for (let n = 0; n < 20; n++) await nodes[1].node.keys.registerWriter(fresh());
@@ -69,4 +74,19 @@ test("lost keyring file: a follower that crashed after a rotation rebuilds it", 
   await inStep(nodes);
   expect(hashOf(nodes[1])).toBe(hashOf(nodes[0]));
   await closeAll(nodes);
+});
+
+test("lost keyring file: the only member rebuilds it if etcd lacks its newest key", async () => {
+  const cluster = new TestCluster();
+  const node = await cluster.open("a", rareFlushes);
+  await node.run("set", "k", "v");
+  await node.node.checkpoint();
+  const publish = vi.spyOn(KeyringPublisher.prototype, "publish").mockResolvedValue();
+  await node.node.keys.rotate(fresh(), "storage", 0);
+  await cluster.kill(node);
+  publish.mockRestore();
+  cluster.disks.get("a")?.unlink(path);
+  const back = await cluster.open("a");
+  expect(await back.run("get", "k")).toContain("v");
+  await back.node.close();
 });

@@ -167,6 +167,10 @@ export class Rotation {
     const { replica } = requests;
     const { keeper, random } = replica.node;
     const { control, session, storageKeys, store } = replica;
+    // A member that loses its keyring file finds a storage key in its store's records, or in the
+    // group's document. The document may not have this key yet.
+    if (replica.cluster !== null && control.keys.get(keyId)?.purpose === "storage")
+      await replica.flusher.flushIfPossible();
     const plan = planActivation(control, keeper.document, keyId, random);
     await keeper.raiseEpochs(plan.epochs);
     replica.executor.planned(plan.registration.salt);

@@ -195,8 +195,8 @@ export const controlErrors = {
     what: "encryption/keys.json is missing or outdated, and a key of the store was not found",
     kept: "nothing was changed",
     todo:
-      "restore the encryption/keys.json of this store from a backup; a cluster member can " +
-      "instead start with an empty data directory, and copies the data from the other nodes",
+      "restore the encryption/keys.json of this store from a backup; in a cluster, start the " +
+      "other nodes and try again, and empty this data directory only if one of them is serving",
   },
   SIDECAR_CONFLICT: {
     retryable: false,

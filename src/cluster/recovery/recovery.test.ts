@@ -1,11 +1,12 @@
 // Goal: when etcd loses entries, no node gives up acknowledged writes or keeps keys whose entries
 // are lost, and empty nodes do not replace the database with a new one.
 // Method: whole nodes on a shared log in memory. test/etcd/recovery.test.ts uses a real etcd.
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { fresh, type TestNode } from "../../node/testing/harness.ts";
 import { systemClock } from "../../platform/process/clock.ts";
 import { systemScheduler } from "../../platform/process/scheduler.ts";
 import { until } from "../../platform/testing/wait.ts";
+import { Flusher } from "../../replica/flush/flusher.ts";
 import { SharedStorage } from "../../storage/log/testing/shared-log.ts";
 import { inStep, leaderOf, recover, TestCluster } from "../testing/nodes.ts";
 import { awaitDocument } from "./founding.ts";
@@ -47,11 +48,14 @@ test("recovery: keys whose entries are lost give way to new keys with the same i
   const killed = [await lost.open("a", rareFlushes), await lost.open("b", rareFlushes)];
   await inStep(killed);
   for (const { node } of killed) await node.checkpoint();
+  // A rotation omits its flush while flushes are failing.
+  const failing = vi.spyOn(Flusher.prototype, "flushIfPossible").mockResolvedValue();
   const { keyId } = await killed[0].node.keys.rotate(fresh(), "storage", 0);
   await inStep(killed);
   // The follower's manifest is now signed with the key that will be lost.
   await killed[1].node.keys.registerWriter(fresh());
   await Promise.all(killed.map((one) => lost.kill(one)));
+  failing.mockRestore();
   const cluster = new TestCluster();
   cluster.group.truncates = false;
   for (const [name, disk] of lost.disks) cluster.disks.set(name, disk);
