@@ -349,7 +349,8 @@ export class Membership implements ClusterRole {
       await this.registration.attempt();
     } catch (error) {
       if (isStrongroomError(error, "SIDECAR_DISK_FULL", "STORE_DISK_FULL")) throw error;
-      this.replica.applier.halt(error as Error);
+      // The leader's reply can arrive after this replica was closed to load a snapshot.
+      if (!this.replica.state.isStopping) this.replica.applier.halt(error as Error);
     }
   }
 

@@ -365,3 +365,23 @@ test("store: the compactor's rate limits the bytes copied per second", async () 
   expect(waitedMs).toBeGreaterThan(compactedBytes / 110);
   await store.close();
 });
+
+test("store: once closed, it does not touch the files that have replaced its own", async () => {
+  const keys = new TestKeys();
+  const disk = new MemoryDisk();
+  const first = openTestStore(disk, keys);
+  await flush(first, (run) => putText(run, "k", "old"));
+  const crashed = disk.fork({ kind: "kept" });
+  await flush(first, (run) => putText(run, "k", "new"));
+  await first.close();
+  // This store has not repaired its open segment when a snapshot replaces its files.
+  const closed = openTestStore(crashed, keys);
+  await closed.close();
+  for (const [path, bytes] of disk.contents()) crashed.replaceFile(path, bytes);
+  crashed.makeDirectory("/links");
+  const before = crashed.contents();
+  const late = [closed.rotate(), closed.cutover(), closed.settle(), closed.linkFiles("/links")];
+  const results = await Promise.allSettled(late);
+  expect(crashed.contents()).toEqual(before);
+  for (const result of results) expect(result).toMatchObject({ reason: { code: "STORE_CLOSED" } });
+});

@@ -298,6 +298,25 @@ export class SegmentStore implements Store {
 
   /** Repairs the effects of a crash. This is the first change on disk after startup. */
   settle(): Promise<void> {
+    return this.inTurn(async () => {});
+  }
+
+  /**
+   * Changes the files after the repair and all earlier changes. Hazard: a snapshot may have
+   * replaced the files of a closed store, and a late caller would corrupt them.
+   * @throws STORE_CLOSED.
+   */
+  private inTurn<T>(change: () => Promise<T>): Promise<T> {
+    if (this.closing !== null) return Promise.reject(new StrongroomError("STORE_CLOSED"));
+    const result = this.queue.then(async () => {
+      if (this.recovered !== null) await this.repair();
+      return change();
+    });
+    this.queue = result.catch(() => {});
+    return result;
+  }
+
+  private repair(): Promise<void> {
     return this.manifestWriter.exclusive(async () => {
       const { recovered } = this;
       if (recovered === null) return;
@@ -322,7 +341,7 @@ export class SegmentStore implements Store {
 
   private async flushNow(run: SegmentRun, commit: CommitMeta, stream: StreamedRun | null) {
     try {
-      if (this.recovered !== null) await this.settle();
+      if (this.recovered !== null) await this.repair();
       await this.flusher.flush(run, commit, stream);
     } finally {
       run.busy = false;
@@ -336,25 +355,15 @@ export class SegmentStore implements Store {
    * Closes the open segment. The next run starts a new one under the key that is active at that
    * time.
    */
-  async rotate(): Promise<void> {
-    const result = this.queue.then(async () => {
-      if (this.recovered !== null) await this.settle();
-      await this.flusher.closeOpenSegment();
-    });
-    this.queue = result.catch(() => {});
-    return result;
+  rotate(): Promise<void> {
+    return this.inTurn(() => this.flusher.closeOpenSegment());
   }
 
   /**
    * Durably forbids unencrypted segments. Must finish before the keyring file records the cutover.
    */
   cutover(): Promise<void> {
-    const result = this.queue.then(async () => {
-      if (this.recovered !== null) await this.settle();
-      await this.flusher.cutover();
-    });
-    this.queue = result.catch(() => {});
-    return result;
+    return this.inTurn(() => this.flusher.cutover());
   }
 
   /** True once the manifest forbids new unencrypted segments. */
@@ -367,13 +376,10 @@ export class SegmentStore implements Store {
    * exactly the returned commit.
    */
   linkFiles(directory: string): Promise<Commit> {
-    const result = this.queue.then(async () => {
-      if (this.recovered !== null) await this.settle();
+    return this.inTurn(async () => {
       await this.flusher.closeAll(() => linkStoreFiles(this.options, this.storeState, directory));
       return this.durable;
     });
-    this.queue = result.catch(() => {});
-    return result;
   }
 
   /** Resolves when no file is being deleted in the background. */
