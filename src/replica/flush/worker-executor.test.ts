@@ -4,8 +4,9 @@
 
 import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
-import { Worker } from "node:worker_threads";
+import threads, { Worker, type WorkerOptions } from "node:worker_threads";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { sealingKeysBytes } from "../../crypto/batch-sealer.ts";
 import type { Job } from "../../storage/store/segments/worker/jobs.ts";
@@ -43,4 +44,27 @@ test("worker executor: the keys of a job are transferred, not serialized", async
   const messages = posted.mock.calls.map(([message]) => message as Job);
   expect(messages.map(({ type }) => type)).toEqual(["begin", "copy", "hint", "inspect"]);
   expect(messages.filter((job) => contains(job, key) || contains(job, macKey))).toEqual([]);
+});
+
+test("worker executor: the key of a temporary copy is shared, and zeroed on close", async () => {
+  const original = Worker;
+  let sent = new Uint8Array();
+  threads.Worker = class extends original {
+    constructor(file: string | URL, options?: WorkerOptions) {
+      super(file, options);
+      sent = options?.workerData.key;
+    }
+  };
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    threads.Worker = original;
+    syncBuiltinESMExports();
+  });
+  const key = randomBytes(32);
+  const executor = new WorkerExecutor({ directory: "/copy", key });
+  const whileOpen = Buffer.from(sent);
+  await executor.close();
+  expect(whileOpen).toEqual(key);
+  expect(sent.buffer).toBeInstanceOf(SharedArrayBuffer);
+  expect(Buffer.from(sent)).toEqual(Buffer.alloc(32));
 });

@@ -38,20 +38,29 @@ function withTransferredKeys(job: Job, transfers: ArrayBuffer[]): Job {
   }
 }
 
+/** Copies the key into shared memory, which is not serialized and which this thread can zero. */
+function withSharedKey({ directory, key }: ScratchPlace): ScratchPlace {
+  const shared = new Uint8Array(new SharedArrayBuffer(key.length));
+  shared.set(key);
+  return { directory, key: shared };
+}
+
 export class WorkerExecutor implements JobExecutor {
+  private readonly scratch: ScratchPlace | null;
   private readonly worker: Worker;
   private readonly waiting: ((outcome: JobOutcome) => void)[] = [];
   private dead: string | null = null;
 
   /** @param scratch - Set if the store is a temporary copy. */
   constructor(scratch: ScratchPlace | null = null) {
+    this.scratch = scratch && withSharedKey(scratch);
     // Source files end in .ts, whereas those in a bundle or a package end in .js.
     const file = new URL(`store-worker${extname(import.meta.url)}`, import.meta.url);
     // The worker does not need the process's flags or arguments.
     this.worker = new Worker(file, {
       execArgv: [],
       argv: [],
-      workerData: scratch,
+      workerData: this.scratch,
       resourceLimits: { maxOldGenerationSizeMb: 256, maxYoungGenerationSizeMb: 3 },
     });
     this.worker.unref();
@@ -87,6 +96,7 @@ export class WorkerExecutor implements JobExecutor {
   async close(): Promise<void> {
     this.worker.removeAllListeners("exit");
     await this.worker.terminate();
+    this.scratch?.key.fill(0);
     this.die("closed");
   }
 }
