@@ -39,7 +39,10 @@ function problemOf(member: ClusterMember, members: readonly ClusterMember[]): st
       `\`strongroom cluster remove ${nodeId}\``
     );
   if (state === "unreachable")
-    return `${name} is unreachable at ${peerAddress}: check --announce, --peer-port and firewalls`;
+    return (
+      `${name} is unreachable at ${peerAddress}. Unless it has just stopped, check --announce, ` +
+      "--peer-port and firewalls"
+    );
   if (state === "waiting") return `${name} waits: ${problem}`;
   if (state === "halted") return `${name} has halted: ${problem}`;
   if (problem !== "" && member.leads) return `${name} refuses writes: ${problem}`;
