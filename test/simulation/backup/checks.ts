@@ -10,7 +10,7 @@ import type { Machine } from "../machine.ts";
 import { command } from "../operator.ts";
 import { Actor, Finding } from "../world.ts";
 import { runClone, runCopy, runStray } from "./actions.ts";
-import { guests } from "./database.ts";
+import { guests, hasQueueWork } from "./database.ts";
 import type { Destination } from "./destination.ts";
 import { openRestored, replicaOf, restoreTimeline } from "./restores.ts";
 
@@ -95,6 +95,11 @@ async function checkRestore({ cluster }: Group, timeline: string, isNewest: bool
 export async function checkBackups(group: Group, clients: Clients): Promise<void> {
   const { world } = group.cluster;
   const { owners, objects } = group.cluster.destination as Destination;
+  // No state is recorded during a move task, and after a fork the clients have not waited for it.
+  await need(group, "idle queues", () => {
+    const node = group.leaders[0]?.node;
+    return node != null && !hasQueueWork(replicaOf(node).databases.internal);
+  });
   await requireBackup(group, clients);
   if (world.chance() < 0.7) await drill(group, clients);
   const last = await requireBackup(group, clients);

@@ -36,7 +36,7 @@ export function stateOf({ databases }: Replica): State {
 }
 
 /** A restored node moves and expires messages immediately, so it does not stay in such a state. */
-function hasQueueWork(internal: Replica["databases"]["internal"]): boolean {
+export function hasQueueWork(internal: Replica["databases"]["internal"]): boolean {
   const catalog = new Catalog(internal);
   const hasExpired = ({ name }: { name: string }): boolean =>
     new Queue(internal, name).hasExpired(catalog.get(name)?.retentionMs ?? 0);
