@@ -40,15 +40,13 @@ raise alarms about that; here the setup checklist lists these risks as accepted.
 `;
 }
 
-/** Says how to kill the current leader. @returns null while there is none. */
+/** Says how to kill the leader, if all nodes are up. @returns null while there is none. */
 export async function leaderAdvice({ directory, nodes }: Servers, ofConsole: DemoNode) {
-  const leader = await Promise.any(
-    nodes.map(async (node) => {
-      if (String(await call(node, "ROLE")).startsWith("master")) return node;
-      throw new Error("not the leader");
-    }),
-  ).catch(() => null);
-  if (leader === null) return null;
+  const roles = await Promise.all(nodes.map((node) => call(node, "ROLE").catch(() => null)));
+  const leader = nodes.find((_, n) => String(roles[n]).startsWith("master"));
+  if (leader === undefined) return null;
+  if (roles.includes(null))
+    return `The node on port ${leader.port} leads while another node is down.\n`;
   const { processes } = JSON.parse(readFileSync(join(directory, "cluster.json"), "utf8")) as {
     processes: { name: string; pid: number }[];
   };

@@ -71,7 +71,9 @@ test("demo: a cluster survives everything that it suggests", { tags: "etcd" }, a
   const { status, output } = await new Process(shell, { folder: root }).ended;
   expect(status, output).toBe(0);
   expect(output).toMatch(/example\.org.*wool.*in no file.*"\d+".*storage key/s);
-  await expect.poll(leaders).toBeGreaterThan(1);
+  await expect.poll(leaders, { timeout: 120_000 }).toBeGreaterThan(1);
+  // The next kill is suggested only after the first node has returned.
+  expect(await isFree(port)).toBe(false);
   const visits = async () => {
     const read = await runProgram(["cli", "-p", String(port), "GET", "stats:visits"]);
     return Number(read.output);
