@@ -112,6 +112,23 @@ test("detach: a killed member has the data of its store, and verify accepts its 
   await requireCountAlone(disk, 7);
 });
 
+test("detach: a member without its keyring file is neither corrupted nor stuck", async () => {
+  const { disk, index } = await killedMember();
+  disk.unlink("/data/encryption/keys.json");
+  for (const use of [corruptionOf, openTestNode, () => convert("attach", disk)])
+    await expect(use(disk)).rejects.toMatchObject({ code: "DATA_DIR_STORE_ONLY" });
+  expect(await convert("detach", disk)).toMatchObject({ index });
+  await requireCountAlone(disk, 7);
+});
+
+test("detach: the state directory exposes a single node without log and keyring file", async () => {
+  const disk = await killedSingle();
+  await requireCountAlone(disk, 120);
+  for (const name of disk.list("/data/log")) disk.unlink(`/data/log/${name}`);
+  disk.unlink("/data/encryption/keys.json");
+  await expect(convert("detach", disk)).rejects.toMatchObject({ code: "DETACH_NOT_MEMBER" });
+});
+
 test("convert: a single node whose log was deleted does not pass for a member", async () => {
   const disk = await killedSingle();
   for (const name of disk.list("/data/log")) disk.unlink(`/data/log/${name}`);

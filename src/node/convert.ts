@@ -34,7 +34,7 @@ export interface StoppedNode {
   readonly system: NodeSystem;
   /** See `KnownData.forgetPosition`. */
   forgetPosition(): void;
-  /** Opens the group with the state of its store. */
+  /** Opens the group like a member, with the state of its store. */
   withStore(): Promise<Replica>;
   /** Opens the group like a single node, which replays the log and registers. */
   withLog(checksBackup?: boolean): Promise<Replica>;

@@ -74,6 +74,8 @@ export interface KeyMaterialDeps {
   readonly root?: ClusterRoot;
   /** Set for a cluster member, which may have to wait for the founding nodes. */
   readonly joining?: NodeSystem & { readonly cluster: ClusterParts };
+  /** True if the operator says that the directory is a member's, although there is no `root`. */
+  readonly expectsMember?: boolean;
   /** Called before a database is created. It can throw to prevent the creation. */
   readonly mayCreate?: () => Promise<void>;
   /**
@@ -248,13 +250,28 @@ async function withLineage(
 ): Promise<{ document: KeyringFileDocument; shared: KeyringFileDocument | null }> {
   const { root } = deps;
   const own = { ...rebuilt, generation: older?.generation ?? 0, historyId: older?.historyId ?? "" };
-  if (root === undefined) return { document: own, shared: null };
+  if (root === undefined) {
+    const generation = older?.formerNodeId ? own.generation : generationWithoutFile(options, deps);
+    return { document: { ...own, generation }, shared: null };
+  }
   const shared = await checkGroup(options, own, { ...deps, root });
   const generation = Math.max(own.generation, firstGeneration);
   const historyId = own.historyId || (shared?.historyId ?? "");
   const { replaces, replacedPeerKey, givenUpSlots, groups } = shared ?? {};
   const lineage = { generation, historyId, replaces, replacedPeerKey, givenUpSlots, groups };
   return { document: { ...own, ...lineage }, shared };
+}
+
+/**
+ * Hazard: without its keyring file, a member looks like a single node that has also lost its log,
+ * and with it acknowledged writes. Only a single node has a position in its state directory.
+ * @throws DATA_DIR_STORE_ONLY if the directory could be either.
+ */
+function generationWithoutFile({ dataDir }: NodeOptions, deps: KeyMaterialDeps): number {
+  const hasLogFiles = deps.disk.list(keyringGroup(dataDir).log).length > 0;
+  if (hasLogFiles || deps.known?.position !== undefined) return 0;
+  if (deps.expectsMember !== true) throw new StrongroomError("DATA_DIR_STORE_ONLY", dataDir);
+  return firstGeneration;
 }
 
 /** @param found - Null if the node would create a database. @throws CLUSTER_OTHER. */

@@ -297,20 +297,20 @@ class Opening {
   async stopped(given: NodeDeps): Promise<StoppedNode> {
     const { deps, kekSet } = await this.claim(given);
     const mark = this.closers.length;
-    const open = async (): Promise<Opened> => {
+    const open = async (expectsMember: boolean): Promise<Opened> => {
       await closeAll(this.closers.splice(mark));
-      return this.openKeysAndGroup(deps, kekSet);
+      return this.openKeysAndGroup({ ...deps, expectsMember }, kekSet);
     };
     return {
       system: this.system,
       forgetPosition: () => this.known?.forgetPosition(),
       withStore: async () => {
-        const opened = await open();
+        const opened = await open(true);
         await this.restore(opened);
         return opened.group.replica;
       },
       withLog: async (checksBackup) => {
-        const opened = await open();
+        const opened = await open(false);
         const { replica } = opened.group;
         replica.space.makeRoom();
         if (!(await this.replay(opened, false))) throw replica.state.haltedBy;

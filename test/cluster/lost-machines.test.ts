@@ -3,7 +3,7 @@
 // Method: one cluster of real processes, which each test leaves to the next.
 // @module-tag salvage
 import { randomBytes } from "node:crypto";
-import { cpSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { clientUrlOf } from "../../src/cluster/machines/addresses.ts";
@@ -136,4 +136,19 @@ test("recover: a learner keeps its writes, and continues the backup", { timeout 
   expect(a.process.output).not.toContain("BACKUP_GAP");
   expect(vacant.process.alive).toBe(true);
   await Promise.all([a.kill(), vacant.kill()]);
+});
+
+test("recover: the store is enough, without etcd's files and keys.json", { timeout }, async () => {
+  await a.start("serve").call("SADD", "set", "flushed");
+  await a.stop();
+  rmSync(join(a.etcdDir, a.file.folder), { recursive: true });
+  rmSync(join(a.dataDir, "encryption/keys.json"));
+  await a.start("cluster", "recover", "--lost", "none", "--yes").says();
+  expect(await a.call("SCARD", "set")).toBe("52");
+  await until(async () => (await a.admin.status()).node.backup?.state === "current");
+  const joined = new Machine(shared);
+  joined.environment.KEK = kek;
+  await joined.join(await a.token()).says();
+  expect(await joined.call("SCARD", "set")).toBe("52");
+  await Promise.all([a.kill(), joined.kill()]);
 });

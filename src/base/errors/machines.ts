@@ -122,7 +122,9 @@ export const machineErrors = {
     retryable: false,
     what: "`cluster recover --lost` has not finished on this machine",
     kept: "the node's data and etcd's original files are kept",
-    todo: `repeat that command; if the other machines have returned instead, ${rejoin}`,
+    todo:
+      "repeat that command, which takes the same settings as `serve`; if the other machines " +
+      `have returned instead, ${rejoin}`,
   },
   RECOVERY_SALVAGE_FAILED: {
     retryable: false,

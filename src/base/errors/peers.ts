@@ -306,6 +306,15 @@ export const peerErrors = {
       "start it as a single node, or convert it with `strongroom cluster init` (for an external " +
       "etcd, with `strongroom cluster attach`)",
   },
+  DATA_DIR_STORE_ONLY: {
+    retryable: false,
+    what: "the data directory has a store, but neither a log nor a valid encryption/keys.json",
+    kept: "nothing was changed, and a cluster member needs only the store and a KEK",
+    todo:
+      "move an invalid keys.json aside; start a cluster member with its usual settings, which " +
+      "rebuilds the file, or run `strongroom cluster detach` if its cluster is gone; to join " +
+      "as a new machine, move the directory aside; restore a single node from a backup",
+  },
   DATA_DIR_OF_MEMBER: {
     retryable: false,
     what: "the data directory belongs to a cluster member, whose log is in etcd",

@@ -9,7 +9,7 @@ import { type Kek, unwrapAll, wrappedDeks } from "../../control/deks.ts";
 import { firstGeneration, type KeyringFileDocument } from "../../control/document.ts";
 import { checkFlag } from "../../control/guards.ts";
 import { readKeyringFile } from "../../control/keeper.ts";
-import { isMember, refuseUnfinished } from "../../node/directory-kind.ts";
+import { hasOwnLog, isMember, refuseUnfinished } from "../../node/directory-kind.ts";
 import { foreignNames, holdsData } from "../../replica/api/data-directory.ts";
 import { defaultKeyFile } from "../key-file.ts";
 import { newKeyAdvice } from "../serve/banner.ts";
@@ -30,7 +30,8 @@ export function inspectData({ context: { disk }, settings }: Host): KeyringFileD
   refuseUnfinished(disk, dataDir);
   const found = readKeyringFile(disk, dataDir);
   if (found !== null) return found.document;
-  if (holdsData(disk, dataDir)) throw new StrongroomError("SIDECAR_UNREADABLE", "it is missing");
+  if (hasOwnLog(disk, dataDir)) throw new StrongroomError("SIDECAR_UNREADABLE", "it is missing");
+  if (holdsData(disk, dataDir)) throw new StrongroomError("DATA_DIR_STORE_ONLY", dataDir);
   const foreign = foreignNames(disk, dataDir).length;
   if (foreign > 0) throw new StrongroomError("DATA_DIR_FOREIGN", `${foreign} unknown files`);
   return null;

@@ -11,6 +11,7 @@ import { portsOf } from "../../cluster/machines/addresses.ts";
 import { findMachine } from "../../cluster/machines/machines.ts";
 import { predecessorsAfter } from "../../cluster/machines/successor.ts";
 import { vacancyExchange } from "../../cluster/machines/vacancy.ts";
+import type { Kek } from "../../control/deks.ts";
 import type { KeyringFileDocument } from "../../control/document.ts";
 import { refuseOwnLog, requireData } from "../../node/directory-kind.ts";
 import { askPort, probePort } from "../../platform/net/port-probe.ts";
@@ -95,6 +96,17 @@ async function salvage(host: Host, program: string): Promise<boolean> {
   }
 }
 
+/** Without a keyring file, which only the node can rebuild, the member file names the KEKs. */
+async function keksInUse(host: Host, keks: readonly Kek[]): Promise<Kek[]> {
+  try {
+    return await keksOfData(inspectData(host) as KeyringFileDocument, keks);
+  } catch (error) {
+    if (!isStrongroomError(error, "DATA_DIR_STORE_ONLY", "SIDECAR_UNREADABLE", "SIDECAR_TAMPERED"))
+      throw error;
+    return keks.filter(({ id }) => Object.hasOwn(host.file.wrapped, id));
+  }
+}
+
 /** Leaves the member file open. @throws RECOVERY_*, CONFIRMATION_MISSING, and startup errors. */
 export async function recoverMachine(host: Host, program: string): Promise<void> {
   const lost = String(host.request.options.lost);
@@ -116,9 +128,8 @@ export async function recoverMachine(host: Host, program: string): Promise<void>
       learners: moved(file.learners),
     });
     hasWaited = await salvage(host, program);
-    const data = inspectData(host) as KeyringFileDocument;
     const { secret, ...authority } = await host.withKeks(async ({ keks }) =>
-      newAuthority(host, await keksOfData(data, keks)),
+      newAuthority(host, await keksInUse(host, keks)),
     );
     const origin = { clusterId: file.clusterId, predecessors: predecessorsAfter(host, secret) };
     host.create({ state: "renew", ...authority, ...origin, lost }, secret);
