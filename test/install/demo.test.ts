@@ -73,7 +73,7 @@ test("demo: a cluster survives everything that it suggests", { tags: "etcd" }, a
   expect(output).toMatch(/example\.org.*wool.*in no file.*"\d+".*storage key/s);
   await expect.poll(leaders, { timeout: 120_000 }).toBeGreaterThan(1);
   // The next kill is suggested only after the first node has returned.
-  expect(await isFree(port)).toBe(false);
+  for (const n of [0, 1, 2]) expect(await isFree(port + n)).toBe(false);
   const visits = async () => {
     const read = await runProgram(["cli", "-p", String(port), "GET", "stats:visits"]);
     return Number(read.output);
