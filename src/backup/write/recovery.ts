@@ -6,6 +6,7 @@
  */
 import { equalBytes } from "../../base/bytes.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { firstGeneration } from "../../control/document.ts";
 import { describePosition, positionAt } from "../../control/positions.ts";
 import type { Progress } from "../../formats/backup/content.ts";
 import type { TimelineName } from "../../formats/backup/names.ts";
@@ -37,7 +38,9 @@ async function compare(replica: BackupReplica, reader: Reader, name: TimelineNam
   if (hasApplied(replica, head.content)) return;
   const author = await readAuthor(reader, head);
   const { historyId, generation } = replica.node.keeper.document;
-  const isOfGroup = historyId !== "" && author.historyId === historyId;
+  // If the id was lost with the keyring file and etcd, any cluster's timeline may be the group's.
+  const isOfGroup =
+    historyId === "" ? author.generation >= firstGeneration : author.historyId === historyId;
   if (isOfGroup ? author.generation < generation : !isOwn) return;
   const { lastIndex, timeMs } = head.content;
   const detail =

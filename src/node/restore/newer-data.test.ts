@@ -55,6 +55,16 @@ test.for([false, true])(
   },
 );
 
+test("recovery: a node that has lost its keyring file still notices a newer timeline", {
+  tags: "slow",
+}, async () => {
+  const { rig, diskOf } = await twoDisks(true);
+  diskOf("old").unlink("/data/encryption/keys.json");
+  const old = await survivor(rig, "old", diskOf("old"));
+  await expect(recover(old, {})).rejects.toThrow("RECOVERY_BACKUP_AHEAD");
+  expect((await recover(old, { ignoresBackup: true })).phase).toBe("done");
+});
+
 test("recovery: it needs to read the backup, and ignores the timelines of copies", {
   tags: "slow",
 }, async () => {
