@@ -4,6 +4,7 @@
 import { expect, test, vi } from "vitest";
 import { fresh, type TestNode } from "../node/testing/harness.ts";
 import { until } from "../platform/testing/wait.ts";
+import { Flusher } from "../replica/flush/flusher.ts";
 import { peekDocument } from "./document.ts";
 import { KeyringPublisher } from "./keyring.ts";
 import { closeAll, hashOf, inStep, TestCluster } from "./testing/nodes.ts";
@@ -58,6 +59,7 @@ test("lost keyring file: a follower that crashed after a rotation rebuilds it", 
   await nodes[0].run("set", "k", "v");
   await inStep(nodes);
   await nodes[1].node.checkpoint();
+  const flush = vi.spyOn(Flusher.prototype, "flushIfPossible").mockResolvedValue();
   const { keyId } = await nodes[0].node.keys.rotate(fresh(), "storage", 0);
   const root = cluster.storage.connect(Date.now);
   const published = async () => peekDocument((await root.keyring())!, root.place);
@@ -65,6 +67,7 @@ test("lost keyring file: a follower that crashed after a rotation rebuilds it", 
   await inStep(nodes);
   const { durableIndex } = nodes[1].node.status();
   for (let n = 0; n < 20; n++) await nodes[1].node.keys.registerWriter(fresh());
+  flush.mockRestore();
   // The store uses the new key, but its records have neither the key nor the registrations.
   expect(nodes[1].node.status().durableIndex).toBe(durableIndex);
   await cluster.kill(nodes[1]);

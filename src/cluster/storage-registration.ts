@@ -139,8 +139,17 @@ export class StorageRegistration {
     }
     if (this.isNew) await this.recordFirst(dek, epoch);
     storageKeys.registered(dek, epoch);
-    await this.replica.store.rotate();
+    await this.rotateStore();
     return true;
+  }
+
+  /** Flushes a new key first: without etcd, a lost keyring file is rebuilt from the store. */
+  private async rotateStore(): Promise<void> {
+    const { control, store, flusher } = this.replica;
+    const { created = 0, activated = 0 } = control.active("storage") ?? {};
+    if (activated > created && created > store.durable.appliedIndex)
+      await flusher.flushIfPossible();
+    await store.rotate();
   }
 
   private report(error: Error): void {

@@ -15,6 +15,8 @@ import { fresh, openTestNode, provideKek, smallOptions, type TestNode } from "./
 import { verifyDirectory } from "./verify/directory.ts";
 
 const rareFlushes = { flushIntervalMs: 600_000, flushBytes: 1 << 20 };
+const keyringFile = "/data/encryption/keys.json";
+const rebuild = { rebuildSidecar: true };
 
 function convert(how: "attach" | "detach", disk: MemoryDisk, options: Partial<NodeOptions> = {}) {
   provideKek();
@@ -114,10 +116,32 @@ test("detach: a killed member has the data of its store, and verify accepts its 
 
 test("detach: a member without its keyring file is neither corrupted nor stuck", async () => {
   const { disk, index } = await killedMember();
-  disk.unlink("/data/encryption/keys.json");
-  for (const use of [corruptionOf, openTestNode, () => convert("attach", disk)])
-    await expect(use(disk)).rejects.toMatchObject({ code: "DATA_DIR_STORE_ONLY" });
-  expect(await convert("detach", disk)).toMatchObject({ index });
+  disk.unlink(keyringFile);
+  const unclear = { code: "DATA_DIR_STORE_ONLY" };
+  await expect(corruptionOf(disk)).rejects.toMatchObject(unclear);
+  await expect(openTestNode(disk, rebuild)).rejects.toMatchObject(unclear);
+  await expect(convert("attach", disk, rebuild)).rejects.toMatchObject(unclear);
+  await expect(convert("detach", disk)).rejects.toMatchObject(unclear);
+  disk.replaceFile(keyringFile, Buffer.from("invalid"));
+  expect(await convert("detach", disk, rebuild)).toMatchObject({ index });
+  await requireCountAlone(disk, 7);
+});
+
+test("detach: a follower needs no keyring file right after a storage key rotation", async () => {
+  const cluster = new TestCluster();
+  const a = await cluster.open("a");
+  await count(a, 7);
+  const b = await cluster.open("b", rareFlushes);
+  await inStep([a, b]);
+  await b.node.checkpoint();
+  await a.node.keys.rotate(fresh(), "storage", 0);
+  await inStep([a, b]);
+  await b.node.keys.registerWriter(fresh());
+  await cluster.kill(b);
+  await a.node.close();
+  const disk = cluster.disks.get("b") as MemoryDisk;
+  disk.unlink(keyringFile);
+  await convert("detach", disk, rebuild);
   await requireCountAlone(disk, 7);
 });
 
@@ -125,8 +149,10 @@ test("detach: the state directory exposes a single node without log and keyring 
   const disk = await killedSingle();
   await requireCountAlone(disk, 120);
   for (const name of disk.list("/data/log")) disk.unlink(`/data/log/${name}`);
-  disk.unlink("/data/encryption/keys.json");
-  await expect(convert("detach", disk)).rejects.toMatchObject({ code: "DETACH_NOT_MEMBER" });
+  disk.unlink(keyringFile);
+  await expect(convert("detach", disk, rebuild)).rejects.toMatchObject({
+    code: "DETACH_NOT_MEMBER",
+  });
 });
 
 test("convert: a single node whose log was deleted does not pass for a member", async () => {
@@ -151,17 +177,25 @@ test("detach: a member of one of several groups is refused", async () => {
   await (await cluster.open("a")).node.close();
 });
 
-test.for(["attach", "detach"] as const)(
-  "%s: a crash at any step loses nothing",
+test.for([
+  ["attach", "with"],
+  ["detach", "with"],
+  ["detach", "without"],
+] as const)(
+  "%s %s a keyring file: a crash at any step loses nothing",
   { tags: "slow" },
-  async (how) => {
+  async ([how, file]) => {
     const before = how === "attach" ? await killedSingle() : (await killedMember()).disk;
+    const options = { rebuildSidecar: file === "without" };
+    if (file === "without") before.unlink(keyringFile);
     for (let steps = 0, isDone = false; !isDone; steps += sized(5, 1)) {
       const disk = before.fork({ kind: "kept" });
       disk.stopAfter(steps);
-      isDone = await convert(how, disk).then(Boolean, () => false);
+      isDone = await convert(how, disk, options).then(Boolean, () => false);
       disk.crash({ kind: steps % 2 === 0 ? "dropped" : "kept" });
-      await convert(how, disk).catch((error) => expect(error.code).toBe("DETACH_NOT_MEMBER"));
+      await convert(how, disk, options).catch((error) =>
+        expect(error.code).toBe("DETACH_NOT_MEMBER"),
+      );
       if (how === "attach") await convert("detach", disk);
       await requireCountAlone(disk, how === "attach" ? 120 : 7);
     }

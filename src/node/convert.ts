@@ -42,6 +42,7 @@ export interface StoppedNode {
 
 /** Removes the files that an interrupted conversion has left in `log/`. */
 function tidyLog({ disk, options: { dataDir } }: NodeSystem): void {
+  if (disk.status(keyringGroup(dataDir).log) === null) return;
   const found = readKeyringFile(disk, dataDir);
   // The caller verifies the file before it changes anything else.
   if (found === null || !isMember(disk, dataDir, found.document)) return;
@@ -132,7 +133,7 @@ export async function attachToNewLog(stopped: StoppedNode, { recovery, place }: 
 /**
  * Converts a cluster member into a single node.
  * @returns the position of the member's store, which excludes later entries of the cluster's log.
- * @throws DETACH_SEVERAL_GROUPS, DATA_DIR_EMPTY, DETACH_NOT_MEMBER.
+ * @throws DETACH_SEVERAL_GROUPS, DATA_DIR_EMPTY, DATA_DIR_STORE_ONLY, DETACH_NOT_MEMBER.
  */
 export async function detach(stopped: StoppedNode): Promise<Position> {
   const { disk, options } = stopped.system;
@@ -148,6 +149,8 @@ export async function detach(stopped: StoppedNode): Promise<Position> {
     if (text !== allSlots) throw new StrongroomError("DETACH_SEVERAL_GROUPS", `slots ${text}`);
     stopped.forgetPosition();
     await rewindKeyringFile(member);
+    // The file may have been rebuilt, and a rerun needs it to recognize a partial log.
+    await node.keeper.write(node.keeper.document);
     tidySnapshots(stopped.system);
     createSegmentLog(disk, keyringGroup(dataDir).log, place, position.index + 1);
   }

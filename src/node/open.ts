@@ -305,7 +305,7 @@ class Opening {
       system: this.system,
       forgetPosition: () => this.known?.forgetPosition(),
       withStore: async () => {
-        const opened = await open(true);
+        const opened = await open(this.system.options.rebuildSidecar === true);
         await this.restore(opened);
         return opened.group.replica;
       },

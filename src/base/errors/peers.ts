@@ -309,11 +309,11 @@ export const peerErrors = {
   DATA_DIR_STORE_ONLY: {
     retryable: false,
     what: "the data directory has a store, but neither a log nor a valid encryption/keys.json",
-    kept: "nothing was changed, and a cluster member needs only the store and a KEK",
+    kept: "nothing was changed; a cluster member has no log here, and can rebuild the file",
     todo:
-      "move an invalid keys.json aside; start a cluster member with its usual settings, which " +
-      "rebuilds the file, or run `strongroom cluster detach` if its cluster is gone; to join " +
-      "as a new machine, move the directory aside; restore a single node from a backup",
+      "start a member with its usual settings, or run `strongroom cluster detach " +
+      "--rebuild-sidecar` if its cluster is gone; to join as a new machine, move the directory " +
+      "aside; restore a single node from a backup, because its last writes were in its log",
   },
   DATA_DIR_OF_MEMBER: {
     retryable: false,
