@@ -37,6 +37,8 @@ export class Group {
   mayNeedRecovery = false;
   /** True after an attack, `recover --from`, or a restore of etcd without `cluster close`. */
   mayFork = false;
+  /** True once etcd was restored to a time before a recovery. */
+  hasUndoneRecovery = false;
   /** When an operator first tried to raise the feature level. */
   raisedMs = Number.POSITIVE_INFINITY;
   /** True once the list of nodes in etcd may lack one. */
@@ -68,6 +70,12 @@ export class Group {
       if (generation > this.latest.generation) this.latest = { home, generation };
     }
     return this.latest.home;
+  }
+
+  /** True if the home has a log that a recovery has since replaced. */
+  get hasReplacedLog(): boolean {
+    const { generation } = documentIn(this.home, `${this.number}`);
+    return generation !== undefined && generation < this.latest.generation;
   }
 
   get leaders(): Machine[] {

@@ -134,12 +134,14 @@ export async function replaceEtcd(
 ) {
   const { world, groups, machines } = cluster;
   const isEmpty = store.revision === 1;
-  for (const group of groups.filter(({ home }) => home === etcd)) {
+  const affected = groups.filter(({ home }) => home === etcd);
+  for (const group of affected) {
     Object.assign(group, { mayNeedRecovery: true, hasForgotten: true, lossMs: world.nowMs });
     if (!closes && !isEmpty) group.mayFork = true;
   }
   cluster.lossMs = world.nowMs;
   etcd.replace(store);
+  for (const group of affected) group.hasUndoneRecovery ||= group.hasReplacedLog;
   if (!closes) return;
   for (const { name } of machines) etcd.barred.add(name);
   while (etcd.store === store && !(await closeLogs(cluster, null))) await world.sleep(100);

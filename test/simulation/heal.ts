@@ -116,6 +116,8 @@ async function recoverGroup(group: Group, at: Machine): Promise<void> {
   if (phase === "done" || phase === "intact") return;
   // No node can apply the end of the closed log, so the operator gives it up.
   if (phase === "later-entries" && group.cluster.poison.hasStruck) group.mayFork = true;
+  // A node that missed a recovery has applied the discarded entries from a restored etcd.
+  if (phase === "fork" && group.hasUndoneRecovery) group.mayFork = true;
   if (group.mayFork) {
     const [{ name }] = withData.toSorted((a, b) => b.applied.index - a.applied.index);
     await recover(at, { ...all, nodes: 1, from: name }, within(world.nowMs + 15_000));
