@@ -43,6 +43,28 @@ test("recovery: a node that is ahead of the log stops the outdated leader", asyn
   expect(await outdated.run("set", "k", "other")).toMatch(/^-/);
 });
 
+test("recovery: a node that missed one does not take an empty log for a fork", async () => {
+  const lost = new TestCluster();
+  const first = await lost.open("a");
+  await first.run("set", "k", "v");
+  await (await lost.open("b")).node.close();
+  await first.node.close();
+  await lost.storage.connect().recovery.close();
+  const chosen = await lost.start("a");
+  await recover(chosen, { from: "a" });
+  await chosen.node.joined;
+  await chosen.node.close();
+  // etcd is lost again, and the leader publishes its document before it notices.
+  const cluster = new TestCluster();
+  await cluster.storage.connect().createKeyring((await lost.storage.connect().keyring())!);
+  for (const [name, disk] of lost.disks) cluster.disks.set(name, disk);
+  const outdated = closing(await cluster.start("b"));
+  expect(outdated.node.status().writesRefused).toContain("LOG_LOST");
+  expect((await recover(outdated, { nodes: 1 })).phase).toBe("done");
+  await outdated.node.joined;
+  expect(await outdated.run("get", "k")).toBe("$1\r\nv\r\n");
+});
+
 test("recovery: keys whose entries are lost give way to new keys with the same ids", async () => {
   const lost = new TestCluster();
   const killed = [await lost.open("a", rareFlushes), await lost.open("b", rareFlushes)];

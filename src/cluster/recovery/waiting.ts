@@ -163,7 +163,8 @@ export class Waiting {
         return this.forked("a recovery has chosen a node that missed the last peer key rotation");
       const lacksKeys = lineage === "same" && last < knownIndex(replica);
       if (this.logMatch !== "ahead" && !lacksKeys) return await this.enter(copyFrom);
-      if (lineage !== "same") return this.forked("a recovery has chosen another node");
+      // A recovery always leaves an entry, so an empty log has been lost since then.
+      if (lineage !== "same" && last > 0) return this.forked("a recovery has chosen another node");
       await reportLoss(replica, recovery);
       return this.lost();
     } catch (error) {
