@@ -309,7 +309,7 @@ export const peerErrors = {
   DATA_DIR_STORE_ONLY: {
     retryable: false,
     what: "the data directory has a store, but neither a log nor a valid encryption/keys.json",
-    kept: "nothing was changed; a cluster member has no log here, and can rebuild the file",
+    kept: "nothing was changed, and a cluster member can rebuild the file without a log",
     todo:
       "start a member with its usual settings, or run `strongroom cluster detach " +
       "--rebuild-sidecar` if its cluster is gone; to join as a new machine, move the directory " +
