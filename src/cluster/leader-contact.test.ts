@@ -42,3 +42,12 @@ test("leader contact: a follower needs a reply from a node that really leads", a
   expect(await lossWith(async () => ({ cluster: { role: "follower" } }))).toBe("CLUSTER_CUT_OFF");
   expect(await lossWith(unreachable)).toBe("CLUSTER_CUT_OFF");
 });
+
+test("leader contact: a follower waits for the reply of a busy leader", async () => {
+  const lossWith = async (leader: object, status: () => Promise<object>) =>
+    (await contactOf({ leader, isRenewed: true }, status, false)).loss?.code;
+  const pending = () => new Promise<object>(() => {});
+  expect(await lossWith({ ...other, isBusy: true }, pending)).toBeUndefined();
+  expect(await lossWith({ ...other, isBusy: true }, unreachable)).toBe("CLUSTER_CUT_OFF");
+  expect(await lossWith(other, pending)).toBe("CLUSTER_CUT_OFF");
+});

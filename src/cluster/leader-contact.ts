@@ -68,6 +68,8 @@ export class LeaderContact implements LeaderReach {
       const { leader, self } = log;
       if (leader?.alive !== true || leader.nodeId === self.nodeId) return;
       if (leader.incarnation !== this.asked) void this.ask(leader);
+      // Clients are waiting for the same request as the probe, and no other node could serve them.
+      else if (leader.isBusy && this.loss === null) this.reached();
     }
   }
 

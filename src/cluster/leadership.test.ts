@@ -5,6 +5,7 @@
 import { expect, test } from "vitest";
 import { entryHeaderIn } from "../formats/codec/log-entry.ts";
 
+import { Leadership } from "./leadership.ts";
 import { closeAll, inStep, leaderOf, TestCluster } from "./testing/nodes.ts";
 
 test("leadership: three empty nodes start at once, share one keyring, and one leads", async () => {
@@ -55,4 +56,18 @@ test("leadership: a node that leads again encrypts in a new session", async () =
   expect(await node.run("set", "k", "2")).toBe("+OK\r\n");
   expect(session).not.toBe(first);
   await node.node.close();
+});
+
+test("leadership: a write is late only if the node was free to read the log's reply", () => {
+  const lateAfterMs = (stepMs: number): number => {
+    let nowMs = 0;
+    const node = { clock: { monotonicMs: () => nowMs } };
+    const replica = { node, proposer: { oldestMs: 0 }, role: { follow() {} } };
+    const log = { leader: null, failureTimeoutMs: 2000, continueClock() {}, onChange() {} };
+    const leadership = new Leadership(replica as never, log as never, "on");
+    while (!leadership.isLate) nowMs += stepMs;
+    return nowMs;
+  };
+  expect(lateAfterMs(100)).toBe(5100);
+  expect(lateAfterMs(900)).toBeGreaterThan(15_000);
 });

@@ -10,6 +10,7 @@
  */
 
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
+import { RunningTime } from "../base/running-time.ts";
 import { withTimeout } from "../base/timeout.ts";
 import { waitUntil } from "../base/wait-until.ts";
 import type { Encryption } from "../control/guards.ts";
@@ -43,16 +44,15 @@ export class Leadership {
    */
   private registering: Promise<void> = Promise.resolve();
   private running: Promise<void> = Promise.resolve();
-  /**
-   * When `waitedMs` was last read, and when it was last read after a long pause (monotonic clock).
-   */
-  private askedMs = 0;
-  private resumedMs = 0;
+  private readonly runningTime: RunningTime;
+  /** The oldest write: its time on the monotonic clock, and in running time. */
+  private oldest = { sentMs: Infinity, sinceMs: 0 };
 
   constructor(replica: Replica, log: ClusterLog, encryption: Encryption) {
     this.replica = replica;
     this.log = log;
     this.encryption = encryption;
+    this.runningTime = new RunningTime(replica.node.clock);
     replica.role.follow(this.notLeader());
     log.continueClock(() => replica.machine.timeMs);
     log.onChange(() => {
@@ -167,14 +167,14 @@ export class Leadership {
   }
 
   /**
-   * How long the oldest write has waited for the log. Read it a few times per second. The count
-   * restarts after a long request, because the log's reply could not arrive during that time.
+   * How long the oldest write has waited for the log. Read it a few times per second. Long
+   * requests do not count, because the log's reply cannot arrive during them.
    */
   get waitedMs(): number {
-    const nowMs = this.replica.node.clock.monotonicMs();
-    if (nowMs - this.askedMs > this.log.failureTimeoutMs / 2) this.resumedMs = nowMs;
-    this.askedMs = nowMs;
-    return nowMs - Math.max(this.replica.proposer.oldestMs, this.resumedMs);
+    const nowMs = this.runningTime.read();
+    const sentMs = this.replica.proposer.oldestMs;
+    if (sentMs !== this.oldest.sentMs) this.oldest = { sentMs, sinceMs: nowMs };
+    return sentMs === Infinity ? 0 : nowMs - this.oldest.sinceMs;
   }
 
   /** Answers the writes that did not reach the log, once that is certain. */

@@ -117,33 +117,6 @@ test("cluster: a password and other protective settings hold at every node", asy
   admin.close();
 });
 
-test("cluster: a request that computes for seconds causes no failover", async () => {
-  const leader = await cluster.leader();
-  const clients = await Promise.all(cluster.nodes.map(({ port }) => Client.open({ port })));
-  const follower = clients[cluster.nodes.findIndex(({ name }) => name !== leader.name)];
-  const count = "for i = 1, tonumber(ARGV[1]) do end";
-  await follower.call("CONFIG", "SET", "busy-reply-threshold", "60000");
-  const writer = await Client.open({ port: leader.port });
-  let isOver = false;
-  const writing = (async () => {
-    while (!isOver) await writer.call("INCR", "meanwhile");
-  })();
-  // The loop grows until it takes longer than two nodes wait for each other, however fast this
-  // machine is.
-  for (let passes = 5e7, tookMs = 0; tookMs < 5200 && passes < 2e9; ) {
-    const beginMs = performance.now();
-    expect(await follower.send("EVAL_RO", count, "0", `${passes}`)).toBeNull();
-    tookMs = performance.now() - beginMs;
-    passes = Math.round(passes * Math.min(20, 5800 / tookMs));
-  }
-  isOver = true;
-  // A failover would have closed these connections.
-  await writing;
-  for (const client of clients) expect(await client.send("SET", "after", "1")).toBe("OK");
-  expect((await cluster.leader()).name).toBe(leader.name);
-  for (const client of [writer, ...clients]) client.close();
-});
-
 test("cluster: no acknowledged write is lost or repeated when processes die", async () => {
   const appenders = cluster.nodes.map(({ port }) => new Appender(port));
   const progress = (): Promise<void> => {

@@ -1,22 +1,20 @@
 /**
- * A worker thread that sends busy signals while the leader's main thread is computing.
+ * A worker thread that sends busy signals while the node's main thread is computing.
  * ThreadBusySigner starts it.
  * @module
  */
 
 import { parentPort, workerData } from "node:worker_threads";
 import { GrpcConnection } from "../../platform/net/grpc.ts";
-import { EtcdChannel } from "../../storage/log/etcd/client/channel.ts";
-import { busySign, type LeadingLiveness } from "../../storage/log/etcd/group/busy-sign.ts";
+import { EtcdChannel, type EtcdServers } from "../../storage/log/etcd/client/channel.ts";
+import { busySign, type OwnLiveness } from "../../storage/log/etcd/group/busy-sign.ts";
 import { MainThreadWatch, type Sample } from "./main-thread.ts";
 import type { BusyWorkerData } from "./signer.ts";
 
 const { servers, turns, periodMs } = workerData as BusyWorkerData;
-const channel = new EtcdChannel({
-  ...servers,
-  connect: (url, tls) => new GrpcConnection(url, tls),
-});
-let liveness: LeadingLiveness | null = null;
+const connect: EtcdServers["connect"] = (url, tls) => new GrpcConnection(url, tls);
+let channel: EtcdChannel | null = null;
+let liveness: OwnLiveness | null = null;
 
 function sample(): Sample {
   const all = process.cpuUsage();
@@ -27,12 +25,15 @@ function sample(): Sample {
 
 const watch = new MainThreadWatch(periodMs, sample());
 
-parentPort?.on("message", (next: LeadingLiveness | null) => {
+parentPort?.on("message", (next: OwnLiveness) => {
   liveness = next;
+  if (next.endpoints.join() === channel?.endpointsInOrder.join()) return;
+  channel?.close();
+  channel = new EtcdChannel({ ...servers, connect, endpoints: next.endpoints });
 });
 
 setInterval(() => {
   if (watch.isBusy(sample()) && liveness !== null)
     // After a failure, the channel sends the next signal to another etcd member.
-    channel.transact(busySign(liveness), 2 * periodMs).catch(() => {});
+    channel?.transact(busySign(liveness), 2 * periodMs).catch(() => {});
 }, periodMs);

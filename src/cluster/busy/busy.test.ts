@@ -30,7 +30,7 @@ test("busy: the worker contacts etcd while the main thread is computing", {
   const endpoints = [`http://127.0.0.1:${(etcd.address() as AddressInfo).port}`];
   const signer = new ThreadBusySigner({ endpoints, connect: () => expect.unreachable() }, 30);
   onTestFinished(() => signer.close());
-  signer.standFor({ livenessKey: "liveness", syncedKey: "synced", createRevision: 1 });
+  signer.standFor({ livenessKey: "liveness", syncedKey: "synced", createRevision: 1, endpoints });
   await until(() => {
     for (const endMs = performance.now() + 30; performance.now() < endMs; );
     return isContacted;

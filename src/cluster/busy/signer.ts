@@ -1,16 +1,17 @@
 /**
- * Starts the thread that keeps a busy leader from being replaced, and signals to it that the main
+ * Starts the thread that keeps a busy node from counting as down, and signals to it that the main
  * thread is running. Hazard: a request may compute for longer than `--failure-timeout`. Without the
- * thread, every such request would cause a failover, which disconnects all clients.
+ * thread, every such request would cause a failover, which disconnects all clients. Followers
+ * need it too, because they execute the same writes and may take over at any time.
  * @module
  */
 import { extname } from "node:path";
 import { Worker } from "node:worker_threads";
 import type { EtcdServers } from "../../storage/log/etcd/client/channel.ts";
-import type { BusySigner, LeadingLiveness } from "../../storage/log/etcd/group/busy-sign.ts";
+import type { BusySigner, OwnLiveness } from "../../storage/log/etcd/group/busy-sign.ts";
 
 export interface BusyWorkerData {
-  readonly servers: Omit<EtcdServers, "connect" | "refused">;
+  readonly servers: Omit<EtcdServers, "connect" | "refused" | "endpoints">;
   /**
    * A single counter, which the main thread increments at least once per `periodMs` unless it is
    * blocked.
@@ -25,14 +26,13 @@ const looksPerRenewal = 6;
 export class ThreadBusySigner implements BusySigner {
   private data: BusyWorkerData;
   private readonly currentTls: () => EtcdServers["tls"];
-  /** Started when this node first becomes the leader. */
+  /** Started when this node joins its group. */
   private worker: Worker | null = null;
-  private endpoints = "";
   private timer: NodeJS.Timeout | undefined;
 
   /** @param currentTls - Returns another object once the certificates have been renewed. */
   constructor(
-    { connect: _connect, refused: _refused, ...servers }: EtcdServers,
+    { connect: _connect, refused: _refused, endpoints: _endpoints, ...servers }: EtcdServers,
     validMs: number,
     currentTls = () => servers.tls,
   ) {
@@ -41,18 +41,14 @@ export class ThreadBusySigner implements BusySigner {
     this.data = { servers, turns, periodMs: validMs / looksPerRenewal };
   }
 
-  standFor(liveness: LeadingLiveness | null): void {
+  standFor(liveness: OwnLiveness): void {
     const tls = this.currentTls();
-    // The list changes in place when a machine is replaced, and the thread has a copy.
-    const endpoints = this.data.servers.endpoints.join();
-    if (endpoints !== this.endpoints) this.close();
-    this.endpoints = endpoints;
     if (tls !== undefined && tls !== this.data.servers.tls) {
       this.close();
       this.data = { ...this.data, servers: { ...this.data.servers, tls } };
     }
-    if (liveness !== null) this.worker ??= this.start();
-    this.worker?.postMessage(liveness);
+    this.worker ??= this.start();
+    this.worker.postMessage(liveness);
   }
 
   private start(): Worker {

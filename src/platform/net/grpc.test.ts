@@ -59,3 +59,15 @@ test("grpc: a response above the limit fails its call before it has arrived", as
   const reply = connection.unary({ ...call, responseBytesMax: 1024 }, 60_000);
   await expect(reply).rejects.toThrow("a response is too large");
 });
+
+test("grpc: a call that outlasts a blocked event loop fails only if the server is silent", async () => {
+  const answering = await connectTo((stream) => {
+    stream.respond({ "grpc-status": "0" });
+    stream.end(Buffer.of(0, 0, 0, 0, 1, 7));
+  });
+  const silent = await connectTo(() => {});
+  await answering.unary(call, 60_000);
+  const results = Promise.allSettled([answering.unary(call, 10), silent.unary(call, 10)]);
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300);
+  expect(await results).toMatchObject([{ value: Buffer.of(7) }, { reason: { status: 4 } }]);
+});

@@ -55,7 +55,7 @@ export class ClusterConnections implements ClusterAccess, RelayNetwork {
     this.network = network;
     this.peers = view.peers;
     this.view = view;
-    network.busyNode = () => (view.leader?.isBusy ? view.leader.nodeId : null);
+    network.isBusy = (id) => view.members.some(({ nodeId, isBusy }) => nodeId === id && isBusy);
     view.onChange(() => this.update());
     view.groups?.onChange(() => this.update());
     this.progress = new Progress(

@@ -19,8 +19,11 @@ export function encodeGreeting(from: string, to: string): Buffer {
   return Buffer.from(JSON.stringify({ version, from, to } satisfies Greeting));
 }
 
-/** @throws PEER_REFUSED if the connection is not meant for the node `self`. */
-export function checkGreeting(payload: Buffer, self: string): void {
+/**
+ * @returns the id of the node that connects.
+ * @throws PEER_REFUSED if the connection is not meant for the node `self`.
+ */
+export function checkGreeting(payload: Buffer, self: string): string {
   const greeting = (JSON.parse(payload.toString()) ?? {}) as Greeting;
   if (greeting.version !== version) {
     const detail = `it uses protocol version ${greeting.version}, but this node uses ${version}`;
@@ -28,4 +31,5 @@ export function checkGreeting(payload: Buffer, self: string): void {
   }
   if (greeting.to !== self || greeting.from === self)
     throw new StrongroomError("PEER_REFUSED", `this is node ${self}, not ${greeting.to}`);
+  return greeting.from;
 }

@@ -52,8 +52,8 @@ export class PeerConnections implements PeerNetwork {
   private local: LocalPeer | null = null;
   private readonly derived = new WeakMap<Buffer, PeerTls>();
   private listener: Server | null = null;
-  /** Returns the id of the node that is too busy to respond, if there is one. */
-  busyNode = (): string | null => null;
+  /** True while the node with this id is too busy to respond. */
+  isBusy = (_nodeId: string): boolean => false;
 
   constructor(options: PeerOptions) {
     this.options = options;
@@ -123,7 +123,10 @@ export class PeerConnections implements PeerNetwork {
   private accept(socket: TLSSocket, self: string): void {
     socket.setNoDelay(true);
     const server: LinkServer = {
-      greet: (greeting) => checkGreeting(greeting, self),
+      greet: (greeting) => {
+        const from = checkGreeting(greeting, self);
+        link.isExcused = () => this.isBusy(from);
+      },
       open: (number, request, stream) => this.begin(number, request, stream),
     };
     const link = new PeerLink(socket, server, () => this.accepted.delete(link));
@@ -158,7 +161,7 @@ export class PeerConnections implements PeerNetwork {
     const node =
       this.remotes.get(name)?.node ??
       new RemoteNode(tls, this.local.nodeId, { nodeId, ...splitAddress(peerAddress) });
-    node.isExcused = () => this.busyNode() === nodeId;
+    node.isExcused = () => this.isBusy(nodeId);
     this.remotes.set(name, { group, node });
     try {
       return await node.connected();

@@ -6,6 +6,7 @@
  * @module
  */
 
+import { RunningTime } from "../../../base/running-time.ts";
 import { haveCommon, shareOfSlots, slotCount } from "../../../base/slots.ts";
 import { GrpcError } from "../../../platform/net/grpc.ts";
 import type { ClusterGroups, GroupSummary, GroupTrust } from "../cluster-groups.ts";
@@ -74,6 +75,7 @@ export class EtcdGroups implements ClusterGroups {
   private readonly views = new Map<number, GroupView>();
   private readonly listeners: (() => void)[] = [];
   private readonly rounds: Rounds;
+  private readonly runningTime: RunningTime;
   private readonly startedMs: number;
   /** The slots of each trusted group, and the revisions that wrote them. */
   private slots: ReadonlyMap<number, Uint8Array> = new Map();
@@ -94,6 +96,8 @@ export class EtcdGroups implements ClusterGroups {
     this.startedMs = options.clock.monotonicMs();
     this.keys = new ClusterKeys(options.root);
     this.rounds = new Rounds(options.scheduler, intervalMs, () => this.read());
+    this.runningTime = new RunningTime(options.clock);
+    void this.runningTime.sample(options.scheduler, () => this.rounds.isStopped);
     this.directory = new EtcdDirectory(options, {
       pauseMs: intervalMs,
       missing: () => this.missing,
@@ -226,7 +230,8 @@ export class EtcdGroups implements ClusterGroups {
       if (keys === null) this.views.delete(group);
       else if (!this.views.has(group)) {
         const delayMs = group === this.own ? 0 : copyDelayMs;
-        const view = new GroupView(this.options.clock, { incarnation: "" }, keys, delayMs);
+        const silence = { delayMs, runningMs: this.runningTime.read };
+        const view = new GroupView(this.options.clock, { incarnation: "" }, keys, silence);
         this.views.set(group, view);
         void this.refresh();
       }

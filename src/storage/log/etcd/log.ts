@@ -7,6 +7,7 @@
 import type { LogIndex } from "../../../base/brand.ts";
 import { StrongroomError } from "../../../base/errors.ts";
 import type { Clock, Random, Scheduler } from "../../../base/ports.ts";
+import { RunningTime } from "../../../base/running-time.ts";
 import { Signal } from "../../../base/signal.ts";
 import { withTimeout } from "../../../base/timeout.ts";
 import { GrpcError } from "../../../platform/net/grpc.ts";
@@ -87,6 +88,7 @@ export class EtcdLog implements ClusterLog {
   private readonly channels: ReturnType<typeof openChannels>;
   private readonly changed: Signal;
   private readonly tail = new LogTail();
+  private readonly runningTime: RunningTime;
   private readonly view: GroupView;
   private readonly heartbeat: Heartbeat;
   private readonly observer: Observer;
@@ -115,7 +117,9 @@ export class EtcdLog implements ClusterLog {
     const closed = (): boolean => this.stopped;
     const ports = { clock, random, scheduler, keys, tail, changed, validMs, closed, limits };
     const heartbeat = new Heartbeat({ ...ports, channel: control, self: local, livenessKeys });
-    const view = new GroupView(clock, heartbeat, livenessKeys);
+    this.runningTime = new RunningTime(clock);
+    const runningMs = this.runningTime.read;
+    const view = new GroupView(clock, heartbeat, livenessKeys, { runningMs });
     const leaderChanged = (): void => {
       this.leadership.check();
       this.reportChanges();
@@ -146,7 +150,7 @@ export class EtcdLog implements ClusterLog {
     this.appender = new Appender({ ...leading, channel: append, inFlightMax });
     this.follower = new Follower({ ...leading, pages });
     this.stall = new StallWatch(validMs);
-    this.barriers = new Barrier(leading);
+    this.barriers = new Barrier({ ...leading, runningMs });
     this.truncator = new Truncator({ ...leading, channel: channels.space, appendedBytes });
     leadership.onDeposed = () => {
       this.appender.abandon();
@@ -156,6 +160,7 @@ export class EtcdLog implements ClusterLog {
 
   /** Joins the group, waiting until etcd responds. */
   async open(): Promise<void> {
+    void this.runningTime.sample(this.options.scheduler, () => this.stopped);
     void this.beat();
     void this.cleanUp();
     await this.observer.refresh();
@@ -192,17 +197,18 @@ export class EtcdLog implements ClusterLog {
 
   private armBusySign(): void {
     const { incarnation, createRevision } = this.heartbeat;
+    if (this.stopped || createRevision === 0) return;
     const livenessKey = this.keys.liveness(incarnation).toString();
     const syncedKey = this.keys.syncedOf(incarnation).toString();
-    const leads = this.leads && !this.stopped;
-    this.options.busySigner?.standFor(leads ? { livenessKey, syncedKey, createRevision } : null);
+    const endpoints = this.channels.control.endpointsInOrder;
+    this.options.busySigner?.standFor({ livenessKey, syncedKey, createRevision, endpoints });
   }
 
   /** Hands over if an append takes too long, and another node could lead. */
   private checkStall(): void {
     const { oldest } = this.appender;
     const index = oldest !== 0 && liveOthers(this).length > 0 ? oldest : 0;
-    if (this.stall.isDue(index, this.options.clock.monotonicMs()))
+    if (this.stall.isDue(index, this.runningTime.read()))
       void this.leadership.resign(Promise.resolve());
   }
 
@@ -340,7 +346,6 @@ export class EtcdLog implements ClusterLog {
 
   async settled(): Promise<LogIndex> {
     const last = await this.leadership.settled();
-    this.armBusySign();
     if (this.stopped) throw new StrongroomError("LOG_CLOSED");
     return last as LogIndex;
   }

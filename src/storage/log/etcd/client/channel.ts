@@ -108,6 +108,12 @@ export class EtcdChannel {
     this.at = first;
   }
 
+  /** The endpoints in the order in which this channel tries them, starting with the one in use. */
+  get endpointsInOrder(): string[] {
+    const { endpoints } = this.servers;
+    return endpoints.map((_, i) => endpoints[(this.at + i) % endpoints.length]);
+  }
+
   private open(): GrpcConnection {
     if (this.closed) throw new GrpcError(grpcStatus.unavailable, "the channel is closed");
     if (this.connection?.closed === true) this.leave(this.connection);

@@ -1,6 +1,6 @@
 /**
  * Tracks the group's leader and members as this node has observed them in etcd. A member's silence
- * is measured on this node's monotonic clock, from the last time that it saw the member's key
+ * is measured on this node's own clocks, from the last time that it saw the member's key
  * change. Hazard: these keys are untrusted, so only a liveness record with a valid MAC counts as a
  * member. Takeovers consider all liveness records, so that they never have to wait for a peer key.
  * @module
@@ -20,6 +20,8 @@ interface SeenLiveness extends LivenessRecord {
   readonly signRevision: number;
   /** When this node saw that revision, on its monotonic clock. */
   readonly seenMs: number;
+  /** The same moment in running time. */
+  readonly heardMs: number;
   /** True if the liveness record belongs to a holder of the peer key. */
   readonly isMember: boolean;
   /** `seenMs` of its last value with a valid MAC, or else of its first value. */
@@ -36,6 +38,13 @@ const clockAheadMsMax = 300_000;
  * plus `validMs`.
  */
 const rotationMs = 3000;
+
+interface SilenceOptions {
+  /** How much later than the original a copy of a record may change. */
+  readonly delayMs?: number;
+  /** The clock that decides whether a member is alive; see `RunningTime`. Default: monotonic. */
+  readonly runningMs?: () => number;
+}
 
 export class GroupView {
   /** The `leader` key. Its revision is the term. The incarnation is empty if there is no leader. */
@@ -59,18 +68,17 @@ export class GroupView {
   private readonly keys: LivenessKeys | null;
   private readonly clock: Clock;
   private readonly delayMs: number;
+  private readonly runningMs: () => number;
   private readonly self: { readonly incarnation: string };
 
-  /**
-   * @param keys - If null, every readable liveness record counts as a member.
-   * @param delayMs - How much later than the original a copy of a record may change.
-   */
+  /** @param keys - If null, every readable liveness record counts as a member. */
   constructor(
     clock: Clock,
     self: { readonly incarnation: string },
     keys: LivenessKeys | null,
-    delayMs = 0,
+    { delayMs = 0, runningMs = () => clock.monotonicMs() }: SilenceOptions = {},
   ) {
+    this.runningMs = runningMs;
     this.delayMs = delayMs;
     this.keys = keys;
     this.clock = clock;
@@ -121,6 +129,7 @@ export class GroupView {
     if (isKnown && before.isMember) return;
     const record = decodeLiveness(value);
     const seenMs = isKnown ? before.seenMs : this.clock.monotonicMs();
+    const heardMs = isKnown ? before.heardMs : this.runningMs();
     const { keys } = this;
     const verdict = keys && checkLiveness(key, value, keys);
     const isProved = keys === null ? record.nodeId !== "" : verdict === "valid";
@@ -129,7 +138,7 @@ export class GroupView {
     const stays = !isProved && mayRotate && before?.isMember === true;
     const signRevision = isKnown ? before.signRevision : modRevision;
     const revisions = { createRevision, modRevision, signRevision };
-    const seen = { ...revisions, seenMs, provedMs, isMember: isProved || stays };
+    const seen = { ...revisions, seenMs, heardMs, provedMs, isMember: isProved || stays };
     // Nothing that a client or an operator sees comes from a value without a valid MAC.
     this.livenessRecords.set(incarnation, { ...(stays ? before : record), ...seen });
     if (verdict === "unsigned" || (!isProved && !mayRotate))
@@ -185,12 +194,12 @@ export class GroupView {
     this.synced.set(incarnation, text === waitsMark ? -1 : index);
     const liveness = this.livenessRecords.get(incarnation);
     if (liveness === undefined || modRevision <= liveness.signRevision) return;
-    const seenMs = this.clock.monotonicMs();
-    this.livenessRecords.set(incarnation, { ...liveness, signRevision: modRevision, seenMs });
+    const times = { seenMs: this.clock.monotonicMs(), heardMs: this.runningMs() };
+    this.livenessRecords.set(incarnation, { ...liveness, signRevision: modRevision, ...times });
   }
 
   isAlive(liveness: SeenLiveness): boolean {
-    const silentMs = this.clock.monotonicMs() - liveness.seenMs;
+    const silentMs = this.runningMs() - liveness.heardMs;
     return silentMs <= silenceFactor * liveness.validMs + this.delayMs;
   }
 

@@ -4,7 +4,7 @@
  * @module
  */
 import { StrongroomError } from "../../../../base/errors.ts";
-import type { Clock, Scheduler } from "../../../../base/ports.ts";
+import type { Scheduler } from "../../../../base/ports.ts";
 import { GrpcError } from "../../../../platform/net/grpc.ts";
 import type { EtcdChannel } from "../client/channel.ts";
 import type { GroupKeys } from "../format/keys.ts";
@@ -14,7 +14,8 @@ interface BarrierDeps {
   readonly channel: EtcdChannel;
   readonly keys: GroupKeys;
   readonly leadership: EtcdLeader;
-  readonly clock: Clock;
+  /** See `RunningTime`. */
+  readonly runningMs: () => number;
   readonly scheduler: Scheduler;
   readonly closed: () => boolean;
 }
@@ -47,11 +48,11 @@ export class Barrier {
   }
 
   private async confirm(): Promise<void> {
-    const { channel, keys, leadership, clock, scheduler, closed } = this.deps;
+    const { channel, keys, leadership, runningMs, scheduler, closed } = this.deps;
     const { term } = leadership;
-    const endMs = clock.monotonicMs() + retryDeadlineMs;
+    const endMs = runningMs() + retryDeadlineMs;
     const get = { kind: "get", key: keys.leader, keysOnly: true } as const;
-    while (clock.monotonicMs() < endMs) {
+    while (runningMs() < endMs) {
       if (closed()) throw new StrongroomError("LOG_CLOSED");
       if (!leadership.leads || leadership.resigning || leadership.term !== term) break;
       try {
