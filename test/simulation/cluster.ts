@@ -74,6 +74,7 @@ export class Group {
 
   /** True if the home has a log that a recovery has since replaced. */
   get hasReplacedLog(): boolean {
+    if (this.home === this.cluster.hostile) return false;
     const { generation } = documentIn(this.home, `${this.number}`);
     return generation !== undefined && generation < this.latest.generation;
   }
