@@ -173,6 +173,36 @@ test("migration: a group recovers if it loses etcd right after the bootstrap", s
   expect(await a.run("get", "old")).toContain(canary);
 });
 
+test.each([1, 2])(
+  "migration: a recovery repeats a bootstrap lost after step %i",
+  slow,
+  async (done) => {
+    await closeAll([a, b]);
+    const unflushed = { ...migrate, flushIntervalMs: Infinity };
+    a = await leaderOf([await open("a", unflushed)]);
+    b = await open("b", unflushed);
+    for (const one of [a, b]) {
+      await one.node.checkpoint();
+      await replicaOf(one).store.compactor.stop();
+      // The nodes die before their next flush.
+      vi.spyOn(replicaOf(one).flusher, "flush").mockResolvedValue();
+    }
+    await runSteps(0, done);
+    await until(() => replicaOf(b).node.keeper.document.clear === null);
+    await Promise.all([cluster.kill(a), cluster.kill(b)]);
+    cluster.group.lose(0);
+    const back = [await cluster.start("a", migrate), await cluster.start("b", migrate)];
+    opened.push(...back);
+    expect(back.map((one) => replicaOf(one).control.bootstrapped)).toEqual([false, false]);
+    await recover(back[0], { nodes: 2 });
+    a = await leaderOf(back);
+    await inStep(back);
+    await runSteps(1);
+    expect(await a.run("get", "old")).toContain(canary);
+    expect([hasPlaintext("a"), hasPlaintext("b")]).toEqual([false, false]);
+  },
+);
+
 test("migration: a store from before the bootstrap can follow a recovery", slow, async () => {
   await b.node.close();
   b = await open("b", { ...migrate, flushIntervalMs: Infinity });

@@ -87,7 +87,7 @@ export function bootstrap(replica: Replica, request: RequestId): Promise<Applied
       // The store now has a MAC key. Rotate, so that its manifest authenticates the plaintext
       // segments.
       await store.rotate();
-      // A recovery cannot undo the bootstrap, so one store must have it in case etcd loses it.
+      // The bootstrap cannot be undone, so one store should have it in case etcd loses it.
       await replica.flusher.flush();
       return { appliedIndex, changed: true };
     } catch (error) {

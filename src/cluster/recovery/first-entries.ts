@@ -10,12 +10,20 @@ import type { Clock, Random } from "../../base/ports.ts";
 import type { KeyringFileDocument } from "../../control/document.ts";
 import type { MacSource } from "../../control/macs.ts";
 import { type IncarnationPlan, planIncarnation } from "../../control/planning.ts";
-import { nextStep, payloadOf, proposalOf } from "../../control/start.ts";
+import {
+  nextStep,
+  type Proposal,
+  payloadOf,
+  proposalOf,
+  proposeBootstrap,
+} from "../../control/start.ts";
 import { ControlState } from "../../control/state.ts";
 import { entryHeaderBytes, writeEntryHeader } from "../../formats/codec/log-entry.ts";
 import { noStamp } from "../../formats/codec/stamp.ts";
+import { purposes } from "../../formats/codec/wrapped-keys.ts";
 import type { Primitives } from "../../platform/crypto/primitives.ts";
 import type { Replica } from "../../replica/replica.ts";
+import { rewindKeyringFile } from "./generation.ts";
 
 interface EntrySource {
   readonly state: ControlState;
@@ -26,10 +34,15 @@ interface EntrySource {
 
 /** The first entry that the node would propose if it started with this incarnation. */
 function openingEntry(source: EntrySource, incarnation: IncarnationPlan): Buffer {
-  const { state, document, macs, clock } = source;
+  const { state, document, clock } = source;
   const step = nextStep(state, incarnation, document.clear === null ? "on" : "off");
   assert(step !== "serve");
   const proposal = proposalOf(step, document, incarnation, { ...noStamp, timeMs: clock.nowMs() });
+  return entryOf(source, incarnation, proposal);
+}
+
+function entryOf(source: EntrySource, incarnation: IncarnationPlan, proposal: Proposal): Buffer {
+  const { state, document, macs } = source;
   const at = { session: incarnation.session, seq: 0, previous: state.logDigest };
   const place = { cluster: document.cluster, group: state.deps.group, ...at };
   const payload = payloadOf(proposal, place, state, macs);
@@ -59,4 +72,41 @@ export async function continuingEntry({ node, control }: Replica): Promise<Buffe
   const { keeper, random } = node;
   const incarnation = await keeper.take((document) => planIncarnation(control, document, random));
   return openingEntry({ ...node, state: control, document: keeper.document }, incarnation);
+}
+
+interface Continuation {
+  readonly entry: Buffer;
+  /** The keyring after the entry. */
+  readonly keyring: KeyringFileDocument;
+}
+
+/**
+ * Prepares the entry with which a recovery continues this node's history.
+ * @throws SIDECAR_NEWER, and the errors of `continuingEntry`.
+ */
+export async function planContinuation(replica: Replica): Promise<Continuation> {
+  const { keeper } = replica.node;
+  const { keys, logCutover } = keeper.document;
+  const hasFirstKeys = keys.size === purposes.length && logCutover === 0;
+  if (!replica.control.bootstrapped && hasFirstKeys) return repeatBootstrap(replica);
+  await rewindKeyringFile(replica);
+  const entry = await continuingEntry(replica);
+  return { entry, keyring: keeper.document };
+}
+
+/**
+ * Replaces the lost bootstrap of a migration. A file with keys never becomes an unencrypted one
+ * again, so the new entry adds the same keys, under new epochs and salts.
+ */
+async function repeatBootstrap({ node, control, position }: Replica): Promise<Continuation> {
+  const { keeper, random, clock } = node;
+  const incarnation = await keeper.take((document) => planIncarnation(control, document, random));
+  const document = { ...keeper.document, featureLevel: control.featureLevel, storageCutover: 0 };
+  const stamp = { ...noStamp, timeMs: clock.nowMs() };
+  const proposal = proposeBootstrap(document, incarnation, false, stamp);
+  const entry = entryOf({ ...node, state: control, document }, incarnation, proposal);
+  const created = position.index + 1;
+  const keys = new Map([...document.keys].map(([id, key]) => [id, { ...key, created }]));
+  const logDigest = Buffer.from(control.logDigest);
+  return { entry, keyring: { ...document, keys, appliedIndex: created, logDigest } };
 }

@@ -37,11 +37,15 @@ export interface GroupDocument {
 /**
  * Removes all changes from the keyring file that the node's state does not contain, but keeps the
  * epochs. The node must reopen its keys before it applies more entries.
- * @throws SIDECAR_NEWER if the store has data under a key that would be removed.
+ * @throws SIDECAR_NEWER if the store has data under a key that would be removed, or has no keys.
  */
 export async function rewindKeyringFile({ node, control, store, executor }: Replica) {
   const { keeper, identity } = node;
   if (keeper.document.appliedIndex <= control.keyringIndex) return;
+  if (!control.bootstrapped && keeper.document.clear === null) {
+    const detail = "the store predates the migration: run `cluster recover` with all nodes";
+    throw new StrongroomError("SIDECAR_NEWER", detail);
+  }
   await executor.unwrapMissing();
   // This truncates an unfinished flush, and signs the manifest under a key that is kept.
   await store.rotate();

@@ -29,14 +29,8 @@ import {
 } from "../../storage/log/cluster-log.ts";
 import type { LogCondition } from "../../storage/log/cluster-recovery.ts";
 import { encodeDocument } from "../document.ts";
-import { continuingEntry } from "./first-entries.ts";
-import {
-  type GroupDocument,
-  missedPeerKey,
-  offerPeerKey,
-  rewindKeyringFile,
-  takeDocument,
-} from "./generation.ts";
+import { planContinuation } from "./first-entries.ts";
+import { type GroupDocument, missedPeerKey, offerPeerKey, takeDocument } from "./generation.ts";
 import {
   hasLaterPeerKey,
   knownIndex,
@@ -233,17 +227,16 @@ export class Waiting {
     const { closure, position, generation, replaced, ignoresBackup } = order;
     return this.turns.run(async () => {
       const { replica, shared } = this;
-      const { keeper, alarm } = replica.node;
+      const { alarm } = replica.node;
       const isUnchanged = replica.position.index === position.index && replica.contains(position);
       if (this.settledIn !== closure || !isUnchanged)
         throw new StrongroomError("RECOVERY_INTERRUPTED");
       if (!ignoresBackup) await this.checkBackup();
       const givenUpSlots = await claimRecoveredSlots(replica, order.givesUpSlots);
       const before = Math.max(generation, (await shared.read())?.generation ?? 0);
-      await rewindKeyringFile(replica);
-      const entry = await continuingEntry(replica);
+      const { entry, keyring } = await planContinuation(replica);
       const { root } = this.parts;
-      const kept = { ...keeper.document, generation: before + 1, ...replaced, givenUpSlots };
+      const kept = { ...keyring, generation: before + 1, ...replaced, givenUpSlots };
       const missed = await missedPeerKey(replica, shared);
       const isHigher = missed > (kept.replacedPeerKey ?? 0);
       const next = isHigher ? { ...kept, replacedPeerKey: missed } : kept;
