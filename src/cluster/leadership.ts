@@ -167,7 +167,7 @@ export class Leadership {
   }
 
   /**
-   * How long the oldest write has waited for the log. Read it a few times per second. Long
+   * How long the log has completed no pending write. Read it a few times per second. Long
    * requests do not count, because the log's reply cannot arrive during them.
    */
   get waitedMs(): number {

@@ -43,7 +43,7 @@ export async function rewindKeyringFile({ node, control, store, executor }: Repl
   const { keeper, identity } = node;
   if (keeper.document.appliedIndex <= control.keyringIndex) return;
   if (!control.bootstrapped && keeper.document.clear === null) {
-    const detail = "the store predates the migration: run `cluster recover` with all nodes";
+    const detail = "the store predates the migration, so try `cluster recover` or another node";
     throw new StrongroomError("SIDECAR_NEWER", detail);
   }
   await executor.unwrapMissing();

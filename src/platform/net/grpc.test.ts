@@ -60,7 +60,7 @@ test("grpc: a response above the limit fails its call before it has arrived", as
   await expect(reply).rejects.toThrow("a response is too large");
 });
 
-test("grpc: a call that outlasts a blocked event loop fails only if the server is silent", async () => {
+test("grpc: after a blocked event loop, a call fails only if the server is silent", async () => {
   const answering = await connectTo((stream) => {
     stream.respond({ "grpc-status": "0" });
     stream.end(Buffer.of(0, 0, 0, 0, 1, 7));

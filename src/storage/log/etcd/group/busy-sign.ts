@@ -6,7 +6,7 @@
 import type { EtcdTransaction } from "../client/requests.ts";
 
 /**
- * The liveness record of this node in etcd. It consists of plain values, so a thread can receive it.
+ * This node's liveness record in etcd. It consists of plain values, so a thread can receive it.
  */
 export interface OwnLiveness {
   readonly livenessKey: string;
