@@ -16,7 +16,8 @@ import { choosePorts, internalPorts, isFree } from "./ports.ts";
 import { type Service, Services } from "./services.ts";
 
 const retryMs = 200;
-const promotionsMax = 25;
+/** A node replies to CLUSTER FAILOVER only after up to three elections. */
+const promotionMsMax = 90_000;
 /** A slot may have no leader for good, for example after a start with fewer groups. */
 const routingMsMax = 30_000;
 
@@ -34,11 +35,11 @@ function optionsOrExit(): ClusterOptions {
   }
 }
 
-/** The beginning of a node's reply; empty if there is none within a second. */
-function ask(port: number, command: string): Promise<string> {
+/** The beginning of a node's reply; empty if there is none in time. */
+function ask(port: number, command: string, timeoutMs = 1000): Promise<string> {
   return new Promise((done) => {
     const socket = connect(port, "127.0.0.1");
-    socket.setTimeout(1000, () => socket.destroy());
+    socket.setTimeout(timeoutMs, () => socket.destroy());
     socket.on("error", () => {});
     socket.on("close", () => done(""));
     socket.once("data", (reply) => {
@@ -82,12 +83,11 @@ async function becomesFree(port: number): Promise<boolean> {
 }
 
 /** Makes a node the leader of its group. Any of the founders may have become leader first. */
-async function promote({ port }: Service): Promise<void> {
-  for (let left = promotionsMax; left > 0 && !stopping; left--) {
-    if ((await ask(port, "ROLE")).includes("master")) return;
-    await ask(port, "CLUSTER FAILOVER");
-    await delay(retryMs);
-  }
+async function promote({ name, port }: Service): Promise<void> {
+  if ((await ask(port, "ROLE", promotionMsMax)).includes("master")) return;
+  const reply = (await ask(port, "CLUSTER FAILOVER", promotionMsMax)).trim() || "no reply";
+  if (reply !== "+OK" && !stopping)
+    console.error(`strongroom: ${name} did not become the leader (${reply}); continuing`);
 }
 
 const options = optionsOrExit();

@@ -58,16 +58,37 @@ class Appender {
 test("cluster: expiries follow the wall clock after the founding and a handover", async () => {
   for (const { port } of cluster.nodes.slice(0, 2)) {
     const client = await Client.open({ port });
-    await until(async () => {
-      if ((await cluster.leader()).port === port) return true;
-      await client.send("CLUSTER", "FAILOVER");
-      return false;
-    });
+    if ((await cluster.leader()).port !== port) await client.call("CLUSTER", "FAILOVER");
     await until(async () => (await client.send("SET", "lock", "1", "PX", "60000")) === "OK");
     const setAtMs = Number(await client.call("PEXPIRETIME", "lock")) - 60_000;
     expect(setAtMs).toBeLessThan(Date.now() + 100);
     client.close();
   }
+});
+
+test("cluster: a follower is the leader when it replies to CLUSTER FAILOVER", async () => {
+  for (const { port } of [...cluster.nodes, ...cluster.nodes]) {
+    if ((await cluster.leader()).port === port) continue;
+    const client = await Client.open({ port });
+    // The reply must arrive even if the client has a relay to the old leader.
+    await client.call("GET", "lock");
+    await client.call("CLUSTER", "FAILOVER");
+    expect(String(await client.call("ROLE"))).toMatch(/^master/);
+    client.close();
+  }
+});
+
+test("cluster: CLUSTER FAILOVER promotes its node even if the leader has just died", async () => {
+  const leader = await cluster.leader();
+  const [follower] = cluster.nodes.filter(({ name }) => name !== leader.name);
+  const client = await Client.open(follower);
+  await Promise.all([cluster.kill(leader), client.call("CLUSTER", "FAILOVER", "FORCE")]);
+  expect(String(await client.call("ROLE"))).toMatch(/^master/);
+  client.close();
+  await until(async () => {
+    const restarted = await Client.open(leader).catch(() => null);
+    return (await restarted?.send("SET", "lock", "1").finally(() => restarted.close())) === "OK";
+  });
 });
 
 test("cluster: ACL users are the same on every node, and every node enforces them", async () => {

@@ -64,13 +64,7 @@ test("long requests: a request that computes for seconds causes no failover", as
 test("long requests: a leader keeps its role even if its first request is long", async () => {
   const { follower: successor } = await roles();
   const client = await connect(successor);
-  const leads = async () => ((await client.call("ROLE")) as unknown[])[0] === "master";
-  // A successor that is slow to take over may lose the election to the third node.
-  while (!(await leads())) {
-    await client.send("CLUSTER", "FAILOVER");
-    const endMs = performance.now() + 5000;
-    await until(async () => (await leads()) || performance.now() > endMs);
-  }
+  await client.call("CLUSTER", "FAILOVER");
   expect(String(await client.send(...endlessRead))).toContain("READ_TIMED_OUT");
   expect(await client.send("SET", "after", "2")).toBe("OK");
   expect((await cluster.leader()).name).toBe(successor.name);

@@ -53,8 +53,16 @@ export const peerErrors = {
   CLUSTER_NO_SUCCESSOR: {
     retryable: false,
     what: "the group has no matching follower that is running and able to lead",
-    kept: "the leader has not changed",
+    kept: "no write was lost",
     todo: "start another node of the group, or choose a follower from `strongroom cluster status`",
+  },
+  CLUSTER_HANDOVER_FAILED: {
+    retryable: false,
+    what: "the chosen node has not become the leader",
+    kept: "no write was lost, but the leader may have changed or may still change",
+    todo:
+      "check `strongroom cluster status`, and try again once etcd responds, the node has caught " +
+      "up, and no other failover is in progress",
   },
   CLUSTER_NO_LEADER: {
     retryable: true,

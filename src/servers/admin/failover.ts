@@ -3,22 +3,21 @@
  * @module
  */
 
-import { setTimeout as delay } from "node:timers/promises";
 import { create } from "@bufbuild/protobuf";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { retry } from "../../base/retry.ts";
+import { waitUntil } from "../../base/wait-until.ts";
 import { keepAliveTime } from "../../platform/process/scheduler.ts";
 import {
   AdminService,
   type FailoverRequest,
   type FailoverResponse,
 } from "../../proto/strongroom/admin/v1/admin_pb.ts";
+import { electionWait, resignationsMax, transferLeadership } from "../../replica/api/handover.ts";
 import type { ClusterMembership } from "../../replica/api/peer-api.ts";
 import type { OtherGroups } from "./groups.ts";
 
-const pollMs = 50;
-const pollsMax = 300;
-/** A node may have a stale view of the leader, and a slow successor may miss its chance. */
+/** A node may have a stale view of the leader. */
 const attemptsMax = 3;
 const retryMs = 500;
 
@@ -35,19 +34,25 @@ async function askLeader(
   return (answer as FailoverResponse).leader;
 }
 
-/** The id of the next leader, which may be this node again. @throws CLUSTER_NO_LEADER. */
-async function nextLeader(cluster: ClusterMembership): Promise<string> {
-  for (let polls = 0; polls < pollsMax; polls++) {
-    await delay(pollMs);
-    const { leader, leads, self } = cluster;
-    if (leader !== null && (leads || leader.nodeId !== self.nodeId)) return leader.nodeId;
+/** Lets the followers elect a leader. @returns its id. */
+async function resignToAny(cluster: ClusterMembership): Promise<string> {
+  const own = cluster.self.nodeId;
+  for (let left = resignationsMax; left > 0; left--) {
+    await cluster.resign();
+    let next = own;
+    const isElected = await waitUntil(keepAliveTime, electionWait, () => {
+      next = cluster.leader?.nodeId ?? own;
+      return next !== own || cluster.leads;
+    });
+    if (!isElected) throw new StrongroomError("CLUSTER_NO_LEADER");
+    if (next !== own) return next;
   }
-  throw new StrongroomError("CLUSTER_NO_LEADER");
+  throw new StrongroomError("CLUSTER_NO_SUCCESSOR");
 }
 
 /**
  * @returns the id of the new leader.
- * @throws CLUSTER_NO_SUCCESSOR, CLUSTER_NO_LEADER, NODE_NOT_LEADER, PEER_UNREACHABLE.
+ * @throws CLUSTER_NO_LEADER, NODE_NOT_LEADER, and the errors of `transferLeadership`.
  */
 export async function failOver(
   cluster: ClusterMembership,
@@ -59,14 +64,11 @@ export async function failOver(
   if (!cluster.leads && onlyHere) throw new StrongroomError("NODE_NOT_LEADER");
   if (!cluster.leads) return askLeader(cluster, groups, request);
   if (nodeId === own) return own;
-  for (let attempt = 0; attempt < attemptsMax; attempt++) {
-    const successor = cluster.members
-      .filter((one) => one.alive && one.waits !== true && one.nodeId !== own)
-      .find((one) => nodeId === "" || one.nodeId === nodeId);
-    if (successor === undefined) break;
-    await cluster.resign(nodeId === "" ? undefined : successor.incarnation);
-    const leader = await nextLeader(cluster);
-    if (leader !== own) return leader;
-  }
-  throw new StrongroomError("CLUSTER_NO_SUCCESSOR");
+  const successor = cluster.members
+    .filter((one) => one.alive && one.waits !== true && one.nodeId !== own)
+    .find((one) => nodeId === "" || one.nodeId === nodeId);
+  if (successor === undefined) throw new StrongroomError("CLUSTER_NO_SUCCESSOR");
+  if (nodeId === "") return resignToAny(cluster);
+  await transferLeadership(keepAliveTime, cluster, successor);
+  return nodeId;
 }

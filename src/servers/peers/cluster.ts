@@ -3,7 +3,9 @@
  * @module
  */
 
-import type { ClusterMembership, ClusterView } from "../../replica/api/peer-api.ts";
+import { keepAliveTime } from "../../platform/process/scheduler.ts";
+import { resignCall, transferLeadership } from "../../replica/api/handover.ts";
+import type { ClusterMembership } from "../../replica/api/peer-api.ts";
 import { definePeerCall } from "../../replica/api/peer-call.ts";
 import type { Peers } from "../../replica/api/peers.ts";
 import { liveOthers, type Member } from "../../storage/log/cluster-log.ts";
@@ -30,15 +32,8 @@ const appliedCall = definePeerCall(
   async ({ engine }: RedisServer) => engine.status().appliedIndex,
 );
 
-/** Asks the leader to hand over to the incarnation in the request. */
-const resignCall = definePeerCall(
-  "resign",
-  { idempotent: false },
-  (view: ClusterView, successor: string) => view.resign(String(successor)),
-);
-
 export class ClusterConnections implements ClusterAccess, RelayNetwork {
-  readonly view: ClusterView;
+  readonly view: ClusterMembership;
   noLeaderMs = Number.NEGATIVE_INFINITY;
   private readonly network: PeerConnections;
   private readonly peers: Peers;
@@ -50,6 +45,8 @@ export class ClusterConnections implements ClusterAccess, RelayNetwork {
   private readonly reports = new Map<string, SubscriptionReport>();
   /** Null before `serve` and after `close`. */
   private server: RedisServer | null = null;
+  /** Concurrent requests share one transfer, and with it the limit on elections. */
+  private transfer: Promise<void> | null = null;
 
   constructor(network: PeerConnections, view: ClusterMembership) {
     this.network = network;
@@ -163,6 +160,13 @@ export class ClusterConnections implements ClusterAccess, RelayNetwork {
     const { view } = this;
     if (view.leads) await view.resign();
     else await this.peers.atLeader(resignCall, view.self.incarnation, { waitMs: 0 });
+  }
+
+  takeOver(): Promise<void> {
+    this.transfer ??= transferLeadership(keepAliveTime, this.view, this.view.self).finally(() => {
+      this.transfer = null;
+    });
+    return this.transfer;
   }
 
   close(): void {

@@ -104,8 +104,10 @@ export interface ClusterAccess {
    * @returns the number of nodes that have applied it.
    */
   applied(index: number, count: number, ms: number, gone: () => boolean): Promise<number>;
-  /** Hands over leadership. @throws PEER_UNREACHABLE, CLUSTER_NO_LEADER. */
+  /** Makes the leader resign. @throws PEER_UNREACHABLE, CLUSTER_NO_LEADER. */
   handOver(): Promise<void>;
+  /** Makes this node the leader. @throws CLUSTER_NO_SUCCESSOR, CLUSTER_HANDOVER_FAILED. */
+  takeOver(): Promise<void>;
 }
 
 /** True if a client has connected to the TLS port of this node. */

@@ -116,6 +116,7 @@ export class RelayPair {
       appliedBy: () => 0,
       applied: unused,
       handOver: unused,
+      takeOver: unused,
     };
   }
 

@@ -3735,7 +3735,7 @@ export type FailoverResponse = Message<"strongroom.admin.v1.FailoverResponse"> &
   applied?: Applied | undefined;
 
   /**
-   * Id of the node that is now the leader. It differs from the requested node if that was too slow.
+   * Id of the node that is now the leader.
    *
    * @generated from field: string leader = 2;
    */
@@ -5245,7 +5245,7 @@ export const AdminService: GenService<{
   },
   /**
    * Lets another node of this group lead, after the writes in progress. Any node can be asked.
-   * Returns CLUSTER_NO_SUCCESSOR.
+   * Returns CLUSTER_NO_SUCCESSOR, CLUSTER_HANDOVER_FAILED, CLUSTER_NO_LEADER or PEER_UNREACHABLE.
    *
    * @generated from rpc strongroom.admin.v1.AdminService.Failover
    */

@@ -1,0 +1,60 @@
+/**
+ * Transfers a group's leadership to a given node. Hazard: the leader's resignation is only the
+ * first step. A slow successor may lose the election, and the winner reports itself as a follower
+ * until it has registered. A client that got its reply before then would ask again.
+ * @module
+ */
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import type { RetryPorts } from "../../base/retry.ts";
+import { waitUntil } from "../../base/wait-until.ts";
+import type { Member } from "../../storage/log/cluster-log.ts";
+import type { ClusterMembership, ClusterView } from "./peer-api.ts";
+import { definePeerCall } from "./peer-call.ts";
+
+/** How often to check the outcome of a resignation, and for how long. */
+export const electionWait = { pollMs: 50, deadlineMs: 15_000 } as const;
+/** Each resignation interrupts the clients. */
+export const resignationsMax = 3;
+
+/** Asks the leader to hand over to the incarnation in the request. */
+export const resignCall = definePeerCall(
+  "resign",
+  { idempotent: false },
+  (view: ClusterView, successor: string) => view.resign(String(successor)),
+);
+
+/**
+ * Resolves once `successor`, which may be this node, is the leader and accepts writes.
+ * @throws CLUSTER_NO_SUCCESSOR, CLUSTER_HANDOVER_FAILED; PEER_UNREACHABLE if the successor is down.
+ */
+export async function transferLeadership(
+  ports: RetryPorts,
+  view: Pick<ClusterMembership, "leader" | "peers" | "statusOf">,
+  successor: Member,
+): Promise<void> {
+  const { nodeId, incarnation } = successor;
+  let resignations = 0;
+  const policy = { ...electionWait, progress: () => resignations };
+  const leads = await waitUntil(ports, policy, async () => {
+    const { state, cluster } = await view.statusOf(successor);
+    if (state !== "serving")
+      throw new StrongroomError("CLUSTER_NO_SUCCESSOR", `node ${nodeId} is ${state}`);
+    if (cluster?.role === "leader") return true;
+    const { leader } = view;
+    if (leader === null || leader.nodeId === nodeId) return false;
+    try {
+      if (resignations < resignationsMax) {
+        // A node that has already resigned declines the call.
+        await view.peers.atLeader(resignCall, incarnation, { waitMs: 0 });
+        resignations++;
+      } else if ((await view.statusOf(leader)).cluster?.role === "leader")
+        throw new StrongroomError("CLUSTER_HANDOVER_FAILED", `node ${leader.nodeId} was elected`);
+    } catch (error) {
+      // A leader that has failed is replaced automatically.
+      if (!isStrongroomError(error, "CLUSTER_NO_LEADER", "PEER_UNREACHABLE", "PEER_BEHIND"))
+        throw error;
+    }
+    return false;
+  });
+  if (!leads) throw new StrongroomError("CLUSTER_HANDOVER_FAILED", "timed out");
+}
