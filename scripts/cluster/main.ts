@@ -84,7 +84,8 @@ async function becomesFree(port: number): Promise<boolean> {
 
 /** Makes a node the leader of its group. Any of the founders may have become leader first. */
 async function promote({ name, port }: Service): Promise<void> {
-  if ((await ask(port, "ROLE", promotionMsMax)).includes("master")) return;
+  // ROLE would also call a leader with an overdue lease a follower, which would then resign.
+  if ((await ask(port, "CLUSTER NODES", promotionMsMax)).includes("myself,master")) return;
   const reply = (await ask(port, "CLUSTER FAILOVER", promotionMsMax)).trim() || "no reply";
   if (reply !== "+OK" && !stopping)
     console.error(`strongroom: ${name} did not become the leader (${reply}); continuing`);

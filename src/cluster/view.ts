@@ -131,6 +131,9 @@ export class MemberView implements ClusterMembership {
   get isMaster(): boolean {
     return this.membership?.contact.isLeader === true;
   }
+  get hasTakenOver(): boolean {
+    return this.leads && this.membership?.leadership.serves === true;
+  }
   get reachesLeader(): boolean {
     return this.membership?.contact.loss === null;
   }

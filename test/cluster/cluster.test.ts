@@ -78,6 +78,17 @@ test("cluster: a follower is the leader when it replies to CLUSTER FAILOVER", as
   }
 });
 
+test("cluster: a transaction cannot contain a failover", async () => {
+  for (const node of cluster.nodes) {
+    const client = await Client.open(node);
+    await client.call("MULTI");
+    expect(String(await client.send("CLUSTER", "FAILOVER"))).toContain("not allowed");
+    expect(String(await client.send("SENTINEL", "FAILOVER", "mymaster"))).toContain("not allowed");
+    expect(String(await client.send("EXEC"))).toContain("EXECABORT");
+    client.close();
+  }
+});
+
 test("cluster: CLUSTER FAILOVER promotes its node even if the leader has just died", async () => {
   const leader = await cluster.leader();
   const [follower] = cluster.nodes.filter(({ name }) => name !== leader.name);

@@ -110,3 +110,14 @@ test("long requests: a busy follower still counts, and keeps its clients", async
   await writer.call("RPUSH", "jobs", "one");
   expect(await popped).toEqual(["jobs", "one"]);
 });
+
+test("long requests: a leader hands over if it is asked to during one", async () => {
+  const leader = await cluster.leader();
+  const client = await connect(leader);
+  const [, reply] = await Promise.all([
+    client.send(...endlessRead),
+    client.send("CLUSTER", "FAILOVER"),
+  ]);
+  expect(reply).toBe("OK");
+  expect((await cluster.leader()).name).not.toBe(leader.name);
+});

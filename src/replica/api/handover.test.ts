@@ -12,6 +12,7 @@ const member = (nodeId: string) => ({ nodeId, incarnation: nodeId }) as Member;
 class Group {
   readonly resigned: string[] = [];
   state: NodeStatus["state"] = "serving";
+  refusing: readonly string[] = [];
   private readonly leaders: readonly string[];
   private termMs: number;
 
@@ -40,7 +41,8 @@ class Group {
 
   async statusOf({ nodeId }: Member): Promise<NodeStatus> {
     const role = nodeId === this.writer ? "leader" : "follower";
-    return { state: this.state, cluster: { role } } as NodeStatus;
+    const refusal = this.refusing.includes(nodeId) && { writesRefused: "its disk is full" };
+    return { state: this.state, cluster: { role }, ...refusal } as NodeStatus;
   }
 
   transferTo(nodeId: string): Promise<void> {
@@ -74,6 +76,15 @@ test("handover: the leader does not resign for a halted successor", async () => 
   group.state = "halted";
   await expect(group.transferTo("b")).rejects.toThrow("node b is halted");
   expect(group.resigned).toEqual([]);
+});
+
+test("handover: a successor may refuse writes only if the leader does too", async () => {
+  const group = new Group(["a", "b"]);
+  group.refusing = ["b"];
+  await expect(group.transferTo("b")).rejects.toThrow("its disk is full");
+  expect(group.resigned).toEqual([]);
+  group.refusing = ["a", "b"];
+  await group.transferTo("b");
 });
 
 test("handover: it fails if no leader is elected", async () => {

@@ -36,13 +36,16 @@ export async function transferLeadership(
   let resignations = 0;
   const policy = { ...electionWait, progress: () => resignations };
   const leads = await waitUntil(ports, policy, async () => {
-    const { state, cluster } = await view.statusOf(successor);
+    const { state, cluster, writesRefused } = await view.statusOf(successor);
     if (state !== "serving")
       throw new StrongroomError("CLUSTER_NO_SUCCESSOR", `node ${nodeId} is ${state}`);
     if (cluster?.role === "leader") return true;
     const { leader } = view;
     if (leader === null || leader.nodeId === nodeId) return false;
     try {
+      // Such a successor would make the whole group refuse writes until it resigns.
+      if (writesRefused !== undefined && (await view.statusOf(leader)).writesRefused === undefined)
+        throw new StrongroomError("CLUSTER_NO_SUCCESSOR", `node ${nodeId}: ${writesRefused}`);
       if (resignations < resignationsMax) {
         // A node that has already resigned declines the call.
         await view.peers.atLeader(resignCall, incarnation, { waitMs: 0 });

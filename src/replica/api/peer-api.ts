@@ -42,6 +42,8 @@ export interface ClusterView
    * taken over.
    */
   readonly isMaster: boolean;
+  /** Like `leads`, but false until the node has registered. A long request does not affect it. */
+  readonly hasTakenOver: boolean;
   /**
    * True while this node believes that it is the leader, but etcd does not confirm it. A write
    * proposed now would have an unknown outcome. `leads` stays true until a write is overdue.

@@ -63,10 +63,9 @@ export async function failOver(
   const { nodeId, onlyHere } = request;
   if (!cluster.leads && onlyHere) throw new StrongroomError("NODE_NOT_LEADER");
   if (!cluster.leads) return askLeader(cluster, groups, request);
-  if (nodeId === own) return own;
   const successor = cluster.members
-    .filter((one) => one.alive && one.waits !== true && one.nodeId !== own)
-    .find((one) => nodeId === "" || one.nodeId === nodeId);
+    .filter((one) => one.alive && one.waits !== true)
+    .find((one) => (nodeId === "" ? one.nodeId !== own : one.nodeId === nodeId));
   if (successor === undefined) throw new StrongroomError("CLUSTER_NO_SUCCESSOR");
   if (nodeId === "") return resignToAny(cluster);
   await transferLeadership(keepAliveTime, cluster, successor);

@@ -27,6 +27,7 @@ class FakeView implements ClusterView {
   leader: Member | null = this.members[0] ?? null;
   mayReadLocally = true;
   isStalled = false;
+  readonly hasTakenOver = false;
   readonly reachesLeader = true;
   private readonly listeners: (() => void)[] = [];
 

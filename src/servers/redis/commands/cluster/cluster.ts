@@ -64,6 +64,7 @@ const subcommands = [
   sub("failover", -2, change, {
     summary: "Hands leadership of this node's group to another node",
     arguments: "options?{force=|takeover=}",
+    answersLater: () => true,
     run: clusterFailover,
   }),
   sub("flushslots", 2, change),

@@ -210,7 +210,10 @@ export const sentinel = container({
   summary: "Serves clients that discover the leader through Sentinel",
   subcommands: [
     sub("ckquorum", 3, "Checks that this node can reach a leader", checkQuorum),
-    sub("failover", 3, "Hands leadership to another node", failOver),
+    {
+      ...sub("failover", 3, "Hands leadership to another node", failOver),
+      answersLater: () => true,
+    },
     sub("get-master-addr-by-name", 3, "Shows the address of the leader", masterAddress),
     sub("master", 3, "Describes the leader", (call) =>
       write(call.reply, masterFields(groupOf(call), nameIn(call))),

@@ -16,8 +16,9 @@ export async function clusterFailover(call: Call): Promise<void> {
   const cluster = clusterOf(call);
   if (args.count > 1 || (args.count === 1 && !args.is(0, "force") && !args.is(0, "takeover")))
     throw syntaxError();
-  // A node that is still taking over reports itself as a follower, so it must act like one.
-  if (cluster.view.isMaster) return handOver(call);
+  // A node that is still taking over reports itself as a follower, so it must act like one. The
+  // lease does not matter here, because it is always overdue right after a long request.
+  if (cluster.view.hasTakenOver) return handOver(call);
   await cluster.takeOver().catch(failCommand);
   call.reply.ok();
 }
