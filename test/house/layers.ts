@@ -195,7 +195,7 @@ const packageFolders: Readonly<Record<string, readonly string[]>> = {
   "@orama/stemmers/*": ["state/search/text"],
   "@peculiar/*": ["platform/crypto"],
   porter2: ["state/search/text"],
-  "prom-client": ["servers/admin"],
+  "@prometheus-io/client": ["servers/admin"],
   "@aws-sdk/client-kms": ["crypto/kek"],
   "@aws-sdk/client-s3": ["platform/objects"],
   "@azure/identity": ["crypto/kek"],

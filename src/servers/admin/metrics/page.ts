@@ -1,11 +1,11 @@
 /**
- * Renders `/metrics` for Prometheus: the node's own metrics and prom-client's process metrics. A
+ * Renders `/metrics` for Prometheus: the node's own metrics and the library's process metrics. A
  * scrape may start a KEK health check in the background, so that neither a scrape nor a client
  * waits for a KMS.
  * @module
  */
 
-import { collectDefaultMetrics, type Metric, Registry } from "prom-client";
+import { collectDefaultMetrics, type Metric, Registry } from "@prometheus-io/client";
 import type { AuditMetrics } from "../../../audit/log.ts";
 import type { KeyOperations } from "../../../replica/api/key-api.ts";
 import type { ClusterMembership } from "../../../replica/api/peer-api.ts";
@@ -28,22 +28,30 @@ const kekAgeMsMax = 300_000;
 const machinesAgeMsMax = 2000;
 
 /**
- * prom-client gauges that have a counter's suffix. The same values are also reported by type,
- * without the suffix.
+ * The library's metrics whose names `promtool check metrics` rejects. The totals are also reported
+ * by type, without the suffix.
  */
 const misnamed = [
   "nodejs_active_handles_total",
   "nodejs_active_requests_total",
   "nodejs_active_resources_total",
+  "nodejs_eventloop_utilization_histogram",
+  "nodejs_eventloop_utilization_summary",
 ] as const;
 
 /** Sampling interval of the event loop lag. The default, 10 ms, keeps an idle node busy. */
 const lagIntervalMs = 100;
+/** The library samples the event loop utilization even if nobody reads it. */
+const utilizationIntervalMs = 86_400_000;
 const lagStatistics = ["min", "max", "mean", "p50", "p90", "p99"] as const;
 
-/** prom-client counts its whole sampling interval as lag, so the interval is deducted. */
+/** The library counts its whole sampling interval as lag, so the interval is deducted. */
 function addProcessMetrics(all: Registry): void {
-  collectDefaultMetrics({ register: all, eventLoopMonitoringPrecision: lagIntervalMs });
+  collectDefaultMetrics({
+    register: all,
+    eventLoopMonitoringPrecision: lagIntervalMs,
+    eventLoopUtilizationTimeout: utilizationIntervalMs,
+  });
   for (const name of misnamed) all.removeSingleMetric(name);
   for (const statistic of lagStatistics) {
     const name = `nodejs_eventloop_lag_${statistic}_seconds`;
@@ -132,7 +140,7 @@ export function metricsPage(
       const values = snapshot === null ? [] : family.collect(snapshot);
       return { name, help, type, values, aggregator: "sum" };
     };
-    // prom-client only needs the name and `get` of a metric.
+    // The registry only needs the name and `get` of a metric.
     all.registerMetric({ name, get } as unknown as Metric);
   }
   return async () => {
