@@ -85,7 +85,7 @@ export interface Build {
   readonly commandLevels: ReadonlyMap<string, number>;
 }
 
-const levelMax = 2;
+const levelMax = 3;
 
 export const thisBuild: Build = {
   levelMin: 1,

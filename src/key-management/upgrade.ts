@@ -31,9 +31,14 @@ export function raiseLevel(
     // A backup gives a control entry the time of the entry before it. Without this one, a restore
     // to any time since the last write would have the new level, which the old version cannot read.
     if (replica.maintenance.canPropose) replica.maintenance.commitTime();
-    return requests.entry({
-      stamp: requests.stamp(id),
-      make: (stamp) => proposeChange({ kind: "feature-level", level }, stamp),
-    });
+    const raiseTo = (next: number, step: Buffer): Promise<Applied> =>
+      requests.entry({
+        stamp: requests.stamp(step),
+        make: (stamp) => proposeChange({ kind: "feature-level", level: next }, stamp),
+      });
+    // No level is skipped, because a lagging backup counts these entries to find an earlier level.
+    for (let next = featureLevel + 1; next < level; next++)
+      await raiseTo(next, requests.stepOf(id, `level ${next}`));
+    return raiseTo(level, id);
   });
 }

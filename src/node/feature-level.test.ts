@@ -29,7 +29,8 @@ import { convertDirectory } from "./open.ts";
 import { atIndex, atTime, BackupRig, replicaOf, shipped } from "./restore/testing/rig.ts";
 import { fresh, openTestNode, provideKek, smallOptions, type TestNode } from "./testing/harness.ts";
 
-const older: { build: Build } = { build: { ...thisBuild, levelMax: 1, initialLevel: 1 } };
+const upTo = (levelMax: number) => ({ build: { ...thisBuild, levelMax, initialLevel: levelMax } });
+const older = upTo(1);
 const notRaised: { build: Build } = { build: { ...thisBuild, initialLevel: 1 } };
 const rareFlushes = { flushIntervalMs: 3_600_000, flushBytes: 1 << 20 };
 const team = '[{"id":1,"roles":["admin"]},{"id":2,"roles":["dev","admin"]},{"id":3,"roles":[]}]';
@@ -40,7 +41,7 @@ const atLevel1 = ["[1]", "[1]", "[1]"];
 const atLevel2 = ["[1,2]", "[1,2]", "[1,2]"];
 
 const levelOf = ({ node }: TestNode): number => node.status().featureLevel;
-const raise = ({ node }: TestNode) => node.keys.raiseLevel(fresh(), 2);
+const raise = ({ node }: TestNode, level = 2) => node.keys.raiseLevel(fresh(), level);
 const keysOf = (name: string): string[] => [1, 2, 3].map((n) => `${name}${n}`);
 const idsLeft = (node: TestNode, name: string) =>
   new SearchClient(node).send("JSON.MGET", ...keysOf(name), "$[*].id");
@@ -92,6 +93,23 @@ test.each(["on", "off"] as const)(
     await again.node.close();
   },
 );
+
+test.each([1, 2])("feature level: level %i allows a downgrade until the raise", async (level) => {
+  const disk = new MemoryDisk();
+  for (const deps of [upTo(level), {}, upTo(level)]) {
+    const opened = await openTestNode(disk, {}, deps);
+    expect(levelOf(opened)).toBe(level);
+    await opened.node.close();
+  }
+  const opened = await openTestNode(disk);
+  const request = fresh();
+  const upgrade = () => opened.node.keys.raiseLevel(request, thisBuild.levelMax);
+  const { appliedIndex } = await upgrade();
+  expect(levelOf(opened)).toBe(thisBuild.levelMax);
+  expect(await upgrade()).toEqual({ appliedIndex, changed: false });
+  await opened.node.close();
+  await expect(openTestNode(disk, {}, upTo(level))).rejects.toThrow(/LEVEL_UNSUPPORTED/);
+});
 
 test("feature level: a replay and a restore give each entry its own level", {
   tags: "slow",
@@ -147,7 +165,7 @@ test("feature level: a lagging backup uploads older entries in the older format"
   await node.run("set", "first", "write");
   await until(() => isWaiting);
   await node.run("set", "before", "b".repeat(1_100_000));
-  await raise(node);
+  await raise(node, thisBuild.levelMax);
   await node.run("set", "after", "a".repeat(1_200_000));
   outage.resolve(null);
   await shipped(node);
@@ -210,13 +228,13 @@ test("feature level: a converted database keeps its level, on nodes of both buil
   await closeAll([a, b, c]);
 });
 
-test.each([1, thisBuild.levelMax])(
+test.each([1, 2, thisBuild.levelMax])(
   "feature level: a group that is added to a cluster at level %i starts at that level",
   { tags: "slow" },
   async (level) => {
     const groups = new TestGroups();
     onTestFinished(() => closeAll(groups.nodes));
-    await groups.add({}, level === 1 ? older : {});
+    await groups.add({}, upTo(level));
     const added = new TestCluster(groups.peers);
     const keyring = () => groups.clusters[0].storage.connect(Date.now).keyring();
     added.groups = {

@@ -8,7 +8,7 @@ import { dirname, join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import manifest from "../../package.json" with { type: "json" };
 import type { Target } from "../../src/backup/read/overview.ts";
-import { thisBuild } from "../../src/base/feature-level.ts";
+import { missingAt } from "../../src/base/feature-level.ts";
 import type { Clock } from "../../src/base/ports.ts";
 import { readMemberFile, verifyMemberFile } from "../../src/cluster/machines/member-file.ts";
 import { decodeToken } from "../../src/cluster/machines/token.ts";
@@ -130,7 +130,7 @@ describe.each(versions)("fixtures of %s", (version) => {
     const { answers } = single.contents;
     await expect.poll(() => answersTo(client, answers)).toEqual(answers);
     expect(await client.call("INCR", "stored:counter")).toBe(43);
-    const isOld = (single.level ?? 1) < thisBuild.levelMax;
+    const isOld = missingAt(single.level ?? 1).length > 0;
     expect((await server.run("health")).output.includes("[old-feature-level]")).toBe(isOld);
     client.close();
     expect(await server.stop()).toMatchObject({ status: 0 });

@@ -150,6 +150,7 @@ export class Shipper {
       place,
       kind: "entries",
       writerEpoch: chain.writerEpoch.number,
+      // Each of these entries has raised the level by one.
       featureLevel: replica.control.featureLevel - raises.length,
       partBytes,
     } as const;
