@@ -16,7 +16,7 @@ import { waitForKek } from "../crypto/kek/kek-retry.ts";
 import { Keystore } from "../crypto/keystore.ts";
 import type { NodeContext } from "../replica/node-context.ts";
 import type { Member } from "../storage/log/cluster-log.ts";
-import { unwrapInto } from "./key-material.ts";
+import { unwrapInto } from "./data-keys.ts";
 
 export class SharedDocument implements GroupDocument {
   private readonly node: NodeContext;

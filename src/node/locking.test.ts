@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
-import { lockDirectory } from "./key-material.ts";
+import { lockDirectory } from "./directory-lock.ts";
 import { openTestNode } from "./testing/harness.ts";
 
 /** Files outside the state directory. */

@@ -42,10 +42,10 @@ import {
 } from "./checks.ts";
 import { attach, detach, type StoppedNode } from "./convert.ts";
 import { refuseMember, refuseOwnLog, refuseUnfinished, requireData } from "./directory-kind.ts";
+import { lockDirectory } from "./directory-lock.ts";
 import {
   type KeyMaterial,
   type KeyMaterialDeps,
-  lockDirectory,
   openKeyMaterial,
   type Rebuild,
 } from "./key-material.ts";

@@ -9,7 +9,7 @@ import { dirname, resolve } from "node:path";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
 import { folders, markUsed, ofVolumes } from "../../replica/api/data-directory.ts";
-import { type DirectoryLock, lockDirectory } from "../key-material.ts";
+import { type DirectoryLock, lockDirectory } from "../directory-lock.ts";
 
 const markerOf = (path: string): string => `${path}/${folders.restoring}`;
 

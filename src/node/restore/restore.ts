@@ -12,7 +12,7 @@ import type { Disk } from "../../base/ports.ts";
 import { newHistoryId } from "../../control/document.ts";
 import { folders, keyringGroup } from "../../replica/api/data-directory.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
-import { newNodeId } from "../key-material.ts";
+import { newNodeId } from "../data-keys.ts";
 import { KnownData } from "../known-database.ts";
 import { stateFolderOf } from "../state-directory.ts";
 import { NewDirectory, removeTree, requireVacant, suspended } from "./new-directory.ts";

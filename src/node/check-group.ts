@@ -1,0 +1,145 @@
+/**
+ * Authenticates a group's keyring document at startup, and compares it with the node's keyring
+ * file. Hazard: a node that is started in the group of another database, or of a restored copy,
+ * must not disturb that group's log.
+ * @module
+ */
+
+import { StrongroomError } from "../base/errors.ts";
+import {
+  acceptDocument,
+  claimedDocument,
+  isOutdated,
+  isRefusal,
+  peekDocument,
+  requirePeerKey,
+} from "../cluster/document.ts";
+import { activeKey, historiesDiffer, type KeyringFileDocument } from "../control/document.ts";
+import { waitForKek } from "../crypto/kek/kek-retry.ts";
+import type { Primitives } from "../platform/crypto/primitives.ts";
+import type { NodeOptions } from "../replica/api/api.ts";
+import type { NodeSystem } from "../replica/node-context.ts";
+import type { ClusterRoot } from "../storage/log/cluster-log.ts";
+import { awaitsRecovery } from "../storage/log/cluster-recovery.ts";
+import type { KeySources } from "./data-keys.ts";
+
+interface MemberDeps extends Pick<KeySources, "keks" | "waiting"> {
+  readonly root: ClusterRoot;
+  readonly primitives: Primitives;
+  readonly joining?: Pick<NodeSystem, "alarm">;
+}
+
+/**
+ * Authenticates the document of this node's group. Waits while no KEK can be reached.
+ * @throws the same errors as `acceptDocument`.
+ */
+export async function authenticateDocument(
+  bytes: Buffer,
+  known: { readonly cluster: string | null; readonly floor: number },
+  { encryption, peerKeyMin = 0 }: NodeOptions,
+  deps: MemberDeps,
+): Promise<KeyringFileDocument> {
+  const floor = Math.max(known.floor, peerKeyMin);
+  const expected = { ...known, floor, place: deps.root.place, encryption };
+  const accepted = await waitForKek(() => acceptDocument(bytes, expected, deps), deps.waiting);
+  accepted.secret.fill(0);
+  return accepted.document;
+}
+
+/**
+ * Checks that a node with keys belongs to this group. Its keyring file is left unchanged, because
+ * the group's history may differ from that of the node's store.
+ * @returns the group's document, if the node accepts it.
+ * @throws RECOVERY_OTHER_*, CLUSTER_DOCUMENT_REFUSED, KEK_*.
+ */
+export async function checkGroup(options: NodeOptions, own: KeyringFileDocument, deps: MemberDeps) {
+  const shared = await sharedDocument(options, own, deps);
+  requirePeerKey(activeKey(shared ?? own, "peer"), options);
+  return shared;
+}
+
+/**
+ * Reads the group's document for a node that already has keys, and so does not depend on it.
+ * @returns null if it is missing or rejected. An alarm is raised unless etcd has lost its data.
+ * @throws RECOVERY_OTHER_* if the node was started in the group of another database or copy.
+ */
+async function sharedDocument(
+  options: NodeOptions,
+  own: KeyringFileDocument,
+  deps: MemberDeps,
+): Promise<KeyringFileDocument | null> {
+  const bytes = await deps.root.keyring();
+  if (bytes !== null && (await isOtherCopy(bytes, options, own, deps))) {
+    // The operator may replace a closed group with its restored backup.
+    if ((await deps.root.recovery.inspect()).closure !== null) return null;
+    throw new StrongroomError("RECOVERY_OTHER_COPY");
+  }
+  const known = { cluster: own.cluster.toString("hex"), floor: activeKey(own, "peer") };
+  try {
+    if (bytes === null) throw new StrongroomError("CLUSTER_DOCUMENT_REFUSED", "it is missing");
+    return await authenticateDocument(bytes, known, options, deps);
+  } catch (error) {
+    if (!isRefusal(error)) throw error;
+    if (bytes !== null && (await isUnrelated(bytes, options, own, deps)))
+      throw new StrongroomError("RECOVERY_OTHER_DATABASE");
+    const mayBeLost = bytes === null || isOutdated(error);
+    if (mayBeLost && awaitsRecovery(await deps.root.recovery.inspect())) return null;
+    deps.joining?.alarm("document-refused", error, error.explain());
+    return null;
+  }
+}
+
+/** True for an authentic document of the node's database with a different history id. */
+async function isOtherCopy(
+  bytes: Buffer,
+  options: NodeOptions,
+  own: KeyringFileDocument,
+  deps: MemberDeps,
+): Promise<boolean> {
+  const claimed = claimedDocument(bytes, deps.root.place);
+  if (claimed === null || !claimed.cluster.equals(own.cluster)) return false;
+  if (!historiesDiffer(claimed.historyId, own.historyId)) return false;
+  try {
+    await authenticateDocument(
+      bytes,
+      { cluster: null, floor: 0 },
+      { ...options, peerKeyMin: 0 },
+      deps,
+    );
+    return true;
+  } catch (error) {
+    if (!isRefusal(error)) throw error;
+    // A copy may use different KEKs from the original.
+    return error.code.startsWith("KEK_") && !(await isEnrolled(own, deps));
+  }
+}
+
+async function isEnrolled(own: KeyringFileDocument, { root }: MemberDeps): Promise<boolean> {
+  return (await root.nodes()).some(({ nodeId }) => nodeId === own.nodeId);
+}
+
+/**
+ * True if the group belongs to another database, whose log this node must not disturb: its document
+ * is authentic, or the node was never a member here. Otherwise the document was tampered with.
+ */
+async function isUnrelated(
+  bytes: Buffer,
+  options: NodeOptions,
+  own: KeyringFileDocument,
+  deps: MemberDeps,
+): Promise<boolean> {
+  try {
+    if (peekDocument(bytes, deps.root.place).cluster.equals(own.cluster)) return false;
+    if (!(await isEnrolled(own, deps))) return true;
+    await authenticateDocument(
+      bytes,
+      { cluster: null, floor: 0 },
+      { ...options, peerKeyMin: 0 },
+      deps,
+    );
+    return true;
+  } catch (error) {
+    if (!isRefusal(error)) throw error;
+    return false;
+  }
+}

@@ -1,0 +1,85 @@
+/**
+ * Fills a keystore at startup, either with the first keys of a new database or with the keys of an
+ * existing keyring document.
+ * @module
+ */
+
+import { StrongroomError } from "../base/errors.ts";
+import { type Build, thisBuild } from "../base/feature-level.ts";
+import type { Random } from "../base/ports.ts";
+import { type Kek, moveToKeystore, type RawDek, unwrapAll, wrappedDeks } from "../control/deks.ts";
+import type { KeyringFileDocument } from "../control/document.ts";
+import { type FirstKeys, planClearStart, planFirstKeys } from "../control/planning.ts";
+import { type KekWaiting, waitForKek } from "../crypto/kek/kek-retry.ts";
+import type { Keystore } from "../crypto/keystore.ts";
+import type { NodeOptions } from "../replica/api/api.ts";
+import type { ClusterRoot } from "../storage/log/cluster-log.ts";
+
+export interface KeySources {
+  /** Decides the feature level of a new database. Defaults to `thisBuild`. */
+  readonly build?: Build;
+  readonly random: Random;
+  readonly keks: readonly Kek[];
+  /** The reason why a configured KEK could not be opened. */
+  readonly broken?: StrongroomError | null;
+  /** Waits for an unreachable KEK. By default, startup fails immediately, as in `verify`. */
+  readonly waiting?: KekWaiting;
+  /** The cluster's shared storage, from which a new node gets its keys. */
+  readonly root?: ClusterRoot;
+  /** Called before a database is created. It can throw to prevent the creation. */
+  readonly mayCreate?: () => Promise<void>;
+}
+
+/** @param found - Null if the node would create a database. @throws CLUSTER_OTHER. */
+export function requireCluster(
+  { clusterId }: NodeOptions,
+  found: KeyringFileDocument | null,
+): void {
+  const id = found === null ? "none" : Buffer.from(found.cluster).toString("hex");
+  if (clusterId !== undefined && id !== clusterId)
+    throw new StrongroomError("CLUSTER_OTHER", `expected ${clusterId}, found ${id}`);
+}
+
+/** Creates the keys of a new database. @throws CLUSTER_OTHER, KEK_*. */
+export async function makeKeys(
+  options: NodeOptions,
+  { random, keks, waiting, broken = null, mayCreate, root, build = thisBuild }: KeySources,
+  keystore: Keystore,
+): Promise<KeyringFileDocument> {
+  requireCluster(options, null);
+  await mayCreate?.().catch(async (error) => {
+    // Another founder may have won the race, in which case its database and backup are used.
+    if (root === undefined || (await root.keyring()) === null) throw error;
+  });
+  const nodeId = options.nodeId ?? newNodeId(random);
+  const featureLevel = build.initialLevel;
+  if (options.encryption === "off") {
+    const document = { ...planClearStart(random, nodeId), featureLevel };
+    if (document.clear !== null)
+      keystore.add(document.clear.keyId, "index", Buffer.from(document.clear.raw));
+    return document;
+  }
+  // Every configured KEK must wrap the new keys. Otherwise a missing KEK would go unnoticed until
+  // it is needed.
+  if (broken !== null) throw broken;
+  const plan = (): Promise<FirstKeys> => planFirstKeys({ random, keks, nodeId });
+  const { document, deks } = await waitForKek(plan, waiting);
+  moveToKeystore(deks, keystore);
+  return { ...document, featureLevel };
+}
+
+export const newNodeId = (random: Random): string => `node-${random.public(8).toString("hex")}`;
+
+/** Loads a document's keys into the keystore. @throws KEK_*. */
+export async function unwrapInto(
+  keystore: Keystore,
+  document: KeyringFileDocument,
+  { keks, waiting }: Pick<KeySources, "keks" | "waiting">,
+): Promise<void> {
+  if (document.clear !== null)
+    keystore.add(document.clear.keyId, "index", Buffer.from(document.clear.raw));
+  if (document.keys.size === 0) return;
+  const keys = wrappedDeks(document.keys);
+  const open = (): Promise<RawDek[]> => unwrapAll(keys, document.cluster, keks);
+  moveToKeystore(await waitForKek(open, waiting), keystore);
+}
