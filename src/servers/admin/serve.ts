@@ -28,7 +28,7 @@ import { consoleFiles, guideAt } from "./console/files.ts";
 import { Sessions } from "./console/sessions.ts";
 import { Bodies } from "./data/body.ts";
 import { wireError } from "./errors.ts";
-import type { HandlerDeps } from "./handlers.ts";
+import type { HandlerDeps } from "./handlers/handlers.ts";
 import { startingPages } from "./health.ts";
 import { hostCheck } from "./host.ts";
 import {

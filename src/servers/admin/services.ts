@@ -13,7 +13,7 @@ import { loginHandlers } from "./console/login.ts";
 import type { Sessions } from "./console/sessions.ts";
 import { bodyLimits } from "./data/body.ts";
 import { dataHandlers } from "./data/service.ts";
-import { adminHandlers, type HandlerDeps } from "./handlers.ts";
+import { adminHandlers, type HandlerDeps } from "./handlers/handlers.ts";
 import { pastHandlers } from "./past/service.ts";
 import { type Right, rightsOf } from "./rights.ts";
 
