@@ -8,8 +8,9 @@
  * - `admission.ts` and `shared-space.ts` refuse it if the node is not the leader or is out of
  *   space.
  * - `plan.ts` decides whether it is proposed at once, after loading its keys, or after a dry run.
- * - This file loads the keys and performs the dry run, which executes the command without changing
- *   anything. The dry run loads the pages of large collections, and measures work and changes.
+ * - `key-loader.ts` loads the records of its keys.
+ * - This file performs the dry run, which executes the command without changing anything. The dry
+ *   run loads the pages of large collections, and measures work and changes.
  * - `dry-run-commands.ts` does the same for the commands that a script calls.
  * - `served-waiters.ts` finds the blocked clients that the write may serve, whose keys count too.
  * - `dependent-writes.ts` detects that a dry run may be inexact because of the writes in flight,
@@ -18,7 +19,7 @@
  *   again from the beginning.
  *
  * Lifetimes: the engine has one of each part. Preparation is synchronous, so `WritePreloader`
- * reuses its state: `begin` resets it for a request, and `loadKeys` for a command. What must
+ * reuses its state: `begin` resets it for a request, and `KeyLoader.load` for a command. What must
  * outlast the request is kept until the write is applied: the estimate and the marks of its batch,
  * and the notes of `DependentWrites`, `ServedWaiters` and the dry-run keyspace.
  *
@@ -31,55 +32,36 @@
  * @module
  */
 
-import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { isStrongroomError } from "../../base/errors.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { Watch } from "../../formats/codec/batch.ts";
 import type { Args } from "../../state/commands/args.ts";
-import {
-  type CommandContext,
-  type CommandSpec,
-  isWrite,
-  type KeyPreload,
-} from "../../state/commands/command.ts";
+import { type CommandContext, type CommandSpec, isWrite } from "../../state/commands/command.ts";
 import { payForArguments } from "../../state/commands/dispatch.ts";
 import { transactionRefused } from "../../state/commands/errors.ts";
-import { stringBytesMax } from "../../state/commands/limits.ts";
 import type { CommandRenames } from "../../state/commands/renames.ts";
-import type { Database } from "../../state/keyspace/api.ts";
 import { Budget, budgetMax, bytePrice, OverBudget, price } from "../../state/keyspace/budget.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
 import { DryRunKeyspace } from "../../state/keyspace/dry-run/database.ts";
-import type { Pending } from "../../state/keyspace/dry-run/renamed.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
 import type { OuterMode } from "../../state/keyspace/execution.ts";
-import { internalKeyspace } from "../../state/keyspace/internal-database.ts";
 import { type RequestLimits, widestLimits } from "../../state/keyspace/memory-limits.ts";
-import { existsByIndex, unreadable } from "../../state/keyspace/removal.ts";
-import { flag } from "../../state/keyspace/resident/entries.ts";
-import {
-  hasChunks,
-  hasPages,
-  type ResidentSet,
-  typeLongString,
-} from "../../state/keyspace/resident/resident.ts";
-import { allPagesBytes } from "../../state/keyspace/types/changed-pages.ts";
-import { WholeCollections } from "../../state/keyspace/types/whole-collections.ts";
+import type { ResidentSet } from "../../state/keyspace/resident/resident.ts";
 import type { ScriptRuntime } from "../../state/lua/runtime.ts";
 import { discardReply } from "../../state/machine/discard.ts";
 import type { Residency } from "../../state/machine/fast-path/fast-path.ts";
 import { ScriptPermissions } from "../../state/machine/script-permissions.ts";
-import { firstOf, type Place, type WaitingQueue } from "../../state/machine/waiting/queue.ts";
-import type { Waiter } from "../../state/machine/waiting/waiter.ts";
+import type { WaitingQueue } from "../../state/machine/waiting/queue.ts";
 import type { QueuedCommand } from "../api/engine-api.ts";
 import { type ChangeEstimate, estimateChange } from "../propose/change-estimate.ts";
 import { commandErrorOf } from "./admission.ts";
 import { type AskedChannels, mayCountSubscribers } from "./asked-channels.ts";
 import { DependentWrites } from "./dependent-writes.ts";
 import { DryRunCommands, type LoadKeys } from "./dry-run-commands.ts";
+import { KeyLoader, type PendingMarks } from "./key-loader.ts";
 import { PageCheck } from "./page-check.ts";
 import {
   canSkip,
-  collectionBytesMax,
   directWideBytesMax,
   isLight,
   isWide,
@@ -92,16 +74,11 @@ import {
   type WritePlan,
   type WriteSizes,
 } from "./plan.ts";
-import { ServedWaiters } from "./served-waiters.ts";
 
-/** Maximum time until a write is applied. The decision must remain valid for that long. */
-const applyMsMax = 60_000;
 /**
  * While all records are in memory, a dry run may stop after this many units (a few milliseconds).
  */
 const briefUnitsMax = 500_000;
-/** A request keeps at least this many bytes of its records resident, even if memory is full. */
-const keptBytesMin = 4 << 20;
 /** Allowance for names and records, in addition to one value of the maximum size. */
 const overheadShare = 1 / 512;
 /**
@@ -111,43 +88,27 @@ const transactionShare = 1 / 2;
 const scriptsShare = 1 / 8;
 
 /** Tracks submitted writes that have not been applied yet. */
-interface PendingWrites extends Pending {
-  /** Marks the open batch as possibly containing a SWAPDB. */
-  swaps(): void;
-  /** Marks the open batch as relying on pages that are in memory and must stay there. */
-  keeps(): void;
-  /** Number of unapplied batches that may contain a SWAPDB. */
-  readonly swapping: number;
+interface PendingWrites extends PendingMarks {
   /** The estimate of the open batch. */
   readonly changeEstimate: ChangeEstimate;
   /** Adds to the estimate, but first starts a new batch if the open one would become too large. */
   expect(bytes: number, units: number): void;
 }
 
-export class WritePreloader implements KeyPreload {
+export class WritePreloader {
   private readonly databases: Databases;
   private readonly resident: ResidentSet;
   private readonly contexts: readonly CommandContext[];
   private readonly pending: PendingWrites;
-  private readonly waiting: WaitingQueue;
-  /** Destinations of waiting clients that were looked up for the current write. */
-  private readonly targets = new Set<string>();
-  /** Keys of the current write on which clients are blocked. */
-  private readonly awaited: Place[] = [];
-  private readonly served: ServedWaiters;
-  /** Maximum number of elements that the current write may add to a list. */
-  private addedMax = 0;
+  private readonly keys: KeyLoader;
   readonly dryRun: DryRunKeyspace;
   private readonly scripts: DryRunCommands;
-  private readonly whole: WholeCollections;
   private readonly dependent: DependentWrites;
   limits: RequestLimits = { workBudget: budgetMax, memory: widestLimits };
   /** Units of dry-run work since the engine last reset this counter. */
   turnUnits = 0;
   /** Meters the dry run of the current request. */
   private readonly budget = new Budget();
-  /** True if the current write may scan or copy whole values. */
-  private isWide = false;
   private readonly sizes: WriteSizes = {
     argumentCount: 0,
     argumentBytes: 0,
@@ -177,21 +138,29 @@ export class WritePreloader implements KeyPreload {
     this.resident = databases.resident;
     this.contexts = contexts;
     this.pending = pending;
-    this.waiting = waiting;
-    this.served = new ServedWaiters(pending);
     this.dryRun = new DryRunKeyspace(databases, pending);
     const permissions = new ScriptPermissions(databases);
     const loadKeys: LoadKeys = (spec, parsed, db, args) => {
       databases.collections.reset();
-      this.loadKeys(spec, parsed, db, args);
+      this.keys.load(spec, parsed, db, args);
       // The script's own dry run executes the command in its database.
-      if (this.memory.maySwap && this.sizes.pagedEntry !== 0) this.loadElsewhere(spec, args, db);
-      this.loadAfter(spec, args);
+      if (this.keys.maySwap && this.sizes.pagedEntry !== 0) this.loadElsewhere(spec, args, db);
+      this.keys.loadAfter(spec, args);
       databases.collections.reset();
     };
     this.scripts = new DryRunCommands(scripts, permissions, this.dryRun, loadKeys);
     this.dependent = new DependentWrites(new PageCheck(databases.resident, clock), pending);
-    this.whole = new WholeCollections(databases.resident);
+    const { dryRun, dependent, budget, sizes } = this;
+    this.keys = new KeyLoader({
+      databases,
+      contexts,
+      pending,
+      waiting,
+      dryRun,
+      dependent,
+      budget,
+      sizes,
+    });
   }
 
   get channels(): AskedChannels {
@@ -200,7 +169,7 @@ export class WritePreloader implements KeyPreload {
 
   /** See `WriteMemory`. */
   set hasRoom(hasRoom: boolean) {
-    this.memory.hasRoom = hasRoom;
+    this.keys.hasRoom = hasRoom;
   }
 
   /** The user whose permissions apply to the scripts of the next writes. */
@@ -249,7 +218,7 @@ export class WritePreloader implements KeyPreload {
   skips(spec: CommandSpec, parsed: unknown, args: Args): boolean {
     const { resident, pending } = this;
     const bytes = resident.entries.arena.allocationBytesMax;
-    if (!canSkip(spec, parsed, args.count, this.holdsAll, bytes)) return false;
+    if (!canSkip(spec, parsed, args.count, this.keys.holdsAll, bytes)) return false;
     if (spec.runsScripts && this.channels.isNeeded) return false;
     if (spec.runsScripts) this.scripts.scripts.prepare();
     else pending.changeEstimate.bytes += bytes;
@@ -259,12 +228,12 @@ export class WritePreloader implements KeyPreload {
 
   /** Returns which short writes the fast path may propose without calling `load`. */
   get residency(): Residency {
-    const { resident, memory } = this;
+    const { resident, keys } = this;
     const isBounded = resident.entries.arena.allocationBytesMax !== Number.POSITIVE_INFINITY;
-    if (this.holdsAll && isBounded) return "all";
+    if (keys.holdsAll && isBounded) return "all";
     // A pending write may assign this key another value, which is not resident.
     if (this.pending.swapping > 0 || !this.dryRun.renamed.isEmpty) return "none";
-    return memory.hasRoom ? "keys-and-pages" : "keys";
+    return keys.hasRoom ? "keys-and-pages" : "keys";
   }
 
   /** Like `load`, for a transaction and its watched keys. @throws CommandError */
@@ -275,7 +244,7 @@ export class WritePreloader implements KeyPreload {
     const outer = this.begin(nowMs, transactionShare, bytes);
     let light = false;
     try {
-      for (const { database, key } of watches) this.ask(database, key, 0, key.length);
+      for (const { database, key } of watches) this.keys.ask(database, key, 0, key.length);
       light = this.loadLight(writes, bytes);
       if (!light) {
         this.sizes.inTransaction = true;
@@ -299,7 +268,8 @@ export class WritePreloader implements KeyPreload {
 
   /** Like `skips`, for a transaction that would be light even if each key had the largest value. */
   private skipsAll(writes: readonly Write[], bytes: number): boolean {
-    const { holdsAll, limits, pending } = this;
+    const { limits, pending } = this;
+    const { holdsAll } = this.keys;
     const valueBytes = this.resident.entries.arena.allocationBytesMax;
     let count = 0;
     const areShort = eachParsed(writes, ({ spec, args }, parsed) => {
@@ -329,7 +299,7 @@ export class WritePreloader implements KeyPreload {
     let largestBytes = 0;
     return eachParsed(writes, ({ spec, db, args }, parsed) => {
       if (!mayBeLight(spec)) return false;
-      this.loadKeys(spec, parsed, db, args);
+      this.keys.load(spec, parsed, db, args);
       sizes.namedBytes += spec.cost.resultBytesMin?.(parsed) ?? 0;
       unitsLeft -= (args.count + 1) * unitsPerArgumentMax;
       // The command may scan a value that an earlier one has brought, and that no key has yet.
@@ -354,10 +324,8 @@ export class WritePreloader implements KeyPreload {
   private begin(nowMs: number, share: number, bytes: number): OuterMode {
     const { budget } = this;
     const { workBudget, memory } = this.limits;
-    this.memory.maySwap = this.pending.swapping > 0;
-    if (this.targets.size > 0) this.targets.clear();
+    this.keys.beginRequest();
     this.sizes.inTransaction = false;
-    this.sizes.namedBytes = 0;
     this.memory.scriptUnitsLeft = workBudget * scriptsShare;
     this.dryRun.changes.beginRequest();
     this.dependent.beginRequest();
@@ -376,7 +344,7 @@ export class WritePreloader implements KeyPreload {
 
   /** Loads the keys of a write, and carries out its plan. */
   private loadFor(spec: CommandSpec, parsed: unknown, db: number, args: Args): void {
-    this.loadKeys(spec, parsed, db, args);
+    this.keys.load(spec, parsed, db, args);
     if (spec.runsScripts) this.scripts.scripts.prepare();
     const isCounting = spec.runsScripts === true && this.findsChannels(spec, parsed, db, args);
     const plan = isCounting ? "script-dry-run" : this.plan(spec, args);
@@ -385,14 +353,14 @@ export class WritePreloader implements KeyPreload {
     else if (plan !== "load-keys") this.run(spec, args, db);
     if (plan === "dry-run-everywhere") this.loadElsewhere(spec, args, db);
     // A script does this for each command that it calls.
-    if (!spec.runsScripts) this.loadAfter(spec, args);
+    if (!spec.runsScripts) this.keys.loadAfter(spec, args);
   }
 
   /** @returns true if the script needs a dry run that records the channels it asks about. */
   private findsChannels(spec: CommandSpec, parsed: unknown, db: number, args: Args): boolean {
     const { channels, memory } = this;
     if (!channels.isNeeded) return false;
-    if (this.holdsAll) this.pending.keeps();
+    if (this.keys.holdsAll) this.pending.keeps();
     if (memory.scriptUnitsLeft <= 0) return false;
     this.databases.collections.reset();
     const source = spec.scriptSource?.(this.contexts[db], parsed) ?? null;
@@ -410,63 +378,11 @@ export class WritePreloader implements KeyPreload {
     sizes.argumentCount = args.count;
     sizes.argumentBytes = argumentBytes(args);
     memory.isComplete = this.resident.holds === "all";
+    memory.hasRoom = this.keys.hasRoom;
+    memory.maySwap = this.keys.maySwap;
     memory.unitsLeft = this.budget.left;
     memory.requestChangeMax = this.limits.memory.requestChangeMax;
     return planWrite(spec, sizes, memory);
-  }
-
-  /** Loads the records of the keys that a write refers to. */
-  private loadKeys(spec: CommandSpec, parsed: unknown, db: number, args: Args): void {
-    this.sizes.pagedEntry = 0;
-    this.sizes.needsDryRun = false;
-    if (spec.preload.readsNothing?.(parsed) === true) return;
-    this.dependent.beginCommand();
-    this.isWide = isWide(spec);
-    const addsValues = spec.cost.changes === "copies" || spec.preload.moves === "databases";
-    this.addedMax = addsValues ? Infinity : args.count;
-    if (this.awaited.length > 0) this.awaited.length = 0;
-    const { namedBytes } = this.sizes;
-    if (spec.preload.keys !== undefined) spec.preload.keys(this.contexts[db], parsed, this);
-    else this.loadAll(spec, db, args);
-    if (this.waiting.size > 0 && spec.cost.changes === "copies")
-      this.askDestinations(spec, db, args);
-    this.dependent.endCommand(spec, parsed, this.awaited.length > 0);
-    if (spec.cost.stringEnd !== undefined)
-      this.admitString(spec.cost.stringEnd(parsed, this.sizes.namedBytes - namedBytes));
-  }
-
-  /** Refuses the whole request if a string would reject one of its writes as too long. */
-  private admitString(length: number): void {
-    const bytesMax = this.limits.memory.requestChangeMax;
-    // Above the limit that applies to all nodes, the command itself returns Redis's error.
-    if (length > bytesMax && length <= stringBytesMax)
-      throw new StrongroomError("STRING_TOO_LONG", `at most ${bytesMax} bytes`);
-  }
-
-  /** Loads the records that other commands will need as a result of the write. */
-  private loadAfter(spec: CommandSpec, args: Args): void {
-    if (this.sizes.pagedEntry !== 0) {
-      const wakes = spec.group !== "stream" || spec.preload.wakes === true;
-      if (wakes && this.awaited.length > 0) this.loadForWaiting();
-      if (!this.holdsAll) this.whole.inspect(this.sizes.pagedEntry);
-    }
-    if (spec.preload.moves !== "databases") return;
-    this.pending.swaps();
-    this.memory.maySwap = true;
-    // Any key on which a client is waiting may exist in the other database.
-    this.dependent.beginCommand();
-    for (const database of [args.long(0), args.long(1)])
-      for (const { key } of this.waiting.awaited(database)) {
-        this.budget.pay(price.key);
-        this.ask(database, key, 0, key.length);
-      }
-    const { pendingWaits } = this.dependent;
-    for (let n = 0; n < pendingWaits.length; n++)
-      for (const key of pendingWaits.at(n)?.keys ?? []) {
-        this.budget.pay(price.key);
-        this.ask(0, key, 0, key.length);
-      }
-    this.dependent.endCommand(spec, null, true);
   }
 
   /**
@@ -485,10 +401,6 @@ export class WritePreloader implements KeyPreload {
       if (isStrongroomError(error) || error instanceof OverBudget) throw error;
     }
     budget.check();
-  }
-
-  private get holdsAll(): boolean {
-    return this.resident.holds === "all" && this.memory.hasRoom;
   }
 
   /**
@@ -536,156 +448,6 @@ export class WritePreloader implements KeyPreload {
     this.memory.scriptUnitsLeft -= budget.used - used;
     budget.allow(left);
     if (budget.reached?.limit === "COMMAND_CHANGES_TOO_MUCH") throw budget.reached;
-  }
-
-  /**
-   * Loads the records that the clients woken by the write will read. One client per group is
-   * enough.
-   */
-  private loadForWaiting(): void {
-    const { awaited, contexts, databases, waiting } = this;
-    databases.collections.reset();
-    this.budget.isStrict = true;
-    try {
-      for (const place of awaited)
-        for (const line of waiting.linesAt(place)) {
-          const { spec, parsed } = firstOf(line) as Waiter;
-          spec.waits.preload?.(contexts[place.database], parsed, place.key);
-        }
-    } catch (error) {
-      // The waiting clients' own budget will stop them too. The write itself is not at fault.
-      if (!(error instanceof OverBudget)) throw error;
-    } finally {
-      this.budget.isStrict = false;
-    }
-  }
-
-  private loadAll(spec: CommandSpec, db: number, args: Args): void {
-    const { first, last, step } = spec.keys;
-    if (first === 0) return;
-    const end = Math.min(last < 0 ? args.count + last : last - 1, args.count - 1);
-    for (let n = first - 1; n <= end; n += step)
-      this.ask(db, args.buffer, args.start(n), args.end(n));
-  }
-
-  read({ number }: Database, key: Buffer): void {
-    // No client can block on the internal database, and its keys are never swapped or renamed.
-    if (number < 0) this.lookup(internalKeyspace, key, 0, key.length);
-    else this.ask(number, key, 0, key.length);
-  }
-
-  requestDryRun(onlyLoads = false): void {
-    if (onlyLoads && this.holdsAll) this.pending.keeps();
-    else this.sizes.needsDryRun = true;
-  }
-
-  deletes({ number }: Database, key: Buffer): void {
-    const { sizes } = this;
-    const { pagedEntry, needsDryRun } = sizes;
-    try {
-      this.askKey(number, key, 0, key.length);
-    } catch (error) {
-      if (!isStrongroomError(error, ...unreadable) || !this.isKnown(number, key)) throw error;
-    }
-    // A deleted value's pages are freed in the background, so its size calls for no dry run.
-    sizes.pagedEntry = pagedEntry;
-    sizes.needsDryRun = needsDryRun;
-  }
-
-  private ask(db: number, buffer: Buffer, start: number, end: number): void {
-    this.askKey(db, buffer, start, end);
-    if (this.waiting.size > 0) this.askWaiting(db, buffer, start, end);
-  }
-
-  private askKey(db: number, buffer: Buffer, start: number, end: number): void {
-    const { ids } = this.databases;
-    if (!this.memory.maySwap) this.lookup(ids[db], buffer, start, end);
-    else for (const id of ids) this.lookup(id, buffer, start, end);
-    if (!this.dryRun.renamed.isEmpty) this.askRenamed(db, buffer.subarray(start, end));
-  }
-
-  /**
-   * A write need not read the key that it replaces, but clients may wait for it. Any argument may
-   * be that key, and COPY and MOVE can put it into another database.
-   */
-  private askDestinations({ preload }: CommandSpec, db: number, args: Args): void {
-    for (let number = 0; number < this.databases.databaseCount; number++)
-      if (number === db || preload.moves === "other-database")
-        for (let n = 0; n < args.count; n++)
-          this.askWaiting(number, args.buffer, args.start(n), args.end(n));
-  }
-
-  private askWaiting(db: number, buffer: Buffer, start: number, end: number): void {
-    const place = this.waiting.place(db, buffer, start, end);
-    if (place === undefined) return;
-    this.awaited.push(place);
-    this.askTargets(place);
-  }
-
-  /** An earlier write may rename another key to this name. */
-  private askRenamed(db: number, key: Buffer): void {
-    const from = this.dryRun.renamed.find(db, key);
-    if (from !== key) this.lookup(this.databases.ids[db], from as Buffer, 0, from.length);
-  }
-
-  /** A write to this key may serve clients blocked in BLMOVE, which then change another key. */
-  private askTargets(place: Place): void {
-    const line = this.waiting.listLine(place);
-    if (line === undefined) return;
-    this.served.each(line, this.addedMax, (target) => {
-      const name = `${place.database} ${target.toString("latin1")}`;
-      if (this.targets.has(name)) return;
-      this.targets.add(name);
-      this.ask(place.database, target, 0, target.length);
-      this.loadEnds(place.database, target);
-    });
-  }
-
-  /** Loads the pages to which a waiting client may move an element. */
-  private loadEnds(db: number, key: Buffer): void {
-    if (this.sizes.pagedEntry === 0 || this.holdsAll) return;
-    const database = this.dryRun.database(db);
-    if (database.typeOf(key) !== "list") return;
-    const list = database.list(key);
-    for (const index of [0, list.length - 1]) list.visit(index, 1, () => true, 0);
-  }
-
-  private lookup(keyspace: number, buffer: Buffer, start: number, end: number): void {
-    const { resident } = this;
-    const { count } = resident.entries;
-    const id = resident.lookup(keyspace, buffer, start, end, this.databases.nowMs);
-    this.dependent.usesKey();
-    if (id === 0) return;
-    const pagesBytes = allPagesBytes(resident.entries, id);
-    this.sizes.namedBytes += resident.entries.valueLength(id) + pagesBytes;
-    // Copying a hash with expiring fields needs pages from the index of such hashes.
-    const isTimed = (resident.entries.flags(id) & flag.timed) !== 0;
-    const type = resident.entries.flags(id) & flag.type;
-    const isLong = type === typeLongString;
-    // The gaps of a long string have no pages, but BITOP fills them. An edit of a long document
-    // replaces all of its chunks.
-    if ((isTimed || hasChunks(type)) && this.isWide) this.sizes.needsDryRun = true;
-    if (!hasPages(resident.entries, id)) {
-      if (this.sizes.namedBytes > keptBytesMin) resident.release(id, count);
-      return;
-    }
-    const isWhole = this.holdsAll || (this.memory.hasRoom && resident.pages.isWhole(id));
-    if (!isWhole && !isLong) this.dependent.usesPages(id);
-    const bytesMax = collectionBytesMax(this.isWide);
-    if (isWhole && pagesBytes <= bytesMax) this.pending.keeps();
-    else this.sizes.pagedEntry = id;
-    // A write that replaces a string may read it first.
-    if (isLong && this.sizes.pagedEntry === id) this.sizes.needsDryRun = true;
-  }
-
-  /** True if the index alone shows whether the key will exist. */
-  private isKnown(db: number, key: Buffer): boolean {
-    const { resident, databases } = this;
-    const { nowMs } = databases;
-    const until = nowMs + applyMsMax;
-    const known = (id: number): boolean =>
-      existsByIndex(resident, id, key, 0, key.length, nowMs, until) !== null;
-    return this.memory.maySwap ? databases.ids.every(known) : known(databases.ids[db]);
   }
 }
 
