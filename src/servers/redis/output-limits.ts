@@ -97,12 +97,12 @@ export class OutputLimits {
   }
 }
 
-/** The part of a connection that `TotalOutput` needs. */
+/** The part of a connection's output that `TotalOutput` needs. */
 interface OutputHolder {
-  /** Number of bytes that the client has not read. It is 0 after `dropOutput`. */
+  /** Number of bytes that the client has not read. It is 0 after `drop`. */
   readonly unreadBytes: number;
   /** Discards the output, and closes the connection at the end of the tick. */
-  dropOutput(): void;
+  drop(): void;
 }
 
 /** The output of all clients may use this fraction of the memory, but at least `totalBytesMin`. */
@@ -124,12 +124,12 @@ const chunkBytesMin = 16 << 10;
 export class TotalOutput {
   /** Tests may override this value. */
   bytesMax: number;
-  private readonly clients: ReadonlyMap<number, OutputHolder>;
+  private readonly clients: ReadonlyMap<number, { readonly output: OutputHolder }>;
   private readonly limits: OutputLimits;
   private grown = 0;
 
   constructor(
-    clients: ReadonlyMap<number, OutputHolder>,
+    clients: ReadonlyMap<number, { readonly output: OutputHolder }>,
     limits: OutputLimits,
     memoryBytes: number,
     replyBytesMax: number,
@@ -151,16 +151,16 @@ export class TotalOutput {
     if (this.grown < this.bytesMax * growthShare) return;
     makeRoom(this.grown);
     this.grown = 0;
-    const all = [...this.clients.values()].map((client) => {
-      return { client, bytes: client.unreadBytes + (client === growing ? bytes : 0) };
+    const all = [...this.clients.values()].map(({ output }) => {
+      return { output, bytes: output.unreadBytes + (output === growing ? bytes : 0) };
     });
     const bytesMax = Math.max(this.bytesMax, this.limits.of(false).hardBytes);
     let excess = all.reduce((sum, one) => sum + one.bytes, 0) - bytesMax;
     if (excess <= 0) return;
     for (const one of all.sort((a, b) => b.bytes - a.bytes)) {
       if (excess <= 0) return;
-      if (mayRefuse && one.client === growing) throw new StrongroomError("REPLY_TOO_LARGE");
-      one.client.dropOutput();
+      if (mayRefuse && one.output === growing) throw new StrongroomError("REPLY_TOO_LARGE");
+      one.output.drop();
       excess -= one.bytes;
     }
   }

@@ -168,8 +168,9 @@ class IncomingRelay implements Transport, StreamEvents {
   destroy(): void {
     // The client itself stays connected if only the leader has changed.
     const deposed = this.server.relays;
-    const { idle, ending, unreadBytes } = this.connection;
-    const code = idle && !ending && unreadBytes === 0 ? "NODE_NOT_LEADER" : "PEER_UNREACHABLE";
+    const { idle, ending, output } = this.connection;
+    const code =
+      idle && !ending && output.unreadBytes === 0 ? "NODE_NOT_LEADER" : "PEER_UNREACHABLE";
     this.stream.close(deposed ? new StrongroomError(code, "not the leader") : null);
   }
 

@@ -31,7 +31,9 @@ test("output: the limit holds for the sum of many clients", () => {
     client.transport.stuck = true;
     client.call("GET k");
   }
-  const holders = [...server.redis.clients.values()].filter((one) => one.unreadBytes > 400_000);
+  const holders = [...server.redis.clients.values()].filter(
+    (one) => one.output.unreadBytes > 400_000,
+  );
   expect(holders.length).toBeLessThan(25);
   expect(holders.length).toBeGreaterThan(15);
 });

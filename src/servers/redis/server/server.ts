@@ -526,7 +526,7 @@ export class RedisServer implements ConnectionServer {
         this.sampled[name] = this.stats[name];
       }
       this.endIdle();
-      for (const client of [...this.clients.values()]) client.enforceOutputLimit();
+      for (const client of [...this.clients.values()]) client.output.enforceLimit();
       this.sample();
     });
   }

@@ -1,0 +1,421 @@
+/**
+ * Runs the commands of one connection. Each command is checked, and then executed, queued in a
+ * transaction, submitted to the engine or relayed to the leader. Hazard: replies must keep the
+ * order of their commands, so those behind a pending write wait in `order`. Arguments are views
+ * into a buffer that is reused, so every waiting command needs a copy.
+ * @module
+ */
+
+import type { RespParser } from "../../../resp/parser.ts";
+import type { Reply } from "../../../resp/reply.ts";
+import type { RespWriter } from "../../../resp/writer.ts";
+import { Args } from "../../../state/commands/args.ts";
+import type { CommandSpec } from "../../../state/commands/command.ts";
+import { arityFits, arityText } from "../../../state/commands/errors.ts";
+import type { ConnectionServer, ParkedConnection, PauseReason } from "../connection-api.ts";
+import type { TableEntry, Transaction } from "../context.ts";
+import type { Client, DiskWait, WatchToken } from "../engine-api.ts";
+import { endCaching, notes } from "../tracking.ts";
+import { ClientRelay, type RelayedConnection } from "./client-relay.ts";
+import {
+  execRefusal,
+  isHttp,
+  isPaused,
+  isPlainData,
+  isQueued,
+  isReadingExec,
+  plainRefusal,
+  rejectReason,
+  runsInOrder,
+  specFor,
+  subcommandOf,
+  unknownCommand,
+} from "./command-checks.ts";
+import { copyArgs } from "./copy-args.ts";
+import { FastCommands } from "./fast-commands.ts";
+import type { LookAhead } from "./look-ahead.ts";
+import { needsLostWatches, watchesLost } from "./lost-watches.ts";
+import type { ConnectionMemory } from "./memory.ts";
+import { checkedAgain } from "./permissions.ts";
+import type { ReplyQueue, WaitingCommand } from "./reply-queue.ts";
+import { runRead } from "./run-read.ts";
+import { failTransaction, needsChecks, needsPassword, releaseExecWatches } from "./session.ts";
+import type { WaitState } from "./wait-state.ts";
+
+/** The connection's methods that stop its parser. */
+interface Pausing {
+  /** Keeps a copy of the command, and passes it to `Dispatcher.resume` when the wait is over. */
+  waitWith(reason: PauseReason, entry: TableEntry, args: Args): void;
+  /** Waits until all earlier commands have been answered. */
+  awaitOrder(): void;
+  /** Waits for the reply to a blocking command. */
+  awaitUnblocking(): void;
+  awaitPromise(pending: Promise<void>, mayWaitForever: boolean): void;
+  /** Waits if the engine applies backpressure. */
+  pauseIfBusy(): void;
+}
+
+type DispatchClient = RelayedConnection &
+  ParkedConnection &
+  Client &
+  Pausing & {
+    readonly writer: RespWriter;
+    readonly memory: Pick<ConnectionMemory, "requireRoomToWait">;
+    readonly totals: { commands: number };
+    readonly scriptUser: string | null;
+  };
+
+/** Only the connection changes its waiting state. */
+type WaitView = Readonly<Pick<WaitState, "command" | "isRunning">>;
+
+export class Dispatcher {
+  private readonly server: ConnectionServer;
+  private readonly client: DispatchClient;
+  private readonly parser: RespParser;
+  private readonly order: ReplyQueue;
+  private readonly ahead: LookAhead;
+  private readonly wait: WaitView;
+  private readonly fast: FastCommands;
+  private readonly diskWait: DiskWait;
+  private readonly args = new Args();
+  /** Commands need further checks. */
+  private guarded = false;
+  /** True if this node has confirmed its leadership since the current commands arrived. */
+  private confirmed = false;
+  /** Reads are recorded for CLIENT TRACKING. */
+  private tracked = false;
+  /** The user has ACL restrictions. */
+  restricted = false;
+  /** CLIENT REPLY SKIP: discard the reply of the current command. */
+  private skipping = false;
+  /** The connection to the leader, once this node has needed one. */
+  relay: ClientRelay | null = null;
+
+  constructor(
+    server: ConnectionServer,
+    client: DispatchClient,
+    parser: RespParser,
+    order: ReplyQueue,
+    ahead: LookAhead,
+    wait: WaitView,
+  ) {
+    this.server = server;
+    this.client = client;
+    this.parser = parser;
+    this.order = order;
+    this.ahead = ahead;
+    this.wait = wait;
+    this.fast = new FastCommands(server, client, parser, order);
+    this.diskWait = ahead.diskWait;
+  }
+
+  refresh(): void {
+    const { server } = this;
+    const { session } = this.client;
+    const isUnknown = needsPassword(server.users, session);
+    this.parser.authenticated = !isUnknown;
+    this.restricted = !session.user.unrestricted;
+    this.tracked = session.tracking !== null && session.tracking.mode !== "broadcast";
+    this.guarded = isUnknown || needsChecks(session);
+  }
+
+  /** The user whose permissions apply to scripts, or null if everything is allowed. */
+  get scriptUser(): string | null {
+    return this.restricted ? this.client.session.user.name : null;
+  }
+
+  /** True if a data command needs more than the usual checks. */
+  get isGuarded(): boolean {
+    return this.guarded || this.server.guardsAll;
+  }
+
+  /**
+   * Continues after a wait, beginning with the command that has waited, if any.
+   * @param isConfirmed - True if the wait has confirmed that this node is the leader.
+   * @param refusal - The reply to the command, if it must not run.
+   */
+  resume(command: WaitingCommand | null, isConfirmed: boolean, refusal: string | null): void {
+    if (isConfirmed) this.confirmed = true;
+    if (command !== null && refusal !== null) this.refuse(command.entry, refusal);
+    else if (command !== null) this.guard(command.entry, command.args);
+    // A barrier is valid for only one command, because later ones may have arrived after it began.
+    if (isConfirmed) this.confirmed = false;
+    this.endSkip();
+  }
+
+  /** Called when the parser stops. Later commands need a new confirmation of the leadership. */
+  expireConfirmation(): void {
+    this.confirmed = false;
+  }
+
+  /** Counts writes as answered, and writes the replies that were waiting for them. */
+  completed(count: number): void {
+    this.order.completed += count;
+    if (this.client.session.execWatches !== null) releaseExecWatches(this.client.session);
+    if (this.tracked && this.order.isAnswered) this.server.tracking.noteAnswered(this.client);
+    if (this.order.waiting > 0) this.answerDue();
+  }
+
+  /** Runs the next commands on the fast path. @returns false if it takes none. */
+  performFast(): boolean {
+    if (this.isGuarded || this.relay?.isInTransaction === true) return false;
+    if (!this.fast.run(this.restricted, this.tracked)) return false;
+    if (!this.order.idle) this.client.pauseIfBusy();
+    return true;
+  }
+
+  /** @returns false if no complete command has been received. */
+  performNext(): boolean {
+    this.ahead.announceGets();
+    if (!this.parser.next()) return false;
+    this.perform();
+    return true;
+  }
+
+  private perform(): void {
+    const { client, parser, server, args } = this;
+    server.stats.commands++;
+    client.totals.commands++;
+    args.buffer = parser.buffer;
+    args.starts = parser.starts;
+    args.ends = parser.ends;
+    args.first = 1;
+    args.count = parser.argc - 1;
+    const entry = server.table.find(parser.buffer, parser.starts[0], parser.ends[0]);
+    if (this.relay?.continues(entry, args) === true) return;
+    if (entry === null && isHttp(parser.buffer, parser.starts[0], parser.ends[0])) client.kill();
+    else if (entry === null) this.refuse(null, unknownCommand(parser));
+    else if (!arityFits(entry.arity, args.count)) this.refuse(entry, arityText(entry.name));
+    else if (this.isGuarded || !isPlainData(entry)) this.guard(entry, args);
+    else {
+      client.lastCommand = entry.name;
+      const isChecked = this.restricted || server.isDivided;
+      const text = isChecked ? plainRefusal(server, client, entry, args) : null;
+      if (text === null) this.performData(entry, args, client.session.db);
+      else this.reject(entry, text);
+    }
+  }
+
+  /** Runs a command with all checks. `args` begin after its name. */
+  private guard(entry: TableEntry, args: Args): void {
+    const { client, server } = this;
+    const { session } = client;
+    const found = subcommandOf(entry, args);
+    if ("text" in found) {
+      this.refuse(found.entry, found.text);
+      return;
+    }
+    const text = rejectReason(server, client, found, args);
+    if (text !== null) {
+      this.reject(found, text);
+      return;
+    }
+    if (isPaused(server, session, found, args)) {
+      client.waitWith("client-pause", found, args);
+      server.pause.add(client);
+      return;
+    }
+    client.lastCommand = found.name;
+    if (session.replies === "skip" && !this.beginSkip(found, args)) return;
+    const { transaction } = session;
+    const isLost = needsLostWatches(session, found);
+    const relays = server.relays && !isLost;
+    if (relays) this.relay ??= new ClientRelay(client, server);
+    if (relays && this.relay?.needs(found, args)) this.sendToLeader(this.relay, found, args);
+    else if (isLost && found.name === "exec") this.refuse(found, watchesLost);
+    else if (transaction !== null && isQueued(found)) this.queue(transaction, found, args);
+    else if (found.spec !== null) this.performData(found, args, session.db);
+    else this.performServer(found, args);
+    if (this.skipping) this.endSkip();
+    if (this.tracked && this.wait.command === null) endCaching(session, found.name);
+  }
+
+  async synchronize(): Promise<void> {
+    if (!this.server.relays || this.client.session.localReads) return;
+    this.relay ??= new ClientRelay(this.client, this.server);
+    await this.relay.synchronize();
+  }
+
+  private reject(entry: TableEntry, text: string): void {
+    this.server.audit.refused(this.client, entry, text);
+    this.refuse(entry, text);
+  }
+
+  private sendToLeader(relay: ClientRelay, entry: TableEntry, args: Args): void {
+    const text = relay.refusal();
+    if (text !== null && (entry.name === "multi" || entry.name === "discard"))
+      this.performServer(entry, args);
+    else if (text !== null) this.refuse(entry, text);
+    else if (!this.order.idle && !relay.inFlight) this.client.waitWith("order", entry, args);
+    else if (!relay.ready()) this.client.waitWith("leader", entry, args);
+    else relay.submit(entry, args);
+  }
+
+  private performData(entry: TableEntry, args: Args, db: number): void {
+    const { client } = this;
+    // CLIENT CACHING must still be valid when the command runs, and a query must be able to wait.
+    if (!this.order.idle && ((this.tracked && this.guarded) || entry.spec!.readKind === "search")) {
+      client.waitWith("order", entry, args);
+      return;
+    }
+    entry.stats.calls++;
+    const { engine } = this.server;
+    const { diskWait } = this;
+    const spec = specFor(entry, args);
+    const isWrite = entry.isWrite || spec !== entry.spec;
+    const isRead =
+      !isWrite || (this.order.idle && engine.changesNothing(client, spec, db, args, diskWait));
+    if (!isRead) this.submit(entry, args, db, spec);
+    else if (!this.mayRead()) {
+      entry.stats.calls--;
+      client.waitWith("barrier", entry, args);
+    } else if (this.order.idle) this.read(entry, args, db, diskWait);
+    else {
+      engine.prepareRead(client, spec, db, args, this.scriptUser, diskWait);
+      if (!diskWait.isWaiting) this.order.deferRead(entry, copyArgs(args), db);
+      this.boundDeferred();
+    }
+    if (diskWait.isWaiting) this.awaitDisk(entry, args);
+  }
+
+  /** The command has had no effect. It runs again, with all checks. */
+  private awaitDisk(entry: TableEntry, args: Args): void {
+    entry.stats.calls--;
+    this.client.waitWith("disk", entry, args);
+  }
+
+  /** If false, `readReady` is called later. It reads two clocks, so a pipeline checks once. */
+  private mayRead(): boolean {
+    if (this.confirmed || this.client.session.localReads) return true;
+    this.confirmed = this.server.engine.mayRead(this.client);
+    return this.confirmed;
+  }
+
+  private submit(entry: TableEntry, args: Args, db: number, spec: CommandSpec): void {
+    const { client } = this;
+    this.order.submitted++;
+    const isNoted = this.tracked && notes(client.session, entry);
+    if (isNoted) this.server.tracking.noteLater(client, entry, copyArgs(args));
+    try {
+      if (spec.waits !== undefined) client.memory.requireRoomToWait(args);
+      this.server.engine.write(client, spec, db, args, this.scriptUser, this.diskWait);
+      if (this.diskWait.isWaiting) this.order.submitted--;
+    } catch (error) {
+      this.order.submitted--;
+      const text = this.server.writeFailed(client, entry, args, error);
+      this.answer((reply) => reply.error(text));
+    }
+    if (isNoted && this.order.isAnswered) this.server.tracking.noteAnswered(client);
+    if (isNoted) client.awaitOrder();
+    // Later commands run after the reply, which may take arbitrarily long.
+    if (spec.waits !== undefined && !this.order.idle) client.awaitUnblocking();
+    client.pauseIfBusy();
+  }
+
+  submitExec(transaction: Transaction, watches: WatchToken[]): boolean {
+    const { client } = this;
+    this.order.submitted++;
+    try {
+      const commands = checkedAgain(this.server, client, transaction.commands);
+      this.server.engine.exec(client, commands, watches, this.diskWait);
+    } catch (error) {
+      this.order.submitted--;
+      throw error;
+    }
+    if (this.diskWait.isWaiting) this.order.submitted--;
+    if (transaction.local || watches.length > 0) client.awaitOrder();
+    client.pauseIfBusy();
+    return !this.diskWait.isWaiting;
+  }
+
+  private read(entry: TableEntry, args: Args, db: number, wait?: DiskWait): void {
+    if (this.tracked) this.server.tracking.noteRead(this.client, entry, args);
+    if (runRead(this.server, this.client, entry, args, db, wait)) this.order.timer.answered++;
+  }
+
+  private boundDeferred(): void {
+    if (this.order.isFull || this.relay?.inFlight === true) this.client.awaitOrder();
+  }
+
+  private answerDue(): void {
+    for (let item = this.order.nextReady(); item !== null; item = this.order.nextReady()) {
+      if (item.recorded !== null) item.recorded.replay(this.client.writer);
+      else this.read(item.entry!, item.args!, item.db);
+      this.order.timer.record(item.arrival);
+    }
+  }
+
+  /** Writes an error in order. Aborts an open transaction, or discards it if EXEC fails. */
+  refuse(entry: TableEntry | null, reason: string): void {
+    const { client } = this;
+    if (entry !== null) entry.stats.rejected++;
+    const isExec = entry?.name === "exec";
+    const text = isExec ? execRefusal(reason) : reason;
+    failTransaction(client.session, isExec);
+    if (isExec) this.refresh();
+    this.server.countError(null, text);
+    if (client.session.replies === "skip") client.session.replies = "on";
+    else this.answer((reply) => reply.error(text));
+  }
+
+  private answer(write: (reply: Reply) => void, argumentBytes = 0): void {
+    if (this.order.idle) {
+      write(this.client.writer);
+      return;
+    }
+    this.order.deferReply(write, this.client.writer.resp3, argumentBytes);
+    this.boundDeferred();
+  }
+
+  private queue(transaction: Transaction, entry: TableEntry, args: Args): void {
+    const text = this.server.queue(this.client, transaction, entry, args);
+    if (text !== null) this.refuse(entry, text);
+    else this.answer((reply) => reply.queued());
+  }
+
+  private performServer(entry: TableEntry, args: Args): void {
+    const { client } = this;
+    const reads = isReadingExec(entry, client.session);
+    const isWatched = entry.name === "exec" && client.session.watches.length > 0;
+    const waits = reads || isWatched || this.relay?.inFlight === true;
+    if (!this.order.idle && (waits || runsInOrder(this.server, client.session, entry))) {
+      client.waitWith("order", entry, args);
+      return;
+    }
+    if (reads && !this.mayRead()) {
+      client.waitWith("barrier", entry, args);
+      return;
+    }
+    entry.stats.calls++;
+    if (entry.server!.when === "at-once")
+      this.answer((reply) => this.server.run(client, entry, args, reply), args.totalBytes);
+    else if (this.ahead.prepareKeys(entry, args)) {
+      const pending = this.server.run(client, entry, args, client.writer);
+      if (pending !== null) client.awaitPromise(pending, entry.flags.has("blocking"));
+    }
+    if (this.diskWait.isWaiting) this.awaitDisk(entry, args);
+  }
+
+  /** CLIENT REPLY SKIP: discards this command's reply. Returns false if the command must wait. */
+  private beginSkip(entry: TableEntry, args: Args): boolean {
+    const { client } = this;
+    if (!this.order.idle) {
+      client.waitWith("order", entry, args);
+      return false;
+    }
+    client.session.replies = "on";
+    this.skipping = true;
+    client.writer.muted = true;
+    return true;
+  }
+
+  private endSkip(): void {
+    const { client } = this;
+    if (!this.skipping) return;
+    client.awaitOrder();
+    if (!this.wait.isRunning) return;
+    this.skipping = false;
+    client.mute(client.session.replies !== "on");
+    this.refresh();
+  }
+}
