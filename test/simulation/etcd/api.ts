@@ -81,7 +81,7 @@ function readRequest(message: Buffer): Request {
   return request;
 }
 
-function readTransaction(message: Buffer): Transaction {
+export function readTransaction(message: Buffer): Transaction {
   const found: Transaction = { compare: [], success: [], failure: [] };
   for (const { field, data } of fieldsOf(message)) {
     if (field === 1) found.compare.push(readCompare(data));

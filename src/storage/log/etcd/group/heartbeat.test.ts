@@ -1,12 +1,14 @@
 // Goal: a leader's time never goes back, and a suspended or late node serves no reads.
 // Method: clocks that the test advances, and a channel that records transactions.
+
 import { expect, test } from "vitest";
 import { randomOf } from "../../../../platform/testing/random.ts";
 import type { EtcdChannel } from "../client/channel.ts";
 import type { EtcdTransaction } from "../client/requests.ts";
 import type { TransactionResult } from "../client/responses.ts";
-import { GroupKeys } from "../format/keys.ts";
 import { decodeLiveness } from "../format/liveness.ts";
+import { followerOn, keys, own } from "../testing/group.ts";
+import { checkConditions, deletes, ModelEtcd, puts, recreates } from "../testing/model.ts";
 import { Heartbeat } from "./heartbeat.ts";
 
 const validMs = 2000;
@@ -36,7 +38,7 @@ function create(time: FakeTime): { heartbeat: Heartbeat; published: () => number
   let ids = 0;
   const heartbeat = new Heartbeat({
     channel: { transact } as unknown as EtcdChannel,
-    keys: new GroupKeys("/test"),
+    keys,
     clock: time.clock,
     random: randomOf((length) => Buffer.alloc(length, ++ids)),
     self: { nodeId: "A", peerAddress: "", clientAddress: "" },
@@ -83,4 +85,36 @@ test("heartbeat: the clock starts above those of earlier leaders and never goes 
   // The wall clock has caught up.
   await heartbeat.renew();
   expect(published()).toBe(time.wallMs);
+});
+
+/** Returns a renewal that comes after the lease has expired. */
+async function lateRenewal(etcd: ModelEtcd) {
+  const { heartbeat } = await followerOn(etcd);
+  await etcd.time.advance(validMs);
+  return async () => [await heartbeat.renew(), heartbeat.isValid, heartbeat.incarnation === own];
+}
+
+test("heartbeat: a renewal revives neither a deleted record nor its lease", () =>
+  checkConditions({
+    prepare: lateRenewal,
+    rivals: {
+      "the record was deleted": deletes(keys.liveness(own)),
+      "the record was created again": recreates(keys.liveness(own)),
+    },
+    won: [true, true, true],
+    lost: [false, false, false],
+  }));
+
+test("heartbeat: a renewal that another one has overtaken is refused, and then repeated", () =>
+  checkConditions({
+    prepare: lateRenewal,
+    rivals: { "the record was renewed": puts(keys.liveness(own)) },
+    won: [true, true, true],
+    lost: [true, true, true],
+  }));
+
+test("heartbeat: the creation of a record claims nothing about the store", async () => {
+  const etcd = new ModelEtcd();
+  await followerOn(etcd);
+  expect(etcd.get(keys.syncedOf(own))).toBeUndefined();
 });

@@ -8,12 +8,19 @@ import { GrpcError } from "../../../../platform/net/grpc.ts";
 import { systemScheduler } from "../../../../platform/process/scheduler.ts";
 import { until } from "../../../../platform/testing/wait.ts";
 import type { EtcdTransaction } from "../client/requests.ts";
-import { GroupKeys } from "../format/keys.ts";
 import { LogTail } from "../group/tail.ts";
+import { addMember, followerOn, keys, leaderOn, other, own, termEnds } from "../testing/group.ts";
+import {
+  changing,
+  checkConditions,
+  deletes,
+  ModelEtcd,
+  puts,
+  recreates,
+} from "../testing/model.ts";
 import { EtcdLeader, type LeadershipDeps } from "./lead.ts";
 
 test("lead: a resignation is repeated until etcd has confirmed it", async () => {
-  const keys = new GroupKeys("/test");
   let answers = false;
   let emptied = 0;
   const transact = async ({ compare, success }: EtcdTransaction) => {
@@ -61,7 +68,7 @@ test("lead: a candidate that loses does not take the winner's limit for its cloc
   const raiseClock = (floorMs: number): number => floors.push(floorMs);
   const leadership = new EtcdLeader({
     channel: { transact },
-    keys: new GroupKeys("/test"),
+    keys,
     view,
     heartbeat: { incarnation: "a", exists: {}, raiseClock, prepare: () => ({}) },
     random: { public: Buffer.alloc },
@@ -93,4 +100,89 @@ test("lead: a node that would refuse writes lets the others go first, but not fo
     view.leader = { incarnation, revision: view.leader.revision + 1 };
     expect(unfit.waitMs).toBe(0);
   }
+});
+
+const recordEnds = {
+  "this node's record was deleted": deletes(keys.liveness(own)),
+  "this node's record was created again": recreates(keys.liveness(own)),
+};
+
+test("lead: a takeover fails, and extends no lease, if its reasons no longer hold", () =>
+  checkConditions({
+    async prepare(etcd) {
+      addMember(etcd);
+      etcd.put(keys.leader, other);
+      const { leadership, tail, heartbeat, validMs } = await followerOn(etcd);
+      await etcd.time.advance(2 * validMs);
+      return async () => ({
+        leads: await leadership.takeOver(tail.held),
+        hasLease: heartbeat.isValid,
+        otherCanRenew: etcd.get(keys.liveness(other)) !== undefined,
+      });
+    },
+    rivals: {
+      ...termEnds,
+      ...recordEnds,
+      "the leader has renewed its lease": puts(keys.liveness(other)),
+    },
+    won: { leads: true, hasLease: true, otherCanRenew: false },
+    lost: { leads: false, hasLease: false, otherCanRenew: true },
+  }));
+
+test("lead: only entries of earlier terms are deleted behind a gap", () =>
+  checkConditions({
+    async prepare(etcd) {
+      const { leadership, tail } = await followerOn(etcd, [1, 2, 4]);
+      return async () => [await leadership.takeOver(tail.held), tail.hasGap];
+    },
+    target: changing(keys.entry(3)),
+    rivals: {
+      "another term has begun": puts(keys.leader),
+      "an entry was written in this term": puts(keys.entry(4)),
+    },
+    won: [true, false],
+    lost: [false, true],
+  }));
+
+test("lead: a late resignation ends no other term, and revives no liveness record", () =>
+  checkConditions({
+    async prepare(etcd) {
+      const { leadership, heartbeat, view, observer, validMs } = await leaderOn(etcd);
+      observer.stop();
+      await etcd.time.advance(validMs);
+      return async () => {
+        await leadership.resign(Promise.resolve());
+        return [view.leader.incarnation, heartbeat.isValid];
+      };
+    },
+    rivals: { "another term has begun": puts(keys.leader), ...recordEnds },
+    won: ["", true],
+    lost: [own, false],
+  }));
+
+test("lead: a node whose last entry is not the log's does not stand for election", async () => {
+  for (const change of [puts, deletes]) {
+    const etcd = new ModelEtcd();
+    const { leadership, tail } = await followerOn(etcd);
+    change(keys.entry(3))(etcd);
+    expect(await leadership.takeOver(tail.held)).toBe(false);
+    expect(etcd.get(keys.leader)).toBeUndefined();
+  }
+});
+
+test("lead: a winner does not lead if the log or the term changes right afterwards", async () => {
+  for (const key of [keys.entry(3), keys.leader]) {
+    const etcd = new ModelEtcd();
+    const { leadership, tail } = await followerOn(etcd);
+    etcd.before = () => etcd.get(keys.leader) === own && etcd.put(key, "foreign");
+    expect([await leadership.takeOver(tail.held), leadership.term]).toEqual([false, 0]);
+  }
+});
+
+test.for(Object.entries(termEnds))("lead: a leader stops on seeing that %s", async ([, rival]) => {
+  const etcd = new ModelEtcd();
+  const { leadership, observer } = await leaderOn(etcd);
+  rival(etcd);
+  await observer.refresh();
+  expect(leadership.leads).toBe(false);
 });

@@ -1,0 +1,65 @@
+// Goal: only the current leader deletes entries and liveness records, and only unneeded ones.
+import { expect, test } from "vitest";
+import type { LogIndex } from "../../../../base/brand.ts";
+import { addMember, keys, leaderOn, other, termEnds } from "../testing/group.ts";
+import { checkConditions, ModelEtcd, puts } from "../testing/model.ts";
+import { Truncator } from "./truncate.ts";
+
+/** A leader whose store holds all five entries. `truncate` returns the first that remains. */
+async function truncatorOn(etcd: ModelEtcd) {
+  const node = await leaderOn(etcd, [1, 2, 3, 4, 5]);
+  node.heartbeat.synced = 5 as LogIndex;
+  const truncator = new Truncator(node);
+  const truncate = (pressed = false) => truncator.run(pressed, false).then(() => node.tail.first);
+  return { ...node, truncator, truncate };
+}
+
+test("truncate: nothing is deleted from a log that has changed hands", () =>
+  checkConditions({
+    async prepare(etcd) {
+      addMember(etcd, "2");
+      return (await truncatorOn(etcd)).truncate;
+    },
+    rivals: { ...termEnds, "the last entry was replaced": puts(keys.entry(5)) },
+    won: 3,
+    lost: 1,
+  }));
+
+test("truncate: a liveness record is deleted only while it is silent", () =>
+  checkConditions({
+    async prepare(etcd) {
+      addMember(etcd);
+      const { truncator, outlive } = await truncatorOn(etcd);
+      await outlive();
+      return () => truncator.removeSilent().then(() => etcd.get(keys.syncedOf(other)));
+    },
+    rivals: {
+      "another term has begun": puts(keys.leader),
+      "the record was renewed": puts(keys.liveness(other)),
+    },
+    lost: "0",
+  }));
+
+test.for([
+  ["the only other node is waiting", ["b waits"], false, 1],
+  ["a node has restarted with less data", ["b 4", "b 1"], true, 2],
+  ["a third node lags", ["b 3", "c 1"], false, 2],
+  ["a third node lags, and space is short", ["b 3", "c 1"], true, 4],
+  ["all nodes have everything", ["b 5"], false, 5],
+] as const)("truncate: needed entries stay if %s", async ([, stores, pressed, first]) => {
+  const etcd = new ModelEtcd();
+  for (const [n, store] of stores.entries())
+    addMember(etcd, store.slice(2), `b${n}`.repeat(16), store[0]);
+  expect(await (await truncatorOn(etcd)).truncate(pressed)).toBe(first);
+  expect(etcd.store.below(String(keys.entries.key))).toHaveLength(6 - first);
+});
+
+test("truncate: entries stay for a backup, and the store of a silent node is ignored", async () => {
+  const etcd = new ModelEtcd();
+  addMember(etcd, "5");
+  const { truncator, truncate, outlive } = await truncatorOn(etcd);
+  truncator.keptFrom = 2;
+  expect(await truncate()).toBe(2);
+  await outlive();
+  expect(await truncate(true)).toBe(2);
+});
