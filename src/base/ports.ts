@@ -210,6 +210,7 @@ export interface Disk {
   status(path: string): FileStatus | null;
   /** The absolute path with symbolic links resolved. Parts that do not exist stay as they are. */
   realPath(path: string): string;
+  /** Durably creates a directory and its missing parents. One that exists is not synced again. */
   makeDirectory(path: string): void;
   rename(from: string, to: string): void;
   unlink(path: string): void;

@@ -143,6 +143,7 @@ function writeText(disk: Disk, path: string, text: string): void {
   try {
     file.write(Buffer.from(text), 0);
     file.sync();
+    disk.syncDirectory(dirname(path));
   } catch (error) {
     removeTree(disk, path);
     throw error;

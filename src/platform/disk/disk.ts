@@ -143,7 +143,12 @@ export class NodeDisk implements Disk {
       // Ignore a filesystem without directory fsync: callers that need it call syncDirectory, which
       // reports it. EACCES: the parent belongs to another user, and we may traverse but not read
       // it.
-      if (!["EINVAL", "ENOTSUP", "EACCES"].includes(codeOf(error))) throw error;
+      if (["EINVAL", "ENOTSUP", "EACCES"].includes(codeOf(error))) return;
+      // Otherwise the next call would find the directory, and take its name to be durable.
+      try {
+        rmdirSync(path);
+      } catch {} // The failed sync is the error to report.
+      throw error;
     }
   }
 

@@ -109,7 +109,13 @@ async function madeFolderAt(held: DisposableStack, root: Pinned, names: readonly
   let folder = chain[chain.length - 1];
   for (const name of names.slice(chain.length - 1)) {
     await unless(["EEXIST"], fs.mkdir(folder.pathOf(name), { mode: 0o700 }), null);
-    await syncFolder(folder.path);
+    try {
+      await syncFolder(folder.path);
+    } catch (error) {
+      // Otherwise the next attempt would find the folder, and take its name to be durable.
+      await fs.rmdir(folder.pathOf(name)).catch(() => {});
+      throw error;
+    }
     folder = held.use(await folder.folder(name));
   }
   return folder;

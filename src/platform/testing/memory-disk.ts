@@ -256,7 +256,12 @@ export class MemoryDisk implements Disk {
     if (this.#tree.names.get(path) === "directory") return;
     this.makeDirectory(dirname(path));
     this.#change("makeDirectory", path, () => this.#tree.add(path, "directory"));
-    if (this.options.noDirectorySync !== true) this.syncDirectory(dirname(path));
+    try {
+      if (this.options.noDirectorySync !== true) this.syncDirectory(dirname(path));
+    } catch (error) {
+      if (!this.#crashed) this.#tree.remove(path);
+      throw error;
+    }
   }
 
   rename(givenFrom: string, givenTo: string): void {
