@@ -5,6 +5,7 @@
 import { expect, test } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
 import { systemRandom } from "../platform/crypto/random.ts";
+import { checkDurability, textAt } from "../platform/testing/durability.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { until } from "../platform/testing/wait.ts";
 import { type AuditEvent, codeIn, placeOf } from "./event.ts";
@@ -158,4 +159,55 @@ test("audit log: only the code of an error text is recorded", () => {
   expect(codeIn("secret")).toBe("ERR");
   expect(placeOf("[::1]:12")).toEqual({ from: "::1", port: 12 });
   expect(placeOf("10.0.0.1:65000")).toEqual({ from: "10.0.0.1", port: 65_000 });
+});
+
+test("audit log: a run is confirmed only once its first line is durable", () =>
+  checkDurability({
+    disk: new World().disk,
+    async run(disk, acknowledge) {
+      const log = new AuditLog({ ...new World().options, disk });
+      let isConfirmed = false;
+      log.signWith({
+        clusterId: "",
+        signer: () => ({ publicKey: "", sign: () => "" }),
+        readRuns: () => ["previous"],
+        writeRuns(runs) {
+          isConfirmed = !runs.includes("previous");
+          if (isConfirmed) acknowledge(1);
+        },
+      });
+      log.note(stop);
+      await log.confirmRun();
+      expect(isConfirmed).toBe(true);
+    },
+    check: (found, { acknowledged }) => acknowledged && expect(textAt(found, path)).toMatch("stop"),
+  }));
+
+test("audit log: a line that could not be written does not count as synced", async () => {
+  const { disk, options } = new World();
+  const file = new AuditFile(options);
+  disk.fail("write", "ENOSPC");
+  file.add('{"n":1}');
+  expect(await file.sync()).toBe(false);
+});
+
+test("audit log: a rotation shifts the old files, unless another node has the lock", async () => {
+  const { disk, options } = new World();
+  const names = [path, `${path}.1`, `${path}.2`];
+  for (const name of names) disk.replaceFile(name, Buffer.from(`${name}\n`));
+  const status = disk.status.bind(disk);
+  disk.status = (name) => {
+    const found = status(name);
+    return found && name === path ? { ...found, bytes: fileBytesMax } : found;
+  };
+  const file = new AuditFile(options);
+  const oldFilesAfterLine = async () => {
+    file.add('{"n":1}');
+    await file.sync();
+    return [1, 2, 3].flatMap((n) => textAt(disk, `${path}.${n}`)?.split("\n")[0] ?? []);
+  };
+  const lock = disk.lock(`${path}.lock`);
+  expect(await oldFilesAfterLine()).toEqual(names.slice(1));
+  lock?.release();
+  expect(await oldFilesAfterLine()).toEqual(names);
 });

@@ -1,6 +1,8 @@
 // Goal: a key file is whole or not there, so that a first start on a full disk can be repeated.
+
 import { expect, test } from "vitest";
 import { systemRandom } from "../platform/crypto/random.ts";
+import { checkDurability, diskOf } from "../platform/testing/durability.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { makeKeyFile } from "./key-file.ts";
 
@@ -16,3 +18,10 @@ test("key file: a full disk leaves no part of a key", () => {
     expect(disk.readFile("/keys/kek").length).toBe(32);
   }
 });
+
+test("key file: a key is durable before anything can be encrypted with it", () =>
+  checkDurability({
+    disk: diskOf({ "/keys/": "" }),
+    run: (disk) => makeKeyFile(disk, systemRandom, "/keys/kek"),
+    check: (found, { isDone }) => isDone && expect(found.readFile("/keys/kek")).toHaveLength(32),
+  }));

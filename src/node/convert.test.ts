@@ -6,6 +6,7 @@ import { expect, test } from "vitest";
 import { closeAll, inStep, recover, TestCluster } from "../cluster/testing/nodes.ts";
 import { loadPrimitives } from "../platform/crypto/primitives.ts";
 import { systemRandom } from "../platform/crypto/random.ts";
+import { checkDurability } from "../platform/testing/durability.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { sized } from "../platform/testing/sized.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
@@ -226,4 +227,21 @@ test("init: a crash loses nothing, and only a crash needs a recovery", {
     expect(await a.run("incr", "n")).toBe(":121\r\n");
     await a.node.close();
   }
+});
+
+test("attach: the log loses its manifest first, and then stays deleted", async () => {
+  const hasManifest = (disk: MemoryDisk) => disk.status("/data/log/manifest") !== null;
+  let running = await killedSingle();
+  await checkDurability({
+    disk: running,
+    run(disk) {
+      running = disk;
+      return convert("attach", disk);
+    },
+    at: (_, path) => /^\/data(\/log|$)/.test(path) && !hasManifest(running),
+    async check(found, { isDone }) {
+      if (isDone) expect(found.list("/data")).not.toContain("log");
+      else if (hasManifest(found)) await convert("attach", found);
+    },
+  });
 });

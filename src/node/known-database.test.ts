@@ -2,7 +2,9 @@
 // directory held. An operator can allow the change. A crash during a first start never prevents the
 // next one.
 // Method: whole nodes on an in-memory disk, with files copied, deleted and swapped.
+
 import { expect, test } from "vitest";
+import { checkDurability } from "../platform/testing/durability.ts";
 import { type CrashVariant, MemoryDisk } from "../platform/testing/memory-disk.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
 import { KnownData } from "./known-database.ts";
@@ -169,4 +171,35 @@ test("known: after a crash at any operation of a first start, the next one serve
     for (const folder of ["store", "log", "encryption"]) remove(disk, `/data/${folder}`);
     expect(await read(disk), `operation ${stop}`).toBe("DATA_DIR_EMPTIED");
   }
+});
+
+test("known: each change of the record is atomic and durable", () => {
+  const database = { cluster: Buffer.alloc(16), nodeId: "a", clear: null };
+  const steps: [change: (known: KnownData) => unknown, state: string][] = [
+    [() => {}, ",false,"],
+    [(known) => known.begin(database), "a,false,"],
+    [(known) => known.confirm(database), "a,true,"],
+    [(known) => known.notePosition({ index: 7, session: "0".repeat(16), digest: "" }), "a,true,7"],
+    [(known) => known.forgetPosition(), "a,true,"],
+    [(known) => known.forget(), ",false,"],
+  ];
+  return checkDurability({
+    disk: new MemoryDisk(),
+    async run(disk, acknowledge) {
+      const known = KnownData.claim(disk, "/state", "/data");
+      for (const [n, [change]] of steps.entries()) {
+        await change(known);
+        acknowledge(n);
+      }
+    },
+    check(found, { acknowledged }) {
+      const { nodeId, isEmptied, position } = KnownData.claim(found, "/state", "/data");
+      const allowed = steps.slice(acknowledged, acknowledged + 2).map(([, state]) => state);
+      expect([nodeId, isEmptied, position?.index].join()).toBeOneOf(allowed);
+    },
+  });
+});
+
+test("known: no database is created where directories cannot be synced", async () => {
+  expect(await read(new MemoryDisk({ noDirectorySync: true }))).toBe("DIRECTORY_FSYNC_UNSUPPORTED");
 });

@@ -88,7 +88,6 @@ export async function receiveSnapshot(
     files.finish();
     // The sender may have compacted away files from an earlier attempt.
     clearStore(disk, dataDir, files.names);
-    disk.syncDirectory(dataDir);
     disk.unlink(`${dataDir}/${folders.incoming}`);
     disk.syncDirectory(dataDir);
     return header.index;

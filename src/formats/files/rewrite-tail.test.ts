@@ -46,3 +46,10 @@ test("frames that have changed since they were found are refused", () => {
   const file = disk.open("/f", { mode: "write" });
   expect(() => rewriteTail(file, seed, blockBytes, end)).toThrow("now end at 4096");
 });
+
+test("a rewrite whose own sync fails is reported", () => {
+  const disk = afterFailedSync();
+  const file = disk.open("/f", { mode: "write" });
+  disk.fail("sync", "EIO");
+  expect(() => rewriteTail(file, seed, blockBytes, end)).toThrow("EIO");
+});

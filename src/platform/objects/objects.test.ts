@@ -5,7 +5,9 @@ import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
+import { diskError } from "../testing/memory-file.ts";
 import { MemoryObjects } from "../testing/memory-objects.ts";
+import { checkSystemCalls, intercept } from "../testing/system-calls.ts";
 import { checkCreateOnce, readOnly } from "./objects.ts";
 import { openObjectStore, parseDestination } from "./open.ts";
 import { objectStoreSuite } from "./suite.ts";
@@ -154,4 +156,61 @@ test("a read-only view reads, but neither creates nor deletes", async () => {
   await expect(view.create("b", Buffer.of(2))).rejects.toThrow("DESTINATION_REFUSED");
   await expect(view.delete("a")).rejects.toThrow("DESTINATION_REFUSED");
   expect(await view.list("")).toEqual([{ name: "a", bytes: 1 }]);
+});
+
+const contentsSynced = expect.stringMatching(/^sync backup\/\.incoming\/\w+, 1 bytes$/);
+
+test("directory: an object is synced before it gets its name, as is each folder above it", () =>
+  checkSystemCalls(
+    async (parent) => () => openObjectStore(join(parent, "backup")).create("a/b/c", Buffer.of(1)),
+    [
+      "sync ./",
+      "sync backup/",
+      contentsSynced,
+      "sync backup/",
+      "sync backup/a/",
+      "link to c",
+      "sync backup/a/b/",
+    ],
+  ));
+
+test("directory: the missing parents of a destination are created durably", () =>
+  checkSystemCalls(
+    async (parent) => () => openObjectStore(join(parent, "x/y")).create("c", Buffer.of(1)),
+    ["sync x/", "sync ./", "sync x/y/", expect.stringMatching("1 bytes"), "link to c", "sync x/y/"],
+  ));
+
+async function filledIn(parent: string) {
+  const store = openObjectStore(join(parent, "backup"));
+  for (const name of ["a/b/c", "a/d"]) await store.create(name, Buffer.of(1));
+  return store;
+}
+
+test("directory: a name that exists is synced too, because its writer may have died", () =>
+  checkSystemCalls(
+    async (parent) => {
+      const store = await filledIn(parent);
+      return () => store.create("a/d", Buffer.of(1));
+    },
+    [contentsSynced, "sync backup/a/"],
+  ));
+
+test.for(["a/b/c", "a/d"])("directory: deleting %s syncs the folder that remains", (name) =>
+  checkSystemCalls(
+    async (parent) => {
+      const store = await filledIn(parent);
+      return () => store.delete(name);
+    },
+    ["sync backup/a/"],
+  ),
+);
+
+test("directory: a folder whose name was not synced is not left for the next attempt", async () => {
+  const store = directory();
+  await store.create("a", Buffer.of(1));
+  await using handle = await fs.promises.open(store.url);
+  const failure = () => Promise.reject(diskError("EIO", store.url));
+  using _ = intercept(Object.getPrototypeOf(handle), "sync", failure);
+  await expect(store.create("b/c", Buffer.of(1))).rejects.toThrow("EIO");
+  expect(fs.readdirSync(store.url)).not.toContain("b");
 });

@@ -9,6 +9,10 @@
 export type CrashVariant =
   | { readonly kind: "dropped" }
   | { readonly kind: "kept" }
+  /** Keeps all writes, but no directory operation. */
+  | { readonly kind: "contents" }
+  /** Keeps only the last directory operation, which has overtaken everything before it. */
+  | { readonly kind: "last-name" }
   /**
    * Keeps or drops each write or 512-byte sector at random, and directory operations up to some
    * point.
@@ -142,9 +146,9 @@ export class MemoryInode {
     const found = Content.of(this.#base.view());
     for (const change of this.#changes) {
       if (change.fate === "durable") found.apply(change);
-      else if (variant.kind === "dropped" || change.fate === "lost") continue;
-      else if (variant.kind === "kept") found.apply(change);
-      else tear(found, change, choose);
+      else if (change.fate === "lost") continue;
+      else if (variant.kind === "kept" || variant.kind === "contents") found.apply(change);
+      else if (variant.kind === "torn") tear(found, change, choose);
     }
     const inode = new MemoryInode();
     inode.#base = found;

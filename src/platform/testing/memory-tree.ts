@@ -1,7 +1,7 @@
 /**
  * The names of MemoryDisk: the durable ones, and later operations. Only fsync of a directory makes
- * operations on its entries durable. A crash keeps none of the others, all, or those up to some
- * point, as a journal does.
+ * operations on its entries durable. A crash keeps none of the others, all, only the last, or
+ * those up to some point, as a journal does.
  * @module
  */
 import { dirname } from "node:path";
@@ -59,10 +59,11 @@ export class MemoryTree {
   /** The tree in its state after a crash, with file contents. */
   afterCrash(variant: CrashVariant, choose: () => number): MemoryTree {
     const names = new Map(this.#base);
-    const share = variant.kind === "kept" ? 1 : variant.kind === "dropped" ? 0 : choose();
+    const share = variant.kind === "kept" ? 1 : variant.kind === "torn" ? choose() : 0;
     const kept = Math.round(share * this.#operations.length);
     this.#operations.forEach((operation, at) => {
-      if (operation.durable || at < kept) applyTo(names, operation);
+      const overtakes = variant.kind === "last-name" && at === this.#operations.length - 1;
+      if (operation.durable || at < kept || overtakes) applyTo(names, operation);
     });
     const tree = new MemoryTree();
     const inodes = new Map<MemoryInode, MemoryInode>();

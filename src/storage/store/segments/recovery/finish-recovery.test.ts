@@ -1,10 +1,12 @@
 // Goal: before the store writes new data, the data of the previous process is durable, even if its
 // last sync failed.
+
 import { expect, test } from "vitest";
+import { checkDurability } from "../../../../platform/testing/durability.ts";
 import { MemoryDisk } from "../../../../platform/testing/memory-disk.ts";
 import { commitAt, putText, readText } from "../../suite.ts";
 import { TestKeys } from "../../testing/keys.ts";
-import { openTestStore } from "../../testing/world.ts";
+import { openTestStore, storeDirectory } from "../../testing/world.ts";
 import type { SegmentStore } from "../store.ts";
 
 function flush(store: SegmentStore, index: number, name: string, text: string): Promise<void> {
@@ -53,3 +55,42 @@ test("store: a start that cannot make the last run durable is refused until it c
   expect(["a", "b"].map((name) => readText(then, name))).toEqual(["1", "2"]);
   await then.close();
 });
+
+/** The disk of a store whose process has left something to repair. */
+async function leftWith(what: string, keys: TestKeys): Promise<MemoryDisk> {
+  const disk = new MemoryDisk();
+  const store = openTestStore(disk, keys);
+  await flush(store, 1, "a", "1");
+  if (what === "a torn run") {
+    const file = disk.open(`${storeDirectory}/${disk.list(storeDirectory)[0]}`, { mode: "write" });
+    file.write(Buffer.alloc(100, 1), file.size());
+    return disk;
+  }
+  await store.close();
+  if (what === "a temporary file") disk.replaceFile(`${storeDirectory}/MANIFEST.tmp`, Buffer.of(1));
+  else {
+    let writes = 0;
+    disk.fail("write", "EIO", 1, (path) => path.endsWith(".segment") && ++writes === 2);
+    await expect(flush(openTestStore(disk, keys), 2, "b", "2")).rejects.toThrow("EIO");
+  }
+  return disk;
+}
+
+test.for(["a torn run", "an empty segment", "a temporary file"])(
+  "store: the repair of %s is durable, and can be interrupted",
+  async (what) => {
+    const keys = new TestKeys();
+    let repaired = new Map<string, Buffer>();
+    await checkDurability({
+      disk: await leftWith(what, keys),
+      async run(disk) {
+        await openTestStore(disk, keys).settle();
+        repaired = disk.contents();
+      },
+      check(found, { isDone }) {
+        if (isDone) expect(found.contents()).toEqual(repaired);
+        expect(readText(openTestStore(found, keys), "a")).toBe("1");
+      },
+    });
+  },
+);

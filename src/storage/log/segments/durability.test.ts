@@ -1,0 +1,97 @@
+// Goal: the log needs every one of its syncs, and stops when one fails.
+// Method: short scripts with a power cut after each operation. crash.test.ts samples long ones.
+
+import { expect, test } from "vitest";
+import type { LogIndex } from "../../../base/brand.ts";
+import {
+  checkDurability,
+  checkPowerCuts,
+  diskOf,
+  makeUnsyncedDirectory,
+} from "../../../platform/testing/durability.ts";
+import { MemoryDisk } from "../../../platform/testing/memory-disk.ts";
+import { numbered } from "../suite.ts";
+import { appendNumbered, directory, entriesOf, identity, openOn } from "../testing/segments.ts";
+import { createSegmentLog } from "./create.ts";
+import { manifestName } from "./format.ts";
+import type { SegmentLog } from "./open.ts";
+
+const limits = { fileBytes: 8192, batchBytesMax: 4096 };
+
+async function append(log: SegmentLog, count: number, acknowledge: (index: number) => void) {
+  for (let n = 0; n < count; n++) {
+    const [{ error, index }] = await appendNumbered(log, log.last + 1, [100]);
+    if (error !== null) throw error;
+    acknowledge(index);
+  }
+}
+
+function check(found: MemoryDisk, { acknowledged }: { acknowledged: number }): void {
+  const log = openOn(found, limits);
+  expect(log.last).toBeGreaterThanOrEqual(acknowledged);
+  for (const [n, entry] of entriesOf(log).entries())
+    expect(entry).toEqual(numbered(log.first + n, 100));
+}
+
+test.for([true, false])("log: new and recycled files lose no entry (direct: %s)", (direct) =>
+  checkDurability({
+    disk: new MemoryDisk({ direct }),
+    async run(disk, acknowledge) {
+      const log = openOn(disk, limits);
+      await append(log, 2, acknowledge);
+      await log.truncate(log.last);
+      expect(disk.list(directory).join()).toContain(".free");
+      await append(log, 2, acknowledge);
+      // `close` does not report a failure to prepare the next file, but a truncation does.
+      await log.truncate(1 as LogIndex);
+      await log.close();
+    },
+    check,
+    isRepeatable: true,
+  }),
+);
+
+test("log: a file that the previous process freed is reused only once its old name is gone", () =>
+  checkPowerCuts({
+    disk: new MemoryDisk(),
+    async run(disk, acknowledge) {
+      const log = openOn(disk, limits);
+      await append(log, 2, acknowledge);
+      disk.fail("syncDirectory", "EIO", 1, () => disk.list(directory).join().includes(".free"));
+      await expect(log.truncate(log.last)).rejects.toThrow("LOG_WRITE_FAILED");
+      await append(openOn(disk, limits), 1, acknowledge);
+    },
+    check,
+  }));
+
+test("log: entries that are read before the start survive, even after a failed sync", async () => {
+  const disk = new MemoryDisk({ direct: false });
+  const log = openOn(disk);
+  await appendNumbered(log, 1, [100, 100]);
+  disk.fail("sync", "EIO");
+  await appendNumbered(log, 3, [100]);
+  openOn(disk).confirmLast();
+  check(disk.fork({ kind: "dropped" }), { acknowledged: 3 });
+});
+
+test("log: a full disk after the manifest's rename stops the log", async () => {
+  const disk = new MemoryDisk();
+  const log = openOn(disk);
+  await log.start();
+  disk.fail("syncDirectory", "ENOSPC");
+  await expect(log.retireFiles()).rejects.toThrow("LOG_WRITE_FAILED");
+});
+
+test("log: one that is created for a store is complete once it has a manifest", () =>
+  checkDurability({
+    disk: diskOf({ "/data/": "" }),
+    run(disk) {
+      makeUnsyncedDirectory(disk, directory);
+      createSegmentLog(disk, directory, identity, 8);
+    },
+    check(found, { isDone }) {
+      if (isDone || found.list(directory).includes(manifestName))
+        expect(openOn(found).last).toBe(7);
+    },
+    isRepeatable: true,
+  }));
