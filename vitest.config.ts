@@ -42,13 +42,18 @@ const smoke = [
 ];
 const projects = [
   { name: "house", include: house },
-  { name: "unit", include: ["{src,native,bench}/**/*.test.ts"], isolate: false },
+  {
+    name: "unit",
+    include: ["{src,native,bench}/**/*.test.ts"],
+    isolate: false,
+    setupFiles: [...shared.setupFiles, "test/support/virtual-time.ts"],
+  },
   { name: "smoke", include: smoke },
   { name: "process", include: ["test/**/*.test.ts"], exclude: [...house, ...smoke] },
 ];
 
 export default defineConfig(({ mode }) => {
-  const tags = tagsFor(mode);
+  const tags = [...tagsFor(mode), { name: "virtual-time" }, { name: "real-time" }];
   return {
     test: {
       projects: projects

@@ -1,6 +1,7 @@
 // Goal: a member that starts on a completely full disk says why it waits, and joins once there is
 // space.
 // Method: whole nodes on a shared log in memory, one of them on a disk without a free byte.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
 import { until } from "../platform/testing/wait.ts";

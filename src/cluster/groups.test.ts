@@ -1,5 +1,6 @@
 // Goal: a cluster with several groups records the first slots of each group in its log, and every
 // node of the group knows them, also after a restart.
+// @module-tag virtual-time
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { StrongroomError } from "../base/errors.ts";

@@ -1,5 +1,6 @@
 // Goal: the leader repairs the keyring document in etcd, but never replaces a valid newer one.
 // Method: a leader in memory, and a second publisher whose clock the test advances.
+// @module-tag virtual-time
 import { expect, onTestFinished, test } from "vitest";
 import { movableClock, replicaOf } from "../backup/write/testing/rig.ts";
 import { encodeDocument } from "./document.ts";

@@ -1,6 +1,7 @@
 // Goal: nodes that share a log hold the same data, one of them accepts writes, and any other one
 // takes over without a restart.
 // Method: whole nodes with in-memory disks and a shared log in this process.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
 import { entryHeaderIn } from "../formats/codec/log-entry.ts";

@@ -1,5 +1,6 @@
 // Goal: a member that has lost its keyring file returns by itself, with its own id and all keys.
 // Method: delete the file of a stopped node, and let the cluster go on in several ways.
+// @module-tag virtual-time
 
 import { expect, test, vi } from "vitest";
 import { fresh, type TestNode } from "../node/testing/harness.ts";
@@ -63,7 +64,7 @@ test("lost keyring file: a follower that crashed after a rotation rebuilds it", 
   const { keyId } = await nodes[0].node.keys.rotate(fresh(), "storage", 0);
   const root = cluster.storage.connect(Date.now);
   const published = async () => peekDocument((await root.keyring())!, root.place);
-  await expect.poll(async () => (await published()).keys.has(keyId)).toBe(true);
+  await until(async () => (await published()).keys.has(keyId));
   await inStep(nodes);
   const { durableIndex } = nodes[1].node.status();
   for (let n = 0; n < 20; n++) await nodes[1].node.keys.registerWriter(fresh());

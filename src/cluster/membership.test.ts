@@ -1,6 +1,7 @@
 // Goal: a copy of a node, an old disk and an id that is taken are refused with their own errors,
 // and all other nodes continue. Key changes reach every node.
 // Method: whole nodes on a shared log, with copied disks.
+// @module-tag virtual-time
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
@@ -8,6 +9,7 @@ import { LogOpener, LogSealer } from "../formats/sealed/log.ts";
 import { Providers } from "../key-management/testing/providers.ts";
 import { fresh, type TestNode, testClient } from "../node/testing/harness.ts";
 import { interceptCall } from "../node/testing/local-peers.ts";
+import { systemClock } from "../platform/process/clock.ts";
 import type { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { pause, until } from "../platform/testing/wait.ts";
 import type { KeyOperations } from "../replica/api/key-api.ts";
@@ -204,30 +206,18 @@ test("membership: a node stops when the leader refuses it as a clone", async () 
 test("membership: a leader that refuses all writes lets a better node lead", async () => {
   const cluster = new TestCluster();
   let wrongMs = 0;
-  let skippedMs = 0;
-  const clock = {
-    nowMs: () => Date.now() + wrongMs,
-    monotonicMs: () => performance.now() + skippedMs,
-    sinceBootMs: () => performance.now(),
-  };
+  const clock = { ...systemClock, nowMs: () => Date.now() + wrongMs };
   const nodes = [await cluster.open("a", {}, { clock })];
   const first = await leaderOf(nodes);
   expect(await first.run("set", "k", "v")).toBe("+OK\r\n");
   cluster.group.mayLead = (id) => id !== "a";
   wrongMs = 5 * 3_600_000;
   expect(await first.run("set", "k", "v")).toMatch("NODE_CLOCK_AHEAD");
-  for (let turn = 0; turn < 3; turn++) {
-    await pause(250);
-    skippedMs += 6000;
-  }
+  await pause(18_000);
   // Without another node it goes on to serve reads.
   expect(first.node.cluster?.leads).toBe(true);
   nodes.push(await cluster.open("b"));
-  const skipping = setInterval(() => {
-    skippedMs += 6000;
-  }, 250);
   await until(() => nodes[1]?.node.cluster?.leads === true);
-  clearInterval(skipping);
   expect(await nodes[1]?.run("set", "k", "v")).toBe("+OK\r\n");
   // As a follower, it lets the others go first in the next election.
   expect([...cluster.group.members].map((log) => log.isUnfit())).toEqual([true, false]);
@@ -349,7 +339,7 @@ test("membership: a key is retired only when no node has data under it", {
     expect(states).toEqual(expect.arrayContaining(["1 retired", "2 retired"]));
     expect(await run("get", "k")).toBe("$1\r\nv\r\n");
     // Followers purge their files a little later.
-    for (let clean = false; !clean; ) ({ clean } = await node.keys.proof(1));
+    await until(async () => (await node.keys.proof(1)).clean);
     let last = null;
     for await (const progress of node.verify(0)) last = progress;
     expect(last).toMatchObject({ phase: "done", clean: true });
@@ -416,26 +406,19 @@ test("membership: clients that block at a deposed leader get an error, no elemen
 
 test("membership: clients do not wait for a log that does not answer", async () => {
   const cluster = new TestCluster();
-  let skippedMs = 0;
-  const clock = {
-    nowMs: () => Date.now(),
-    monotonicMs: () => performance.now() + skippedMs,
-    sinceBootMs: () => performance.now(),
-  };
-  const node = await cluster.open("a", {}, { clock });
+  const node = await cluster.open("a");
   const { group } = cluster;
   // A log that confirms every read still accepts writes.
   Object.defineProperty(group.leader, "mayRead", { get: () => false });
-  skippedMs = 10_000;
-  await pause(250);
+  await pause(10_000);
   expect(node.node.cluster?.leads).toBe(true);
   group.answers = false;
   const reply = new RespWriter();
   let abandoned = 0;
   const client = { ...testClient(reply, () => {}), abandon: () => abandoned++ };
   node.node.engine.write(client, set as CommandSpec, 0, Args.of("k", "v"));
-  skippedMs = 20_000;
-  await until(() => abandoned > 0);
+  await pause(10_000);
+  expect(abandoned).toBeGreaterThan(0);
   expect(node.node.cluster?.leads).toBe(false);
   group.answers = true;
   group.changed();

@@ -1,4 +1,5 @@
 // Goal: restored data is exempt from RECOVERY_DIRECTORY_EMPTY only until it has been recovered.
+// @module-tag virtual-time
 import { expect, onTestFinished, test } from "vitest";
 import { KeyRequests } from "../key-management/requests.ts";
 import { Rotation } from "../key-management/rotation.ts";

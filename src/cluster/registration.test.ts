@@ -1,5 +1,6 @@
 // Goal: a node that joins, stops or restarts while it registers neither halts nor spoils its disk.
 // Method: whole nodes on a shared log, which the tests delay.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
 import { fresh } from "../node/testing/harness.ts";

@@ -2,6 +2,7 @@
 // repeats, whenever and however often the leader changes.
 // Method: clients append unique tokens to lists, through random nodes. Meanwhile the test ends
 // leaderships, and kills and restarts nodes, at random moments of a seeded sequence.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
 import { entryHeaderIn } from "../formats/codec/log-entry.ts";

@@ -1,5 +1,6 @@
 // Goal: a node never trusts a peer key that it knows to be outdated, whatever etcd shows it.
 // Method: real keyring documents of another group, in a fake etcd.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { replicaOf } from "../backup/write/testing/rig.ts";
 import { moveToKeystore } from "../control/deks.ts";

@@ -1,6 +1,7 @@
 // Goal: while the shared log cannot be reached, nobody waits for ever: neither the client of a
 // write, nor an operator who stops the node.
 // Method: a leader whose log gives no answers, and a clock that the test sets forward.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
 import { testClient } from "../node/testing/harness.ts";
@@ -17,13 +18,7 @@ test("unreachable: a write without an outcome ends its client; the node can stop
   tags: "slow",
 }, async () => {
   const cluster = new TestCluster();
-  let aheadMs = 0;
-  const clock = {
-    nowMs: () => Date.now(),
-    monotonicMs: () => performance.now() + aheadMs,
-    sinceBootMs: () => performance.now(),
-  };
-  const { node } = await leaderOf([await cluster.open("a", {}, { clock })]);
+  const { node } = await leaderOf([await cluster.open("a")]);
   let appended = 0;
   const silent = { append: () => appended++, resign: () => new Promise(() => {}) };
   Object.assign(cluster.group.leader as SharedLog, silent);
@@ -45,7 +40,6 @@ test("unreachable: a write without an outcome ends its client; the node can stop
   }
   await pause(220);
   expect(client.closed).toBe(false);
-  aheadMs = 5000;
   await until(() => client.closed);
   const outcomes = await Promise.all(later);
   const unknown = outcomes.filter((text) => text === "unknown outcome");

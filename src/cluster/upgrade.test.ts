@@ -1,6 +1,7 @@
 // Goal: nodes of two builds share a log without a halt, and the old build can return until the
 // feature level is raised.
 // Method: the new build has a second level, to which APPEND belongs.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import type { Build } from "../base/feature-level.ts";
 import { fresh, openTestNode, type TestNode } from "../node/testing/harness.ts";

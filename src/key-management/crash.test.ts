@@ -2,8 +2,10 @@
 // lost. Retrying the request completes the operation exactly once.
 // Method: an in-memory disk crashes at the n-th operation and keeps, drops or tears unsynced data.
 // The test then restarts the node, compares the data and retries the request.
+// @module-tag virtual-time
 
 import { expect, test, vi } from "vitest";
+import { movableClock } from "../backup/write/testing/rig.ts";
 import { fresh, openTestNode, type TestNode, timedFlushes } from "../node/testing/harness.ts";
 import { chooser } from "../platform/testing/chooser.ts";
 import { type CrashVariant, MemoryDisk } from "../platform/testing/memory-disk.ts";
@@ -165,17 +167,12 @@ test("keys: an interrupted rotation completes once, even if another used its key
 });
 
 test("keys: an interrupted policy rotation is completed although its key was fenced", async () => {
-  let aheadMs = 0;
-  const clock = {
-    nowMs: () => Date.now() + aheadMs,
-    monotonicMs: () => performance.now() + aheadMs,
-    sinceBootMs: () => performance.now() + aheadMs,
-  };
+  const { clock, pass } = movableClock();
   const disk = new MemoryDisk();
   const start = (of: MemoryDisk, ...rotateAfter: string[]) =>
     openTestNode(of, { rotateAfter, clock: "trusted" }, clock);
   await (await start(disk)).node.close();
-  aheadMs = 3 * 3_600_000;
+  pass(3 * 3_600_000);
   const killed = await killedHalfWay(disk, await start(disk, "storage:2h"), () => {});
   const fencing = await start(killed);
   await fencing.node.keys.fence(fresh(), 4);

@@ -1,5 +1,6 @@
 // Goal: a key change that would halt any running node is refused, whichever node receives it, and
 // a node that is down or halted does not prevent a rotation.
+// @module-tag virtual-time
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { closeAll, TestCluster } from "../cluster/testing/nodes.ts";
 import { replicaOf } from "../node/restore/testing/rig.ts";

@@ -1,6 +1,7 @@
 // Goal: a node locks on time once no KEK can unwrap its keys, and never while one can.
 // Method: nodes on an in-memory disk, with test KEKs that fail on demand and a clock that the test
 // advances.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import type { StrongroomError } from "../base/errors.ts";
 import { openTestNode } from "../node/testing/harness.ts";

@@ -1,5 +1,6 @@
 // Goal: a node keeps its Vault token valid, or warns before the token expires.
 // Method: a node and the emulated Vault share a clock that the test advances.
+// @module-tag real-time
 import { expect, onTestFinished, test } from "vitest";
 import { eventsOf, replicaOf } from "../backup/write/testing/rig.ts";
 import { systemDeps } from "../crypto/kek/deps.ts";

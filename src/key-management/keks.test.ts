@@ -1,6 +1,7 @@
 // Goal: data keys are sent only to the configured KEKs. Every KEK that opens the data still opens
 // it after a rotation. A lost KEK is noticed while the data can still be saved.
 // Method: nodes on an in-memory disk, with test KEKs that fail on demand and with real key files.
+// @module-tag virtual-time
 
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

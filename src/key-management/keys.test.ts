@@ -1,6 +1,7 @@
 // Goal: an operator can manage the whole key lifecycle on a serving node. A retried request has no
 // further effect, even after a restart, and unsafe operations are refused with a reason.
 // Method: a node on an in-memory disk, with test KEKs that fail on demand.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
 import type { TestKek } from "../control/testing/world.ts";

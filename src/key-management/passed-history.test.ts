@@ -2,6 +2,7 @@
 // disk cannot use it to remove later entries.
 // Method: build a log with three incarnations and a corrupted entry in the first. Skip that entry,
 // then remove later entries from the stopped node's log.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { stateFolderOf } from "../node/state-directory.ts";
 import { fresh, openTestNode } from "../node/testing/harness.ts";

@@ -1,5 +1,6 @@
 // Goal: clients read and write as usual while a rotation writes its keyring file. The store and
 // other key operations wait until the keyring file is durable.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
 import { fresh, openTestNode } from "../node/testing/harness.ts";

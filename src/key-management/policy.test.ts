@@ -1,7 +1,9 @@
 // Goal: the node rotates keys automatically, exactly once, when a policy requires it. An invalid
 // policy prevents startup.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
+import { movableClock } from "../backup/write/testing/rig.ts";
 import { openTestNode, type TestNode } from "../node/testing/harness.ts";
 import { systemClock } from "../platform/process/clock.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
@@ -45,19 +47,14 @@ test("policy: only the key that reached its limit is rotated, once", async () =>
 });
 
 test("policy: the age of a key counts from the time in its entry", async () => {
-  let ahead = 0;
-  const clock = {
-    nowMs: () => Date.now() + ahead,
-    monotonicMs: () => performance.now() + ahead,
-    sinceBootMs: () => performance.now() + ahead,
-  };
+  const { clock, pass } = movableClock();
   const options = { rotateAfter: ["storage:2h"], clock: "trusted" as const };
   const node = await openTestNode(new MemoryDisk(), options, clock);
   await node.run("set", "k", "v");
-  ahead = 3_700_000;
+  pass(3_700_000);
   await pause(250);
   expect(active(node).storage).toBe(1);
-  ahead = 2 * 3_700_000;
+  pass(3_700_000);
   await until(() => active(node).storage === 4);
   await node.node.close();
 });

@@ -1,4 +1,5 @@
 // Goal: a proof can be verified without its node, and a change to any field is detected.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { openTestNode } from "../node/testing/harness.ts";
 import { nodePrimitives } from "../platform/crypto/node.ts";

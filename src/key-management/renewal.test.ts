@@ -1,6 +1,7 @@
 // Goal: the node automatically starts a new incarnation long before a log subkey reaches its
 // envelope limit. No write is refused, and no nonce is used twice.
 // Method: set the envelope counter near its limit, and read the nonces from the log.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
 import { envelopesMax } from "../crypto/envelope.ts";

@@ -1,5 +1,6 @@
 // Goal: cluster nodes that halted at an entry continue without losing an acknowledged write.
 // Method: end the shared log with an entry that no node can apply.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
 import { closeAll, hashOf, inStep, leaderOf, TestCluster } from "../cluster/testing/nodes.ts";

@@ -1,6 +1,7 @@
 // Goal: an entry that cannot be applied halts the node, even during startup. An operator can skip
 // exactly this entry; the skip is authenticated and its reason is kept.
 // Method: the test appends entries to a stopped node's log, and starts the node.
+// @module-tag virtual-time
 import { expect, test, vi } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
 import { entryHeaderBytes, writeEntryHeader } from "../formats/codec/log-entry.ts";

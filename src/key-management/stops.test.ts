@@ -3,6 +3,7 @@
 // operation.
 // Method: prepare a directory once per operation. Crash at every disk operation during startup, the
 // key operation and shutdown; unsynced data is kept, dropped or torn.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
 import { fresh, openTestNode, type TestNode } from "../node/testing/harness.ts";

@@ -1,6 +1,7 @@
 // Goal: a serving node that verifies itself detects a log that was replaced on disk, even though
 // each entry is well-formed.
 // Method: change the last entry in place, with a correct checksum, to one that no key can decrypt.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { entryHeaderBytes, opcode } from "../formats/codec/log-entry.ts";
 import { openTestNode } from "../node/testing/harness.ts";

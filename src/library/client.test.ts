@@ -1,4 +1,5 @@
 // Goal: calls take effect in the order in which they were made, even if they are not awaited.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { noAudit } from "../audit/event.ts";
 import { Strongroom } from "../index.ts";

@@ -1,5 +1,6 @@
 // Goal: a library whose entry fails rejects all calls of that entry, and drops it at the next open.
 // Method: APPEND throws after its change.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { noAudit } from "../audit/event.ts";
 import { Strongroom } from "../index.ts";

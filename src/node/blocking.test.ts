@@ -1,6 +1,7 @@
 // Goal: a blocked client always gets a reply, also after a halt and at the end of the process. A
 // client that is gone gets no element, also after a restart.
 // Method: whole nodes on an in-memory disk.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";

@@ -1,6 +1,7 @@
 // Goal: a request succeeds whole or is refused whole, also a read, and large ordinary work is not
 // refused. The prices of a script do not depend on the node.
 // Method: a node with a small budget. The limits of changes are their real ones.
+// @module-tag virtual-time
 import { afterEach, expect, test } from "vitest";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { sized } from "../platform/testing/sized.ts";

@@ -1,6 +1,7 @@
 // Goal: a directory moves between a single node and a cluster with all its writes, also if the
 // conversion crashes. A start in the wrong mode is refused, and `verify` accepts a member's copy.
 // Method: whole nodes on in-memory disks, which stop at each operation of a conversion in turn.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
 import { closeAll, inStep, recover, TestCluster } from "../cluster/testing/nodes.ts";

@@ -2,6 +2,7 @@
 // log entry needs the record during startup, the node halts there, and an operator may skip the
 // entry.
 // Method: the test corrupts records on an in-memory disk while the node is stopped.
+// @module-tag virtual-time
 
 import { expect, test, vi } from "vitest";
 import type { Clock } from "../base/ports.ts";

@@ -3,6 +3,7 @@
 // Method: an in-memory disk crashes at the n-th operation and keeps, drops or tears unsynced data.
 // The workload rotates log files, flushes runs, closes segments and compacts. After each restart
 // the test compares the node with an oracle.
+// @module-tag virtual-time
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";

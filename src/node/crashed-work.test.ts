@@ -2,6 +2,7 @@
 // that work, and ACL UNBLOCK resumes it.
 // Method: a copy of the disk inside the work stands for a death. The kernel's count of
 // out-of-memory kills distinguishes it from a kill from outside.
+// @module-tag virtual-time
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Watchdog } from "../base/ports.ts";
 import { TestCluster } from "../cluster/testing/nodes.ts";

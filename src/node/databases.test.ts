@@ -1,6 +1,7 @@
 // Goal: the number of databases is durable state that only grows, and the new databases are like
 // the first 16.
 // Method: a node on an in-memory disk, with scripts that select a database.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { openTestNode } from "./testing/harness.ts";

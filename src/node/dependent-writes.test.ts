@@ -1,27 +1,23 @@
 // Goal: no corrupted page halts the node, although a write may reach other pages than its dry run.
 // Method: each scenario runs on copies of one disk, each with another corrupted page.
-import { beforeAll, expect, test } from "vitest";
+// @module-tag virtual-time
+import { expect, test } from "vitest";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { openTestNode, type TestNode } from "./testing/harness.ts";
 import { corruptPages } from "./testing/page-audit.ts";
 
 const options = { segmentBytes: 16 << 20, flushIntervalMs: 60_000, flushBytes: 1 << 20 };
 const values = Array.from({ length: 200 }, (_, n) => `${n}`.padStart(100, "0"));
-const disks = new Map<string, MemoryDisk>();
+const scored = values.flatMap((value, n) => [`${n}`, value]);
 
-beforeAll(async () => {
-  for (const [name, ...args] of [
-    ["rpush", ...values],
-    ["sadd", ...values],
-    ["zadd", ...values.flatMap((value, n) => [`${n}`, value])],
-  ]) {
-    const disk = new MemoryDisk();
-    const node = await openTestNode(disk, options);
-    await node.run(name, "k", ...args);
-    await node.node.close();
-    disks.set(name, disk);
-  }
-});
+/** Returns the disk of a stopped node, with a collection that this command has filled. */
+async function filledDisk(command: string): Promise<MemoryDisk> {
+  const disk = new MemoryDisk();
+  const node = await openTestNode(disk, options);
+  await node.run(command, "k", ...(command === "zadd" ? scored : values));
+  await node.node.close();
+  return disk;
+}
 
 const run = (node: TestNode, line: string) => node.run(...(line.split(" ") as [string]));
 const together = (node: TestNode, ...lines: string[]) =>
@@ -78,8 +74,9 @@ async function withEachPage(
   filledBy: string,
   scenario: (node: TestNode, corrupt: () => Promise<void>) => Promise<unknown>,
 ) {
+  const filled = await filledDisk(filledBy);
   for (let page = 0, pages = 1; page < pages; page++) {
-    const disk = (disks.get(filledBy) as MemoryDisk).fork({ kind: "kept" });
+    const disk = filled.fork({ kind: "kept" });
     const node = await openTestNode(disk, options);
     await scenario(node, async () => {
       await node.node.engine.evictAll();

@@ -1,5 +1,6 @@
 // Goal: with `appendfsync everysec` a crash loses only an end of the writes, and nothing that
 // outlasts the process is ahead of the log. Method: a memory disk whose log writes a test can hold.
+// @module-tag virtual-time
 import { expect, onTestFinished, test, vi } from "vitest";
 import { movableClock, openWithBackup, replicaOf } from "../backup/write/testing/rig.ts";
 import { type CrashVariant, MemoryDisk } from "../platform/testing/memory-disk.ts";
@@ -30,9 +31,8 @@ function holdLog(): () => void {
   return release;
 }
 
-/** A node whose monotonic clock stands still, so that only the test makes entries old. */
 async function opened(disk: MemoryDisk, options = {}) {
-  const { clock, pass } = movableClock(0);
+  const { clock, pass } = movableClock();
   const started = await openTestNode(disk, { ...timedFlushes, ...everysec, ...options }, clock);
   onTestFinished(() => started.node.close().catch(() => {}));
   return { ...started, pass };

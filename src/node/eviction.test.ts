@@ -1,8 +1,9 @@
 // Goal: `maxmemory` bounds the data. Each policy evicts the right keys, also from disk, and writes
 // get OOM only if nothing can be evicted.
 // Method: a node on an in-memory disk, with a clock that the test moves.
+// @module-tag virtual-time
 import { expect, onTestFinished, test, vi } from "vitest";
-import { systemClock } from "../platform/process/clock.ts";
+import { movableClock } from "../backup/write/testing/rig.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { pause, until } from "../platform/testing/wait.ts";
 import { defaultPolicy } from "../state/keyspace/resident/access.ts";
@@ -15,12 +16,7 @@ const limit = 200_000;
 const oom = "-OOM command not allowed when used memory > 'maxmemory'.\r\n";
 
 async function start(name: string, disk = new MemoryDisk(), options = {}) {
-  let aheadMs = 0;
-  const clock = {
-    nowMs: () => systemClock.nowMs() + aheadMs,
-    monotonicMs: () => systemClock.monotonicMs() + aheadMs,
-    sinceBootMs: () => systemClock.sinceBootMs() + aheadMs,
-  };
+  const { clock, pass } = movableClock();
   const opened = await openTestNode(disk, options, clock);
   const { engine } = opened.node;
   onTestFinished(() => opened.node.close());
@@ -40,9 +36,7 @@ async function start(name: string, disk = new MemoryDisk(), options = {}) {
     left: async (prefix: string, count: number): Promise<number> =>
       (await each(count, (n) => run("exists", `${prefix}${n}`))).filter((r) => r[1] === "1").length,
     settled: (bytes = limit) => until(() => engine.dataSize().bytes <= bytes),
-    later: (ms: number): void => {
-      aheadMs += ms;
-    },
+    later: pass,
   };
 }
 
@@ -194,18 +188,19 @@ test("eviction: a full disk gets room, also if a segment exceeds the free space"
   const disk = new MemoryDisk();
   const files = { segmentBytes: 1 << 20, logFileBytes: 1 << 20 };
   const sizes = { ...files, cacheBytes: 256 << 20, flushBytes: 32 << 20, flushIntervalMs: 60_000 };
-  const { run, each, limitTo, later, engine } = await start("allkeys-lru", disk, sizes);
+  const { run, each, limitTo, engine } = await start("allkeys-lru", disk, sizes);
   const large = "v".repeat(100_000);
   limitTo(1 << 30);
   await each(80, (n) => run("set", `a${n}`, large));
   await engine.checkpoint();
   const contents = [...disk.contents().values()];
   disk.capacityBytes = contents.reduce((sum, { length }) => sum + length, 13 << 20);
-  later(2000);
+  // The node must measure the smaller disk before the writes fill it.
+  await pause(2000);
   let count = 0;
   while ((await run("set", `b${count}`, large)) === "+OK\r\n") count++;
   await until(async () => {
-    later(1000);
+    await pause(1000);
     return (await run("set", "more", large)) === "+OK\r\n";
   });
   expect(engine.counters().evictedKeys).toBeGreaterThan(0);

@@ -1,6 +1,7 @@
 // Goal: an entry that fails on a single node is dropped at a restart, but only if no client has a
 // reply from it. A user who repeats it is blocked.
 // Method: APPEND fails after its change. A copy of the disk at that moment stands for a kill.
+// @module-tag virtual-time
 import { describe, expect, test } from "vitest";
 import type { AuditEvent } from "../audit/event.ts";
 import type { LogIndex } from "../base/brand.ts";

@@ -1,6 +1,7 @@
 // Goal: clients cannot tell whether the addon ran their commands. Permissions, tracking, events and
 // statistics are the same, and none of these features turns the fast path off.
 // Method: two nodes, one with the addon and one without, get the same pipelines through sockets.
+// @module-tag real-time
 import { once } from "node:events";
 import { connect } from "node:net";
 import { afterEach, describe, expect, test } from "vitest";

@@ -1,6 +1,7 @@
 // Goal: every way to run a command sees the feature level of its database, a new database starts at
 // the newest level, and only the operator raises the level of an existing one.
 // Method: a JSONPath condition with several matches, whose result differs between levels 1 and 2.
+// @module-tag virtual-time
 
 import { expect, onTestFinished, test } from "vitest";
 import { type Build, thisBuild } from "../base/feature-level.ts";

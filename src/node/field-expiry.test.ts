@@ -1,6 +1,7 @@
 // Goal: a node removes due fields by itself, also those on disk after a restart, and forgets the
 // names of deleted hashes before it re-encrypts.
 // Method: a node on an in-memory disk.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { until } from "../platform/testing/wait.ts";

@@ -1,5 +1,6 @@
 // Goal: a flush waits only while clients overwrite the same keys, because it then writes less.
 // Unflushed log entries are bounded, too.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";

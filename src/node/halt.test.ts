@@ -1,6 +1,7 @@
 // Goal: a node that cannot know which entries are durable stops serving and says so. Acknowledged
 // writes are there after a restart.
 // Method: a log write fails on an in-memory disk.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";

@@ -2,6 +2,7 @@
 // replace log entries. Only the end of the log can be cut off.
 // Method: several starts write a log that the store has not flushed. The test writes selected
 // entries to a new log.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import type { GroupId } from "../base/brand.ts";
 import { readKeyringFile } from "../control/keeper.ts";

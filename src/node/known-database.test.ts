@@ -2,6 +2,7 @@
 // directory held. An operator can allow the change. A crash during a first start never prevents the
 // next one.
 // Method: whole nodes on an in-memory disk, with files copied, deleted and swapped.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
 import { checkDurability } from "../platform/testing/durability.ts";

@@ -1,6 +1,7 @@
 // Goal: an encrypted database is never replaced by an attacker's plaintext, whatever `--encryption`
 // says: `migrate` may still stand in the unit file long after the migration.
 // Method: a database in clear that has the cluster id of the encrypted one, in its place.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { readKeyringFile } from "../control/keeper.ts";
 import { systemRandom } from "../platform/crypto/random.ts";

@@ -1,5 +1,6 @@
 // Goal: a single node refuses an old copy of its data directory beside a newer state directory, and
 // no crash makes it refuse its own data.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { loadPrimitives } from "../platform/crypto/primitives.ts";
 import { systemRandom } from "../platform/crypto/random.ts";

@@ -1,5 +1,6 @@
 // Goal: a refused start leaves the directory as it found it, and never touches files of other
 // programs or a directory that another node holds.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import type { NodeOptions } from "../replica/api/api.ts";

@@ -1,4 +1,5 @@
 // Goal: clients that wait, and keys with long names, cannot make one entry take unbounded time.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { longNamesMax, shortNameBytesMax } from "../base/long-names.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";

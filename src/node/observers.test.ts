@@ -1,5 +1,6 @@
 // Goal: code that only observes the apply loop cannot halt the node.
 // Method: every callback of an observer and of a client throws, during each kind of request.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { until } from "../platform/testing/wait.ts";

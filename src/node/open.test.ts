@@ -1,6 +1,7 @@
 // Goal: a refused start closes everything that it opened, whatever step refuses it.
 // Method: the start fails at one read after the other, and the test counts the open files. The log
 // holds entries after the last flush, so that every step has work to do.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import type { DiskFile } from "../base/ports.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";

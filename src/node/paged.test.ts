@@ -1,6 +1,7 @@
 // Goal: pages of collections take part in everything that happens to records: verification, the
 // rewrite and the retirement of a key, compaction, expiry and eviction.
 // Method: a node on a disk in memory holds all types of collections.
+// @module-tag virtual-time
 
 import { expect, test, vi } from "vitest";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";

@@ -4,6 +4,7 @@
 // Method: a scenario runs on a disk in memory, which crashes at one operation after the other.
 // After each restart the test compares all elements with a run without a crash, and counts the
 // pages.
+// @module-tag virtual-time
 
 import { expect, test, vi } from "vitest";
 import { isStrongroomError } from "../base/errors.ts";

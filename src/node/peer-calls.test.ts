@@ -1,4 +1,5 @@
 // Goal: a call that is defined once and registered once reaches the replicas of a real cluster.
+// @module-tag virtual-time
 import { expect, onTestFinished, test } from "vitest";
 import { closeAll, leaderOf, TestCluster } from "../cluster/testing/nodes.ts";
 import { statusCall } from "../replica/status.ts";

@@ -2,6 +2,7 @@
 // not write is refused with its own error code. No manual edit is accepted.
 // Method: each case copies an in-memory disk and edits files as an attacker with write access
 // would, with correct checksums.
+// @module-tag virtual-time
 import { crc32 } from "node:zlib";
 import { expect, test } from "vitest";
 import { moveToKeystore, unwrapAll, wrappedDeks } from "../control/deks.ts";

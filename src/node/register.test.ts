@@ -1,6 +1,7 @@
 // Goal: a node with few epochs left under a key rotates the key, and serves even if the rotation
 // fails. Otherwise repeated starts would use up the epochs, because each start takes one.
 // Method: raise the epochs of a node on an in-memory disk, and make its KEK unreachable.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
 import type { KeyringFileKeeper } from "../control/keeper.ts";
@@ -19,14 +20,7 @@ const keeperOf = ({ node }: TestNode): KeyringFileKeeper =>
 test("register: with few epochs left, an unreachable KEK does not stop the node", async () => {
   const disk = new MemoryDisk();
   const keks = new Providers();
-  let aheadMs = 0;
-  const clock = {
-    nowMs: () => Date.now(),
-    monotonicMs: () => performance.now() + aheadMs,
-    sinceBootMs: () => performance.now() + aheadMs,
-  };
-  const start = () =>
-    openTestNode(disk, { keks: ["test:a", "test:b"] }, { openKek: keks.open, clock });
+  const start = () => openTestNode(disk, { keks: ["test:a", "test:b"] }, { openKek: keks.open });
   const first = await start();
   await keeperOf(first).raiseEpochs(new Map([1, 2].map((id) => [id, epochRotateAt - 1])));
   await first.node.close();
@@ -46,7 +40,7 @@ test("register: with few epochs left, an unreachable KEK does not stop the node"
   await pause(250);
   expect(active(node)).toMatchObject({ storage: 1, log: 2 });
   away.down = false;
-  aheadMs = 61_000;
+  await pause(61_000);
   await until(() => active(node).storage !== 1 && active(node).log !== 2);
   expect(await node.run("dbsize")).toBe(":2\r\n");
   await node.node.close();

@@ -1,6 +1,7 @@
 // Goal: a start reports each entry that it replays, ends when it is asked to, and can skip an
 // entry.
 // Method: the node is killed with entries that only its log has.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { openTestNode } from "./testing/harness.ts";

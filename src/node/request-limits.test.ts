@@ -1,5 +1,6 @@
 // Goal: on a node with little memory, no script, sparse string or reply takes more than its limit,
 // and a replay ends alike on a node with more. Reads end at their time limit, and writes never do.
+// @module-tag virtual-time
 import { afterEach, expect, test } from "vitest";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { call } from "../replica/api/call.ts";
@@ -53,7 +54,7 @@ test("memory: copies and replies that are too large end with an error", {
   expect(String(reply)).toContain("REPLY_TOO_LARGE");
 });
 
-test("time: reads end at the limit, and logged scripts do not", async () => {
+test("time: reads end at the limit, and logged scripts do not", { tags: "real-time" }, async () => {
   node = await openTestNode(new MemoryDisk(), { ...roomy, busyReplyThreshold: 10 });
   await node.run("set", "a".repeat(100_000), "v");
   const pattern = `*${"a".repeat(50_000)}b`;

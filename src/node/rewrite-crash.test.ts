@@ -2,6 +2,7 @@
 // start resumes and finishes the rewrite by itself.
 // Method: the test crashes a start, rewrite and stop at every disk operation, and then opens the
 // disk again.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
 import { type CrashVariant, MemoryDisk } from "../platform/testing/memory-disk.ts";

@@ -1,6 +1,7 @@
 // Goal: writers that wait because the cache has no room for the next flush resume when the current
 // flush finishes, not on a timer.
 // Method: hold a flush in a full cache while clients write.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
 import { systemScheduler } from "../platform/process/scheduler.ts";

@@ -1,3 +1,4 @@
+// @module-tag virtual-time
 import { afterEach, expect, test, vi } from "vitest";
 import type { Clock } from "../base/ports.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";

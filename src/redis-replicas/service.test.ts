@@ -1,6 +1,7 @@
 // Goal: a Redis replica gets every change exactly once, costs bounded resources, leaves nothing
 // behind, and is never given data that it cannot store.
 // Method: nodes and followers in memory, with a clock that the test moves.
+// @module-tag virtual-time
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { parseSlots } from "../base/slots.ts";

@@ -1,11 +1,13 @@
 // Goal: after a restart, the data returns to the cache by itself if it fits, and no key is lost or
 // brought back on the way.
 // Method: reopen a node whose records are only on disk, and start its jobs by hand.
+// @module-tag virtual-time
 import { expect, test, vi } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
 import { openTestNode, type TestNode } from "../node/testing/harness.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { MemoryPageCache } from "../platform/testing/memory-page-cache.ts";
+import { until } from "../platform/testing/wait.ts";
 import { LuaEngine } from "../state/lua/engine.ts";
 import type { NodeOptions } from "./api/api.ts";
 import type { Replica } from "./replica.ts";
@@ -36,7 +38,7 @@ async function runsOfScript(node: TestNode): Promise<number> {
 
 test("warm-up: all records return to the cache, so that scripts run once", async () => {
   const { node, resident } = await restarted(10);
-  await expect.poll(() => resident.holds).toBe("all");
+  await until(() => resident.holds === "all");
   expect(await runsOfScript(node)).toBe(1);
   for (let n = 0; n < keys; n++) expect(await node.run("get", `key:${n}`)).toContain(`\n${n}.`);
   expect(await node.run("hvals", "hash")).toMatch(new RegExp(`^\\*${keys}\r`));
@@ -47,7 +49,7 @@ test("warm-up: the main thread never waits for the disk", async () => {
   const { disk, node, resident } = await restarted(10);
   const pageCache = new MemoryPageCache();
   disk.pageCache = pageCache;
-  await expect.poll(() => resident.holds).toBe("all");
+  await until(() => resident.holds === "all");
   expect(pageCache.blockingReads).toBe(0);
   expect(pageCache.fetches).toBeGreaterThan(keys);
   expect(resident.entries.count).toBeGreaterThan(keys);
@@ -60,7 +62,7 @@ test("warm-up: it keeps the changes that are made while it runs", async () => {
   await node.run("del", "key:2");
   replica.jobs.tick();
   await node.run("set", "key:3", "newer");
-  await expect.poll(() => resident.holds).toBe("all");
+  await until(() => resident.holds === "all");
   await node.node.engine.checkpoint();
   const expected = "*3\r\n$3\r\nnew\r\n$-1\r\n$5\r\nnewer\r\n";
   expect(await node.run("mget", "key:1", "key:2", "key:3")).toBe(expected);
@@ -75,7 +77,7 @@ test("warm-up: after an eviction in the middle, the cache is not taken as comple
     if (++scans === 2) resident.evictAll();
     return scanRecords.apply(replica.store, call);
   });
-  await expect.poll(() => scans).toBe(2);
+  await until(() => scans === 2);
   for (let n = 0; n < keys; n++) expect(await node.run("exists", `key:${n}`)).toBe(":1\r\n");
   await node.node.engine.checkpoint();
   expect(resident.holds).toBe("some");
@@ -88,7 +90,7 @@ test("warm-up: an unreadable record is not taken as absent; the others are loade
     throw new StrongroomError("STORE_READ_FAILED");
   });
   replica.jobs.tick();
-  await expect.poll(() => resident.holds).not.toBe("loading");
+  await until(() => resident.holds !== "loading");
   expect(resident.holds).toBe("some");
   expect(resident.entries.count).toBeGreaterThan(keys);
   await node.node.close();
@@ -114,7 +116,7 @@ test("warm-up: compressed values cannot make the cache exceed its limit", {
     peakBytes = Math.max(peakBytes, resident.bytes);
   });
   jobs.tick();
-  await expect.poll(() => peakBytes > 0 && resident.holds).toBe("some");
+  await until(() => peakBytes > 0 && resident.holds === "some");
   expect(peakBytes).toBeLessThan(cacheBytes);
   await node.close();
 });
@@ -125,7 +127,7 @@ test("warm-up: long values are loaded in several steps, and none is left out", {
   const { disk, node, resident } = await restarted(16 << 10, { cacheBytes: 128 << 20 });
   const pageCache = new MemoryPageCache();
   disk.pageCache = pageCache;
-  await expect.poll(() => resident.holds, { timeout: 30_000 }).toBe("all");
+  await until(() => resident.holds === "all");
   expect(pageCache.blockingReads).toBe(0);
   const names = Array.from({ length: keys }, (_, n) => `key:${n}`);
   expect(await node.run("exists", ...names)).toBe(`:${keys}\r\n`);

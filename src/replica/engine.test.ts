@@ -1,6 +1,7 @@
 // Goal: reads run at once while the log guarantees that no other node leads. Otherwise they wait
 // for a barrier, unless the client accepts older data. An accepted write finds its pages.
 // Method: a real node whose log loses this guarantee, or whose memory is suddenly full.
+// @module-tag virtual-time
 import { expect, test, vi } from "vitest";
 import { openTestNode } from "../node/testing/harness.ts";
 import { contents, hset, sadd, texts } from "../node/testing/large-collections.ts";

@@ -1,5 +1,6 @@
 // Goal: a job lives exactly as long as its state of the replica, and the status shows its failure.
 // Method: drive the real state through its transitions, and tick the runner by hand.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
 import { renderStatus } from "../cli/status.ts";

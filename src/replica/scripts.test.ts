@@ -1,4 +1,5 @@
 // Goal: after a restart, no script waits for the interpreter. Nodes without scripts create none.
+// @module-tag virtual-time
 
 import { expect, test, vi } from "vitest";
 import { openTestNode } from "../node/testing/harness.ts";

@@ -1,5 +1,6 @@
 // Goal: the status names the reason while writes are refused, and notices by itself when they work
 // again, so that a load balancer that sent no more clients sends them again.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
 import type { Clock } from "../base/ports.ts";

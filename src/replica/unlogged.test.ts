@@ -1,5 +1,6 @@
 // Goal: PFCOUNT caches its result in the replicated value once, and later calls need no log entry.
 // The cached value and the limit of the sparse encoding survive a crash.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { openTestNode } from "../node/testing/harness.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";

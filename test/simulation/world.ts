@@ -76,11 +76,18 @@ export class NoAnswer extends Error {}
 
 const realImmediate = setImmediate;
 const epochMs = Date.UTC(2030, 0, 1);
-/** Work takes time, so that a loop of immediate events reaches its deadline. */
-const immediateMs = 0.01;
 /** Node settles promises between two immediate callbacks, without a turn of its event loop. */
 const stepsPerTurn = 256;
-const eventsMax = 3_000_000;
+
+type Callback = (...args: unknown[]) => void;
+
+interface Pace {
+  /** Work takes time, so that a loop of immediate events reaches its deadline. */
+  readonly immediateMs: number;
+  readonly eventsMax: number;
+}
+
+const defaultPace: Pace = { immediateMs: 0.01, eventsMax: 3_000_000 };
 
 export class World {
   nowMs = 0;
@@ -93,11 +100,13 @@ export class World {
   readonly chance: () => number;
   readonly random: Random;
   private readonly trace: Trace | null;
+  private readonly pace: Pace;
   private readonly heap: Event[] = [];
   private order = 0;
   private outcome: { readonly error: unknown } | null = null;
 
-  constructor(seed: number, trace: Trace | null = null) {
+  constructor(seed: number, trace: Trace | null = null, pace = defaultPace) {
+    this.pace = pace;
     this.chance = chooser(Math.imul(seed, 0x9e3779b1));
     this.trace = trace;
     const key = Buffer.alloc(16);
@@ -181,7 +190,7 @@ export class World {
     const monotonicMs = (): number => this.nowMs + 1000;
     const nowMs = (): number => Math.floor(this.wallMs + skewMs());
     const scheduler: Scheduler = {
-      yieldNow: () => this.sleep(immediateMs, actor),
+      yieldNow: () => this.sleep(this.pace.immediateMs, actor),
       delay: (ms, signal) => this.sleep(Math.max(1, ms), actor, signal),
     };
     const clock = { nowMs, monotonicMs, sinceBootMs: monotonicMs };
@@ -235,6 +244,7 @@ export class World {
   };
 
   private next(): Event {
+    const { eventsMax } = this.pace;
     if (++this.events > eventsMax) throw new Finding("busy loop", `${eventsMax} events`);
     for (;;) {
       const event = this.dequeue();
@@ -251,8 +261,10 @@ export class World {
       if (event instanceof Event) event.cancelled = true;
     };
     const timers = {
-      setTimeout: (run: () => void, ms = 1) => this.after(Math.max(1, ms), run, this.current),
-      setImmediate: (run: () => void) => this.after(immediateMs, run, this.current),
+      setTimeout: (run: Callback, ms = 1, ...args: unknown[]) =>
+        this.after(Math.max(1, ms), () => run(...args), this.current),
+      setImmediate: (run: Callback, ...args: unknown[]) =>
+        this.after(this.pace.immediateMs, () => run(...args), this.current),
       setInterval: (run: () => void, ms: number) => {
         const event: Event = new Event(this.current, () => {
           this.enqueue(event, ms);

@@ -1,5 +1,6 @@
 // Goal: credentials that may not delete still give a complete backup, and an erasure gets its
 // certificate only after other credentials have deleted the old objects.
+// @module-tag virtual-time
 import { expect, onTestFinished, test } from "vitest";
 import {
   certified,

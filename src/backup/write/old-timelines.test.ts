@@ -1,4 +1,5 @@
 // Goal: a timeline can be deleted, or lose a KEK, only if no node is writing it.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { loadPrimitives } from "../../platform/crypto/primitives.ts";
 import { systemRandom } from "../../platform/crypto/random.ts";

@@ -1,4 +1,5 @@
 // Goal: the backup tracks KEK changes, and a proof is not clean while the backup holds the key.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
 import { decodeKeyObject, encodeKeyObject } from "../../formats/backup/key.ts";

@@ -2,6 +2,7 @@
 // fills its disk.
 // Method: in-memory nodes write to a destination with injected faults, and `examine` reads the
 // result.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
 import { objectName, parseObjectName, recordName } from "../../formats/backup/names.ts";
@@ -59,7 +60,7 @@ test("backup: catches up from the log after crashes with a dead destination", {
   for (const round of [0, 1, 2]) {
     const own = new MemoryObjects(destination.objects);
     own.fault = () => (round === 0 ? null : "down");
-    const node = await openWithBackup(disk, own, { valueBytesMax: 8 << 20 }, movableClock(10));
+    const node = await openWithBackup(disk, own, { valueBytesMax: 8 << 20 });
     if (round === 0) await caughtUp(node);
     own.fault = () => "down";
     keys.push(...(await write(node, `round${round}`, 30, 3000)));
@@ -306,7 +307,7 @@ test("backup: a node that refuses writes starts no writer epoch, and resumes lat
   const disk = new MemoryDisk();
   await (await openWithBackup(disk, destination)).node.close();
   const { size } = destination.objects;
-  const { clock, pass } = movableClock(10);
+  const { clock, pass } = movableClock();
   const dayMs = 86_400_000;
   pass(30 * dayMs);
   const node = await openWithBackup(disk, destination, {}, { clock });

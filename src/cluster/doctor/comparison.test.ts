@@ -1,6 +1,7 @@
 // Goal: a comparison finds each difference between replicas, and none where there is none, while
 // clients write and keys expire.
 // Method: three nodes in one process. The test changes one of them behind the log's back.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
 import type { TestNode } from "../../node/testing/harness.ts";

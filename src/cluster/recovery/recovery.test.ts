@@ -1,6 +1,7 @@
 // Goal: when etcd loses entries, no node gives up acknowledged writes or keeps keys whose entries
 // are lost, and empty nodes do not replace the database with a new one.
 // Method: whole nodes on a shared log in memory. test/etcd/recovery.test.ts uses a real etcd.
+// @module-tag virtual-time
 import { expect, onTestFinished, test, vi } from "vitest";
 import { fresh, type TestNode } from "../../node/testing/harness.ts";
 import { systemClock } from "../../platform/process/clock.ts";

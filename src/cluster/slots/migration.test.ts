@@ -3,6 +3,7 @@
 // Method: clients append unique tokens to lists. Meanwhile slots move back and forth, the test ends
 // leaderships and kills nodes, and requests between the groups are lost, answered in vain or
 // executed a second time much later. All of this follows a seeded sequence.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";

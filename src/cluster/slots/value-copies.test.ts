@@ -2,6 +2,7 @@
 // The handover loses no late write, and no key escapes an erasure.
 // Method: two nodes with different keys. Random commands and evictions run between the parts, and
 // every part arrives twice.
+// @module-tag virtual-time
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { replicaOf } from "../../backup/write/testing/rig.ts";

@@ -2,6 +2,7 @@
 // all data types, while that one serves. A crash at any moment leaves a node that begins again.
 // Nobody can cut off, reorder or change the stream unnoticed.
 // Method: whole nodes with in-memory disks, and the encrypted stream itself.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
 import { StrongroomError } from "../../base/errors.ts";

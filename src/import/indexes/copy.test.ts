@@ -1,5 +1,6 @@
 // Goal: the import gives the target the source's search indexes, and names those that it cannot.
 // Method: an in-memory node on each side, and replies in the layouts of Redis and Valkey.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { replicaOf } from "../../node/restore/testing/rig.ts";
 import type { SearchClient } from "../../replica/search/testing/client.ts";

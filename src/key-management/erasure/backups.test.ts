@@ -1,6 +1,7 @@
 // Goal: no certificate is issued while the backup contains deleted data, old backups are deleted
 // exactly when they expire or on request, and an erasure succeeds only once the backup lists it.
 // Method: nodes with an in-memory destination, and clocks that the tests advance.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import {
   backupOf,

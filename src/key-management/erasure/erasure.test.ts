@@ -1,6 +1,7 @@
 // Goal: `erase` deletes exactly the keys with its prefixes, the schedule meets the deadline, and no
 // certificate is issued while a node may still hold deleted data.
 // Method: complete nodes on in-memory disks, with clocks that the tests advance.
+// @module-tag virtual-time
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { replicaOf } from "../../backup/write/testing/rig.ts";

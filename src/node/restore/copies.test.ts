@@ -1,5 +1,6 @@
 // Goal: nothing that is done to a copy of a database changes the original or its backup.
 // Method: restores, snapshots and detached members run beside their original, with its settings.
+// @module-tag virtual-time
 import { expect, onTestFinished, test } from "vitest";
 import { listTimelines } from "../../backup/read/summary.ts";
 import { closeAll, recover, TestCluster, untilWaiting } from "../../cluster/testing/nodes.ts";

@@ -1,4 +1,5 @@
 // Goal: no restore runs an entry that its database has dropped, wherever the target lies.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { throwBug } from "../../platform/testing/bug.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";

@@ -1,5 +1,6 @@
 // Goal: after a power failure, the result of a restore or an export is complete, or recognizably
 // unfinished. Once the command has succeeded, it is complete.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import {
   checkDurability,

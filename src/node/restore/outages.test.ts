@@ -1,4 +1,5 @@
 // Goal: a restore and an export outlast an outage of a KEK or of the destination at any step.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { StrongroomError } from "../../base/errors.ts";
 import type { OpenKek } from "../../crypto/kek/kek-set.ts";

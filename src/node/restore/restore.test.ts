@@ -1,5 +1,6 @@
 // Goal: a restore gives the wanted state or a clear refusal, and never a directory that is only
 // partly restored.
+// @module-tag virtual-time
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -26,7 +27,7 @@ import { atIndex, atTime, BackupRig, replicaOf, shipped } from "./testing/rig.ts
 const root = mkdtempSync(join(tmpdir(), "strongroom-"));
 afterAll(() => rmSync(root, { recursive: true }));
 let made = 0;
-describe("restores", { tags: "slow" }, () => {
+describe("restores", { tags: ["slow", "real-time"] }, () => {
   restoreSuite("directory", () => openObjectStore(join(root, `${made++}`)));
 });
 

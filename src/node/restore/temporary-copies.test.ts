@@ -1,6 +1,7 @@
 // Goal: whenever a drill, a read of earlier keys or an export is killed, the KEK cannot open what
 // it leaves behind. Method: search the files before every change to the disk. The keyring file and
 // each segment, manifest and log file contain the cluster id, unless they are encrypted again.
+// @module-tag virtual-time
 import { expect, onTestFinished, test, vi } from "vitest";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../platform/testing/memory-objects.ts";

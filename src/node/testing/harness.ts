@@ -5,6 +5,7 @@
 
 import type { Clock } from "../../base/ports.ts";
 import type { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import { requireTimeTag } from "../../platform/testing/time-tag.ts";
 import type { NodeOptions } from "../../replica/api/api.ts";
 import { submit } from "../../replica/api/call.ts";
 import type { Client, QueuedCommand } from "../../replica/api/engine-api.ts";
@@ -66,6 +67,7 @@ export async function openTestNode(
   options: Partial<NodeOptions> = {},
   given?: Clock | NodeDeps,
 ): Promise<TestNode> {
+  requireTimeTag();
   provideKek();
   const alarms: string[] = [];
   const alarm = (event: string, detail: string): void => void alarms.push(`${event}: ${detail}`);

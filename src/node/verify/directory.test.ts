@@ -2,6 +2,7 @@
 // parts are reported with the error code of the start. Problems that a start repairs are not
 // corruption.
 // Method: copy a simulated disk before each case, verify the copy, then start a node with it.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { diskEndingWith } from "../../key-management/testing/halting.ts";
 import { loadPrimitives } from "../../platform/crypto/primitives.ts";

@@ -1,4 +1,5 @@
 // Goal: `call` waits for backpressure, holds and the disk, and every wait ends.
+// @module-tag virtual-time
 import { expect, onTestFinished, test } from "vitest";
 import { StrongroomError } from "../../base/errors.ts";
 import { replicaOf } from "../../node/restore/testing/rig.ts";

@@ -1,9 +1,11 @@
 // Goal: a command is timed while it is applied, and reported with its own arguments, in any batch.
 // The clock is not read if nobody listens or if the command is small and fast.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
 import { openTestNode, testClient } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import { until } from "../../platform/testing/wait.ts";
 import { RespWriter } from "../../resp/writer.ts";
 import { Args } from "../../state/commands/args.ts";
 import { commandNamed } from "../../state/commands/table.ts";
@@ -71,7 +73,7 @@ test("probe: with `timesAll`, times every command in its place of a batch", asyn
     "set z 9",
   ]);
   expect(events.has("aof-fsync-always")).toBe(true);
-  await expect.poll(() => events.has("expire-cycle")).toBe(true);
+  await until(() => events.has("expire-cycle"));
   await node.close();
 });
 

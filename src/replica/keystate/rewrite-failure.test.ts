@@ -1,4 +1,5 @@
 // Goal: a rewrite whose last step keeps failing raises an alarm, and finishes once the cause ends.
+// @module-tag virtual-time
 import { expect, test, vi } from "vitest";
 import { eventsOf } from "../../backup/write/testing/rig.ts";
 import { replicaOf } from "../../node/restore/testing/rig.ts";

@@ -1,5 +1,6 @@
 // Goal: a rewrite leaves no data under its key. It can be paused, throttled and cancelled, and it
 // resumes by itself after a stop.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
 import { fresh, openTestNode, type TestNode } from "../../node/testing/harness.ts";

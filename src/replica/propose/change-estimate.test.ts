@@ -1,5 +1,6 @@
 // Goal: all unflushed data fits into one run, for any commands and any cache size. Batches with
 // large changes are closed early, and wait for each other and for the store.
+// @module-tag virtual-time
 
 import { expect, test, vi } from "vitest";
 import { noLogDigest } from "../../formats/codec/log-entry.ts";

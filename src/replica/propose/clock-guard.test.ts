@@ -1,10 +1,12 @@
 // Goal: no entry gets a timestamp that is hours away from the last commit, unless the operator
 // trusts the clock. Idle time, suspend and a night off never cause a refusal. Time never stands
 // still: a lock ends on time, even if the system clock is set back.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import type { Clock } from "../../base/ports.ts";
 import { openTestNode } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import { until } from "../../platform/testing/wait.ts";
 import { ClockGuard, clockGapMsMax, clockStepMsMax } from "./clock-guard.ts";
 
 const hourMs = 3_600_000;
@@ -183,7 +185,7 @@ test("clock: an idle node commits regularly, for the check of its next start", {
   for (let hours = 0; hours < 30; hours++) {
     clock.pass(hourMs);
     const { appliedIndex } = first.node.status();
-    await expect.poll(() => first.node.status().appliedIndex).toBeGreaterThan(appliedIndex);
+    await until(() => first.node.status().appliedIndex > appliedIndex);
   }
   await first.node.close();
   const second = await openTestNode(disk, {}, clock);

@@ -1,4 +1,5 @@
 // Goal: active expiry keeps up with the keys that expire, and measures their lifetimes.
+// @module-tag virtual-time
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { openTestNode, testClient } from "../../node/testing/harness.ts";

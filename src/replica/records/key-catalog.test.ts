@@ -1,6 +1,7 @@
 // Goal: while keys are in memory, KEYS, SCAN and DBSIZE neither decrypt records nor hash names, and
 // give the same answers as from the store.
 // Method: count these calls on a node, then evict everything and ask again.
+// @module-tag virtual-time
 import { expect, test, vi } from "vitest";
 import { openTestNode, type TestNode } from "../../node/testing/harness.ts";
 import { databasesOf } from "../../node/testing/page-audit.ts";

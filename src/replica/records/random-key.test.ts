@@ -1,4 +1,5 @@
 // Goal: RANDOMKEY finds each of a few keys about equally often, wherever they lie in the index.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { openTestNode } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";

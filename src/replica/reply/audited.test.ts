@@ -1,5 +1,6 @@
 // Goal: a write that empties or swaps databases is recorded with its outcome, also in a
 // transaction. A write that was refused is not recorded as successful.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
 import type { AuditEvent } from "../../audit/event.ts";

@@ -1,5 +1,6 @@
 // Goal: each expired key is reported once, when a write finds it or when the node deletes it.
 // Events never make a command fail, and a restart repeats none.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
 import { corruptedDisk } from "../../node/testing/corruption.ts";

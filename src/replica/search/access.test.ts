@@ -1,5 +1,6 @@
 // Goal: search reveals nothing that a user may not read, nothing internal, and nothing deleted, and
 // it leaves no plaintext on the disk.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { fresh } from "../../node/testing/harness.ts";
 import { until } from "../../platform/testing/wait.ts";

@@ -1,4 +1,5 @@
 // Goal: the steps, reducers and cursors of FT.AGGREGATE behave as Redis documents them.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { fieldsOf, type Plain, type SearchClient } from "./testing/client.ts";
 import { openSearchNode } from "./testing/rig.ts";

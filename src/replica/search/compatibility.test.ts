@@ -1,5 +1,6 @@
 // Goal: queries give Redis's answers where a plausible other answer would go unnoticed: for missing
 // and multiple values, escapes, loaded values, ties and pages.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { float32, type Plain } from "./testing/client.ts";
 import { openSearchNode } from "./testing/rig.ts";

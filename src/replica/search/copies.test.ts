@@ -1,5 +1,6 @@
 // Goal: every copy of a database answers the same queries, whether it comes from a snapshot, a
 // backup or an export, and neither backups nor disks reveal documents, terms or definitions.
+// @module-tag virtual-time
 import { expect, onTestFinished, test, vi } from "vitest";
 import { LeaderSpread } from "../../cluster/spread-leaders.ts";
 import { closeAll, inStep, leaderOf, TestCluster } from "../../cluster/testing/nodes.ts";

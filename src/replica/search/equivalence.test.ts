@@ -1,6 +1,7 @@
 // Goal: whatever changes the data, a query returns what a plain evaluation of all documents gives,
 // and every node returns the same reply, including scores and the order of ties.
 // Method: random writes of every kind, and random queries from testing/model.ts.
+// @module-tag virtual-time
 import { expect, onTestFinished, test } from "vitest";
 import { closeAll, leaderOf, TestCluster } from "../../cluster/testing/nodes.ts";
 import { runSeed, sized } from "../../platform/testing/sized.ts";

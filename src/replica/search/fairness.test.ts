@@ -2,6 +2,7 @@
 // Method: a JSON path that uses up the allowance of every document. The tests count documents and
 // pauses, so the speed of the machine does not matter.
 // @module-tag slow
+// @module-tag real-time
 import { expect, onTestFinished, test, vi } from "vitest";
 import { systemScheduler } from "../../platform/process/scheduler.ts";
 import { until } from "../../platform/testing/wait.ts";

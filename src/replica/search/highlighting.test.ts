@@ -1,5 +1,6 @@
 // Goal: HIGHLIGHT and SUMMARIZE mark what the query has matched, and leave other values alone.
 // Method: small documents on a node in memory.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { fieldsOf, type Plain } from "./testing/client.ts";
 import { openSearchNode } from "./testing/rig.ts";

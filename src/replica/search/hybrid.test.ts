@@ -1,5 +1,6 @@
 // Goal: FT.HYBRID fuses the two rankings by its formulas, in one group and in several.
 // Method: four documents whose text scores and distances are known.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { fieldsOf, float32, type Plain, type SearchClient } from "./testing/client.ts";
 import { SearchCluster } from "./testing/groups.ts";

@@ -1,5 +1,6 @@
 // Goal: words are found in other languages and scripts, whatever the history of the index.
 // Method: small documents on a node in memory.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { fieldsOf } from "./testing/client.ts";
 import { openSearchNode } from "./testing/rig.ts";

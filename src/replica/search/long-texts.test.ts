@@ -1,6 +1,7 @@
 // Goal: a text of the maximum size is indexed in any script, in slices, and one at a time.
 // Method: a node in memory, on which the tests observe the steps of the indexes.
 // @module-tag slow
+// @module-tag virtual-time
 import { expect, onTestFinished, test, vi } from "vitest";
 import { until } from "../../platform/testing/wait.ts";
 import { indexedBytesMax, VectorArena } from "../../state/search/documents/field-values.ts";

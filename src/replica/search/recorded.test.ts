@@ -1,6 +1,7 @@
 // Goal: the search commands reply like Redis, in both protocols.
 // Method: replay the conversations that were recorded with Redis Stack 7.4. The errors for a
 // missing index also have the words of later versions.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { RespWriter } from "../../resp/writer.ts";
 import { scriptsOf, showReply } from "../../state/commands/testing/script.ts";

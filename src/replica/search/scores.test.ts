@@ -1,4 +1,5 @@
 // Goal: each scorer counts the terms that Redis counts, with Redis's formula.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { fieldsOf, type Plain } from "./testing/client.ts";
 import { openSearchNode } from "./testing/rig.ts";

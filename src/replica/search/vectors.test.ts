@@ -1,6 +1,7 @@
 // Goal: KNN and range queries return exactly what brute force gives, for every metric and element
 // type, although the index holds only one byte per dimension.
 // Method: vectors with duplicates, zeros and a large common offset, which change between queries.
+// @module-tag virtual-time
 import { expect, test, vi } from "vitest";
 import { chooser } from "../../platform/testing/chooser.ts";
 import { runSeed, sized } from "../../platform/testing/sized.ts";

@@ -1,5 +1,6 @@
 // Goal: the slots of a group are part of the replicated state. No write of a client can follow the
 // entry that gives its slot away, because the slot is closed first.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { openTestNode } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";

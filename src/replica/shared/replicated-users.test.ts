@@ -1,5 +1,6 @@
 // Goal: ACL users are part of the replicated state. They survive a crash and a restart, from the
 // log and from the store, and two changes at the same time do not undo each other.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
 import { openTestNode, type TestNode } from "../../node/testing/harness.ts";

@@ -1,5 +1,6 @@
 // Goal: the thresholds of the compact encodings are part of the replicated state. They survive a
 // restart, from the log and from the store, and later writes obey them.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { openTestNode, type TestNode } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";

@@ -1,5 +1,6 @@
 // Goal: a verification raises an alarm if the node's backup cannot be restored, and only then.
 // Method: real nodes whose disks and backups are in memory.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { caughtUp, eventsOf, kekNamed, openWithBackup } from "../../backup/write/testing/rig.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";

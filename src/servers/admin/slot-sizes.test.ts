@@ -1,4 +1,5 @@
 // Goal: a measurement counts every key once, in its slot, whether it is in memory or only on disk.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { slotCount } from "../../base/slots.ts";
 import { openTestNode } from "../../node/testing/harness.ts";

@@ -1,5 +1,6 @@
 // Goal: several front ends share one replica, and each of them gets its events.
 // Method: two Redis servers without sockets, the library's client and `call` on a real node.
+// @module-tag virtual-time
 import { expect, onTestFinished, test } from "vitest";
 import { noAudit } from "../../audit/event.ts";
 import { LibraryClient } from "../../library/client.ts";

@@ -1,6 +1,7 @@
 // Goal: the latency of a read includes the time that it has waited, unless its client caused that.
 // Method: a real node and real sockets. The tests check only lower bounds and counts, which a slow
 // machine cannot change.
+// @module-tag real-time
 import { once } from "node:events";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { openTestNode, type TestNode } from "../../node/testing/harness.ts";

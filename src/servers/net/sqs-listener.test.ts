@@ -1,6 +1,7 @@
 // Goal: only the holder of an access key acts as its user, within that user's rules. Both protocols
 // work over real sockets, and no client can fill the memory.
 // Method: the AWS SDK signs, and the test changes what it has signed. Others are by hand.
+// @module-tag real-time
 
 import { once } from "node:events";
 import { Agent, request as httpRequest, Server } from "node:http";

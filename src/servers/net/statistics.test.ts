@@ -1,6 +1,7 @@
 // Goal: every error reply is counted, whether the server, the engine, the state machine or a full
 // disk caused it. Every counter exists from the start.
 // Method: a real node behind a server without sockets.
+// @module-tag virtual-time
 
 import { expect, test } from "vitest";
 import { noAudit } from "../../audit/event.ts";

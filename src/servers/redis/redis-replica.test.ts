@@ -1,6 +1,7 @@
 // Goal: only a permitted client receives the plaintext stream, the audit log records it, and no
 // reply ever corrupts it.
 // Method: a Redis server on a node in memory, with connections whose sockets the test controls.
+// @module-tag virtual-time
 import { expect, onTestFinished, test } from "vitest";
 import type { AuditEvent } from "../../audit/event.ts";
 import { openTestNode } from "../../node/testing/harness.ts";

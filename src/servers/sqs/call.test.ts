@@ -1,4 +1,5 @@
 // Goal: the reads of an action belong to its caller, who is blocked if they crash the node twice.
+// @module-tag virtual-time
 import { expect, onTestFinished, test, vi } from "vitest";
 import { replicaOf } from "../../node/restore/testing/rig.ts";
 import { until } from "../../platform/testing/wait.ts";

@@ -1,4 +1,5 @@
 // Goal: a member of a redrive policy whose value is null counts as absent.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { allowsSource, checkAllowPolicy, checkRedrivePolicy, redriveOf } from "./policies.ts";
 import { arnOf } from "./testing/harness.ts";

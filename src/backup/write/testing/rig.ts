@@ -41,15 +41,13 @@ export async function openWithBackup(
   return opened;
 }
 
-/** A clock that runs faster, or that a test moves on. The test need not wait for long limits. */
-export function movableClock(speed = 1) {
-  const beganMs = systemClock.monotonicMs();
+/** A clock that a test moves on at once, without the timers that would fire in between. */
+export function movableClock() {
   let passedMs = 0;
-  const addedMs = () => Math.round(passedMs + (systemClock.monotonicMs() - beganMs) * (speed - 1));
   const clock = {
-    nowMs: () => systemClock.nowMs() + addedMs(),
-    monotonicMs: () => systemClock.monotonicMs() + addedMs(),
-    sinceBootMs: () => systemClock.sinceBootMs() + addedMs(),
+    nowMs: () => systemClock.nowMs() + passedMs,
+    monotonicMs: () => systemClock.monotonicMs() + passedMs,
+    sinceBootMs: () => systemClock.sinceBootMs() + passedMs,
   };
   const pass = (ms: number): void => {
     passedMs += ms;

@@ -2,6 +2,7 @@
 // while slots migrate and leaders change. It fails rather than return a partial or doubled answer.
 // Method: the same documents go into the cluster and into a single node. Matches are compared with
 // a plain evaluation, and whole replies with those of the single node.
+// @module-tag virtual-time
 import { expect, test, vi } from "vitest";
 import { leaderOf } from "../../../cluster/testing/nodes.ts";
 import { runSeed, sized } from "../../../platform/testing/sized.ts";

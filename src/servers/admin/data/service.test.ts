@@ -1,5 +1,6 @@
 // Goal: the data service applies the ACL rules, and shows an operator no data.
 // Method: its handlers on a real node in memory. test/console has a real port and a cluster.
+// @module-tag virtual-time
 import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { createContextValues, type HandlerContext } from "@connectrpc/connect";
 import { expect, onTestFinished, test } from "vitest";
@@ -74,7 +75,7 @@ test("data: a link to a key ends when an erasure is requested", async () => {
     urgent: false,
     now: false,
   });
-  await expect.poll(isFound).toBe(false);
+  await until(async () => !(await isFound()));
 });
 
 test("data: a watch is bounded, and shows only what its owner may still see", async () => {

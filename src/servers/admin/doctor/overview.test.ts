@@ -1,5 +1,6 @@
 // Goal: the health of a cluster includes the alarms and risks of the nodes that were not asked.
 // Method: two nodes in memory, of which only the leader has a critical risk and a full disk.
+// @module-tag virtual-time
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { movableClock, replicaOf } from "../../../backup/write/testing/rig.ts";

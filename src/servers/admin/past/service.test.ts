@@ -1,5 +1,6 @@
 // Goal: earlier values come back exactly, within today's ACL rules, and never after an erasure.
 // Method: the handlers on a real node whose disk and backup are in memory.
+// @module-tag virtual-time
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { createContextValues, type HandlerContext } from "@connectrpc/connect";
 import { expect, onTestFinished, test } from "vitest";

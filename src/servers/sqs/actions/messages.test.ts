@@ -1,16 +1,22 @@
 // Goal: messages behave as the Amazon SQS API Reference says.
 // Method: requests to a node in memory, whose clock the test puts forward.
+// @module-tag virtual-time
 
 import { createHash } from "node:crypto";
-import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { until } from "../../../platform/testing/wait.ts";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { pause, until } from "../../../platform/testing/wait.ts";
 import { receiveMessages } from "../../../state/commands/queues/receive.ts";
 import { Exchange } from "../protocol/http.ts";
 import { arnOf, type Json, redrive, requestOf, TestQueues, urlOf } from "../testing/harness.ts";
 
-const sqs = new TestQueues();
-beforeAll(() => sqs.open());
-afterAll(() => sqs.close());
+let sqs: TestQueues;
+beforeEach(async () => {
+  sqs = await new TestQueues().open();
+});
+afterEach(() => sqs.close());
+
+/** Enough time for the jobs that move and expire messages. */
+const backgroundMs = 2000;
 
 const inGroup = (MessageGroupId: string, MessageDeduplicationId: string) => ({
   MessageGroupId,
@@ -210,19 +216,18 @@ test("dead letters: they move after the last receive, and a task brings them bac
     MessageAttributes: { kept: text("yes") },
   });
   expect(back.MessageId).not.toBe(first.MessageId);
-  await expect
-    .poll(() => sqs.on("dead", "ListMessageMoveTasks", { SourceArn }))
-    .toEqual({
-      Results: [
-        {
-          SourceArn,
-          Status: "COMPLETED",
-          ApproximateNumberOfMessagesMoved: 2,
-          ApproximateNumberOfMessagesToMove: 2,
-          StartedTimestamp: expect.any(Number),
-        },
-      ],
-    });
+  await pause(backgroundMs);
+  expect(await sqs.on("dead", "ListMessageMoveTasks", { SourceArn })).toEqual({
+    Results: [
+      {
+        SourceArn,
+        Status: "COMPLETED",
+        ApproximateNumberOfMessagesMoved: 2,
+        ApproximateNumberOfMessagesToMove: 2,
+        StartedTimestamp: expect.any(Number),
+      },
+    ],
+  });
   expect(await sqs.bodies("right")).toEqual(["right"]);
 });
 
@@ -249,15 +254,19 @@ test("move tasks: one runs at a time, can be cancelled, and needs its destinatio
     "404 ResourceNotFoundException",
   );
   await sqs.ask("StartMessageMoveTask", { SourceArn });
-  await expect
-    .poll(newest)
-    .toMatchObject({ Status: "FAILED", FailureReason: "CouldNotDetermineMessageSource" });
+  await pause(backgroundMs);
+  expect(await newest()).toMatchObject({
+    Status: "FAILED",
+    FailureReason: "CouldNotDetermineMessageSource",
+  });
   await sqs.ask("StartMessageMoveTask", slow);
   await sqs.on("goal", "DeleteQueue");
   await sqs.pass(1);
-  await expect
-    .poll(newest)
-    .toMatchObject({ Status: "FAILED", FailureReason: "AWS.SimpleQueueService.NonExistentQueue" });
+  await pause(backgroundMs);
+  expect(await newest()).toMatchObject({
+    Status: "FAILED",
+    FailureReason: "AWS.SimpleQueueService.NonExistentQueue",
+  });
   expect(
     (await sqs.ask("ListMessageMoveTasks", { SourceArn, MaxResults: 10 })).Results,
   ).toHaveLength(3);
@@ -277,9 +286,11 @@ test("move tasks: one waits for a FIFO group whose first message is in flight", 
   // The end of the later task shows that the leader has looked at both.
   for (const name of ["held.fifo", "free.fifo"])
     await sqs.ask("StartMessageMoveTask", { SourceArn: arnOf(name), DestinationArn });
-  await expect.poll(() => sqs.counts("goal.fifo")).toEqual([1, 0, 0]);
+  await pause(backgroundMs);
+  expect(await sqs.counts("goal.fifo")).toEqual([1, 0, 0]);
   await remove("held.fifo", first);
-  await expect.poll(() => sqs.counts("goal.fifo")).toEqual([3, 0, 0]);
+  await pause(backgroundMs);
+  expect(await sqs.counts("goal.fifo")).toEqual([3, 0, 0]);
   expect(await sqs.bodies("goal.fifo")).toEqual(["0", "2", "3"]);
 });
 
@@ -305,7 +316,8 @@ test("retention: old messages disappear, with and without a receive", async () =
   for (const name of ["read", "unread"]) await sqs.send(name, "young");
   await sqs.pass(201);
   expect(await sqs.bodies("read")).toEqual(["young"]);
-  await expect.poll(() => sqs.counts("unread")).toEqual([1, 0, 0]);
+  await pause(backgroundMs);
+  expect(await sqs.counts("unread")).toEqual([1, 0, 0]);
 });
 
 test("long polling: idle receives write nothing, and one message wakes one of them", async () => {

@@ -1,17 +1,18 @@
 // Goal: settings have AWS's defaults, and bad input gets AWS's error and changes nothing.
 // Method: a table of requests. The log must not grow while they run.
-import { afterAll, beforeAll, expect, test } from "vitest";
+// @module-tag virtual-time
+import { afterEach, beforeEach, expect, test } from "vitest";
 import { arnOf, type Json, redrive, requestOf, TestQueues, urlOf } from "../testing/harness.ts";
 
-const sqs = new TestQueues();
-beforeAll(async () => {
-  await sqs.open();
+let sqs: TestQueues;
+beforeEach(async () => {
+  sqs = await new TestQueues().open();
   await sqs.create("q", { MaximumMessageSize: "1024" });
   await sqs.create("f.fifo");
   await sqs.create("closed", { RedriveAllowPolicy: '{"redrivePermission":"denyAll"}' });
   await sqs.create("source", redrive("q", 1));
 });
-afterAll(() => sqs.close());
+afterEach(() => sqs.close());
 
 const q = { QueueUrl: urlOf("q") };
 const f = { QueueUrl: urlOf("f.fifo") };

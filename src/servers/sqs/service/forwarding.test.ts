@@ -1,5 +1,6 @@
 // Goal: a request that a follower forwards adds its message once, even if the reply is lost.
 // Method: two nodes in memory. The leader runs the request, and then the call fails.
+// @module-tag virtual-time
 import { expect, onTestFinished, test, vi } from "vitest";
 import { StrongroomError } from "../../../base/errors.ts";
 import { closeAll, TestCluster } from "../../../cluster/testing/nodes.ts";

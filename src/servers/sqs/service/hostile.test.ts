@@ -1,16 +1,17 @@
 // Goal: no request keeps the node busy for long, and no user takes the memory of the others.
 // Method: requests of the greatest size in the worst form, and replies that nobody reads.
-import { afterAll, beforeAll, expect, test } from "vitest";
+// @module-tag virtual-time
+import { afterEach, beforeEach, expect, test } from "vitest";
 import { MemoryLimiter } from "../memory-limiter.ts";
 import { Exchange } from "../protocol/http.ts";
 import { TestQueues, urlOf } from "../testing/harness.ts";
 
-const sqs = new TestQueues();
-beforeAll(async () => {
-  await sqs.open();
+let sqs: TestQueues;
+beforeEach(async () => {
+  sqs = await new TestQueues().open();
   await sqs.create("q");
 });
-afterAll(() => sqs.close());
+afterEach(() => sqs.close());
 
 const message = { QueueUrl: urlOf("q"), MessageBody: "m" };
 

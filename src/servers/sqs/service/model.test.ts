@@ -1,6 +1,7 @@
 // Goal: random requests at random times have the results of a simple model, whichever pages are in
 // memory, and also after a crash. The sections of a queue's tree always agree.
 // Method: a standard and a FIFO queue with their dead-letter queues, on a node with a tiny cache.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { chooser } from "../../../platform/testing/chooser.ts";
 import { runSeed, sized } from "../../../platform/testing/sized.ts";

@@ -1,6 +1,7 @@
 // Goal: a queue command never reads a page while it is applied, because a corrupted page would then
 // halt the node. The dry run must load them all, whatever the writes in flight remove.
 // Method: propose many commands at once on an evicted queue, and count the reads of the store.
+// @module-tag virtual-time
 import { expect, test } from "vitest";
 import { replicaOf } from "../../../backup/write/testing/rig.ts";
 import { call } from "../../../replica/api/call.ts";

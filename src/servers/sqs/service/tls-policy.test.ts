@@ -1,12 +1,15 @@
 // Goal: a Deny statement is either enforced or refused.
 // Method: the same requests with and without TLS, on queues with the policies that tools generate.
-import { afterAll, beforeAll, expect, test } from "vitest";
+// @module-tag virtual-time
+import { afterEach, beforeEach, expect, test } from "vitest";
 import { actions } from "../actions/index.ts";
 import { arnOf, requestOf, TestQueues, urlOf } from "../testing/harness.ts";
 
-const sqs = new TestQueues();
-beforeAll(() => sqs.open());
-afterAll(() => sqs.close());
+let sqs: TestQueues;
+beforeEach(async () => {
+  sqs = await new TestQueues().open();
+});
+afterEach(() => sqs.close());
 
 const insecure = { "aws:SecureTransport": "false" };
 const usual = { Effect: "Deny", Principal: "*", Action: "sqs:*", Condition: { Bool: insecure } };
