@@ -170,7 +170,7 @@ export function decodeHint(
   const reader = new ByteReader(signed);
   if (reader.bytes(8).toString("latin1") !== hintKind.magic) return null;
   if (reader.u8() !== hintKind.version || reader.u32() !== identity.keyId) return null;
-  if (reader.u32() !== identity.number || reader.safe64() !== identity.length) return null;
+  if (reader.u32() !== identity.number || reader.u64() !== BigInt(identity.length)) return null;
   if (Buffer.compare(reader.bytes(macBytes), identity.lastMac) !== 0) return null;
   const records = reader.u32();
   const count = reader.u32();
