@@ -237,7 +237,9 @@ test("attach: the log loses its manifest first, and then stays deleted", async (
     disk: running,
     run(disk) {
       running = disk;
-      return convert("attach", disk);
+      provideKek();
+      const root = new TestCluster().storage.connect(Date.now);
+      return withStoppedNode(smallOptions, { disk }, (stopped) => attachToNewLog(stopped, root));
     },
     at: (_, path) => /^\/data(\/log|$)/.test(path) && !hasManifest(running),
     async check(found, { isDone }) {

@@ -76,7 +76,7 @@ export class NewDirectory implements Disposable {
       requireVacant(disk, path);
       if (disk.status(markerOf(path)) === null)
         disk.open(markerOf(path), { mode: "create" }).close();
-      disk.syncDirectory(path);
+      // This also makes the marker durable.
       this.clear();
     } catch (error) {
       this.lock.undo();

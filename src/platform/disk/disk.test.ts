@@ -141,3 +141,16 @@ test("disk: without the addon and the flock program, Perl takes the same lock", 
   process.env.PATH = join(directory, "none");
   expect(() => lockFile(path, null)).toThrow("DISK_LOCK_UNSUPPORTED");
 });
+
+test("disk: the holder of a deleted lock file does not remove its successor", () => {
+  const { directory, cleanUp } = realDirectory();
+  const path = join(directory, "lock");
+  const disk = new NodeDisk();
+  const first = disk.lock(path);
+  disk.unlink(path);
+  const second = disk.lock(path);
+  first?.remove();
+  expect(disk.lock(path)).toBeNull();
+  second?.release();
+  cleanUp();
+});

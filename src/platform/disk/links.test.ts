@@ -1,9 +1,19 @@
 // Goal: whoever can write a directory makes the node write no file outside it, by no link.
+
 import { execFileSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  mkdirSync,
+  mkdtempSync,
+  promises,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { intercept } from "../testing/system-calls.ts";
 import { NodeDisk } from "./disk.ts";
 import { UntrustedDisk } from "./untrusted.ts";
 
@@ -57,4 +67,24 @@ test("a directory that is verified leads to no other file, even if it changes me
   expect(() => new UntrustedDisk(data)).toThrow("VERIFY_UNSAFE_FILE");
   expect(disk.readFile(join(data, "own")).toString()).toBe("own");
   expect(disk.status(join(data, "none/none"))).toBeNull();
+});
+
+test("integrity: no link leads a replacement or a deletion out of the directory", async () => {
+  const [disk] = disks;
+  const outside = join(directory, "outside");
+  const path = join(directory, "data", "file");
+  writeFileSync(outside, "kept");
+  for (const how of ["replaceFile", "replaceFileAsync"] as const) {
+    symlinkSync(outside, `${path}.tmp`);
+    await expect(disk.unlinkInPieces(`${path}.tmp`)).rejects.toThrow("ELOOP");
+    await disk[how](path, Buffer.from("new"));
+    expect([readFileSync(outside, "utf8"), disk.status(path)?.mode]).toEqual(["kept", 0o600]);
+  }
+});
+
+test("integrity: a link that appears during a replacement is not followed", async () => {
+  const path = join(directory, "data", "file");
+  using _ = intercept(promises, "rm", async () => symlinkSync("../outside", `${path}.tmp`));
+  await expect(disks[0].replaceFileAsync(path, Buffer.of(1))).rejects.toThrow("EEXIST");
+  expect(disks[0].list(directory)).toEqual(["data"]);
 });

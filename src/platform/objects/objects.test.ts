@@ -8,6 +8,7 @@ import { afterAll, expect, test } from "vitest";
 import { diskError } from "../testing/memory-file.ts";
 import { MemoryObjects } from "../testing/memory-objects.ts";
 import { checkSystemCalls, intercept } from "../testing/system-calls.ts";
+import { until } from "../testing/wait.ts";
 import { checkCreateOnce, readOnly } from "./objects.ts";
 import { openObjectStore, parseDestination } from "./open.ts";
 import { objectStoreSuite } from "./suite.ts";
@@ -213,4 +214,14 @@ test("directory: a folder whose name was not synced is not left for the next att
   using _ = intercept(Object.getPrototypeOf(handle), "sync", failure);
   await expect(store.create("b/c", Buffer.of(1))).rejects.toThrow("EIO");
   expect(fs.readdirSync(store.url)).not.toContain("b");
+});
+
+test("directory: an object whose caller has given up does not get its name", async () => {
+  const store = directory();
+  const stop = new AbortController();
+  await using handle = await fs.promises.open(root);
+  using _ = intercept(Object.getPrototypeOf(handle), "datasync", async () => stop.abort());
+  await expect(store.create("a", Buffer.of(1), { signal: stop.signal })).rejects.toThrow();
+  await until(() => fs.readdirSync(join(store.url, ".incoming")).length === 0);
+  expect(await store.list("")).toEqual([]);
 });

@@ -10,7 +10,7 @@ import {
   makeUnsyncedDirectory,
 } from "../../../platform/testing/durability.ts";
 import { MemoryDisk } from "../../../platform/testing/memory-disk.ts";
-import { numbered } from "../suite.ts";
+import { appendOne, numbered } from "../suite.ts";
 import { appendNumbered, directory, entriesOf, identity, openOn } from "../testing/segments.ts";
 import { createSegmentLog } from "./create.ts";
 import { manifestName } from "./format.ts";
@@ -64,15 +64,18 @@ test("log: a file that the previous process freed is reused only once its old na
     check,
   }));
 
-test("log: entries that are read before the start survive, even after a failed sync", async () => {
-  const disk = new MemoryDisk({ direct: false });
-  const log = openOn(disk);
-  await appendNumbered(log, 1, [100, 100]);
-  disk.fail("sync", "EIO");
-  await appendNumbered(log, 3, [100]);
-  openOn(disk).confirmLast();
-  check(disk.fork({ kind: "dropped" }), { acknowledged: 3 });
-});
+test.for(["start", "confirmLast"] as const)(
+  "log: %s saves a batch whose sync failed",
+  async (how) => {
+    const disk = new MemoryDisk({ direct: false });
+    const log = openOn(disk);
+    await appendNumbered(log, 1, [100, 100]);
+    disk.fail("sync", "EIO");
+    await appendNumbered(log, 3, [100]);
+    await openOn(disk)[how]();
+    check(disk.fork({ kind: "dropped" }), { acknowledged: 3 });
+  },
+);
 
 test("log: a full disk after the manifest's rename stops the log", async () => {
   const disk = new MemoryDisk();
@@ -95,3 +98,43 @@ test("log: one that is created for a store is complete once it has a manifest", 
     },
     isRepeatable: true,
   }));
+
+test("log: a batch in flight is not acknowledged after another sync has failed", async () => {
+  const disk = new MemoryDisk({ direct: false });
+  const log = openOn(disk);
+  await log.start();
+  const outcomes = appendNumbered(log, 1, [100]);
+  disk.fail("sync", "EIO");
+  expect(() => log.forbidReuse()).toThrow("LOG_WRITE_FAILED");
+  expect(await outcomes).toMatchObject([{ error: { code: "LOG_WRITE_FAILED" } }]);
+});
+
+test("log: it stops if a batch that found the disk full cannot be cut off durably", async () => {
+  const disk = new MemoryDisk();
+  const log = openOn(disk);
+  await log.start();
+  disk.fail("write", "ENOSPC");
+  disk.fail("sync", "ENOSPC");
+  const outcomes = await appendNumbered(log, 1, [100]);
+  expect(outcomes).toMatchObject([{ error: { code: "LOG_WRITE_FAILED" } }]);
+});
+
+test("log: a failed sync of preallocated blocks, or of an urgently needed file, is final", () =>
+  checkDurability({
+    disk: new MemoryDisk({ direct: false }),
+    async run(disk, acknowledge) {
+      const log = openOn(disk);
+      await append(log, 1, acknowledge);
+      // It needs a new file before the active one is half full.
+      expect((await appendOne(log, Buffer.alloc(30_000, 1))).error).toBeNull();
+      await log.truncate(log.first);
+    },
+    check: (found, { acknowledged }) =>
+      expect(openOn(found).last).toBeGreaterThanOrEqual(acknowledged),
+  }));
+
+test("log: no entry is written behind a refused one, on which it may depend", async () => {
+  const log = openOn(new MemoryDisk());
+  const outcomes = await Promise.all([0, 100].map((bytes) => appendOne(log, Buffer.alloc(bytes))));
+  expect([outcomes[1].error, log.last]).toEqual([outcomes[0].error, 0]);
+});

@@ -14,7 +14,7 @@ import { advanced, commitAt, physicalOf, putText, readText, removeText } from ".
 import type { TestKeys } from "./keys.ts";
 
 export const storeDirectory = "/data/store";
-const testPlace = { cluster: Buffer.alloc(16, 9), group: 0 };
+export const testPlace = { cluster: Buffer.alloc(16, 9), group: 0 };
 
 export function openTestStore(
   disk: Disk,

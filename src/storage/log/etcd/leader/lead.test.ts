@@ -186,3 +186,34 @@ test.for(Object.entries(termEnds))("lead: a leader stops on seeing that %s", asy
   await observer.refresh();
   expect(leadership.leads).toBe(false);
 });
+
+test("lead: a takeover gives no lease to a record that has replaced the candidate's", async () => {
+  const etcd = new ModelEtcd();
+  const { leadership, tail, heartbeat } = await followerOn(etcd);
+  etcd.before = (transaction) => {
+    if (changing(keys.leader)(transaction)) heartbeat.incarnation = other;
+  };
+  heartbeat.stop();
+  expect([await leadership.takeOver(tail.held), heartbeat.isValid, heartbeat.incarnation]).toEqual([
+    false,
+    false,
+    other,
+  ]);
+});
+
+test("lead: a winner does not lead if its watch reports a later term at any step", async () => {
+  for (const step of [1, 2]) {
+    const etcd = new ModelEtcd();
+    const { leadership, tail, view, heartbeat, validMs } = await followerOn(etcd);
+    let steps = 0;
+    etcd.before = () => {
+      if (etcd.get(keys.leader) !== own || ++steps < step) return;
+      addMember(etcd);
+      etcd.put(keys.leader, other);
+      view.leader = { incarnation: other, revision: etcd.store.revision };
+    };
+    expect(await leadership.takeOver(tail.held)).toBe(false);
+    // It must not take the limit of the later leader for its own clock either.
+    expect(heartbeat.floorMs).toBeLessThan(validMs);
+  }
+});

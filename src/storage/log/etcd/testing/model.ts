@@ -28,6 +28,7 @@ export class ModelEtcd {
   /** Handles the calls that are not transactions. */
   other = (path: string, request: Buffer): Buffer => this.execute(path, request);
   private draws = 0;
+  private requests = 0;
   readonly servers = {
     endpoints: ["http://etcd:2379"],
     connect: () => ({
@@ -50,6 +51,8 @@ export class ModelEtcd {
   }
 
   private receive({ path, message }: GrpcCall): Buffer {
+    // A loop that never pauses would also block the timeout of the test.
+    if (++this.requests > 1000) throw new Error("the node keeps sending requests");
     const request = Buffer.concat(message);
     if (path !== method.transaction) return this.other(path, request);
     const transaction = readTransaction(request);

@@ -1,0 +1,34 @@
+// Goal: neither the store nor the recorded position gets ahead of the log, and the log keeps its
+// entries until the store has synced them.
+// @module-tag virtual-time
+import { expect, test } from "vitest";
+import { replicaOf } from "../../backup/write/testing/rig.ts";
+import { openTestNode } from "../../node/testing/harness.ts";
+import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+
+async function valueAfterPowerCut(disk: MemoryDisk): Promise<string> {
+  const { node, run } = await openTestNode(disk.fork({ kind: "dropped" }));
+  return run("get", "k").finally(() => node.close());
+}
+
+test("flush: an entry that the log could not write is neither stored nor recorded", async () => {
+  const disk = new MemoryDisk();
+  const opened = await openTestNode(disk, { appendfsync: "everysec" });
+  disk.fail("write", "ENOSPC", Infinity, (path) => path.includes("/log/"));
+  await opened.run("set", "k", "v");
+  await replicaOf(opened).notePosition();
+  await expect(replicaOf(opened).flusher.flush()).rejects.toThrow("STORE_DISK_FULL");
+  expect(await valueAfterPowerCut(disk)).toBe("$-1\r\n");
+  disk.clearFaults();
+  await opened.node.close();
+});
+
+test("flush: a failed sync of the store is reported, and loses no write", async () => {
+  const disk = new MemoryDisk();
+  const { node, run } = await openTestNode(disk);
+  await run("set", "k", "v");
+  disk.fail("sync", "EIO", 1, (path) => path.endsWith(".segment"));
+  await expect(node.checkpoint()).rejects.toThrow("STORE_WRITE_FAILED");
+  await node.close();
+  expect(await valueAfterPowerCut(disk)).toBe("$1\r\nv\r\n");
+});

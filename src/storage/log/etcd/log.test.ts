@@ -1,0 +1,53 @@
+// Goal: a node leads only with the whole log, and serves reads only during its lease.
+import { expect, test, vi } from "vitest";
+import type { LogIndex } from "../../../base/brand.ts";
+import { openEtcdRoot } from "./open.ts";
+import { addMember, keys, other, own, self } from "./testing/group.ts";
+import { ModelEtcd } from "./testing/model.ts";
+
+/** `follow` returns the number of entries that the node has read when it becomes the leader. */
+async function logOn(etcd: ModelEtcd, limits = {}) {
+  for (const index of [2, 3]) etcd.put(keys.entry(index), "\0entry");
+  const log = await openEtcdRoot({ ...etcd.ports, root: "/test/0", limits }).openLog(self, null);
+  const follow = (from = 2) =>
+    etcd.outcomeOf(Array.fromAsync(log.follow(from as LogIndex)).then(({ length }) => length));
+  return { log, follow };
+}
+
+test("log: no node leads if it is behind or ahead of the log, or finds it lost", async () => {
+  const etcd = new ModelEtcd();
+  const { log, follow } = await logOn(etcd);
+  expect([await follow(1), await follow(5)]).toEqual(["LOG_TRUNCATED", "LOG_LOST"]);
+  etcd.put(keys.lost);
+  await log.refresh();
+  expect([await follow(), log.mayRead]).toEqual(["LOG_LOST", false]);
+});
+
+test("log: a node takes over only after the previous leader's lease", async () => {
+  const etcd = new ModelEtcd();
+  addMember(etcd);
+  etcd.put(keys.leader, other);
+  const { log, follow } = await logOn(etcd);
+  expect([await follow(), log.leads]).toEqual([2, true]);
+  expect(etcd.time.clock.nowMs()).toBeGreaterThan(log.failureTimeoutMs);
+});
+
+test.for(["expiry", "resignation", "deletion"])("log: a lease ends with its %s", async (end) => {
+  const etcd = new ModelEtcd();
+  const { log, follow } = await logOn(etcd);
+  await follow();
+  expect(log.mayRead).toBe(true);
+  if (end === "expiry") vi.spyOn(etcd.time.clock, "monotonicMs").mockReturnValue(60_000);
+  else if (end === "resignation") void log.resign();
+  else {
+    etcd.put(keys.liveness(own), null);
+    await etcd.time.advance(log.failureTimeoutMs / 2);
+  }
+  expect(log.mayRead).toBe(false);
+});
+
+test("log: with `confirmReads`, even the leader has no lease", async () => {
+  const { log, follow } = await logOn(new ModelEtcd(), { confirmReads: true });
+  await follow();
+  expect([log.leads, log.mayRead]).toEqual([true, false]);
+});

@@ -1,0 +1,24 @@
+// Goal: a power cut or a failed sync during a compaction leaves the old segments or the new one.
+import { expect, test } from "vitest";
+import { checkDurability } from "../../../../platform/testing/durability.ts";
+import { readText } from "../../suite.ts";
+import { sampleStore } from "../../testing/sample.ts";
+import { openTestStore, storeDirectory } from "../../testing/world.ts";
+
+test("compaction: its input is deleted only once its output is durable and listed", async () => {
+  const { disk, keys, store } = await sampleStore();
+  await store.close();
+  keys.keyId = 2;
+  await checkDurability({
+    disk,
+    run: async (on) =>
+      expect(await openTestStore(on, keys).compactor.rewrite(1)).toMatchObject({ segmentsLeft: 0 }),
+    // The directory sync after a deletion may fail, because the deletion is repeated later.
+    at: (_, path) => path !== storeDirectory,
+    check(found, { isDone }) {
+      const recovered = openTestStore(found, keys);
+      for (const n of [1, 2, 3]) expect(readText(recovered, `k${n}`)).toBe(`value ${n}`);
+      if (isDone) expect([...recovered.closedSegments()]).toMatchObject([{ header: { keyId: 2 } }]);
+    },
+  });
+});

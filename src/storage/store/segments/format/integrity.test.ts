@@ -1,0 +1,44 @@
+// Goal: a segment header, a hint or a manifest is accepted only unchanged, and in its own place.
+import { expect, test } from "vitest";
+import { TestKeys } from "../../testing/keys.ts";
+import { sampleStore } from "../../testing/sample.ts";
+import { hintPath } from "./file-names.ts";
+import { checkHeaderMac, decodeSegmentHeader } from "./header.ts";
+import { decodeHint } from "./hint.ts";
+import { readState } from "./manifest.ts";
+
+const otherPlaces = [{ cluster: Buffer.alloc(16) }, { group: 1 }];
+
+test("integrity: a header is bound to its place, and its MAC covers each field", async () => {
+  const { disk, place, path, macKey } = await sampleStore();
+  const decode = (number: number, other = {}) =>
+    decodeSegmentHeader({ ...place, ...other }, number, disk.readFile(path), path);
+  for (const other of otherPlaces) expect(() => decode(1, other)).toThrow("STORE_FOREIGN");
+  expect(() => decode(2)).toThrow("STORE_FOREIGN");
+  const { header, mac } = decode(1);
+  for (const [name, value] of Object.entries(header)) {
+    const other = typeof value === "number" ? value + 1 : Buffer.alloc(32, 1);
+    const read = { header: { ...header, [name]: other }, mac };
+    expect(() => checkHeaderMac(place, read, macKey, path), name).toThrow("FILE_MAC_MISMATCH");
+  }
+});
+
+test("integrity: a hint that was changed, or describes another segment, is ignored", async () => {
+  const { disk, directory, path, macKey, closed } = await sampleStore();
+  const hint = disk.readFile(hintPath(directory, 1));
+  const segment = disk.open(path, { mode: "read" });
+  const decode = (bytes: Uint8Array, other = {}) =>
+    decodeHint({ keyId: 1, number: 1, ...closed, ...other }, Buffer.from(bytes), macKey, segment);
+  expect(decode(hint)?.records).toBe(2);
+  for (const other of [{ keyId: 2 }, { number: 2 }, { length: 1 }, { lastMac: Buffer.alloc(32) }])
+    expect(decode(hint, other)).toBeNull();
+  for (const [at, byte] of hint.entries()) expect(decode(hint.with(at, byte ^ 1))).toBeNull();
+});
+
+test("integrity: a manifest is bound to its place and its key", async () => {
+  const { primitives, keys, disk, directory, place } = await sampleStore();
+  const read = (other = {}) => readState(primitives, keys, disk, directory, { ...place, ...other });
+  for (const other of otherPlaces) expect(() => read(other)).toThrow("STORE_FOREIGN");
+  keys.macKey = (_, kind) => new TestKeys().macKey(2, kind);
+  expect(read).toThrow("FILE_MAC_MISMATCH");
+});
