@@ -2,7 +2,7 @@
 // entries change nothing and do not halt. A forged entry halts and changes nothing.
 import { beforeEach, describe, expect, test } from "vitest";
 import { controlOpcodes, encodeRegistration } from "../formats/codec/control.ts";
-import { encodeKeyChange, type KeyChange } from "../formats/codec/key-change.ts";
+import { encodeKeyChange } from "../formats/codec/key-change.ts";
 import { classify } from "./admit.ts";
 import { identityOf } from "./planning.ts";
 import {
@@ -13,13 +13,16 @@ import {
   bootstrapEntry,
   Cluster,
   cluster,
+  clusterAfter,
   type Entry,
   entryOf,
+  fence,
   key,
   nodeA,
   nodeB,
   outcomeText,
   registrationOf,
+  retire,
   salt,
   sessionOf,
 } from "./testing/cluster.ts";
@@ -198,7 +201,6 @@ describe("registry", () => {
 });
 
 describe("authenticity", () => {
-  const fence: KeyChange = { kind: "fence", keyId: key(1) };
   test("a wrong HMAC halts and changes nothing, whichever bit differs", () => {
     const entry = world.entry({ kind: "enable-storage" });
     for (let bit = 0; bit < entry.body.length * 8; bit++) {
@@ -217,7 +219,7 @@ describe("authenticity", () => {
     expect(outcomeText(world.apply(entry))).toBe("accepted");
   });
   test("in another history, cluster, group, session, number or opcode it halts", () => {
-    const body = encodeKeyChange(fence);
+    const body = encodeKeyChange(fence(1));
     const at = { session: sessionOf(1), seq: 1 };
     const { keyChange, registration } = controlOpcodes;
     const entry = entryOf(keyChange, body, at);
@@ -280,4 +282,40 @@ describe("authenticity", () => {
     );
     expect(outcomeText(world.apply(entry))).toBe("accepted");
   });
+});
+
+test("a valid change halts if it claims to be sealed, or is signed with a retired key", () => {
+  world = clusterAfter(add(4, "log", 2), fence(4), retire(4));
+  const entry = world.entry({ kind: "enable-storage" });
+  const sealed = { ...entry, header: { ...entry.header, keyId: 2 } };
+  expect(outcomeText(world.apply(sealed))).toBe("halt CONTROL_ENTRY_UNDECODABLE");
+  expect(outcomeText(world.change({ kind: "enable-storage" }, 1, 4))).toBe("halt LOG_ENTRY_FORGED");
+});
+
+test("a registration opens its session only with the right id and sequence number", () => {
+  const body = encodeRegistration(registrationOf(2, nodeA, 2, 41));
+  for (const at of [
+    { session: sessionOf(41), seq: 1 },
+    { session: sessionOf(42), seq: 0 },
+  ])
+    expect(outcomeText(world.apply(entryOf(controlOpcodes.registration, body, at)))).toBe(
+      "alarm out-of-session",
+    );
+});
+
+test("the keyring is bound to the log before its latest change", () => {
+  const previous = Buffer.alloc(32, 7);
+  const anyMac = { hmac: (): Buffer => entry.body.subarray(-32) };
+  const entry = world.entry({ kind: "enable-storage" });
+  world.apply({ ...entry, header: { ...entry.header, previous } }, anyMac);
+  world.register(2, nodeB, 1, 20);
+  expect(world.state.keyringDigest).toEqual(previous);
+});
+
+test("session id 0 is reserved, and a storage key's salt does not stand for a session", () => {
+  expect(outcomeText(world.register(1, nodeA, 2, 1, 1))).toBe("accepted");
+  Object.assign(world.state, { deps: { ...world.state.deps, sha256: () => Buffer.alloc(32) } });
+  const body = encodeRegistration(registrationOf(2, nodeB, 1, 20));
+  const entry = entryOf(controlOpcodes.registration, body, { session: 0n, seq: 0 });
+  expect(outcomeText(world.apply(entry))).toBe("refused WRITER_SESSION_TAKEN");
 });

@@ -116,3 +116,23 @@ test("history: the event shows which KEK was added", () => {
   expect(detail).toBe("wrapped by test, vault:one; before by test");
   expect(newestKek(detail)).toBe("vault:one");
 });
+
+test("history: a detail is cut only above the limit", () => {
+  const longest = "x".repeat(detailMax);
+  expect(detailText(longest)).toBe(longest);
+  expect(detailText(`${longest}x`)).toBe(`${longest.slice(1)}…`);
+});
+
+test("history: a full one is stored, and the row of a deleted event is deleted too", () => {
+  const world = new Cluster();
+  world.bootstrap();
+  const { history } = world.state;
+  expect(history.find(request(0))).toBeNull();
+  for (let n = 2; n <= eventsMax; n++) history.restore(event(n));
+  takeChangedRecords(world.state);
+  history.add(event(5000));
+  expect(takeChangedRecords(world.state).map(({ deleted }) => deleted)).toEqual([true, false]);
+  expect(fromRecords(toRecords(world.state), deps).history.dropped).toBe(1);
+  history.restore(event(5001));
+  expect(() => fromRecords(toRecords(world.state), deps)).toThrow("too many history events");
+});

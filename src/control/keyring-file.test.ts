@@ -6,11 +6,18 @@ import { StrongroomError } from "../base/errors.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import type { KeyringFileDocument } from "./document.ts";
 import { readKeyringFile } from "./keeper.ts";
-import { decodeKeyringFile, encodeKeyringFile, verifyKeyringFile } from "./keyring-file.ts";
+import {
+  decodeKeyringFile,
+  documentOf,
+  encodeKeyringFile,
+  keyringFileText,
+  verifyKeyringFile,
+} from "./keyring-file.ts";
 import { explainStoreFailure } from "./reconcile.ts";
-import { macs } from "./testing/cluster.ts";
+import { ControlState } from "./state.ts";
+import { clearCluster, fileOf, key, macs } from "./testing/cluster.ts";
 import { dataDir } from "./testing/store-image.ts";
-import { appendEntry, readLog, TestKek, TestNode, testRandom } from "./testing/world.ts";
+import { appendEntry, deps, readLog, TestKek, TestNode, testRandom } from "./testing/world.ts";
 
 const path = `${dataDir}/encryption/keys.json`;
 const kek = new TestKek(7);
@@ -300,4 +307,38 @@ describe("keyring file against store and log", () => {
     expect(again.keeper.document.keys.size).toBe(7);
     expect(await again.write()).toBe("apply");
   });
+});
+
+test("a canonical file needs a MAC under the storage key, exactly if it has keys", () => {
+  const { clear } = fileOf(clearCluster());
+  const mac = (id: number) => ({ keyId: key(id), hmac: "00".repeat(32) });
+  const both = { ...document, clear };
+  for (const text of [
+    keyringFileText(both, null),
+    keyringFileText(both, mac(1)),
+    keyringFileText(document, mac(2)),
+  ])
+    expect(() => decodeKeyringFile(Buffer.from(text))).toThrow("SIDECAR_TAMPERED");
+});
+
+test("without the storage key, the file is neither written nor accepted", () => {
+  const none = { hmac: () => null };
+  const read = decodeKeyringFile(encodeKeyringFile(document, macs));
+  expect(() => encodeKeyringFile(document, none)).toThrow("CRYPTO_KEY_UNKNOWN");
+  expect(() => verifyKeyringFile(read, none)).toThrow("CRYPTO_KEY_UNKNOWN");
+});
+
+test("the text of a shared document includes its place", () => {
+  const place = { root: "/db", group: 2 };
+  const json = JSON.parse(keyringFileText(fileOf(clearCluster()), null, place));
+  expect(json).toMatchObject({ ...place, storage_envelope_active: false });
+});
+
+test("a new document takes from the former one what the store does not have", () => {
+  const world = clearCluster();
+  const former = fileOf(world, { generation: 3, historyId: "1a", groups: 2, durableIndex: 9 });
+  world.state.clearIndexKey = null;
+  expect(documentOf(world.state, "node-a", () => 1, former)).toEqual(former);
+  expect(() => fileOf(world)).toThrow("SIDECAR_MISSING");
+  expect(documentOf(new ControlState(deps, former.cluster), "node-a", () => 1)).toBeNull();
 });

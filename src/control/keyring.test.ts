@@ -9,12 +9,15 @@ import { systemRandom } from "../platform/crypto/random.ts";
 import { classify } from "./admit.ts";
 import { readSkip } from "./apply.ts";
 import type { KeyringFileDocument } from "./document.ts";
+import { applyCutover, isForgotten } from "./keyring.ts";
 import { documentOf } from "./keyring-file.ts";
 import { verifierOf } from "./macs.ts";
+import { Draft } from "./outcome.ts";
 import { planRotation } from "./planning.ts";
 import { reconcile } from "./reconcile.ts";
-import { toRecords } from "./records.ts";
+import { takeChangedRecords, toRecords } from "./records.ts";
 import { fromRecords } from "./restore.ts";
+import type { KeyRow } from "./state.ts";
 import {
   activate,
   add,
@@ -22,7 +25,10 @@ import {
   bootstrapBody,
   Cluster,
   cluster,
+  clusterAfter,
+  cutovers,
   entryOf,
+  fence,
   key,
   macs,
   nodeA,
@@ -30,6 +36,7 @@ import {
   outcomeText,
   registrationEntry,
   registrationOf,
+  retire,
   sessionOf,
   wrappedKeysOf,
 } from "./testing/cluster.ts";
@@ -321,5 +328,106 @@ describe("an unencrypted log", () => {
     expect(
       outcomeText(clear.apply(registrationEntry(registrationOf(0, nodeB, 2, 86), 86, clear))),
     ).toBe("refused CONTROL_KEY_UNKNOWN");
+  });
+});
+
+const added = add(4, "storage", 1);
+const activated = activate(4, "storage", 1);
+const withWriters = (...registrations: ReturnType<typeof registrationOf>[]) => ({
+  ...activated,
+  registrations,
+});
+const peers = [add(5002, "peer", 5001), add(5003, "peer", 5001), activate(5003, "peer", 5001)];
+
+test.each<[string, KeyChange[], KeyChange, string]>([
+  [
+    "add the same key for another purpose",
+    [added],
+    add(4, "log", 2),
+    "refused CONTROL_KEY_ID_TAKEN",
+  ],
+  ["activate a fenced key", [added, fence(4)], withWriters(), "refused CONTROL_KEY_FENCED"],
+  [
+    "activate a retired key",
+    [added, fence(4), retire(4)],
+    withWriters(),
+    "refused CONTROL_KEY_FENCED",
+  ],
+  [
+    "activate again with a further writer",
+    [added, activated],
+    withWriters(registrationOf(4, nodeA, 1, 10), registrationOf(4, nodeB, 1, 11)),
+    "refused CONTROL_ACTIVE_CHANGED",
+  ],
+  [
+    "activate again with another key's writer",
+    [added, activated],
+    withWriters(registrationOf(1, nodeA, 1, 2)),
+    "refused CONTROL_ACTIVE_CHANGED",
+  ],
+  [
+    "activate an older peer key",
+    peers,
+    activate(5002, "peer", 5003),
+    "refused CONTROL_KEY_NOT_ACTIVE",
+  ],
+  [
+    "activate an older storage key",
+    [added, add(5, "storage", 1), activate(5, "storage", 1)],
+    activate(4, "storage", 5),
+    "accepted",
+  ],
+  ["fence an unknown key", [], fence(9), "refused CONTROL_KEY_UNKNOWN"],
+  ["fence twice", [added, fence(4)], fence(4), "replayed"],
+  ["retire an unknown key", [], retire(9), "refused CONTROL_KEY_UNKNOWN"],
+  ["retire the active key", [], retire(1), "refused CONTROL_KEY_NOT_FENCED"],
+  ["encrypt the log before the store", [], { kind: "enable-log" }, "refused CONTROL_CUTOVER_ORDER"],
+])("preconditions: %s", (_, before, change, outcome) => {
+  expect(outcomeText(clusterAfter(...before).change(change))).toBe(outcome);
+});
+
+test("a writer may register ahead of the activation, but not after a fence", () => {
+  world = clusterAfter(added, add(5, "storage", 1), fence(5));
+  world.register(4, nodeA, 1, 10, 1);
+  expect(outcomeText(world.change(activated))).toBe("accepted");
+  expect(outcomeText(world.register(5, nodeA, 1, 11, 1))).toBe("refused CONTROL_KEY_FENCED");
+});
+
+test("cutovers and feature levels reach the keyring file; index 0 is no cutover", () => {
+  expect(applyCutover(world.state, 0, "enable-storage", new Draft()).kind).toBe("refused");
+  const changes: KeyChange[] = [...cutovers, { kind: "feature-level", level: 2 }];
+  for (const [at, cutover] of ["storage", "log", null].entries()) {
+    expect(world.change(changes[at]).effects).toMatchObject({ keyringFile: true, cutover });
+    expect(world.state.keyringIndex).toBe(world.index);
+  }
+  expect(world.state.featureLevel).toBe(2);
+});
+
+describe("limits", () => {
+  function fill(first: number, count: number, row: Partial<KeyRow>): void {
+    const { keys } = world.state;
+    for (let id = first; id < first + count; id++)
+      keys.set(id, { ...keys.get(1)!, ...row, id: key(id) });
+  }
+
+  test("the keyring holds 4096 keys", () => {
+    fill(10, 4091, { state: "fenced" });
+    expect(outcomeText(world.change(added))).toBe("accepted");
+    expect(outcomeText(world.change(add(5, "log", 2)))).toBe("refused CONTROL_KEYRING_FULL");
+  });
+
+  test("the oldest of 1000 retired keys is forgotten, but its id is never used again", () => {
+    const { state } = world;
+    fill(5002, 5, { state: "retired", purpose: "peer" });
+    fill(10_001, 998, { state: "retired" });
+    expect(isForgotten(state, 9)).toBe(false);
+    fill(11_000, 2, { state: "retired" });
+    world.change(add(12_000, "log", 2));
+    expect(takeChangedRecords(state).filter(({ deleted }) => deleted)).toHaveLength(1);
+    expect([10_001, 10_002, 10_999, 11_002].filter((id) => isForgotten(state, id))).toEqual([
+      10_001, 10_999,
+    ]);
+    expect(outcomeText(world.change(add(10_001, "log", 2)))).toBe("refused CONTROL_KEY_ID_TAKEN");
+    expect(outcomeText(world.change(add(5010, "peer", 5001)))).toBe("accepted");
   });
 });

@@ -22,7 +22,20 @@ import {
 } from "./planning.ts";
 import { nextStep } from "./start.ts";
 import { ControlState } from "./state.ts";
-import { add, Cluster, cluster, key, nodeA, wrappedKeysOf } from "./testing/cluster.ts";
+import {
+  activate,
+  add,
+  Cluster,
+  clearCluster,
+  cluster,
+  clusterAfter,
+  fence,
+  fileOf,
+  key,
+  nodeA,
+  registrationOf,
+  wrappedKeysOf,
+} from "./testing/cluster.ts";
 import { deps, TestKek, testRandom } from "./testing/world.ts";
 
 const kek = new TestKek(3);
@@ -202,4 +215,64 @@ test("a directory with unknown names is refused and not changed", () => {
   expect(() => planStart(found)).toThrow(/DATA_DIR_FOREIGN/);
   expect(planStart({ ...found, foreignNames: [] })).toEqual({ kind: "first" });
   expect(planStart({ ...found, dataPresent: true })).toEqual({ kind: "rebuild" });
+});
+
+test("incarnation: no rotation is requested while more than 1024 epochs remain", () => {
+  const { world, document } = bootstrapped(epochMax - 1025);
+  expect(planIncarnation(world.state, document, testRandom()).rotateSoon).toEqual([]);
+});
+
+test("incarnation: an unencrypted log counts its epochs in the keyring file too", () => {
+  const { state } = clearCluster();
+  const plan = planIncarnation(state, documentOf(state, "node-a", () => 7)!, testRandom());
+  expect([...plan.epochs]).toEqual([[0, 8]]);
+});
+
+test("incarnation: it counts as registered only with its exact node, epoch and salt", () => {
+  const world = clusterAfter();
+  const plan = planIncarnation(world.state, fileOf(world), testRandom());
+  const own = { log: registrationOf(2, nodeA, 1, 1), storage: registrationOf(1, nodeA, 1, 2) };
+  expect(nextStep(world.state, { ...plan, ...own }, "on")).toBe("serve");
+  for (const which of ["log", "storage"] as const)
+    for (const change of [{ fullNodeId: 7n }, { epoch: 2 }, { salt: plan.log.salt }, { dek: 9 }]) {
+      const other = { ...plan, ...own, [which]: { ...own[which], ...change } };
+      expect(nextStep(world.state, other, "on")).toBe(`register-${which}`);
+    }
+});
+
+test("rotation: peer keys have their own ids, and an overtaken one is not resumed", async () => {
+  const world = clusterAfter(add(5002, "peer", 5001), add(5003, "peer", 5001));
+  expect(pendingRotation(world.state, "peer")).toBe(5002);
+  world.change(activate(5003, "peer", 5001));
+  expect(pendingRotation(world.state, "peer")).toBeNull();
+  expect((await planRotation(world.state, "peer", [kek], testRandom())).keyId).toBe(5004);
+  await expect(planRotation(clearCluster().state, "peer", [kek], testRandom())).rejects.toThrow(
+    "CONTROL_NOT_BOOTSTRAPPED",
+  );
+});
+
+test("rotation: an overtaken storage key is resumed with a new epoch, until it is fenced", () => {
+  const wrappedKeys = [...wrappedKeysOf(4), { kekId: "spare", bytes: Buffer.of(1) }];
+  const first = { ...add(4, "storage", 1), wrappedKeys };
+  const world = clusterAfter(first, add(5, "storage", 1), activate(5, "storage", 1));
+  expect(pendingRotation(world.state, "storage", ["spare"])).toBe(4);
+  expect([...planActivation(world.state, fileOf(world), key(4), testRandom()).epochs]).toEqual([
+    [4, 2],
+  ]);
+  world.change(fence(4));
+  expect(pendingRotation(world.state, "storage")).toBeNull();
+});
+
+test("migration: it wraps all four keys, unless the state or the file has keys", async () => {
+  const clear = clearCluster();
+  const keyed = clusterAfter();
+  const plan = (state: Cluster, file: Cluster) =>
+    planMigration(state.state, fileOf(file), [kek], testRandom());
+  const { document, deks } = await plan(clear, clear);
+  expect(deks).toHaveLength(4);
+  expect(new Set(await unwrapAll(wrappedDeks(document.keys), cluster, [kek]))).toEqual(
+    new Set(deks),
+  );
+  await expect(plan(keyed, clear)).rejects.toThrow("CONTROL_ALREADY_BOOTSTRAPPED");
+  await expect(plan(clear, keyed)).rejects.toThrow("CONTROL_ALREADY_BOOTSTRAPPED");
 });

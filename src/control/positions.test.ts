@@ -2,7 +2,13 @@
 // Method: tables with a common prefix, and a full table.
 
 import { expect, test } from "vitest";
-import { fullRowsMax, positionAt, SessionStarts, startsPerRow } from "./positions.ts";
+import {
+  describePosition,
+  fullRowsMax,
+  positionAt,
+  SessionStarts,
+  startsPerRow,
+} from "./positions.ts";
 
 /** A table after entries of these sessions, from index 1 on. */
 function after(...sessions: bigint[]): SessionStarts {
@@ -31,8 +37,24 @@ test("positions: a longer history that left a session earlier does not contain i
 test("positions: the table is bounded, and an older position counts as a fork", () => {
   const last = (fullRowsMax + 1) * startsPerRow + 1;
   const starts = new SessionStarts();
-  for (let index = 1; index <= last; index++) starts.note(index, BigInt(index));
+  for (let index = 1; index < last; index++) starts.note(index, BigInt(index));
+  starts.touched.clear();
+  starts.note(last, BigInt(last));
+  expect([...starts.touched]).toEqual([last, 1]);
   expect(starts.rows.size).toBe(fullRowsMax + 1);
   expect(starts.contains(last, positionAt(256, 256n))).toBe(false);
   expect(starts.contains(last, positionAt(257, 257n))).toBe(true);
+});
+
+test("positions: only the first entry of a session takes up space", () => {
+  expect(
+    after(7n, 7n, 9n)
+      .rows.get(1)
+      ?.map(({ index }) => index),
+  ).toEqual([1, 3]);
+});
+
+test("positions: they are described for operators", () => {
+  expect(describePosition(positionAt(0, 0n))).toBe("no entry");
+  expect(describePosition(positionAt(3, 10n))).toBe("entry 3 of session 000000000000000a");
 });

@@ -147,3 +147,8 @@ describe("corruption", () => {
     expect(() => fromRecords(rows, deps, Buffer.alloc(16, 9))).toThrow(/SIDECAR_FOREIGN/);
   });
 });
+
+test("a new state has no changes, and a session is listed once however often it changes", () => {
+  expect(takeChangedRecords(new Cluster().state)).toEqual([]);
+  expect(full().state.dirtyIncarnations).toHaveLength(3);
+});

@@ -1,7 +1,7 @@
 // Goal: rows are read back unchanged from their text, and other text is refused.
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { rowText, rowValue } from "./row-text.ts";
+import { controlRows, rowText, rowValue } from "./row-text.ts";
 
 test("a row is read back unchanged", () => {
   fc.assert(
@@ -16,4 +16,14 @@ test("every changed or missing character is refused or changes the row", () => {
   const stored = rowText(row);
   for (const wrong of ["!", "AAA", "AB==", "AA=A", " AAA", stored.toString("latin1").slice(0, -1)])
     expect(() => rowValue(Buffer.from(wrong, "latin1"))).toThrow("CONTROL_RECORDS_DAMAGED");
+});
+
+test("only the rows of the control tables are selected and decoded", () => {
+  const row = { table: 1, deleted: false, key: Buffer.of(1), value: Buffer.of(2) };
+  expect(
+    controlRows([
+      { ...row, value: rowText(row.value) },
+      { ...row, table: 16 },
+    ]),
+  ).toEqual([row]);
 });

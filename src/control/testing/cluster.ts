@@ -7,6 +7,7 @@ import { createHmac } from "node:crypto";
 import { assert } from "../../base/assert.ts";
 import type { Epoch, KeyId } from "../../base/brand.ts";
 import { ByteWriter, equalBytes } from "../../base/bytes.ts";
+import { isStrongroomError } from "../../base/errors.ts";
 import {
   type ControlOpcode,
   controlOpcodes,
@@ -20,12 +21,14 @@ import { type Registration, sessionIdOf } from "../../formats/codec/registration
 import type { WrappedKey } from "../../formats/codec/wrapped-keys.ts";
 import { type Admission, advance, classify } from "../admit.ts";
 import { applyControl } from "../apply.ts";
+import type { KeyringFileDocument } from "../document.ts";
+import { documentOf } from "../keyring-file.ts";
 import { type MacSource, signControl, verifierOf } from "../macs.ts";
 import type { ControlEntry, ControlResult } from "../outcome.ts";
 import { identityOf, type NodeIdentity } from "../planning.ts";
 import { toRecords } from "../records.ts";
 import { ControlState } from "../state.ts";
-import { deps } from "./world.ts";
+import { deps, encodeEntry } from "./world.ts";
 
 export const cluster = Buffer.alloc(16, 0xc1);
 export const key = (id: number): KeyId => id as KeyId;
@@ -192,7 +195,11 @@ export function outcomeText({ outcome }: ControlResult): string {
 }
 
 /** The changes of a rotation by node A, with test wraps and salts. */
-export const add = (id: number, purpose: "storage" | "log", previous: number): KeyChange => ({
+export const add = (
+  id: number,
+  purpose: "storage" | "log" | "peer",
+  previous: number,
+): KeyChange => ({
   kind: "add",
   keyId: key(id),
   purpose,
@@ -201,7 +208,7 @@ export const add = (id: number, purpose: "storage" | "log", previous: number): K
 });
 export const activate = (
   id: number,
-  purpose: "storage" | "log",
+  purpose: "storage" | "log" | "peer",
   previous: number,
   saltByte = 10,
 ): KeyChange => ({
@@ -209,7 +216,7 @@ export const activate = (
   keyId: key(id),
   purpose,
   previous: key(previous),
-  registrations: [registrationOf(id, nodeA, 1, saltByte)],
+  registrations: purpose === "peer" ? [] : [registrationOf(id, nodeA, 1, saltByte)],
 });
 
 /** The state in canonical bytes, to compare two states. */
@@ -218,4 +225,56 @@ export function stateBytes(state: ControlState): Buffer {
   for (const { table, key, value } of toRecords(state))
     writer.u8(table).u16(key.length).bytes(key).u32(value.length).bytes(value);
   return writer.finish();
+}
+
+/** A state after the bootstrap and these changes, all of which must be accepted. */
+export function clusterAfter(...changes: KeyChange[]): Cluster {
+  const world = new Cluster();
+  world.bootstrap();
+  for (const change of changes) assert(outcomeText(world.change(change)) === "accepted");
+  return world;
+}
+
+export const fence = (id: number): KeyChange => ({ kind: "fence", keyId: key(id) });
+export const retire = (id: number): KeyChange => ({ kind: "retire", keyId: key(id) });
+export const cutovers: KeyChange[] = [{ kind: "enable-storage" }, { kind: "enable-log" }];
+
+export const clearStart = {
+  kind: "clear-index-key",
+  cluster,
+  keyId: key(3),
+  raw: Buffer.alloc(32, 5),
+  registration: registrationOf(0, nodeA, 1, 9),
+} as const;
+
+/** An entry without a MAC, by default the first one of an unencrypted log. */
+export function unsignedEntry(change: KeyChange = clearStart, saltByte = 9, seq = 0): Entry {
+  const at = { session: sessionOf(saltByte), seq };
+  return entryOf(controlOpcodes.keyChange, encodeKeyChange(change), at, null);
+}
+
+export function clearCluster(): Cluster {
+  const world = new Cluster();
+  assert(outcomeText(world.apply(unsignedEntry())) === "accepted");
+  return world;
+}
+
+/** The keyring file that node A would write. */
+export function fileOf({ state }: Cluster, change: Partial<KeyringFileDocument> = {}) {
+  return { ...documentOf(state, nodeA.id, () => 1), ...change } as KeyringFileDocument;
+}
+
+/** An entry as the log holds it. */
+export function bytesOf({ header, opcode, body }: Entry): Buffer {
+  return encodeEntry(header, Buffer.concat([Buffer.of(opcode), body]));
+}
+
+/** The result of a check, or the code of its error. */
+export function resultOf(check: () => unknown): unknown {
+  try {
+    return check();
+  } catch (error) {
+    if (isStrongroomError(error)) return error.code;
+    throw error;
+  }
 }

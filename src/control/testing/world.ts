@@ -97,7 +97,7 @@ export class TestKek implements Kek {
   }
 }
 
-function encodeEntry(header: EntryHeader, payload: Uint8Array): Buffer {
+export function encodeEntry(header: EntryHeader, payload: Uint8Array): Buffer {
   const entry = Buffer.alloc(entryHeaderBytes + payload.length);
   writeEntryHeader(entry, 0, header);
   entry.set(payload, entryHeaderBytes);
