@@ -5,6 +5,7 @@ import { expect, test } from "vitest";
 import { loadPrimitives, type Primitives } from "../platform/crypto/primitives.ts";
 import { Keystore } from "./keystore.ts";
 import { PhysicalKeys } from "./physical-keys.ts";
+import { isSigned } from "./signature.ts";
 
 const primitives = loadPrimitives("node");
 const coded = (code: string) => expect.objectContaining({ code });
@@ -169,4 +170,25 @@ test("physical keys: long names are hashed like short ones", () => {
     }),
     { numRuns: 50 },
   );
+});
+
+test("keystore: a key matches only if all of its bytes do", () => {
+  const keystore = new Keystore(primitives);
+  keystore.add(1, "storage", dek(1));
+  expect([keystore.matches(1, dek(1)), keystore.matches(2, dek(1))]).toEqual([true, false]);
+  for (const other of [dek(1).fill(2, 0, 1), dek(1).fill(2, 31), Buffer.alloc(33, 1)])
+    expect(keystore.matches(1, other)).toBe(false);
+});
+
+test("keystore: only a peer key signs, and a signature covers exactly its message", () => {
+  const keystore = new Keystore(primitives);
+  keystore.add(1, "storage", dek(1));
+  keystore.add(2, "peer", dek(2));
+  expect(keystore.auditSigner(1)).toBeNull();
+  const signer = keystore.auditSigner(2) ?? expect.unreachable();
+  const signature = signer.sign(dek(3));
+  expect(isSigned(dek(3), signature, signer.publicKey)).toBe(true);
+  expect(isSigned(dek(4), signature, signer.publicKey)).toBe(false);
+  expect(isSigned(dek(3), `${signature}x`, signer.publicKey)).toBe(false);
+  expect(isSigned(dek(3), signature, `${signer.publicKey}x`)).toBe(false);
 });

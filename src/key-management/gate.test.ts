@@ -88,3 +88,20 @@ test("gate: a change whose first reply was lost is reported as a change", async 
   expect((await nodes[1].node.keys.rotate(request, "peer", 0)).changed).toBe(true);
   expect((await nodes[1].node.keys.rotate(request, "peer", 0)).changed).toBe(false);
 });
+
+test("gate: no key changes while a running node cannot be asked", async () => {
+  cluster.peers.unreachable.add("c");
+  await expect(rotate()).rejects.toThrow("c: it is running, but unreachable");
+  expect(nodes[0].node.keys.keyring().keys).toHaveLength(4);
+});
+
+test("gate: no key changes while a follower has no KEK", async () => {
+  replicaOf(nodes[2]).node.kekSet.remove("test:1");
+  await expect(rotate()).rejects.toThrow("[ADMIN_GATE_KEK_MISSING] node c");
+});
+
+test("gate: a follower zeroes the key that it has unwrapped as a trial", async () => {
+  const unwrap = vi.spyOn(keksOfC.made.get("test:1") ?? expect.unreachable(), "unwrap");
+  await rotate();
+  expect(await unwrap.mock.results[0].value).toEqual(Buffer.alloc(32));
+});

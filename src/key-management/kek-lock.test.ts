@@ -3,7 +3,7 @@
 // advances.
 // @module-tag virtual-time
 import { expect, test } from "vitest";
-import type { StrongroomError } from "../base/errors.ts";
+import { StrongroomError } from "../base/errors.ts";
 import { openTestNode } from "../node/testing/harness.ts";
 import { systemClock } from "../platform/process/clock.ts";
 import { systemScheduler } from "../platform/process/scheduler.ts";
@@ -11,6 +11,7 @@ import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { until } from "../platform/testing/wait.ts";
 import type { Replica } from "../replica/replica.ts";
 import { KekLock } from "./kek-lock.ts";
+import { openSingle } from "./testing/group.ts";
 import { Providers } from "./testing/providers.ts";
 
 const limitMs = 300_000;
@@ -97,4 +98,12 @@ test("lock: settings with which the node would never lock are refused", async ()
     const opening = openTestNode(new MemoryDisk(), { lockWithoutKekMs: limitMs, ...more });
     await expect(opening).rejects.toMatchObject({ code: "CONFIG_INVALID" });
   }
+});
+
+test("lock: a KEK whose source is gone does not count, although it is in memory", async () => {
+  const { replica, alarms } = await openSingle({ keks: ["test:a"], lockWithoutKekMs: 10_000 });
+  replica.node.kekSet.keks[0].confirm = () => {
+    throw new StrongroomError("KEK_MISSING");
+  };
+  await until(() => alarms.some((alarm) => alarm.startsWith("locked")));
 });

@@ -1,11 +1,13 @@
 // Goal: a proof can be verified without its node, and a change to any field is detected.
 // @module-tag virtual-time
-import { expect, test } from "vitest";
-import { openTestNode } from "../node/testing/harness.ts";
+import { expect, test, vi } from "vitest";
+import { Keystore } from "../crypto/keystore.ts";
+import { fresh, openTestNode } from "../node/testing/harness.ts";
 import { nodePrimitives } from "../platform/crypto/node.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import type { Proof } from "../replica/api/key-api.ts";
 import { checkProof } from "./proof-check.ts";
+import { openSingle, placesOf } from "./testing/group.ts";
 import { Providers } from "./testing/providers.ts";
 
 async function made(): Promise<{ disk: MemoryDisk; keks: Providers; proof: Proof }> {
@@ -52,4 +54,35 @@ test("proof: it is verified offline, and every changed field is refused", async 
       code: expect.stringMatching(/KEY_PROOF_INVALID|CRYPTO_KEY_UNKNOWN|CRYPTO_KEY_PURPOSE/),
     });
   await expect(checkProof(deps, "/data", "{")).rejects.toMatchObject({ code: "KEY_PROOF_INVALID" });
+});
+
+test("proof: an active key without data is not clean; its copies in the log count", async () => {
+  const node = await openSingle();
+  await node.keys.rotate(fresh(), "peer", 0);
+  expect((await node.keys.proof(5002)).clean).toBe(false);
+  for (const keyId of [5001, 5002])
+    expect(await placesOf(node, keyId)).toContain("wrap in log entries");
+});
+
+test("proof: a database without keys cannot sign one", async () => {
+  const { keys } = await openSingle({ encryption: "off" });
+  await expect(keys.proof(0)).rejects.toThrow("CONTROL_NOT_BOOTSTRAPPED");
+});
+
+test("proof: it is verified only with the authentic keyring file of its cluster", async () => {
+  const { disk, keks, proof } = await made();
+  const deps = { disk, primitives: nodePrimitives, keks: [await keks.open("test:a")] };
+  const check = (change: object) =>
+    checkProof(deps, "/data", JSON.stringify({ ...proof, ...change }));
+  await expect(check({ clusterId: "00" })).rejects.toThrow("another cluster");
+  await expect(check({ macKeyId: 9 })).rejects.toThrow("CRYPTO_KEY_UNKNOWN");
+  await expect(check({ unchecked: ["more"] })).rejects.toThrow("KEY_PROOF_INVALID");
+  const path = "/data/encryption/keys.json";
+  const edited = disk.readFile(path).toString().replace('"generation": 0', '"generation": 1');
+  disk.replaceFile(path, Buffer.from(edited));
+  using add = vi.spyOn(Keystore.prototype, "add");
+  await expect(check({})).rejects.toThrow("SIDECAR_TAMPERED");
+  expect((add.mock.contexts[0] as Keystore).list()).toEqual([]);
+  disk.unlink(path);
+  await expect(check({})).rejects.toThrow("SIDECAR_MISSING");
 });

@@ -2,10 +2,13 @@
 // Method: end the shared log with an entry that no node can apply.
 // @module-tag virtual-time
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { StrongroomError } from "../base/errors.ts";
 import { closeAll, hashOf, inStep, leaderOf, TestCluster } from "../cluster/testing/nodes.ts";
 import { fresh } from "../node/testing/harness.ts";
 import { until } from "../platform/testing/wait.ts";
+import { folders } from "../replica/api/data-directory.ts";
+import { openPair, storeValue } from "./testing/group.ts";
 
 test("skip: no node of a cluster could apply the entry", async () => {
   const cluster = new TestCluster();
@@ -36,4 +39,29 @@ test("skip: no node of a cluster could apply the entry", async () => {
   await until(() => second.node.cluster?.mayReadLocally === true);
   await expect(skip(second)).rejects.toThrow(/has not halted/);
   await closeAll([first, second]);
+});
+
+test("skip: no entry is deleted that another node applies in the meantime", async () => {
+  const { leader, follower } = await openPair();
+  await storeValue(leader, follower);
+  const { applier, machine, node, cluster } = follower.replica;
+  vi.spyOn(machine, "apply").mockImplementation(() => {
+    throw new StrongroomError("FORMAT_RANGE");
+  });
+  await leader.run("set", "k", "v");
+  await until(() => applier.haltedAt > 0);
+  const skip = () => follower.keys.skip(fresh(), applier.haltedAt, "a bug");
+  const discard = vi.spyOn(cluster ?? expect.unreachable(), "discard").mockResolvedValue(false);
+  const ask = vi.spyOn(node.peers, "atNode").mockResolvedValueOnce({ appliedIndex: 0 });
+  await expect(skip()).rejects.toThrow("the log has changed");
+  expect(discard).not.toHaveBeenCalled();
+  ask.mockResolvedValue({ appliedIndex: 0 });
+  await expect(skip()).rejects.toThrow("the log has changed");
+  ask.mockRestore();
+  vi.spyOn(follower.replica.clusterRole, "reopen").mockResolvedValue();
+  await skip();
+  expect(follower.disk.status(`/data/${folders.incoming}`), "it awaits a snapshot").not.toBeNull();
+
+  leader.replica.applier.halt(new Error("the disk is read-only"));
+  await expect(leader.keys.skip(fresh(), 0, "a bug")).rejects.toThrow("not halt at a log entry");
 });

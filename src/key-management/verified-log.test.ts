@@ -2,11 +2,13 @@
 // each entry is well-formed.
 // Method: change the last entry in place, with a correct checksum, to one that no key can decrypt.
 // @module-tag virtual-time
-import { expect, test } from "vitest";
-import { entryHeaderBytes, opcode } from "../formats/codec/log-entry.ts";
-import { openTestNode } from "../node/testing/harness.ts";
+import { expect, test, vi } from "vitest";
+import { entryHeaderBytes, entryHeaderIn, opcode } from "../formats/codec/log-entry.ts";
+import { fresh, openTestNode } from "../node/testing/harness.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import type { LogEntry } from "../storage/log/log.ts";
 import { framesOf, withBody } from "../storage/store/testing/frames.ts";
+import { openSingle } from "./testing/group.ts";
 
 /** In the body of a frame: first index, count and length stand before the entry. */
 const entryAt = 8 + 4 + 4;
@@ -44,3 +46,32 @@ test.each(Object.entries(changes))(
     await node.node.close();
   },
 );
+
+test("verification: it checks the tag or MAC of each entry, and the link to the next", async () => {
+  const { node, run, keys, replica } = await openSingle();
+  await run("set", "k", "v");
+  await keys.rotate(fresh(), "storage", 0);
+  const { log } = replica;
+  const entries: LogEntry[] = [];
+  for await (const { index, entry } of log.follow(log.first, log.last))
+    entries.push({ index, entry: Buffer.from(entry) });
+  const open = vi.spyOn(replica.session, "open");
+  await Array.fromAsync(node.verify(0));
+  expect(open.mock.calls[0][1].some(Boolean), "the decrypted copy is zeroed").toBe(false);
+  const sealed = entries.find(({ entry }) => entryHeaderIn(entry)?.keyId !== 0);
+  const corruptions = [
+    [sealed, 16, "CRYPTO_TAG_MISMATCH"],
+    [entries.at(-2), 32, "LOG_ENTRY_FORGED"],
+    [entries.at(-2), 36, "FORMAT_TRUNCATED"],
+  ] as const;
+  for (const [corrupted, bytes, code] of corruptions) {
+    vi.spyOn(log, "follow").mockImplementationOnce(async function* () {
+      for (const one of entries)
+        yield one === corrupted
+          ? { ...one, entry: Buffer.from(one.entry).fill(0, one.entry.length - bytes) }
+          : one;
+    });
+    const reports = await Array.fromAsync(node.verify(0));
+    expect(reports.at(-1)?.findings).toMatchObject([{ code }, { code: "LOG_HISTORY_BROKEN" }]);
+  }
+});

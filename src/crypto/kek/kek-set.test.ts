@@ -1,5 +1,5 @@
-// Goal: the reported KEK health covers exactly the KEKs of the node, even if one is removed during
-// a probe.
+// Goal: a node uses exactly its configured KEKs, and reports their health, even if one is removed
+// during a probe.
 import { expect, test } from "vitest";
 import { StrongroomError } from "../../base/errors.ts";
 import { systemRandom } from "../../platform/crypto/random.ts";
@@ -59,4 +59,50 @@ test("keks: a KEK that cannot be opened is an error only if it is the only one",
   expect(set.keks.map(({ id }) => id)).toEqual(["test:a"]);
   expect(set.broken.map(({ spec }) => spec)).toEqual(["test:gone"]);
   await expect(openKeks(["test:gone"], open)).rejects.toBe(missing);
+});
+
+/** A set in which each spec leads to the id or the error in `sources`. */
+async function setOf(sources: Record<string, string | Error>) {
+  const closed: string[] = [];
+  const set = await openKeks(Object.keys(sources), async (spec) => {
+    const id = sources[spec];
+    if (id instanceof Error) throw id;
+    return { ...slowKek(id).kek, close: () => void closed.push(id) };
+  });
+  return { set, closed };
+}
+
+test("keks: only a configured KEK is opened again, and only if it is the same key", async () => {
+  const sources = { "test:a": "a" };
+  const { set, closed } = await setOf(sources);
+  await expect(set.openNamed("test:b")).rejects.toThrow("KEK_NOT_ALLOWED");
+  sources["test:a"] = "other";
+  await expect(set.openNamed("a")).rejects.toThrow("KEK_REPLACED");
+  expect(closed).toEqual(["other"]);
+});
+
+test("keks: each is closed when it is replaced, leaves the configuration, or ends", async () => {
+  const { set, closed } = await setOf({ "test:a": "a", "test:b": "b" });
+  set.put(await set.openNamed("a"));
+  await set.configure(["test:a"]);
+  await expect(set.openNamed("b")).rejects.toThrow("KEK_NOT_ALLOWED");
+  expect(set.configuredIds).toEqual(["a"]);
+  set.close();
+  expect(closed).toEqual(["a", "b", "a"]);
+});
+
+test("keks: a restored spare does not count if it is a copy of the other KEK", async () => {
+  const sources = { "test:a": "a", "test:b": new StrongroomError("KEK_MISSING") };
+  const { set, closed } = await setOf(sources);
+  Object.assign(sources, { "test:b": "a" });
+  await set.retry();
+  expect([set.broken[0].error.code, closed]).toEqual(["KEK_SPEC_INVALID", ["a"]]);
+  await expect(set.configure(["test:a", "test:b"])).rejects.toThrow("configured twice");
+});
+
+test("keks: an exposed or misspelled KEK is refused, even if another one works", async () => {
+  for (const code of ["KEK_PERMISSIONS", "KEK_SPEC_INVALID"] as const)
+    await expect(setOf({ "test:a": "a", "test:b": new StrongroomError(code) })).rejects.toThrow(
+      code,
+    );
 });

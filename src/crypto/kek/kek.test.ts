@@ -1,15 +1,24 @@
 // Goal: both local providers wrap in the same way. A key that is missing, readable by others, of
 // the wrong size or incorrectly named is refused with its own code.
 import { execFileSync } from "node:child_process";
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  chownSync,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, expect, test, vi } from "vitest";
 import { loadPrimitives } from "../../platform/crypto/primitives.ts";
 import { randomOf } from "../../platform/testing/random.ts";
 import { systemDeps } from "./deps.ts";
 import { LocalKek } from "./local.ts";
 import { type KekDeps, openKek } from "./open.ts";
+import { readCertificates, readSecretText } from "./secrets.ts";
 import { kekSuite } from "./suite.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "strongroom-kek-"));
@@ -145,4 +154,29 @@ test("kek: no error contains the key", async () => {
   const text = keys[1].toString("hex").slice(1);
   const error = await openKek("env:K", deps({ K: text })).catch((reason: Error) => reason);
   expect(String((error as Error).stack)).not.toContain(text.slice(0, 16));
+});
+
+test("kek: a short DEK is not padded, and a closed KEK confirms nothing", async () => {
+  const kek = await openKek("env:K", deps({ K: keys[1].toString("hex") }));
+  await expect(kek.wrap(keys[2].subarray(1), Buffer.alloc(21))).rejects.toThrow("32 bytes");
+  kek.close();
+  expect(() => kek.confirm?.()).toThrow("closed KEK");
+});
+
+test("credentials: an empty or exposed file, and a directory, are refused", () => {
+  expect(() => readSecretText(keyFile("token", "\n"))).toThrow("is empty");
+  expect(() => readSecretText(directory)).toThrow("not a regular file");
+  expect(() => readSecretText(keyFile("token", "t", 0o604))).toThrow("other users");
+  expect(readCertificates(keyFile("ca", "c", 0o644))).toBe("c");
+  for (const mode of [0o664, 0o646])
+    expect(() => readCertificates(keyFile("ca", "c", mode))).toThrow("other users");
+});
+
+test("kek file and credentials: those of another user are refused", async () => {
+  const path = keyFile("foreign", keys[1]);
+  // Files of root are always trusted.
+  if (process.geteuid?.() === 0) chownSync(path, 54_321, 0);
+  using _user = vi.spyOn(process, "geteuid").mockReturnValue(54_322);
+  await expect(openKek(`file:${path}`, deps())).rejects.toThrow("another user");
+  expect(() => readSecretText(path)).toThrow("another user");
 });

@@ -136,6 +136,23 @@ function batchSuite(primitives: Primitives): void {
     expect(many.equals(one)).toBe(true);
   });
 
+  test("each nonce of a batch depends on the whole batch, and keeps its write count", () => {
+    const nonces = primitives.nonces(Buffer.alloc(64, 7), prefix);
+    const one = layout(Buffer.alloc(2), Buffer.alloc(2));
+    // Nothing, and then the AAD, the counter block and the text of each message.
+    const derived = [-1, 0, 2, 14, 32, 34, 46].map((changed) => {
+      const batch = Buffer.concat([one, one]);
+      if (changed >= 0) batch[changed]++;
+      nonces.deriveMany(batch, Uint32Array.of(0, 2, 2, 32, 2, 2), 2);
+      expect(batch.subarray(2, 14)).toEqual(batch.subarray(34, 46));
+      expect(batch.readUInt32BE(10)).toBe(0x0303_0303);
+      return batch.toString("hex", 2, 10);
+    });
+    expect(new Set(derived).size).toBe(derived.length);
+    expect(() => nonces.derive(one, 0, 2, Buffer.alloc(3))).toThrow(RangeError);
+    expect(() => nonces.deriveMany(one, Uint32Array.of(0, 2, 3), 1)).toThrow(RangeError);
+  });
+
   test("a batch opens each row with its own key, like single calls", () => {
     const keys = [7, 8].map((fill) => primitives.aead(Buffer.alloc(32, fill), prefix));
     const row = (text: number, fill: number) =>

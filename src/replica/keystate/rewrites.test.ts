@@ -2,10 +2,13 @@
 // resumes by itself after a stop.
 // @module-tag virtual-time
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { clearing } from "../../key-management/retirement.ts";
+import { openSingle, placesOf } from "../../key-management/testing/group.ts";
 import { fresh, openTestNode, type TestNode } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { pause, until } from "../../platform/testing/wait.ts";
+import { purgeWrappedKeys } from "./purge.ts";
 
 const request = (n: number): string => n.toString(16).padStart(32, "0");
 
@@ -133,4 +136,26 @@ test("rewrite: for a log key, replaces every old log file while clients write", 
   expect(names().filter((name) => before.includes(name))).toEqual([]);
   for (let n = 0; n < 50; n += 7) expect(await node.run("get", `k${n}`)).toContain(`${n}v`);
   await node.node.close();
+});
+
+test("rewrite: refused for plaintext before the cutover, a peer key, or a wrong rate", async () => {
+  const { keys } = await openSingle({ encryption: "off" });
+  await keys.bootstrap(fresh());
+  await keys.rotate(fresh(), "peer", 0);
+  await expect(keys.startRewrite(fresh(), 0, 0)).rejects.toThrow("REWRITE_BEFORE_CUTOVER");
+  await expect(keys.startRewrite(fresh(), 5001, 0)).rejects.toThrow("CONTROL_KEY_PURPOSE");
+  for (const change of [keys.startRewrite, keys.throttleRewrite])
+    await expect(change(fresh(), 0, 2 ** 40 + 1)).rejects.toThrow("REWRITE_RATE");
+});
+
+test("rewrite: a log key loses its entries, and a purge fails if a copy remains", async () => {
+  const node = await openSingle();
+  await node.run("set", "k", "v");
+  await node.keys.rotate(fresh(), "log", 0);
+  await node.keys.startRewrite(fresh(), 2, 0);
+  expect(await placesOf(node, 2)).not.toContain("log entry");
+  vi.spyOn(node.replica.store.compactor, "clearControls").mockResolvedValue([1]);
+  await expect(purgeWrappedKeys(clearing(node.replica), [2])).rejects.toThrow(
+    "CLEARING_INCOMPLETE",
+  );
 });

@@ -3,7 +3,7 @@
 // Method: run the AWS SDK against a local server that implements the documented protocol and
 // simulates failures.
 // @module-tag slow
-import { afterAll, afterEach, expect, test } from "vitest";
+import { afterAll, afterEach, expect, test, vi } from "vitest";
 import { systemDeps } from "../deps.ts";
 import type { Environment } from "../env.ts";
 import { openKek } from "../open.ts";
@@ -14,7 +14,7 @@ import { parseAwsSpec } from "./spec.ts";
 import { AwsKmsServer } from "./testing/server.ts";
 
 // Loading the SDK takes longer than the time limits of these tests.
-await import("@aws-sdk/client-kms");
+const { KMSClient } = await import("@aws-sdk/client-kms");
 
 const servers: AwsKmsServer[] = [];
 const keks: KekProvider[] = [];
@@ -120,4 +120,21 @@ test("aws spec: only key ARNs and safe endpoints are accepted", () => {
     `${arn}?a?b`,
   ])
     expect(() => parseAwsSpec(bad), bad).toThrow(coded("KEK_SPEC_INVALID"));
+});
+
+test.each([
+  [{ KeySpec: "RSA_2048" }, "KEK_UNSUITABLE"],
+  [{ KeyUsage: "SIGN_VERIFY" }, "KEK_UNSUITABLE"],
+  [{ KeyState: "PendingDeletion" }, "KEK_DISABLED"],
+])("aws: a key with %j never receives a DEK", async (change, code) => {
+  const suitable = {
+    KeySpec: "SYMMETRIC_DEFAULT",
+    KeyUsage: "ENCRYPT_DECRYPT",
+    KeyState: "Enabled",
+  };
+  using send = vi.spyOn(KMSClient.prototype, "send");
+  send.mockResolvedValueOnce({ KeyMetadata: { ...suitable, ...change } } as never);
+  const kek = await open(specOf(shared, sharedKeys[0].arn));
+  await expect(kek.wrap(dek(), binding)).rejects.toThrow(coded(code));
+  expect(send).toHaveBeenCalledOnce();
 });

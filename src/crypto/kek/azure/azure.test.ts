@@ -247,6 +247,8 @@ test("azure spec: errors name the problem without repeating the text", () => {
     "https://ours.vault.azure.net/secrets/hunter2",
     "https://ours.vault.azure.net/keys/hunter2%2f..",
     `${good}#hunter2`,
+    good.replace("//", "//hunter2@"),
+    good.replace("//", "//:hunter2@"),
     `${good}?secret=hunter2`,
     `${good}?ca=hunter2`,
     `${good}?ca=/a&ca=/b`,
@@ -288,4 +290,13 @@ test("azure: a renewed login certificate is used at once", { tags: "slow" }, asy
       .map(({ name }) => name)
       .join(),
   ).toContain("Entra ID");
+});
+
+test("azure: a disabled key never receives a DEK", async () => {
+  const server = await serve();
+  const key = server.createKey("oct-HSM");
+  key.versions[0].enabled = false;
+  const kek = await openOn(server, key);
+  await expect(kek.wrap(dek(), binding)).rejects.toThrow(coded("KEK_DISABLED"));
+  expect(new Set(server.requests)).toEqual(new Set(["get"]));
 });

@@ -7,7 +7,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, afterEach, expect, test } from "vitest";
+import { afterAll, afterEach, expect, test, vi } from "vitest";
 import { systemDeps } from "../deps.ts";
 import { openKek } from "../open.ts";
 import type { KekProvider } from "../provider.ts";
@@ -192,4 +192,17 @@ test("gcp spec: only key names and safe endpoints are accepted", () => {
     `${name}?a?b`,
   ])
     expect(() => parseGcpSpec(bad), bad).toThrow(coded("KEK_SPEC_INVALID"));
+});
+
+test.each([
+  [{ state: "DISABLED", algorithm: "GOOGLE_SYMMETRIC_ENCRYPTION" }, "KEK_DISABLED"],
+  [{ state: "ENABLED", algorithm: "AES_256_CBC" }, "KEK_UNSUITABLE"],
+])("gcp: a key whose primary version is %j never receives a DEK", async (primary, code) => {
+  const { KeyManagementServiceClient } = await import("@google-cloud/kms");
+  using get = vi.spyOn(KeyManagementServiceClient.prototype, "getCryptoKey");
+  get.mockResolvedValue([{ purpose: "ENCRYPT_DECRYPT", primary }] as never);
+  const server = await serve();
+  const kek = await open(specOf(server, server.createKey().name));
+  await expect(kek.wrap(dek(), binding)).rejects.toThrow(coded(code));
+  expect(server.requests).toEqual([]);
 });

@@ -88,6 +88,9 @@ test("kek pkcs11: a token that is connected later is found", async () => {
   initToken("late");
   makeKey("late", "kek", "01");
   const wrapped = await late.wrap(dek(), binding);
+  // Both tokens now have a key with this id.
+  const ambiguous = await open(`pkcs11:id=%01?${query}`, { limits });
+  await expect(ambiguous.wrap(dek(), binding)).rejects.toThrow(coded("KEK_NOT_FOUND"));
   expect((await late.unwrap(wrapped, binding)).equals(dek())).toBe(true);
 });
 
@@ -150,6 +153,10 @@ test("pkcs11: missing, ambiguous and unsuitable keys have their own codes", asyn
     [specOf("object=none"), "KEK_NOT_FOUND"],
     [specOf("object=twice"), "KEK_NOT_FOUND"],
     [specOf("object=kek%201", "other"), "KEK_NOT_FOUND"],
+    [specOf("object=kek%201", "strong"), "KEK_NOT_FOUND"],
+    ...["serial", "model", "manufacturer", "slot-id"].map(
+      (name) => [specOf(`object=kek%201;${name}=999`), "KEK_NOT_FOUND"] as const,
+    ),
     [specOf("object=short"), "KEK_UNSUITABLE"],
     [kekSpec(1).replace(module, "/nowhere/lib.so"), "KEK_DRIVER_MISSING"],
     [kekSpec(1).replace(module, "/bin/sh"), "KEK_DRIVER_MISSING"],

@@ -1,0 +1,180 @@
+// Goal: after a change of the KEKs, every node and the backup can still be opened, and a removed
+// KEK opens nothing.
+// Method: each test violates one precondition, for both ways to remove a KEK.
+// @module-tag virtual-time
+import { describe, expect, test, vi } from "vitest";
+import { caughtUp } from "../backup/write/testing/rig.ts";
+import { StrongroomError } from "../base/errors.ts";
+import { wrappedKeysPerKeyMax } from "../formats/codec/wrapped-keys.ts";
+import { fresh } from "../node/testing/harness.ts";
+import { MemoryObjects } from "../platform/testing/memory-objects.ts";
+import { until } from "../platform/testing/wait.ts";
+import { addMemberFileJob, alignMemberFiles } from "./member-files.ts";
+import {
+  expectRefused,
+  type KeyNode,
+  openPair,
+  openSingle,
+  placesOf,
+  storeValue,
+} from "./testing/group.ts";
+
+const hasOldCopies = async (node: KeyNode): Promise<boolean> =>
+  (await placesOf(node, 1)).some((place) => /older control records|log entries/.test(place));
+
+async function openWithBackup() {
+  const destination = new MemoryObjects();
+  const node = await openSingle({}, { destination });
+  await storeValue(node);
+  await caughtUp(node);
+  return { node, destination, backup: node.replica.backup ?? expect.unreachable() };
+}
+
+/** Gives a node the member file of a machine with its own etcd. */
+function addMemberFile({ replica }: KeyNode, voters: string[]) {
+  const file = { voters, learners: [] as string[], wrapped: { "test:a": "old" } };
+  const update = async (change: object) => void Object.assign(file, change);
+  const machine = { file, update, wrap: async () => "new" };
+  Object.assign(replica.node.cluster as object, { machine });
+  return machine;
+}
+
+describe.each(["remove", "replace"])("%s a KEK", (how) => {
+  const drop = ({ keys }: KeyNode, id: string, ignoreBackup = false, kekId = "test:a") =>
+    how === "remove"
+      ? keys.removeKek(id, kekId, ignoreBackup)
+      : keys.replaceKek(id, kekId, "test:b", ignoreBackup);
+  const expectKept = (node: KeyNode, error: string | RegExp) =>
+    expectRefused(node, (id) => drop(node, id), error);
+
+  test("refused if it is unknown, or if the other one returns a different key", async () => {
+    const node = await openSingle();
+    await expectRefused(node, (id) => drop(node, id, false, "test:z"), "KEK_NOT_IN_USE");
+    const wrong = Buffer.alloc(32, 1);
+    node.kek("test:b").unwrap = async () => wrong;
+    await expectKept(node, how === "remove" ? "KEY_LAST_WRAP" : "KEY_WRAP_DAMAGED");
+    expect(wrong).toEqual(Buffer.alloc(32));
+  });
+
+  test("refused if a follower has no other, or is down", async () => {
+    const { cluster, leader, follower } = await openPair({}, { keks: ["test:a"] });
+    await expectKept(leader, /MEMBER_INCAPABLE.*b: it has none of the KEKs/);
+    await cluster.kill(follower);
+    await expectKept(leader, /KEY_NODE_DOWN.*node b/);
+  });
+
+  test("refused until every machine can open its member file with another", async () => {
+    const { leader, follower } = await openPair();
+    const [own, other] = [leader, follower].map((node) => addMemberFile(node, ["a", "b"]));
+    for (const machines of [own.file.voters, own.file.learners]) {
+      machines.push("c");
+      await expectKept(leader, /KEY_NODE_DOWN.*machine c/);
+      machines.pop();
+    }
+    vi.spyOn(other, "wrap").mockRejectedValueOnce(new StrongroomError("KEK_DENIED"));
+    await expectKept(leader, "KEK_DENIED");
+    expect(own.file.wrapped).toEqual({ "test:a": "old", "test:b": "new" });
+    await drop(leader, fresh());
+    for (const { file } of [own, other]) expect(file.wrapped).toEqual({ "test:b": "new" });
+  });
+
+  test("refused while the backup cannot be examined, unless it is to be ignored", async () => {
+    const { node, destination } = await openWithBackup();
+    destination.fault = () => "refused";
+    await expectKept(node, "BACKUP_NEEDS_KEK");
+    destination.fault = () => null;
+    await node.node.close();
+    const without = await openSingle({}, {}, node.disk);
+    await expectKept(without, /BACKUP_NEEDS_KEK.*without the --backup/);
+    await expect(without.keys.pruneBackup(0)).rejects.toThrow("BACKUP_NOT_CONFIGURED");
+    expect((await without.keys.proof(1)).unchecked.join()).toContain("without --backup");
+    expect((await drop(without, fresh(), true)).changed).toBe(true);
+  });
+
+  test("it fails while the backup or the group's document has the old copies", async () => {
+    const { node, backup } = await openWithBackup();
+    const request = fresh();
+    const follow = vi
+      .spyOn(backup, "followKeyring")
+      .mockRejectedValue(new StrongroomError("KEK_DENIED"));
+    await expect(drop(node, request)).rejects.toThrow(/CLEARING_INCOMPLETE.*in the backup/);
+    follow.mockRestore();
+    using _share = vi
+      .spyOn(node.replica.clusterRole, "shareKeyring")
+      .mockRejectedValue(new Error("etcd"));
+    await expect(drop(node, request)).rejects.toThrow("etcd");
+  });
+
+  test("it is closed, and no node keeps the copies that it wrapped", async () => {
+    const { leader, follower } = await openPair();
+    await storeValue(leader, follower);
+    await drop(leader, fresh());
+    expect(leader.keys.keyring().keks.map(({ id }) => id)).toEqual(["test:b"]);
+    expect(await hasOldCopies(leader)).toBe(false);
+    await until(async () => !(await hasOldCopies(follower)));
+  });
+
+  test("a retry completes a failed purge", async () => {
+    const node = await openSingle();
+    await storeValue(node);
+    const request = fresh();
+    vi.spyOn(node.replica.store.compactor, "clearControls").mockResolvedValueOnce([1]);
+    await expect(drop(node, request)).rejects.toThrow("CLEARING_INCOMPLETE");
+    expect(await hasOldCopies(node)).toBe(true);
+    await drop(node, request);
+    expect(await hasOldCopies(node)).toBe(false);
+    expect((await drop(node, fresh())).changed).toBe(false);
+  });
+});
+
+test("remove a KEK: refused if it is the only one of an old key", async () => {
+  const node = await openSingle();
+  await node.keys.rotate(fresh(), "log", 0, ["test:b"]);
+  await expectRefused(node, (id) => node.keys.removeKek(id, "test:a"), /KEY_LAST_WRAP.*key 4/);
+});
+
+test("remove a KEK: its copies leave the log, even if they were never flushed", async () => {
+  const node = await openSingle();
+  await node.keys.removeKek(fresh(), "test:a");
+  expect(await hasOldCopies(node)).toBe(false);
+});
+
+test("add a KEK: refused beyond the limit", async () => {
+  const keks = Array.from({ length: wrappedKeysPerKeyMax }, (_, n) => `test:${n}`);
+  const node = await openSingle({ keks });
+  await node.keys.configureKeks([...keks, "test:z"]);
+  await expectRefused(node, (id) => node.keys.addKek(id, "test:z"), "KEKs are allowed");
+});
+
+test("replace a KEK: by itself, it wraps every key again and stays open", async () => {
+  const node = await openSingle();
+  const wrap = vi.spyOn(node.kek("test:a"), "wrap");
+  await node.keys.replaceKek(fresh(), "test:a", "test:a");
+  expect(wrap).toHaveBeenCalledTimes(4);
+  expect(node.keys.keyring().keks).toHaveLength(2);
+});
+
+test("reload: a node that must lock refuses a KEK that cannot be revoked", async () => {
+  const { keys } = await openSingle({ lockWithoutKekMs: 300_000 });
+  await expect(keys.configureKeks(["test:a", "env:KEK"])).rejects.toThrow("CONFIG_INVALID");
+});
+
+test("remove a KEK: refused if the other one exists only in memory", async () => {
+  const node = await openSingle();
+  node.replica.node.kekSet.keks[1].confirm = () => {
+    throw new StrongroomError("KEK_MISSING");
+  };
+  await expectRefused(node, (id) => node.keys.removeKek(id, "test:a"), "KEY_LAST_WRAP");
+});
+
+test("member file: it keeps the copy of a failing KEK, and needs the current keyring", async () => {
+  const { leader } = await openPair();
+  const { replica } = leader;
+  const machine = addMemberFile(leader, ["a", "b"]);
+  vi.spyOn(machine, "wrap").mockRejectedValueOnce(new StrongroomError("KEK_DENIED"));
+  addMemberFileJob(replica);
+  await until(() => leader.alarms.join().includes("member-file-failed"));
+  expect(machine.file.wrapped).toEqual({ "test:a": "old", "test:b": "new" });
+  const ahead = { node: replica.node, control: { keyringIndex: 99 } };
+  await expect(alignMemberFiles(ahead as typeof replica)).rejects.toThrow("PEER_BEHIND");
+});
