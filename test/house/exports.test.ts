@@ -49,7 +49,8 @@ const inferredTypes = [
 ];
 
 test("exports: each one is used by another file", () => {
-  const isExempt = /^src\/(index\.ts|proto\/)/;
+  // The tests import the collector under the name `vitest`.
+  const isExempt = /^(src\/(index\.ts|proto\/)|test\/mutation\/collector\.ts)/;
   const unused = unusedExports(sourceFiles("", [".ts", ".tsx", ".mjs"]));
   expect(unused.filter((line) => !isExempt.test(line)).sort()).toEqual(inferredTypes);
 });
