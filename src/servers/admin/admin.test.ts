@@ -5,7 +5,7 @@ import { cpSync, mkdirSync, rmSync, statSync, symlinkSync, writeFileSync } from 
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { StrongroomError } from "../../base/errors.ts";
 import { pause } from "../../platform/testing/wait.ts";
 import { type AdminClient, connectAdmin, findNode } from "./client.ts";
@@ -284,4 +284,19 @@ test("admin: the read token permits only read-only methods", async () => {
   ])
     expect(await codeOf(call)).toBe("ADMIN_READ_ONLY");
   expect(node.calls.length).toBe(asked);
+});
+
+test("admin: the backup or a KEK is left out only if the operator asks for that", async () => {
+  using remove = vi.spyOn(port.node.keys, "removeKek");
+  using replace = vi.spyOn(port.node.keys, "replaceKek");
+  using rotate = vi.spyOn(port.node.keys, "rotate");
+  const request = expect.any(String);
+  for (const ignoreBackup of [false, true]) {
+    await client.removeKek({ kekId: "a", ignoreBackup });
+    await client.replaceKek({ kekId: "a", spec: "b", ignoreBackup });
+    expect(remove).toHaveBeenLastCalledWith(request, "a", ignoreBackup);
+    expect(replace).toHaveBeenLastCalledWith(request, "a", "b", ignoreBackup);
+  }
+  await client.rotateKey({ purpose: "log", ifActive: 2, withoutKekIds: ["a"] });
+  expect(rotate).toHaveBeenCalledWith(request, "log", 2, ["a"]);
 });
