@@ -58,9 +58,12 @@ test("skip: no entry is deleted that another node applies in the meantime", asyn
   ask.mockResolvedValue({ appliedIndex: 0 });
   await expect(skip()).rejects.toThrow("the log has changed");
   ask.mockRestore();
-  vi.spyOn(follower.replica.clusterRole, "reopen").mockResolvedValue();
+  let afterPowerCut: string[] = [];
+  vi.spyOn(follower.replica.clusterRole, "reopen").mockImplementation(async () => {
+    afterPowerCut = follower.disk.fork({ kind: "dropped" }).list("/data");
+  });
   await skip();
-  expect(follower.disk.status(`/data/${folders.incoming}`), "it awaits a snapshot").not.toBeNull();
+  expect(afterPowerCut, "it awaits a snapshot").toContain(folders.incoming);
 
   leader.replica.applier.halt(new Error("the disk is read-only"));
   await expect(leader.keys.skip(fresh(), 0, "a bug")).rejects.toThrow("not halt at a log entry");

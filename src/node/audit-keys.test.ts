@@ -3,15 +3,18 @@
 // Method: real nodes write the log. Each forgery gets a recomputed chain and head file, and the
 // node then restarts on it, which must not endorse it.
 // @module-tag virtual-time
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { AuditChain, readHead, sha256, withoutChain } from "../audit/chain.ts";
 import { AuditLog } from "../audit/log.ts";
 import { verifyAudit } from "../audit/verify.ts";
 import { isSigned } from "../crypto/signature.ts";
+import { openSingle } from "../key-management/testing/group.ts";
 import { systemRandom as random } from "../platform/crypto/random.ts";
 import { systemClock as clock } from "../platform/process/clock.ts";
 import { systemScheduler as scheduler } from "../platform/process/scheduler.ts";
+import { checkReplacement } from "../platform/testing/durability.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { auditKeysOf } from "./audit-keys.ts";
 import { openTestNode } from "./testing/harness.ts";
 
 const path = "/audit.jsonl";
@@ -179,4 +182,12 @@ test("signed audit log: only the oldest lines may be missing from a partial log"
   expect(machine.findings(true)).toMatch(/^unchecked log:1: .*$/);
   machine.rewrite(machine.lines.toSpliced(2, 4));
   expect(machine.findings(true)).toMatch(/^problems log:4: the previous run/);
+});
+
+test("signed audit log: the record of the runs is replaced atomically and durably", async () => {
+  const { replica } = await openSingle();
+  await checkReplacement(record, /^1 first,second \w{64}\n$/, (disk) => {
+    using _ = vi.spyOn(replica.node, "disk", "get").mockReturnValue(disk);
+    auditKeysOf(() => replica).writeRuns(["first", "second"]);
+  });
 });

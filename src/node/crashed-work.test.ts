@@ -4,7 +4,6 @@
 // out-of-memory kills distinguishes it from a kill from outside.
 // @module-tag virtual-time
 import { expect, onTestFinished, test, vi } from "vitest";
-import type { Watchdog } from "../base/ports.ts";
 import { TestCluster } from "../cluster/testing/nodes.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { until } from "../platform/testing/wait.ts";
@@ -16,15 +15,7 @@ import { lcs } from "../state/commands/strings/lcs.ts";
 import { SearchIndex } from "../state/search/index/search-index.ts";
 import { replicaOf } from "./restore/testing/rig.ts";
 import { openTestNode } from "./testing/harness.ts";
-import { boot } from "./testing/poison.ts";
-
-const watchdog: Watchdog = {
-  limitTurns() {},
-  watch() {},
-  beginEntry() {},
-  endEntry() {},
-  kill() {},
-};
+import { boot, idleWatchdog as watchdog } from "./testing/poison.ts";
 
 async function openRig() {
   let disk = boot(new MemoryDisk({ maps: true }));

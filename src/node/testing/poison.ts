@@ -4,10 +4,20 @@
  */
 import { dirname } from "node:path";
 import { outputGate } from "../../base/output-gate.ts";
+import type { Watchdog } from "../../base/ports.ts";
 import { bootIdPath } from "../../platform/process/boot-id.ts";
 import type { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import type { CommandContext } from "../../state/commands/command.ts";
 import { append } from "../../state/commands/strings/append.ts";
+
+/** A watchdog that never ends the process. */
+export const idleWatchdog: Watchdog = {
+  limitTurns() {},
+  watch() {},
+  beginEntry() {},
+  endEntry() {},
+  kill() {},
+};
 
 /** The key whose APPEND fails. */
 export const poisonKey = "poison";
