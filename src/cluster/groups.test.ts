@@ -142,3 +142,10 @@ test("groups: a node that is killed while it marks itself as joining starts agai
   nodes.push(await cluster.open("b"));
   expect(cluster.disks.get("b")?.status(marker)).not.toBeNull();
 });
+
+test("groups: a node that disagrees about the number of groups founds none", async () => {
+  const cluster = new TestCluster();
+  cluster.groups = { ...groups, foundingProblem: "--groups is 2, but etcd has 3" };
+  await expect(cluster.open("a")).rejects.toThrow(/CONFIG_INVALID.*etcd has 3/);
+  expect(cluster.storage.document).toBeNull();
+});

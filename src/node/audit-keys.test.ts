@@ -191,3 +191,10 @@ test("signed audit log: the record of the runs is replaced atomically and durabl
     auditKeysOf(() => replica).writeRuns(["first", "second"]);
   });
 });
+
+test("signed audit log: the record's MAC key is zeroed after use", async () => {
+  const { node, replica } = await openSingle();
+  using derive = vi.spyOn(replica.node.keystore, "macKey");
+  node.auditKeys().writeRuns(["0".repeat(32)]);
+  expect(derive.mock.results.map(({ value }) => value)).toEqual([Buffer.alloc(32)]);
+});

@@ -5,15 +5,22 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
 import { closeAll, TestCluster } from "../cluster/testing/nodes.ts";
 import { Keystore } from "../crypto/keystore.ts";
+import { encodeManifest, readUnverified } from "../formats/files/manifest.ts";
 import { openSingle, storeValue } from "../key-management/testing/group.ts";
 import { Providers } from "../key-management/testing/providers.ts";
 import { nodePrimitives } from "../platform/crypto/node.ts";
 import { systemRandom } from "../platform/crypto/random.ts";
+import { systemScheduler } from "../platform/process/scheduler.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
-import { folders } from "../replica/api/data-directory.ts";
+import { folders, keyringGroup } from "../replica/api/data-directory.ts";
+import { openSegmentLog } from "../storage/log/segments/open.ts";
+import { appendNumbered } from "../storage/log/testing/segments.ts";
+import { manifestKind, manifestPath } from "../storage/store/segments/format/file-names.ts";
+import { authenticateDocument } from "./check-group.ts";
 import { SharedDocument } from "./group-document.ts";
 import { type KeyMaterialDeps, openKeyMaterial } from "./key-material.ts";
+import { KnownData } from "./known-database.ts";
 import { replicaOf } from "./restore/testing/rig.ts";
 import { fresh, smallOptions } from "./testing/harness.ts";
 
@@ -47,6 +54,13 @@ function clear(disk: MemoryDisk, folder: string): MemoryDisk {
   const copy = disk.fork({ kind: "kept" });
   for (const name of copy.list(`/data/${folder}`)) copy.unlink(`/data/${folder}/${name}`);
   return copy;
+}
+
+/** A state directory that remembers another database. */
+function knownOther(disk: MemoryDisk): KnownData {
+  const known = KnownData.claim(disk, "/other-state", "/data");
+  known.confirm({ cluster: Buffer.from(clusterId, "hex"), nodeId: "other", clear: null });
+  return known;
 }
 
 async function runningGroup() {
@@ -109,11 +123,58 @@ test("start: the log must reach the keyring file's last change and durable index
 test("rebuild: it needs the id of the node that wrote the data, and skips epochs", async () => {
   const disk = clear(await stoppedDisk(), "encryption");
   expect((await openKeys(disk)).keeper.epochOf(1)).toBe(17);
-  await expect(openKeys(disk, { nodeId: "b" })).rejects.toThrow("NODE_ID_CHANGED");
+  await expect(openKeys(disk, { nodeId: "b" })).rejects.toThrow(/NODE_ID_CHANGED.*by node a/);
   await expect(openKeys(clear(disk, "log"))).rejects.toThrow("DATA_DIR_STORE_ONLY");
   const onlyLog = clear(disk, "store");
   await expect(openKeys(onlyLog)).rejects.toThrow("NODE_ID_UNKNOWN");
   await expect(openKeys(onlyLog, { nodeId: "b" })).rejects.toThrow("never wrote here");
+  const known = knownOther(onlyLog);
+  await expect(openKeys(onlyLog, {}, { known })).rejects.toThrow("NODE_ID_UNKNOWN");
+});
+
+test("rebuild: an unencrypted log also needs the id of the node that wrote it", async () => {
+  const options = { encryption: "off", nodeId: "a" } as const;
+  const disk = clear(clear((await openSingle(options)).disk, "encryption"), "store");
+  await expect(openKeys(disk, { ...options, nodeId: "b" })).rejects.toThrow("never wrote here");
+  expect((await openKeys(disk, options)).rebuilt).toBe(true);
+});
+
+test("rebuild: the control records must belong to the cluster in the manifest", async () => {
+  const disk = clear(await stoppedDisk(), "encryption");
+  const manifest = manifestPath("/data/store");
+  const { entries } = readUnverified(manifestKind, disk.readFile(manifest), manifest);
+  entries[0].write(clusterId, "hex");
+  disk.replaceFile(manifest, encodeManifest(manifestKind, entries, null));
+  await expect(openKeys(disk)).rejects.toThrow("STORE_FOREIGN");
+});
+
+test("rebuild: without a store, the first log entry must create the keys", async () => {
+  const disk = new MemoryDisk();
+  const { group, log: directory } = keyringGroup("/data");
+  const cluster = Buffer.from(clusterId, "hex");
+  const log = openSegmentLog({ disk, directory, cluster, group, scheduler: systemScheduler });
+  await appendNumbered(log, 1, [100]);
+  await log.close();
+  await expect(openKeys(disk, { nodeId: "a" })).rejects.toThrow("SIDECAR_MISSING");
+});
+
+test("join: the keys of another database than the known one are never written", async () => {
+  const { root } = await runningGroup();
+  const disk = new MemoryDisk();
+  const known = knownOther(disk);
+  await expect(openKeys(disk, {}, { root, known })).rejects.toThrow("DATA_DIR_EXCHANGED");
+  expect(disk.status(path)).toBeNull();
+});
+
+test("join: the secrets that authenticate the group's document are zeroed", async () => {
+  const { node, root } = await runningGroup();
+  await node.node.close();
+  const bytes = (await root.keyring()) ?? expect.unreachable();
+  const deps = { root, primitives: nodePrimitives, keks: [await openKek("test:a")] };
+  using derive = vi.spyOn(Keystore.prototype, "macKey");
+  await authenticateDocument(bytes, { cluster: null, floor: 0 }, smallOptions, deps);
+  const secrets = derive.mock.results.map(({ value }) => value.toString("hex"));
+  expect(new Set(secrets)).toEqual(new Set(["00".repeat(32)]));
 });
 
 test("join: the group's document must fit the join token and the encryption mode", async () => {

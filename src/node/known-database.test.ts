@@ -8,9 +8,12 @@ import { expect, test } from "vitest";
 import { checkDurability } from "../platform/testing/durability.ts";
 import { type CrashVariant, MemoryDisk } from "../platform/testing/memory-disk.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
-import { KnownData } from "./known-database.ts";
-import { openTestNode } from "./testing/harness.ts";
+import { claimKnown, KnownData } from "./known-database.ts";
+import { stateFolderOf } from "./state-directory.ts";
+import { openTestNode, smallOptions } from "./testing/harness.ts";
 
+const database = { cluster: Buffer.alloc(16), nodeId: "a", clear: null };
+const position = { index: 7, session: "0".repeat(16), digest: "" };
 const fates: readonly CrashVariant[] = [{ kind: "kept" }, { kind: "dropped" }];
 
 async function write(disk: MemoryDisk, value: string, options: Partial<NodeOptions> = {}) {
@@ -175,12 +178,11 @@ test("known: after a crash at any operation of a first start, the next one serve
 });
 
 test("known: each change of the record is atomic and durable", () => {
-  const database = { cluster: Buffer.alloc(16), nodeId: "a", clear: null };
   const steps: [change: (known: KnownData) => unknown, state: string][] = [
     [() => {}, ",false,"],
     [(known) => known.begin(database), "a,false,"],
     [(known) => known.confirm(database), "a,true,"],
-    [(known) => known.notePosition({ index: 7, session: "0".repeat(16), digest: "" }), "a,true,7"],
+    [(known) => known.notePosition(position), "a,true,7"],
     [(known) => known.forgetPosition(), "a,true,"],
     [(known) => known.forget(), ",false,"],
   ];
@@ -194,13 +196,70 @@ test("known: each change of the record is atomic and durable", () => {
       }
     },
     check(found, { acknowledged }) {
-      const { nodeId, isEmptied, position } = KnownData.claim(found, "/state", "/data");
+      const known = KnownData.claim(found, "/state", "/data");
       const allowed = steps.slice(acknowledged, acknowledged + 2).map(([, state]) => state);
-      expect([nodeId, isEmptied, position?.index].join()).toBeOneOf(allowed);
+      expect([known.nodeId, known.isEmptied, known.position?.index].join()).toBeOneOf(allowed);
     },
   });
 });
 
 test("known: no database is created where directories cannot be synced", async () => {
   expect(await read(new MemoryDisk({ noDirectorySync: true }))).toBe("DIRECTORY_FSYNC_UNSUPPORTED");
+});
+
+/** A record of `database` at `position`, which is not locked. */
+async function recorded() {
+  const disk = new MemoryDisk();
+  const claim = () => KnownData.claim(disk, "/state", "/data");
+  const known = claim();
+  known.confirm(database);
+  await known.notePosition(position);
+  known.release();
+  return { disk, claim, known, path: `${stateFolderOf("/state", "/data")}/data.json` };
+}
+
+test("record: each invalid field is refused, and leaves no lock behind", async () => {
+  const { disk, claim, path } = await recorded();
+  const valid = disk.readFile(path).toString();
+  const edited = [
+    { version: 2 },
+    { cluster: "00" },
+    { nodeId: 1 },
+    { new: undefined },
+    { encrypted: undefined },
+    { position: null },
+    { position: { ...position, index: 0 } },
+    { position: { ...position, index: 1.5 } },
+    { position: { ...position, session: "0" } },
+  ].map((change) => JSON.stringify({ ...JSON.parse(valid), ...change }));
+  for (const text of [...edited, "{", "null", valid.padEnd(64 * 1024 + 1)]) {
+    disk.replaceFile(path, Buffer.from(text));
+    expect(claim, text.trim()).toThrow(/STATE_DIR_UNUSABLE.*is corrupted/);
+  }
+  disk.unlink(path);
+  disk.makeDirectory(path);
+  expect(claim).toThrow(/STATE_DIR_UNUSABLE.*is corrupted/);
+});
+
+test("record: a database that has been encrypted is refused without its keys", () => {
+  const known = KnownData.claim(new MemoryDisk(), "/state", "/data");
+  const plain = { ...database, clear: {} };
+  known.confirm(plain);
+  known.confirm(database);
+  expect(() => known.confirm(plain)).toThrow(/DATA_DIR_EXCHANGED.*without encryption/);
+});
+
+test("record: its position only advances, and only while it is locked", async () => {
+  const { claim, known: released } = await recorded();
+  await released.notePosition({ ...position, index: 8 });
+  const known = claim();
+  await known.notePosition({ ...position, index: 6 });
+  expect(known.position).toEqual(position);
+});
+
+test("record: a start that cannot update it leaves no lock behind", async () => {
+  const { disk, claim } = await recorded();
+  disk.fail("rename", "ENOSPC");
+  expect(() => claimKnown(disk, smallOptions, () => {})).toThrow("STATE_DIR_UNUSABLE");
+  expect(claim).not.toThrow();
 });

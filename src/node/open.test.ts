@@ -1,9 +1,11 @@
-// Goal: a refused start closes everything that it opened, whatever step refuses it.
+// Goal: a refused start closes everything that it opened, whatever step refuses it. A start
+// serves only durable entries.
 // Method: the start fails at one read after the other, and the test counts the open files. The log
 // holds entries after the last flush, so that every step has work to do.
 // @module-tag virtual-time
 import { expect, test } from "vitest";
 import type { DiskFile } from "../base/ports.ts";
+import { openSingle, storeValue } from "../key-management/testing/group.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { closeAll } from "./checks.ts";
 import { openTestNode } from "./testing/harness.ts";
@@ -60,4 +62,19 @@ test("start: everything is closed in reverse order, also after a failure to clos
   });
   await expect(closeAll(closers)).rejects.toThrow("close 4");
   expect(closed).toEqual([4, 3, 2, 1]);
+});
+
+test("start: a value that is served from a full disk survives a power cut", async () => {
+  const disk = new MemoryDisk({ direct: false });
+  const first = await openSingle({}, {}, disk);
+  await storeValue(first);
+  // The failed sync leaves the entry visible, but not durable.
+  disk.fail("sync", "EIO", 1, (path) => path.startsWith("/data/log/"));
+  await first.run("set", "k", "w").catch(() => {});
+  await first.node.close().catch(() => {});
+  const read = async (from: MemoryDisk) => (await openSingle({}, {}, from)).run("get", "k");
+  expect(await read(disk.fork({ kind: "dropped" }))).toBe("$1\r\nv\r\n");
+  disk.capacityBytes = 0;
+  expect(await read(disk)).toBe("$1\r\nw\r\n");
+  expect(await read(disk.fork({ kind: "dropped" }))).toBe("$1\r\nw\r\n");
 });

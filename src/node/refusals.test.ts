@@ -3,6 +3,7 @@
 // Method: each case violates one condition, and expects the error of that very check.
 // @module-tag virtual-time
 import { expect, test, vi } from "vitest";
+import { backupDeps, backupOptions, openWithBackup } from "../backup/write/testing/rig.ts";
 import type { LogIndex } from "../base/brand.ts";
 import { thisBuild } from "../base/feature-level.ts";
 import { TestCluster } from "../cluster/testing/nodes.ts";
@@ -10,13 +11,18 @@ import { encodeKeyringFile } from "../control/keyring-file.ts";
 import { Keystore } from "../crypto/keystore.ts";
 import { PhysicalKeys } from "../crypto/physical-keys.ts";
 import { openPair, openSingle, storeValue } from "../key-management/testing/group.ts";
+import { Providers } from "../key-management/testing/providers.ts";
 import { nodePrimitives } from "../platform/crypto/node.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { MemoryObjects } from "../platform/testing/memory-objects.ts";
 import { folders } from "../replica/api/data-directory.ts";
 import { LogSession } from "../replica/propose/log-session.ts";
 import { checkLogMatchesStore } from "./checks.ts";
+import { attachToNewLog } from "./convert.ts";
 import { SharedDocument } from "./group-document.ts";
 import { checkKnown, KnownData } from "./known-database.ts";
+import { withStoppedNode } from "./open.ts";
+import { smallOptions } from "./testing/harness.ts";
 
 test("refused: settings under which the node would not lock, erase or skip as asked", async () => {
   for (const setting of [{ lockWithoutKekMs: 60_000 }, { eraseWithinMs: 60_000 }]) {
@@ -67,6 +73,32 @@ test("refused: a directory of the other kind, or of an unfinished restore", asyn
   await expect(cluster.open("a")).rejects.toThrow("DATA_DIR_OF_SINGLE_NODE");
   single.replaceFile(`/data/${folders.restoring}`, Buffer.alloc(1));
   await expect(openSingle({}, {}, single)).rejects.toThrow("RESTORE_UNFINISHED");
+});
+
+test("refused: a member whose required backup destination is down", async () => {
+  const destination = new MemoryObjects();
+  destination.fault = () => "down";
+  const { cluster } = await openPair();
+  const deps = { destination, openKek: new Providers().open };
+  const join = (backupRequired: boolean) =>
+    cluster.open("c", { keks: ["test:a"], backupRequired }, deps);
+  await expect(join(true)).rejects.toThrow("DESTINATION_UNREACHABLE");
+  await (await join(false)).node.close();
+});
+
+test("refused: starting or attaching a copy that is older than its backup", async () => {
+  const disk = new MemoryDisk();
+  const destination = new MemoryObjects();
+  await (await openWithBackup(disk, destination)).node.close();
+  const old = disk.fork({ kind: "kept" });
+  await (await openWithBackup(disk, destination)).node.close();
+  await expect(openWithBackup(old, destination)).rejects.toThrow("BACKUP_AHEAD");
+  const attaching = withStoppedNode(
+    { ...smallOptions, ...backupOptions },
+    { ...backupDeps(destination), disk: old },
+    (stopped) => attachToNewLog(stopped, new TestCluster().storage.connect(Date.now)),
+  );
+  await expect(attaching).rejects.toThrow("BACKUP_AHEAD");
 });
 
 test.each([

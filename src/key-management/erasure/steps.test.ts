@@ -30,7 +30,7 @@ import { listedErasures } from "./backups.ts";
 import { recordPlaintextCopy } from "./copies.ts";
 import { beginCycle, continueCycle } from "./cycle.ts";
 import { eraseCall, readyCall } from "./deletion.ts";
-import { marksOf } from "./marks.ts";
+import { marksOf, PrefixMatcher } from "./marks.ts";
 import { countCall, flushCall, rewriteCall } from "./node-steps.ts";
 import { erasureCalls } from "./operations.ts";
 import { atEveryNode } from "./peers.ts";
@@ -198,12 +198,16 @@ test("certificate: the old keys are gone, and it lists the plaintext copies", as
   expect(unchecked.join()).toContain("replicas at 192.0.2.1");
 });
 
-test("marks: the secret is zeroed, and an empty prefix is refused", async () => {
+test("marks: the secret and its MAC keys are zeroed, and an empty prefix is refused", async () => {
   const { primitives } = (await openSingle()).replica.node;
   const secret = Buffer.alloc(32, 1);
   expect(() => marksOf(primitives, secret, [Buffer.alloc(0)])).toThrow("empty prefix");
-  marksOf(primitives, secret, [Buffer.from("t:")]);
+  using dispose = vi.spyOn(Object.getPrototypeOf(primitives.mac(secret)), "dispose");
+  const marks = marksOf(primitives, secret, [Buffer.from("t:")]);
   expect(secret).toEqual(Buffer.alloc(32));
+  expect(dispose).toHaveBeenCalledTimes(1);
+  new PrefixMatcher(primitives, [["id", marks]])[Symbol.dispose]();
+  expect(dispose).toHaveBeenCalledTimes(2);
 });
 
 test("restore: a later erasure is repeated once, and the restored keys are retired", async () => {

@@ -138,3 +138,23 @@ test.each([
   await expect(kek.wrap(dek(), binding)).rejects.toThrow(coded(code));
   expect(send).toHaveBeenCalledOnce();
 });
+
+test("aws: a response without the expected field is refused", async () => {
+  const server = await serve();
+  const kek = await open(specOf(server, server.createKey().arn));
+  const wrapped = await kek.wrap(dek(), binding);
+  await server.fail({ status: 200, body: {} });
+  await expect(kek.wrap(dek(), binding)).rejects.toThrow(/KEK_REFUSED.*no ciphertext/);
+  await expect(kek.unwrap(wrapped, binding)).rejects.toThrow(/KEK_REFUSED.*no plaintext/);
+});
+
+test.each([
+  { KeyState: "Enabled", KeySpec: "SYMMETRIC_DEFAULT" },
+  { KeyState: "Enabled", KeyUsage: "ENCRYPT_DECRYPT" },
+])("aws: a key with the incomplete description %j never receives a DEK", async (KeyMetadata) => {
+  const server = await serve();
+  const kek = await open(specOf(server, server.createKey().arn));
+  await server.fail({ status: 200, body: { KeyMetadata } }, 1);
+  await expect(kek.wrap(dek(), binding)).rejects.toThrow(coded("KEK_UNSUITABLE"));
+  expect(server.requests).toEqual(["DescribeKey"]);
+});

@@ -300,3 +300,22 @@ test("azure: a disabled key never receives a DEK", async () => {
   await expect(kek.wrap(dek(), binding)).rejects.toThrow(coded("KEK_DISABLED"));
   expect(new Set(server.requests)).toEqual(new Set(["get"]));
 });
+
+test("azure: a malformed response is neither a verdict on the signature nor a DEK", async () => {
+  const server = await serve();
+  const kek = await openOn(server);
+  const wrapped = await kek.wrap(dek(), binding);
+  const operations = ["verify", "unwrapkey"];
+  const foreign = /KEK_REFUSED.*not from Key Vault/;
+  for (const [operation, body, error] of [
+    ["verify", {}, foreign],
+    ["verify", { value: "true" }, foreign],
+    ["unwrapkey", null, foreign],
+    ["unwrapkey", 1, foreign],
+    ["unwrapkey", {}, /KEK_REFUSED.*incomplete/],
+  ] as const) {
+    await server.fail({ status: 200, body }, 1, operations.indexOf(operation));
+    await expect(kek.unwrap(wrapped, binding)).rejects.toThrow(error);
+    expect(server.requests.at(-1)).toBe(operation);
+  }
+});
