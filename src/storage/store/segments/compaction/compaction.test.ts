@@ -1,6 +1,8 @@
 // Goal: a power cut or a failed sync during a compaction leaves the old segments or the new one.
-import { expect, test } from "vitest";
+// A rewrite never copies its own output.
+import { expect, onTestFinished, test } from "vitest";
 import { checkDurability } from "../../../../platform/testing/durability.ts";
+import { pause, until } from "../../../../platform/testing/wait.ts";
 import { readText } from "../../suite.ts";
 import { sampleStore } from "../../testing/sample.ts";
 import { openTestStore, storeDirectory } from "../../testing/world.ts";
@@ -21,4 +23,19 @@ test("compaction: its input is deleted only once its output is durable and liste
       if (isDone) expect([...recovered.closedSegments()]).toMatchObject([{ header: { keyId: 2 } }]);
     },
   });
+});
+
+test("compaction: a rewrite waits until the store has left its key", {
+  tags: "virtual-time",
+}, async () => {
+  const { keys, store } = await sampleStore();
+  onTestFinished(() => store.close());
+  const { compactor } = store;
+  compactor.order({ keyId: 1, bytesPerSecond: Number.POSITIVE_INFINITY, paused: false });
+  await pause(10);
+  expect(compactor.compactedBytes).toBe(0);
+  keys.keyId = 2;
+  await store.rotate();
+  compactor.wake();
+  await until(() => compactor.rewriteProgress(1).segmentsLeft === 0);
 });

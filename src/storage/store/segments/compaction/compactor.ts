@@ -287,7 +287,12 @@ export class Compactor {
     const room = all.filter(
       (segment) => automatic && (share(segment) >= shareMin || (merge && small.includes(segment))),
     );
-    const order = this.orders.next((keyId) => all.some((one) => one.header.keyId === keyId));
+    // A follower writes under the old key until it has registered under the new one. Until then, a
+    // rewrite would copy its own output endlessly.
+    const order = this.orders.next(
+      (keyId) =>
+        all.some((one) => one.header.keyId === keyId) && keyId !== this.input.keys.active().keyId,
+    );
     if (room.length > 0 && (order === null || !this.madeRoom))
       return { ...nothing, victims: this.fitting(room) };
     if (order !== null) return this.under("order", order.keyId, all);
