@@ -59,6 +59,19 @@ function requestTunnel(proxy: URL, target: string, ca: ClientTls["ca"]): ClientR
   return requestHttps(proxy.origin, { ...options, servername, ca: authorities });
 }
 
+/**
+ * Makes a tunnel look like a socket that is still connecting, until its request has taken it over.
+ * Otherwise the TLS handshake would begin at once, and Node.js 24.24 resets a connection that has
+ * unread data at that point, even if the data is the server's part of the handshake.
+ */
+function deferHandshake(tunnel: Duplex): Duplex {
+  setImmediate(() => {
+    Object.assign(tunnel, { connecting: false });
+    if (!tunnel.destroyed) tunnel.emit("connect");
+  });
+  return Object.assign(tunnel, { connecting: true });
+}
+
 class TunnelAgent extends HttpsAgent {
   readonly #given: AgentOptions;
   readonly #opening = new Set<ClientRequest>();
@@ -82,6 +95,7 @@ class TunnelAgent extends HttpsAgent {
       const proxy = proxyFor(new URL(`https://${target}`), this.#given.environment);
       if (proxy === null) return this.#connect(target, secure);
       this.#openTunnel(proxy, target, ca)
+        .then(deferHandshake)
         .then((socket) => this.#connect(target, { ...secure, socket } as RequestOptions))
         .then((socket) => done(null, socket), done);
     } catch (error) {

@@ -50,7 +50,9 @@ export class TlsClient {
     });
     this.closed = new Promise((resolve) => raw.once("close", () => setImmediate(resolve)));
     this.ready = new Promise((resolve) => {
-      this.secure.once("secureConnect", () => this.secure.write("", () => resolve(true)));
+      // The last flight waits for the write before it, which takes one turn of the event loop. An
+      // empty write would show its end too, but fails an assertion inside Node.js 24.24.
+      this.secure.once("secureConnect", () => setImmediate(() => setImmediate(resolve, true)));
       void this.closed.then(() => {
         this.secure.destroy();
         resolve(false);
