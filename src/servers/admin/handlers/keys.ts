@@ -178,7 +178,11 @@ function erasing({ erasure }: Backend, changes: Changes): Erasing {
   };
 }
 
-export function keyHandlers(backend: Backend, probe: KeyringFileProbe, changes: Changes) {
+export function keyHandlers(
+  backend: Backend,
+  probe: KeyringFileProbe,
+  changes: Changes,
+): Reading & KeyChanges & KekChanges & Rewriting & Erasing {
   return {
     ...reading(backend, probe),
     ...keyChanges(backend, changes),
