@@ -111,7 +111,16 @@ func Copy(original, target string) error {
 		return err
 	}
 	syscall.Sync()
-	return os.Rename(partial, target)
+	if err := os.Rename(partial, target); err != nil {
+		return err
+	}
+	// The caller may delete older copies as soon as this one has its name.
+	parent, err := os.Open(filepath.Dir(target))
+	if err != nil {
+		return err
+	}
+	defer parent.Close()
+	return parent.Sync()
 }
 
 // RunCommand runs `etcd salvage DATA-DIR COPY` and exits. It returns for any other arguments.

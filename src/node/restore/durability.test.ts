@@ -1,6 +1,7 @@
 // Goal: after a power failure, the result of a restore or an export is complete, or recognizably
 // unfinished. Once the command has succeeded, it is complete.
 // @module-tag virtual-time
+
 import { expect, test } from "vitest";
 import {
   checkDurability,
@@ -10,10 +11,10 @@ import {
 } from "../../platform/testing/durability.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
-import { isUsed } from "../../replica/api/data-directory.ts";
+import { folders, isUsed } from "../../replica/api/data-directory.ts";
 import { smallOptions } from "../testing/harness.ts";
 import { exportRdb } from "./export.ts";
-import { NewDirectory } from "./new-directory.ts";
+import { NewDirectory, requireVacant } from "./new-directory.ts";
 import { BackupRig, shipped } from "./testing/rig.ts";
 
 const isMarked = (disk: MemoryDisk): boolean => disk.status("/data/restoring") !== null;
@@ -85,3 +86,10 @@ test("export: the file gets its name only when it and the indexes are durable", 
     },
   });
 });
+
+test("new directory: a power cut while it is removed does not block the next restore", () =>
+  checkPowerCuts({
+    disk: diskOf({ [`/new/${folders.restoring}`]: "", [`/new/${folders.downloaded}/part`]: "x" }),
+    run: (disk) => new NewDirectory(disk, "/new")[Symbol.dispose](),
+    check: (found) => requireVacant(found, "/new"),
+  }));

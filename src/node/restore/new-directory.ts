@@ -123,8 +123,8 @@ export class NewDirectory implements Disposable {
 
   private remove(): void {
     try {
-      this.clear();
       removeTree(this.disk, `${this.path}/${folders.downloaded}`);
+      this.clear();
       this.disk.unlink(markerOf(this.path));
       if (this.hadLock) this.disk.unlink(`${this.path}/${folders.lock}`);
       this.lock.undo();
