@@ -2,6 +2,7 @@
  * Runs the servers of a comparison as child processes, with the same durability.
  * @module
  */
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -9,6 +10,7 @@ import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { EtcdMembers } from "../scripts/cluster/etcd.ts";
 
 /** This checkout. */
 const root = new URL("..", import.meta.url).pathname;
@@ -208,19 +210,10 @@ export async function makeRedis(
 
 /** Creates the members of an etcd, which must be started together. */
 export async function makeEtcd(folder: string, count: number): Promise<Server[]> {
-  const urlOf = (port: number): string => `http://127.0.0.1:${port}`;
-  const members: { name: string; port: number; peerUrl: string }[] = [];
-  for (let n = 0; n < count; n++)
-    members.push({ name: `etcd${n}`, port: await freePort(), peerUrl: urlOf(await freePort()) });
-  const cluster = members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",");
-  return members.map(({ name, port, peerUrl }) => {
-    const server = new ChildServer(name, port, [
-      join(root, ".etcd/etcd"),
-      ...["--name", name, "--data-dir", join(folder, name), "--log-level", "fatal"],
-      ...["--listen-client-urls", urlOf(port), "--advertise-client-urls", urlOf(port)],
-      ...["--listen-peer-urls", peerUrl, "--initial-advertise-peer-urls", peerUrl],
-      ...["--initial-cluster", cluster],
-    ]);
+  const ports = () => Promise.all(Array.from({ length: count }, freePort));
+  const members = new EtcdMembers(folder, { etcd: await ports(), etcdPeers: await ports() });
+  return members.services.map(({ name, port }, n) => {
+    const server = new ChildServer(name, port, [...members.argvOf(n), "--log-level=fatal"]);
     server.probe = healthRequest;
     return server;
   });

@@ -16,7 +16,7 @@ import { MemberList } from "../../src/storage/log/etcd/members/member-list.ts";
 import type { EtcdPorts } from "./ports.ts";
 import type { Service } from "./services.ts";
 
-const binary = join(import.meta.dirname, "../../.etcd/etcd");
+export const etcdProgram = join(import.meta.dirname, "../../.etcd/etcd");
 const retryMs = 200;
 
 /** How the members are reached. */
@@ -81,7 +81,7 @@ export class EtcdMembers {
     return `${this.access.scheme}://${this.hosts[n]}:${this.ports.etcdPeers[n]}`;
   }
 
-  private dataDir(n: number): string {
+  dataDir(n: number): string {
     return join(this.directory, this.names[n]);
   }
 
@@ -102,6 +102,11 @@ export class EtcdMembers {
   private async command(n: number): Promise<string[]> {
     if (!this.isNew && !this.hasData(n)) await keepingAlive(() => this.replace(n));
     if (!this.isNew) void this.promote(n);
+    return [...this.argvOf(n), "--initial-cluster-state", this.isNew ? "new" : "existing"];
+  }
+
+  /** The command line of a member. Unlike its service, this does not repair a loss of data. */
+  argvOf(n: number): string[] {
     const all = this.names.map((name, m) => `${name}=${this.peerUrl(m)}`);
     const flags = {
       name: this.names[n],
@@ -111,12 +116,11 @@ export class EtcdMembers {
       "listen-peer-urls": this.peerUrl(n),
       "initial-advertise-peer-urls": this.peerUrl(n),
       "initial-cluster": all.join(","),
-      "initial-cluster-state": this.isNew ? "new" : "existing",
       // See docs/operations/etcd.md. Both etcd 3.4 and 3.6 know the flag by this name.
       "experimental-compaction-batch-limit": "100",
       "log-level": "warn",
     };
-    return [binary, ...Object.entries(flags).flatMap(([name, value]) => [`--${name}`, value])];
+    return [etcdProgram, ...Object.entries(flags).flatMap(([name, value]) => [`--${name}`, value])];
   }
 
   /** Resolves when a quorum has formed. */

@@ -3,6 +3,7 @@
  * foreground. SIGTERM and Ctrl-C stop everything. A process that dies is restarted.
  * @module
  */
+
 import { existsSync, mkdirSync } from "node:fs";
 import { connect } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
@@ -13,13 +14,13 @@ import { chooseLayout } from "./layout.ts";
 import { nodeServices } from "./nodes.ts";
 import { type ClusterOptions, clusterOptions, usage } from "./options.ts";
 import { choosePorts, internalPorts, isFree } from "./ports.ts";
+import { type NodeDirectories, whyNotReady } from "./ready.ts";
 import { type Service, Services } from "./services.ts";
 
 const retryMs = 200;
 /** A node replies to CLUSTER FAILOVER only after up to three elections. */
 const promotionMsMax = 90_000;
-/** A slot may have no leader for good, for example after a start with fewer groups. */
-const routingMsMax = 30_000;
+const reportMs = 30_000;
 
 function optionsOrExit(): ClusterOptions {
   if (process.argv.some((word) => word === "--help" || word === "-h")) {
@@ -50,24 +51,14 @@ function ask(port: number, command: string, timeoutMs = 1000): Promise<string> {
   });
 }
 
-/** Resolves when all nodes can run commands, which requires a leader. */
-async function untilServing(nodes: readonly Service[]): Promise<void> {
-  for (const { port } of nodes)
-    while (!stopping && !(await ask(port, "DBSIZE")).startsWith(":")) await delay(retryMs);
-}
-
-/**
- * Waits until every node knows the leader of every slot. Nodes learn of the other groups with a
- * delay, and a cluster client that connects before then keeps an incomplete slot map.
- */
-async function untilRouting(nodes: readonly Service[]): Promise<void> {
-  const policy = { pollMs: retryMs, deadlineMs: routingMsMax };
-  const isRouting = await waitUntil(keepAliveTime, policy, async () => {
-    const replies = await Promise.all(nodes.map(({ port }) => ask(port, "CLUSTER INFO")));
-    return stopping || replies.every((reply) => reply.includes("cluster_state:ok"));
-  });
-  if (!isRouting)
-    console.error("strongroom: only some slots are served; `cluster doctor` shows the reason");
+async function untilReady(nodes: readonly NodeDirectories[]): Promise<void> {
+  let reason: string | null = null;
+  const isReady = async (): Promise<boolean> => {
+    reason = await whyNotReady(nodes);
+    return stopping || reason === null;
+  };
+  while (!(await waitUntil(keepAliveTime, { pollMs: retryMs, deadlineMs: reportMs }, isReady)))
+    console.error(`strongroom: still waiting, because ${reason}`);
 }
 
 /**
@@ -126,10 +117,12 @@ const etcdUrls = etcds.map(({ urls }) => urls);
 const services = nodeServices(options, ports, layout, etcdUrls);
 const isNew = services.every((service) => !existsSync(service.dataDir));
 for (const service of services) void supervisor.run(service, options.restartAfterMs);
-await untilServing(services);
+await untilReady(services);
 await Promise.all(services.filter(({ leadsFirst }) => isNew && leadsFirst).map(promote));
-await untilServing(services);
-if (options.groups > 1) await untilRouting(services);
+await untilReady(services);
+// A slot may have no leader for good, for example after a start with fewer groups.
+if ((await ask(nodes[0], "CLUSTER INFO")).includes("cluster_state:fail"))
+  console.error("strongroom: only some slots are served; `cluster doctor` shows the reason");
 if (!stopping) {
   const several = options.groups > 1;
   const advice = several ? "Cluster clients can start from any node" : "Clients can use any node";

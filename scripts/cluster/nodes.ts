@@ -32,6 +32,7 @@ export function keyFile(directory: string): string {
 }
 
 interface NodeService extends Service {
+  readonly stateDir: string;
   /**
    * This node should be its group's initial leader, so that the leaders are on different machines.
    */
@@ -56,10 +57,11 @@ export function nodeServices(
     // The nodes of the first group keep their names when groups are added.
     const name = `${group === 0 ? "" : `group-${group}-`}node-${n + 1}`;
     const dataDir = join(directory, name);
+    const stateDir = join(directory, "state", name);
     const flags = {
       port,
       "data-dir": dataDir,
-      "state-dir": join(directory, "state", name),
+      "state-dir": stateDir,
       kek: `file:${kek}`,
       group,
       groups: firstGroups,
@@ -75,6 +77,14 @@ export function nodeServices(
     const program = ["sh", join(root, "scripts/strongroom.sh")];
     const words = [...program, "serve", ...flagsOf(flags), ...options.backup];
     const command = async (): Promise<string[]> => words;
-    return { kind: "node", name, port, dataDir, command, leadsFirst: n === group % nodes };
+    return {
+      kind: "node",
+      name,
+      port,
+      dataDir,
+      stateDir,
+      command,
+      leadsFirst: n === group % nodes,
+    };
   });
 }

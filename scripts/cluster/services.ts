@@ -36,7 +36,7 @@ interface Row {
 
 export class Services {
   private readonly directory: string;
-  private readonly running = new Map<Omit<Service, "command">, ChildProcess>();
+  private readonly running = new Map<Service, ChildProcess>();
   private readonly supervisor = new Supervisor();
 
   /** @param directory - For `cluster.json` and the logs. */
@@ -93,7 +93,7 @@ export class Services {
   }
 
   /** Starts a process for a service, and does not restart it. */
-  once(service: Omit<Service, "command">, argv: readonly string[]): Started {
+  private once(service: Service, argv: readonly string[]): Started {
     const log = openSync(join(this.directory, `${service.name}.log`), "a");
     const started = this.supervisor.start(service.kind, { argv, stdio: ["ignore", log, log] });
     closeSync(log);

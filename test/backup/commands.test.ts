@@ -18,10 +18,10 @@ import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
 import { until } from "../../src/platform/testing/wait.ts";
 import { type Peer, startPeer } from "../support/peers.ts";
-import { program } from "../support/program.ts";
+import { startProgram } from "../support/program.ts";
 import { python } from "../support/python.ts";
 import { Client } from "../support/resp.ts";
-import { Process, root, Server, temporaryFolder, writeKek } from "../support/server.ts";
+import { root, Server, temporaryFolder, writeKek } from "../support/server.ts";
 
 const folder = temporaryFolder();
 const destination = join(folder, "backup");
@@ -87,7 +87,7 @@ async function replies(client: Client, commands: readonly string[][]): Promise<u
 async function backup(...args: string[]) {
   const given = args.includes("--backup") ? [] : ["--backup", destination];
   const keks = args.includes("--kek") ? [] : ["--kek", server.spec];
-  const run = new Process([process.execPath, program, "backup", ...args, ...given, ...keks]);
+  const run = startProgram(["backup", ...args, ...given, ...keks]);
   return { ...(await run.ended), json: () => JSON.parse(run.printed) };
 }
 
@@ -174,7 +174,7 @@ test("nothing is restored or exported to where others can read or redirect it", 
 test.for(["SIGINT", "SIGHUP"] as const)("a drill leaves nothing after %s", async (signal) => {
   const workDir = temporaryFolder();
   const args = ["--backup", destination, "--kek", server.spec, "--work-dir", workDir];
-  const run = new Process([process.execPath, program, "backup", "drill", ...args]);
+  const run = startProgram(["backup", "drill", ...args]);
   const watcher = watch(workDir, () => {
     watcher.close();
     run.signal(signal);

@@ -47,7 +47,8 @@ async function roles(): Promise<{ leader: ListedProcess; follower: ListedProcess
 async function failOver(): Promise<number> {
   const { follower } = await roles();
   await callAt(follower.port, "CLUSTER", "FAILOVER");
-  await expect.poll(async () => (await roles()).leader?.port).toBe(follower.port);
+  await cluster.ready();
+  expect((await roles()).leader.port).toBe(follower.port);
   return follower.port;
 }
 

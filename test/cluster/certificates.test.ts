@@ -42,7 +42,7 @@ test("certificates: each one is announced before it expires, and replaced in pla
   const { cert, key, caFile, keyFile } = makeExpiringCertificate(folder, 29);
   const tls = { ca: caFile, cert: caFile, key: keyFile };
   const clientTls = { ca: cert, cert, key };
-  const etcd = await EtcdCluster.start({ tls, clientTls, flags: ["--bcrypt-cost=4"] });
+  const etcd = await EtcdCluster.start({ tls, clientTls });
   await requireLogin(etcd, "/strongroom", "secret");
   const flags =
     `--etcd ${etcd.endpoints[0]} --etcd-user node --founders 1 --copies 1 --sentinel-tls`.split(
@@ -64,7 +64,7 @@ test("certificates: each one is announced before it expires, and replaced in pla
   ]);
   const ofEtcd = [
     "client certificate for etcd",
-    `certificate of the server 127.0.0.1:${etcd.members[0].port}`,
+    `certificate of the server ${new URL(etcd.endpoints[0]).host}`,
   ];
   expect(await expiring(server)).toEqual([...ofPorts, ...ofEtcd].sort());
   writeFileSync(keyFile, "half written");

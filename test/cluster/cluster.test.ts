@@ -10,12 +10,13 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { pause, until } from "../../src/platform/testing/wait.ts";
 import { checkCaches } from "../support/caches.ts";
 import { LocalCluster } from "../support/cluster.ts";
+import { defaultFailureTimeout } from "../support/program.ts";
 import { Client } from "../support/resp.ts";
 
 let cluster: LocalCluster;
 
 beforeAll(async () => {
-  cluster = await LocalCluster.start();
+  cluster = await LocalCluster.start(undefined, [], defaultFailureTimeout);
 });
 afterAll(async () => {
   await cluster.stop();
@@ -270,7 +271,7 @@ test("cluster: the launcher stops everything cleanly, and a new start finds the 
   client.disconnect();
   expect(await cluster.stop()).toBe(0);
   expect(cluster.processes).toEqual([]);
-  cluster = await LocalCluster.start(cluster.folder);
+  cluster = await LocalCluster.start(cluster.folder, [], defaultFailureTimeout);
   const again = new Redis({ port: cluster.nodes[0]?.port ?? 0 });
   expect(await again.get("kept")).toBe("yes");
   again.disconnect();

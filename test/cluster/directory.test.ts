@@ -13,6 +13,7 @@ import { EtcdChannel, type EtcdServers } from "../../src/storage/log/etcd/client
 import { MessageWriter } from "../../src/storage/log/etcd/client/protobuf.ts";
 import { EtcdCluster } from "../support/etcd.ts";
 import { createCertificates, requireLogin } from "../support/etcd-access.ts";
+import { untilReady } from "../support/program.ts";
 import { freePort, runProgram, Server, temporaryFolder, writeKek } from "../support/server.ts";
 
 const kek = join(temporaryFolder(), "kek");
@@ -55,7 +56,7 @@ async function untilWaiting(server: Server): Promise<void> {
 
 /** A recovered node leads, and is announced to other groups, before it opens its client port. */
 async function untilRouted(): Promise<void> {
-  await one.untilPrinted("is ready");
+  await untilReady(one);
   const client = await zero.client();
   const reply = () => client.send("GET", "a").then((found) => (found as Error).message);
   await until(async () => (await reply()) === `MOVED 15495 127.0.0.1:${one.port}`);

@@ -8,8 +8,8 @@ import { Cluster } from "ioredis";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { extendLayout } from "../../scripts/cluster/layout.ts";
 import { type ListedProcess, LocalCluster } from "../support/cluster.ts";
-import { program } from "../support/program.ts";
-import { freePort, Process, runProgram, temporaryFolder } from "../support/server.ts";
+import { startProgram } from "../support/program.ts";
+import { freePort, runProgram, temporaryFolder } from "../support/server.ts";
 
 const startMsMax = 300_000;
 const eventually = { timeout: 120_000, interval: 1000 };
@@ -103,7 +103,7 @@ test("etcds: the doctor notices a node that was started without the directory", 
     ...["--data-dir", temporaryFolder(), "--kek", `file:${join(cluster.folder, "state/kek")}`],
     ...["--port", `${await freePort()}`, "--peer-port", `${await freePort()}`, "--admin-port", "0"],
   ];
-  const node = new Process([process.execPath, program, "serve", ...flags]);
+  const node = startProgram(["serve", ...flags]);
   onTestFinished(() => node.signal("SIGKILL"));
   const named = new RegExp(`different directories.*:${port} for node forgetful`);
   await expect.poll(() => run("group-1-node-1", "cluster doctor"), eventually).toMatch(named);

@@ -15,7 +15,7 @@ import type { KeyringInfo } from "../../src/replica/api/key-api.ts";
 import { settingsInToken } from "../../src/servers/admin/join-token.ts";
 import { type ListedProcess, LocalCluster } from "../support/cluster.ts";
 import { startPeer } from "../support/peers.ts";
-import { program } from "../support/program.ts";
+import { commandOf, defaultFailureTimeout } from "../support/program.ts";
 import { type Key, QueueLoad, sqsAt } from "../support/queues.ts";
 import { Client } from "../support/resp.ts";
 import { freePort, Process, runProgram, temporaryFolder } from "../support/server.ts";
@@ -24,6 +24,8 @@ const flags = ["--nodes", "2", "--groups", "2"];
 const names = Array.from({ length: 40 }, (_, n) => `key:${n}`);
 /** Seven processes start, perhaps on a busy machine. */
 const startMsMax = 300_000;
+/** Without a pause, a writer would use all CPU time while the test waits for something else. */
+const writePauseMs = sized(10, 0);
 let cluster: LocalCluster;
 let client: Cluster;
 let sqsPorts: number[] = [];
@@ -46,7 +48,7 @@ beforeAll(async () => {
   while (sqsPorts.length < 4 || sqsPorts[3] !== sqsPorts[0] + 3)
     sqsPorts = [...sqsPorts.slice(-3), await freePort()];
   flags.push("--sqs-port", `${sqsPorts[0]}`);
-  cluster = await LocalCluster.start(undefined, flags);
+  cluster = await LocalCluster.start(undefined, flags, defaultFailureTimeout);
   client = connect();
 }, startMsMax);
 afterAll(async () => {
@@ -188,7 +190,7 @@ test("groups: an import gives each group its keys and changes", { tags: "redis8"
   const peer = await startPeer("redis8", ["--repl-diskless-sync-delay", "0"]);
   const source = new Redis({ port: peer.port });
   const to = ["--to", `redis://127.0.0.1:${cluster.nodes[0].port}`];
-  const words = [process.execPath, program, "import", `redis://127.0.0.1:${peer.port}`, ...to];
+  const words = commandOf(["import", `redis://127.0.0.1:${peer.port}`, ...to]);
   await Promise.all(names.map((name) => source.set(name, 1, "EX", 9000)));
   const following = new Process([...words, "--flush"]);
   await until(() => !following.alive || following.output.includes("follows the source"));
@@ -213,11 +215,13 @@ test("groups: slots move while clients write, also if a leader dies meanwhile", 
   let over = false;
   const write = async (): Promise<void> => {
     for (let n = 0; !over; n++)
-      for (const [name, values] of written)
+      for (const [name, values] of written) {
+        await pause(writePauseMs);
         await writer.rpush(name, n).then(
           () => values.push(String(n)),
           () => open.add(`${name} ${n}`),
         );
+      }
   };
   const writing = write();
   const asked = cluster.nodes.find(({ name }) => name.startsWith("node")) as ListedProcess;
@@ -245,11 +249,13 @@ test("groups: no acknowledged write is lost when leaders and then all processes 
   let over = false;
   const count = async (): Promise<void> => {
     while (!over)
-      for (const name of counts.keys())
+      for (const name of counts.keys()) {
+        await pause(writePauseMs);
         await client.incr(name).then(
           (value) => counts.set(name, value),
           () => pause(50),
         );
+      }
   };
   const counting = count();
   const progress = (): Promise<void> => {
@@ -266,7 +272,7 @@ test("groups: no acknowledged write is lost when leaders and then all processes 
   await counting;
   client.disconnect();
   await cluster.crash();
-  cluster = await LocalCluster.start(cluster.folder, flags);
+  cluster = await LocalCluster.start(cluster.folder, flags, defaultFailureTimeout);
   client = connect();
   for (const [name, value] of counts) {
     expect(value).toBeGreaterThan(0);

@@ -6,6 +6,7 @@ import { Redis } from "ioredis";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { until } from "../../src/platform/testing/wait.ts";
 import { type ListedProcess, LocalCluster } from "../support/cluster.ts";
+import { defaultFailureTimeout } from "../support/program.ts";
 import { Client } from "../support/resp.ts";
 
 const endlessRead = ["EVAL_RO", "while true do end", "0"];
@@ -15,7 +16,7 @@ const readMs = 5500;
 let cluster: LocalCluster;
 
 beforeAll(async () => {
-  cluster = await LocalCluster.start();
+  cluster = await LocalCluster.start(undefined, [], defaultFailureTimeout);
   const admin = await Client.open(await cluster.leader());
   await admin.call("CONFIG", "SET", "busy-reply-threshold", `${readMs}`);
   admin.close();

@@ -2,6 +2,7 @@
 // between, and neither a restored machine nor a returning majority serves clients.
 // Method: one cluster of real processes, which each test leaves to the next.
 // @module-tag salvage
+
 import { randomBytes } from "node:crypto";
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -14,6 +15,7 @@ import { atMember, statusOf } from "../../src/storage/log/etcd/client/maintenanc
 import { MessageWriter } from "../../src/storage/log/etcd/client/protobuf.ts";
 import { method } from "../../src/storage/log/etcd/client/requests.ts";
 import { Machine } from "../support/machines.ts";
+import { untilReady } from "../support/program.ts";
 import { temporaryFolder } from "../support/server.ts";
 
 const timeout = 300_000;
@@ -55,7 +57,7 @@ test("a restored copy of the only machine does not start", { timeout }, async ()
   expect(a.process.printed).toBe("");
   renameSync(a.folder, old);
   renameSync(current, a.folder);
-  await a.start("serve").says("is ready");
+  await untilReady(a.start("serve"));
 });
 
 test("recover: it refuses while another machine responds", { timeout }, async () => {

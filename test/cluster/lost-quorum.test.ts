@@ -5,8 +5,10 @@
 
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { EtcdCluster, etcdProgram } from "../support/etcd.ts";
+import { etcdProgram } from "../../scripts/cluster/etcd.ts";
+import { EtcdCluster } from "../support/etcd.ts";
 import { createCertificates, requireLogin } from "../support/etcd-access.ts";
+import { untilReady } from "../support/program.ts";
 import {
   type Ended,
   freePort,
@@ -25,33 +27,26 @@ async function recover(server: Server): Promise<void> {
   await server.spawn();
   await server.untilPrinted("is WAITING");
   await succeeds(server.run("cluster", "recover", "--nodes", "1"));
-  await server.untilPrinted("is ready");
+  await untilReady(server);
 }
 
 test("lost quorum: the writes that only the surviving etcd member has are recovered", async () => {
   const { tls, clientTls, clientFiles } = createCertificates();
-  const etcd = await EtcdCluster.start({ members: 3, tls, clientTls, flags: ["--bcrypt-cost=4"] });
+  const etcd = await EtcdCluster.start({ members: 3, tls, clientTls });
   await requireLogin(etcd, "/strongroom", "secret");
   const access = [
     ...etcd.endpoints.map((url) => `--etcd=${url}`),
     ...Object.entries(clientFiles).map(([name, path]) => `--etcd-${name}=${path}`),
     ...["--etcd-user=node", "--etcd-password=secret"],
   ];
-  const shared = [
-    ...access,
-    "--backup",
-    temporaryFolder(),
-    "--founders=1",
-    "--recovery-wait-ms=0",
-    "--failure-timeout=10s",
-  ];
+  const shared = [...access, "--backup", temporaryFolder(), "--founders=1", "--recovery-wait-ms=0"];
   const flags = async () => [...shared, `--peer-port=${await freePort()}`];
   // Without the third member, every acknowledged write is on the survivor.
   await etcd.kill(2);
   const lost = await new Server({ flags: await flags() }).start();
   const survivor = await new Server({ kek: lost.kek, flags: await flags() }).start();
   await succeeds(survivor.stop());
-  const original = join(etcd.folder, "m0");
+  const original = etcd.members.dataDir(0);
   const copy = join(etcd.folder, "salvaged");
   const salvage = () => new Process([etcdProgram, "salvage", original, copy]).ended;
   expect((await salvage()).output).toContain("stop the member first");
@@ -61,11 +56,8 @@ test("lost quorum: the writes that only the surviving etcd member has are recove
   await Promise.all([etcd.kill(0), etcd.kill(1), lost.kill()]);
 
   await succeeds(salvage());
-  etcd.startMember(0, {
-    "data-dir": copy,
-    "force-new-cluster": "true",
-    "listen-peer-urls": `http://127.0.0.1:${await freePort()}`,
-  });
+  const isolated = `--listen-peer-urls=https://127.0.0.1:${await freePort()}`;
+  etcd.startMember(0, `--data-dir=${copy}`, "--force-new-cluster", isolated);
   await succeeds(runProgram(["cluster", "close", ...access]));
   await recover(survivor);
   await succeeds(survivor.stop());

@@ -2,11 +2,13 @@
 // it moves to an external etcd and back, as in docs/operations/machines.md.
 // Method: one cluster of real processes, which each test leaves to the next.
 // @module-tag salvage
+
 import { renameSync } from "node:fs";
 import { expect, test } from "vitest";
 import { until } from "../../src/platform/testing/wait.ts";
 import { EtcdCluster } from "../support/etcd.ts";
 import { Machine, newKek } from "../support/machines.ts";
+import { untilReady } from "../support/program.ts";
 import { temporaryFolder } from "../support/server.ts";
 
 const timeout = 300_000;
@@ -76,7 +78,7 @@ test("a cluster moves to an external etcd, and back", { timeout }, async () => {
   }
   await Promise.all(all.map((one) => one.says("WAITING")));
   expect(await a.run("cluster", "recover", "--nodes", "3")).toMatchObject({ status: 0 });
-  await Promise.all(all.map((one) => one.says("is ready")));
+  await untilReady(...all);
   await write("external");
 
   const leader = await stopAll();

@@ -2,6 +2,7 @@
 // replacement of machines and KEKs.
 // Method: one cluster of real processes, which each test leaves to the next.
 // @module-tag salvage
+
 import { spawnSync } from "node:child_process";
 import { cpSync, existsSync, readFileSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
@@ -17,6 +18,7 @@ import { probePort } from "../../src/platform/net/port-probe.ts";
 import { until } from "../../src/platform/testing/wait.ts";
 import { atMember, statusOf } from "../../src/storage/log/etcd/client/maintenance.ts";
 import { Machine, newKek } from "../support/machines.ts";
+import { untilReady } from "../support/program.ts";
 import { temporaryFolder } from "../support/server.ts";
 
 const timeout = 300_000;
@@ -35,7 +37,7 @@ async function expectVoters(...machines: Machine[]): Promise<void> {
 }
 
 test("init: a killed single node keeps its data and its backup", { timeout }, async () => {
-  await a.start("serve", "--bind", a.host).says("is ready");
+  await untilReady(a.start("serve", "--bind", a.host));
   await until(async () => (await a.admin.status()).node.backup?.state === "current");
   const { timeline } = (await a.admin.status()).node.backup ?? {};
   const single = a.process;
@@ -48,7 +50,7 @@ test("init: a killed single node keeps its data and its backup", { timeout }, as
   await a.init("--recovery-wait-ms", "3600000", "--setup-only").says();
   const { status, output } = await a.process.ended;
   expect(status).toBe(0);
-  await a.start("serve").says("is ready");
+  await untilReady(a.start("serve"));
   expect(output).toContain("No failover yet: it has 1 of 3 machines");
   expect(output).toMatch(/the same KEKs.*cluster join.*the same settings/s);
   expect(output).toContain(await a.token());
@@ -63,7 +65,7 @@ test("init: a killed single node keeps its data and its backup", { timeout }, as
 test("init: a second machine with the same backup is told to join", { timeout }, async () => {
   const settings = { kek: [kek], backup: temporaryFolder() };
   const [first, second] = [1, 2].map(() => new Machine(settings));
-  await first.start("serve", "--bind", first.host).says("is ready");
+  await untilReady(first.start("serve", "--bind", first.host));
   await until(async () => (await first.admin.status()).node.backup?.state === "current");
   await first.kill();
   await second.init().fails("BACKUP_AHEAD");
@@ -73,7 +75,7 @@ test("init: a second machine with the same backup is told to join", { timeout },
 test("join: a second machine must first forget its former database", { timeout }, async () => {
   const [first, second] = [1, 2].map(() => new Machine({ kek: [kek] }));
   first.init();
-  await second.start("serve", "--bind", second.host).says("is ready");
+  await untilReady(second.start("serve", "--bind", second.host));
   await second.kill();
   rmSync(second.dataDir, { recursive: true });
   await first.says();
@@ -219,7 +221,7 @@ test("rewrap: two machines start cold once the new key service returns", { timeo
   expect([await check("healthz"), await check("readyz")]).toEqual([200, 503]);
   await vault.listen();
   expect(await d.call("MGET", "single", "restarted", "replaced")).toBe("kept,1,1");
-  await b.says("is ready");
+  await untilReady(b);
 });
 
 test("lock: a revoked KEK stops etcd as well", { timeout }, async () => {

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { until } from "../../src/platform/testing/wait.ts";
 import { EtcdCluster } from "../support/etcd.ts";
+import { untilReady } from "../support/program.ts";
 import { type Ended, freePort, runProgram, Server } from "../support/server.ts";
 
 async function count(server: Server, times: number): Promise<unknown> {
@@ -39,7 +40,7 @@ test("recovery: from a single node to a cluster, through a restored etcd, and ba
   await need(a.run("cluster", "doctor"), 3, /waits: \[LOG_LOST\].*cluster recover/);
   await need(a.run("cluster", "slots"), 1, "[LOG_LOST]");
   await need(a.run("cluster", "recover", "--nodes", "1"), 0, "recovered: the log continues");
-  await a.untilPrinted("is ready");
+  await untilReady(a);
   const b = await new Server({ kek: a.kek, flags: await flags() }).start();
   expect(await count(b, 10)).toBe(130);
 
@@ -56,7 +57,7 @@ test("recovery: from a single node to a cluster, through a restored etcd, and ba
   const recovery = b.run("cluster", "recover", "--nodes", "2");
   await a.spawn();
   await need(recovery, 0, "recovered: the log continues");
-  await b.untilPrinted("is ready");
+  await untilReady(b);
   expect(await count(b, 10)).toBe(150);
 
   const appliedOf = async (server: Server) => (await server.status()).appliedIndex as number;

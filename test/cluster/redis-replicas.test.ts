@@ -4,11 +4,13 @@
 // killed, and the clients later move to Redis. STRONGROOM_TEST_KEYS sets the size of the data.
 // @module-tag etcd
 // @module-tag redis8
+
 import { Queue, Worker } from "bullmq";
 import { Redis } from "ioredis";
 import { expect, onTestFinished, test } from "vitest";
 import { pause, until } from "../../src/platform/testing/wait.ts";
 import { LocalCluster } from "../support/cluster.ts";
+import { defaultFailureTimeout } from "../support/program.ts";
 import { type Follower, infoOf, startFollower, untilCaughtUp } from "../support/redis-replicas.ts";
 import { Client } from "../support/resp.ts";
 import { runProgram } from "../support/server.ts";
@@ -102,7 +104,7 @@ async function cutOver(nodes: readonly Client[], followed: Client, { client }: F
 
 test("redis replicas: Redis follows through a failover and takes over without a loss", async () => {
   process.env.STRONGROOM_REDIS_REPLICAS = "redis-7.4";
-  const cluster = await LocalCluster.start();
+  const cluster = await LocalCluster.start(undefined, [], defaultFailureTimeout);
   const application = new Application();
   onTestFinished(async () => {
     application.stop();

@@ -89,7 +89,6 @@ test("search: cluster clients get the answers of all groups", async () => {
 
   const others = cluster.nodes.filter(({ name }) => name.startsWith("group-1"));
   await cluster.kill(await cluster.leader(others));
-  await cluster.leader(others);
   await expectAll(await connect(cluster));
   await runPython(cluster.nodes[0].port, "read");
 });

@@ -6,11 +6,14 @@
 
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { whyNotReady } from "../../scripts/cluster/ready.ts";
 import { GrpcConnection } from "../../src/platform/net/grpc.ts";
+import { sized } from "../../src/platform/testing/sized.ts";
 import { pause, until } from "../../src/platform/testing/wait.ts";
 import { settingsInToken } from "../../src/servers/admin/join-token.ts";
 import { EtcdChannel } from "../../src/storage/log/etcd/client/channel.ts";
 import { EtcdCluster } from "../support/etcd.ts";
+import { untilReady } from "../support/program.ts";
 import { ServerError } from "../support/resp.ts";
 import { type Ended, freePort, Server, temporaryFolder, writeKek } from "../support/server.ts";
 
@@ -42,8 +45,6 @@ async function flagsOf(group: number, founders: number, place: string[]): Promis
     "--peer-port",
     `${await freePort()}`,
     ...size,
-    // If etcd stalls for longer, a leader stops without its last entries, and a move is refused.
-    "--failure-timeout=5s",
     ...backup,
   ];
 }
@@ -73,7 +74,7 @@ async function write(list: string): Promise<void> {
   for (let n = 0; isWriting; n++) {
     const reply = await send(servers[n % servers.length], "RPUSH", list, `${n}`);
     if (typeof reply === "number") acknowledged.get(list)?.push(`${n}`);
-    await pause(25);
+    await pause(sized(100, 25));
   }
 }
 
@@ -121,7 +122,7 @@ afterAll(async () => {
 test("several etcds: groups with new etcds join a running cluster, and take slots", async () => {
   ones = await Promise.all([add(1, 2, homeIn(1)), add(1, 2, homeIn(1))]);
   two = await add(2, 1, homeIn(2));
-  await untilLeaders(3);
+  await untilReady(zero, ...ones, two);
   await move(1, "7000-12000");
   await move(2, "15000-16383");
   await checkWrites();
@@ -136,7 +137,7 @@ test("several etcds: groups with new etcds join a running cluster, and take slot
 
 test("several etcds: key rotations, an erasure and an upgrade reach every group", async () => {
   for (const purpose of ["peer", "storage"]) await need(zero.run("keys", "rotate", purpose), 0);
-  await untilLeaders(3);
+  await untilReady(zero, ...ones, two);
   await until(async () => (await send(two, "SET", "{a}guest", "v")) === "OK");
   await need(zero.run("erase", "--prefix", "{a}guest", "--now", "--yes", "--wait"), 0, "erased");
   expect(await send(two, "EXISTS", "{a}guest")).toBe(0);
@@ -192,7 +193,7 @@ test("several etcds: groups serve and restart without the directory, and refill 
   const copies = async () => (await directory.transact({ success }, 30_000)).ranges[0].found;
   await until(async () => (await copies()).length > 0).finally(() => directory.close());
   await need(zero.run("cluster", "recover", "--nodes", "1"), 0, "recovered: the log continues");
-  await untilLeaders(3);
+  await untilReady(zero, ...ones, two);
   await until(
     async () => (await send(ones[0], "GET", "{a}guest")) === `MOVED 15495 127.0.0.1:${two.port}`,
   );
@@ -228,6 +229,7 @@ test("several etcds: a lost group's log is closed before its slots get a new own
   two.flags = await flagsOf(2, 1, ["--etcd", urlOf(2)]);
   await two.start();
   await untilLeaders(2);
+  await expect.poll(() => whyNotReady([zero, two])).toContain("the nodes disagree");
   await until(async () => (await remove()).output.includes("GROUP_HOME_UNKNOWN"));
   await need(remove("--home", urlOf(2)), 1, "HOME_IN_USE");
   await checkWrites();

@@ -2,7 +2,6 @@
 // Method: Chromium drives the pages of a follower, in a real cluster with two groups.
 // @module-tag chromium
 // @module-tag etcd
-import { join } from "node:path";
 import { Redis } from "ioredis";
 import { expect, onTestFinished, test } from "vitest";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
@@ -27,8 +26,9 @@ test("data: a follower finds the new leader of each group", async () => {
   for (const leader of leaders) await call(leader, "acl setuser ann on >secret ~* +@all");
   await Promise.all([call(leaders[0], "set c 2"), call(leaders[1], "set a 3")]);
   await expect.poll(() => call(follower, "acl users")).toContain("ann");
-  const stateDir = join(cluster.folder, "state", follower.name);
-  const visitor = await Visitor.at(findNode(new NodeDisk(), stateDir, follower.dataDir).url);
+  const visitor = await Visitor.at(
+    findNode(new NodeDisk(), follower.stateDir, follower.dataDir).url,
+  );
   const data = new DataPage(visitor);
   await visitor.logIn("ann", "secret");
   await visitor.go("Data");

@@ -145,7 +145,7 @@ async function onTmpfs(): Promise<Subject> {
     async restart() {
       client.close();
       await server.kill();
-      client = await (await server.start()).client();
+      client = await (await server.startImpaired()).client();
     },
     async close() {
       client.close();

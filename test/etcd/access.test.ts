@@ -65,7 +65,7 @@ const put = (bytes = 1) => ({
 });
 
 async function startWithUser(...flags: string[]) {
-  const etcd = await EtcdCluster.start({ flags: ["--bcrypt-cost=4", ...flags] });
+  const etcd = await EtcdCluster.start({ flags });
   const login = { user: "node", password: "secret" };
   const servers = {
     connect: (url: string) => new GrpcConnection(url),

@@ -84,7 +84,7 @@ test("full: a lone node ends the alarm once other keys are gone, also at its sta
   );
   await until(async () => {
     const alarms = (await first.node.cluster?.examine())?.storage.alarms;
-    return alarms?.[0]?.member === "m0" && alarms[0].kind === "NOSPACE";
+    return alarms?.[0]?.member === "etcd-1" && alarms[0].kind === "NOSPACE";
   });
   await group.kill(first);
   const starting = group.open("a", options);

@@ -3,16 +3,14 @@
  * @module
  */
 
-import { execFileSync, spawn } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import {
-  closeSync,
+  appendFileSync,
   mkdirSync,
-  openSync,
   readdirSync,
   readFileSync,
   rmSync,
   writeFileSync,
-  writeSync,
 } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -22,7 +20,8 @@ import { type Service, Services } from "../../scripts/cluster/services.ts";
 import { makeKeyFile } from "../../src/cli/key-file.ts";
 import { systemRandom } from "../../src/platform/crypto/random.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
-import { program as bundle } from "../support/program.ts";
+import { type Ended, Process } from "../support/process.ts";
+import { commandOf } from "../support/program.ts";
 import type { Network } from "./network.ts";
 import {
   directoryEtcd,
@@ -37,8 +36,6 @@ import {
 
 export const clientPort = 6379;
 const etcdPorts = { etcd: [2379, 2379, 2379], etcdPeers: [2380, 2380, 2380] };
-const root = join(import.meta.dirname, "../..");
-const strongroom = ["sh", join(root, "scripts/run.sh"), bundle];
 const diskMebibytes = { etcd: 1024, node: hasOwnEtcd ? 1280 : 256 };
 
 export class FaultCluster {
@@ -140,7 +137,7 @@ export class FaultCluster {
       `CLOCK_OFFSET_FILE=${this.clockFile(name)}`,
     ];
     const words = await this.startWords(name);
-    return ["env", ...environment, ...strongroom, ...words, ...flagsOf(flags)];
+    return commandOf([...words, ...flagsOf(flags)], { prefix: ["env", ...environment] });
   }
 
   protected dataDir(name: string): string {
@@ -153,26 +150,15 @@ export class FaultCluster {
 
   /**
    * Runs a command of an operator on the machine of a node.
-   * @param printed - Gets its standard output.
-   * @returns whether it succeeded.
+   * @returns its exit status and its standard output.
    */
-  async administer(
-    name: string,
-    command: readonly string[],
-    printed = (_: Buffer) => {},
-  ): Promise<boolean> {
-    const argv = [...strongroom, ...command, ...flagsOf(this.directories(name))];
-    const [program, ...args] = this.network.on(name, argv);
-    const log = openSync(join(this.directory, "operator.log"), "a");
-    writeSync(log, `${new Date().toISOString()} ${name}: ${command.join(" ")}\n`);
-    const child = spawn(program as string, args, { stdio: ["ignore", "pipe", log] });
-    child.stdout?.on("data", (part: Buffer) => {
-      writeSync(log, part);
-      printed(part);
-    });
-    const status = await new Promise((resolve) => child.once("close", resolve));
-    closeSync(log);
-    return status === 0;
+  async administer(name: string, command: readonly string[]): Promise<Ended> {
+    const argv = commandOf([...command, ...flagsOf(this.directories(name))]);
+    const log = join(this.directory, "operator.log");
+    appendFileSync(log, `${new Date().toISOString()} ${name}: ${command.join(" ")}\n`);
+    const started = new Process(this.network.on(name, argv), { log });
+    const { status } = await started.ended;
+    return { status, output: started.printed };
   }
 
   private clockFile(node: string): string {

@@ -67,7 +67,8 @@ export class Faults {
       const to = (from + 1) % groups.length;
       const count = 1 + choices.below(8000);
       const command = `cluster move --from ${from} --to ${to} --count ${count}`;
-      const isDone = await this.cluster.administer(choices.of(nodes), command.split(" "));
+      const { status } = await this.cluster.administer(choices.of(nodes), command.split(" "));
+      const isDone = status === 0;
       this.note(`${command}: ${isDone ? "done" : "failed"}`);
       from = to;
       await delay(choices.below(2000));

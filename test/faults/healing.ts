@@ -42,10 +42,7 @@ async function lackOf(hosts: readonly string[]): Promise<string | null> {
 }
 
 async function problemsAt(cluster: FaultCluster, node: string, ...flags: string[]) {
-  let output = "";
-  await cluster.administer(node, ["cluster", "doctor", "--json", ...flags], (part) => {
-    output += part;
-  });
+  const { output } = await cluster.administer(node, ["cluster", "doctor", "--json", ...flags]);
   if (!output.includes('"problems"')) return ["`cluster doctor` fails: see operator.log"];
   return JSON.parse(output).problems as string[];
 }
@@ -53,9 +50,8 @@ async function problemsAt(cluster: FaultCluster, node: string, ...flags: string[
 /** Every machine must report that all three are up. */
 async function machineProblem(cluster: FaultCluster): Promise<string | undefined> {
   for (const node of nodes) {
-    const parts: Buffer[] = [];
-    await cluster.administer(node, ["cluster", "status", "--json"], (part) => parts.push(part));
-    const status = parts.join("").replaceAll(/\s+/g, " ");
+    const { output } = await cluster.administer(node, ["cluster", "status", "--json"]);
+    const status = output.replaceAll(/\s+/g, " ");
     const up = status.match(/"condition": ?"up"/g) ?? [];
     if (up.length !== nodes.length || !/"failoverProblem": ?""/.test(status))
       return `${node} reports ${status}`;

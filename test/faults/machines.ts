@@ -42,9 +42,8 @@ export class MachineCluster extends FaultCluster {
   private async token(): Promise<string> {
     for (; ; await delay(500))
       for (const name of nodes.filter((one) => this.stateOf(one) === "member")) {
-        const parts: Buffer[] = [];
-        if (await this.administer(name, ["cluster", "token"], (part) => parts.push(part)))
-          return parts.join("").trim();
+        const { status, output } = await this.administer(name, ["cluster", "token"]);
+        if (status === 0) return output.trim();
       }
   }
 

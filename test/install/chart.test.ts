@@ -17,8 +17,8 @@ import { startProxy } from "../../src/platform/testing/forward-proxy.ts";
 import { until } from "../../src/platform/testing/wait.ts";
 import { chart, type Manifest, podsOf, preparePod, render, template } from "../support/chart.ts";
 import { startMinio } from "../support/minio.ts";
-import { program } from "../support/program.ts";
-import { freePort, Process, runProgram, temporaryFolder } from "../support/server.ts";
+import { startProgram } from "../support/program.ts";
+import { freePort, runProgram, temporaryFolder } from "../support/server.ts";
 
 const hosts = {
   aws: "kms.eu-west-1.amazonaws.com",
@@ -108,7 +108,7 @@ test.each(readdirSync(join(chart, "examples")))("chart: %s starts a node, twice"
   const local = ["--bind", "127.0.0.1", "--admin-bind", "127.0.0.1", "--admin-port", "0"];
   const hasBackup = "STRONGROOM_BACKUP" in environment;
   for (const _ of ["new", "again"]) {
-    const node = new Process([process.execPath, program, "serve", ...local], { environment });
+    const node = startProgram(["serve", ...local], { environment });
     await until(() => node.output.includes("is ready") || !node.alive);
     expect(node.output).toContain("is ready");
     const isCurrent = async (): Promise<boolean> => {

@@ -121,7 +121,7 @@ test("package: a TypeScript program compiles with the declarations", async () =>
 
 test("package: the command line serves", async () => {
   expect((await run(program, "--version")).printed.trim()).toBe(version);
-  const server = await new Server({ program }).start();
+  const server = await new Server({ program, withoutLauncher: true }).start();
   const client = await server.client();
   expect(await client.call("SET", "k", "v")).toBe("OK");
   const { url } = findNode(new NodeDisk(), stateDir, server.dataDir);

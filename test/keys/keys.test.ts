@@ -1,5 +1,6 @@
 // Goal: without the right key, no node starts and no data changes. Only one process can use a
 // directory.
+
 import { createHash } from "node:crypto";
 import { chmodSync, cpSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join, relative } from "node:path";
@@ -7,7 +8,9 @@ import { beforeAll, describe, expect, test } from "vitest";
 import { errorTable } from "../../src/base/errors.ts";
 import { patternsOf, scanDirectory } from "../../src/cli/scan.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
+import { whileOpen } from "../support/in-process.ts";
 import { type Ended, Server, writeKek } from "../support/server.ts";
+import { expectKeys, put } from "../support/values.ts";
 
 /** Hash of the names, modes and contents of a directory. */
 function fingerprint(directory: string): string {
@@ -36,25 +39,19 @@ function codeOf({ status, output }: Ended): string {
 }
 
 describe("keys: a directory with data", () => {
+  const names = Array.from({ length: 200 }, (_, at) => `k${at}`);
   let server: Server;
   let key: Buffer;
 
   beforeAll(async () => {
-    server = await new Server().start();
+    server = new Server();
     key = readFileSync(server.kek);
-    const client = await server.client();
-    for (let at = 0; at < 200; at++) await client.call("SET", `k${at}`, `v${at}`);
-    client.close();
-    expect((await server.stop()).status).toBe(0);
+    await whileOpen(server, async () => {
+      for (const name of names) await put(server, name);
+    });
   });
 
-  async function expectData(started: Server): Promise<void> {
-    await started.start();
-    const client = await started.client();
-    for (let at = 0; at < 200; at += 20) expect(await client.call("GET", `k${at}`)).toBe(`v${at}`);
-    client.close();
-    expect((await started.stop()).status).toBe(0);
-  }
+  const expectData = (stopped: Server) => whileOpen(stopped, () => expectKeys(stopped, ...names));
 
   const flipped = () => Buffer.from(key.map((byte, at) => (at === 0 ? byte ^ 1 : byte)));
   const cases: [string, string, () => void][] = [
@@ -72,7 +69,7 @@ describe("keys: a directory with data", () => {
     for (const [what, code, spoil] of cases) {
       const before = fingerprint(server.dataDir);
       spoil();
-      expect(codeOf(await server.refused()), what).toBe(code);
+      await expect(whileOpen(server), what).rejects.toMatchObject({ code });
       expect(fingerprint(server.dataDir), what).toBe(before);
       rmSync(server.kek, { force: true });
       writeKek(server.kek, key);
@@ -135,18 +132,12 @@ test("keys: a key file that others can read is refused; no directory is created"
 test("keys: env: opens data that file: encrypted with the same bytes", async () => {
   const options = { environment: {} as Record<string, string> };
   const server = new Server(options);
-  await server.start();
-  const client = await server.client();
-  await client.call("SET", "k", "v");
-  client.close();
-  await server.stop();
+  await whileOpen(server, () => put(server, "k"));
   server.spec = "env:ROOM_KEY";
   expect(codeOf(await server.refused())).toMatch(/^KEK_/);
   options.environment = { ROOM_KEY: readFileSync(server.kek).toString("base64") };
   await server.start();
-  const again = await server.client();
-  expect(await again.call("GET", "k")).toBe("v");
-  again.close();
+  await expectKeys(server, "k");
   expect((await server.stop()).status).toBe(0);
 });
 
@@ -156,15 +147,8 @@ test("keys: any of several KEKs opens the data", async () => {
   writeKek(other);
   server.flags = ["--kek", `file:${other}`];
   await server.start();
-  const client = await server.client();
-  await client.call("SET", "k", "v");
-  client.close();
+  await put(server, "k");
   await server.stop();
-  server.flags = [];
   server.spec = `file:${other}`;
-  await server.start();
-  const again = await server.client();
-  expect(await again.call("GET", "k")).toBe("v");
-  again.close();
-  expect((await server.stop()).status).toBe(0);
+  await whileOpen(server, () => expectKeys(server, "k"));
 });

@@ -6,11 +6,13 @@
 import { execFileSync } from "node:child_process";
 import { cpSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, expect, test, vi } from "vitest";
 import { patternsOf, scanDirectory } from "../../src/cli/scan.ts";
 import { TransitServer } from "../../src/crypto/kek/vault/testing/server.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
 import { pause } from "../../src/platform/testing/wait.ts";
+import { whileOpen } from "../support/in-process.ts";
+import { untilReady } from "../support/program.ts";
 import { Server, temporaryFolder } from "../support/server.ts";
 import { expectKeys, put } from "../support/values.ts";
 
@@ -36,18 +38,12 @@ function nodeOf(vault: TransitServer, glass: boolean): Server {
   return server;
 }
 
-/** Waits until the node has printed `text`. */
-async function printed(server: Server, text: string): Promise<void> {
-  const deadline = Date.now() + 60_000;
-  while (!server.process?.output.includes(text)) {
-    if (!server.process?.alive) throw new Error(`ended: ${server.process?.output}`);
-    if (Date.now() > deadline) throw new Error(`never printed ${text}: ${server.process.output}`);
-    await pause(20);
-  }
-}
-
-async function answering(server: Server): Promise<void> {
-  await printed(server, "is ready");
+/** A stopped node that has the key `before`, and only the vault's KEK. */
+async function stoppedNodeOf(vault: TransitServer): Promise<Server> {
+  const server = nodeOf(vault, false);
+  vi.stubEnv("VAULT_TOKEN", vault.rootToken);
+  await whileOpen(server, () => put(server, "before"));
+  return server;
 }
 
 test("break-glass: without the vault, the node starts with its other KEK", async () => {
@@ -59,7 +55,7 @@ test("break-glass: without the vault, the node starts with its other KEK", async
   await server.start();
   await expectKeys(server, "before");
   await put(server, "during");
-  await printed(server, "kek-unhealthy");
+  await server.untilPrinted("kek-unhealthy");
   await expect(server.rotate("storage")).rejects.toThrow(/KEK_UNAVAILABLE/);
   await expectKeys(server, "before", "during");
   await server.kill();
@@ -78,7 +74,7 @@ test("break-glass: a vault that refuses access does not delay other KEKs", async
   vault.revoke(vault.rootToken);
   await server.start();
   await expectKeys(server, "before");
-  await printed(server, "KEK_DENIED");
+  await server.untilPrinted("KEK_DENIED");
   expect((await server.stop()).status).toBe(0);
 });
 
@@ -100,23 +96,21 @@ test("an outage does not affect a running node, and no command contacts the vaul
 
 test("a start waits for an unreachable vault, with an alarm, then continues", async () => {
   const vault = await startVault();
-  const server = await nodeOf(vault, false).start();
-  await put(server, "before");
-  await server.kill();
+  const server = await stoppedNodeOf(vault);
   await vault.close();
   await server.spawn();
-  await printed(server, "kek-unavailable");
+  await server.untilPrinted("kek-unavailable");
   await pause(1500);
   expect(server.process?.alive).toBe(true);
   await vault.listen();
-  await answering(server);
+  await untilReady(server);
   await expectKeys(server, "before");
   await server.kill();
   // The vault becomes unavailable during the start, after one key was unwrapped.
   await vault.fail("broken", 6, 1);
   await server.spawn();
-  await printed(server, "sealed");
-  await answering(server);
+  await server.untilPrinted("sealed");
+  await untilReady(server);
   await expectKeys(server, "before");
   expect((await server.stop()).status).toBe(0);
 });
@@ -126,8 +120,8 @@ test("a first start also waits, and creates one set of keys", async () => {
   await vault.fail("broken", 9, 3);
   const server = nodeOf(vault, false);
   await server.spawn();
-  await printed(server, "kek-unavailable");
-  await answering(server);
+  await server.untilPrinted("kek-unavailable");
+  await untilReady(server);
   await put(server, "first");
   await server.kill();
   await server.start();
@@ -137,28 +131,22 @@ test("a first start also waits, and creates one set of keys", async () => {
 
 test("a waiting start can be stopped, and a kill does no harm", async () => {
   const vault = await startVault();
-  const server = await nodeOf(vault, false).start();
-  await put(server, "before");
-  await server.kill();
+  const server = await stoppedNodeOf(vault);
   await vault.close();
   await server.spawn();
-  await printed(server, "kek-unavailable");
+  await server.untilPrinted("kek-unavailable");
   const ended = await server.stop();
   expect(ended.status, ended.output).toBe(0);
   await server.spawn();
-  await printed(server, "kek-unavailable");
+  await server.untilPrinted("kek-unavailable");
   await server.kill();
   await vault.listen();
-  await server.start();
-  await expectKeys(server, "before");
-  expect((await server.stop()).status).toBe(0);
+  await whileOpen(server, () => expectKeys(server, "before"));
 });
 
 test("a permanent error of the vault refuses the start with its own code", async () => {
   const vault = await startVault();
-  const server = await nodeOf(vault, false).start();
-  await put(server, "before");
-  await server.kill();
+  const server = await stoppedNodeOf(vault);
   for (const [fault, code] of [
     ["denied", "KEK_DENIED"],
     ["missing", "KEK_NOT_FOUND"],
@@ -166,14 +154,13 @@ test("a permanent error of the vault refuses the start with its own code", async
     ["garbage", "KEK_REFUSED"],
   ] as const) {
     await vault.fail(fault);
-    const { status, output } = await server.refused();
-    expect(status, output).toBe(1);
-    expect(output).toContain(`[${code}]`);
-    await vault.calm();
+    await expect(whileOpen(server)).rejects.toThrow(`[${code}]`);
   }
-  await server.start();
-  await expectKeys(server, "before");
-  expect((await server.stop()).status).toBe(0);
+  const { status, output } = await server.refused();
+  expect(status, output).toBe(1);
+  expect(output).toContain("[KEK_REFUSED]");
+  await vault.calm();
+  await whileOpen(server, () => expectKeys(server, "before"));
 });
 
 test("the token is in no file and in no output", async () => {

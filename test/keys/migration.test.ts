@@ -193,7 +193,9 @@ test(`migration: kill -9 in every step (seed ${seed})`, { timeout: limit }, asyn
       let over = false;
       const clients = await Promise.all(writers.map(() => server.client()));
       const load = writers.map((writer, at) => writer.run(clients[at]!, () => over));
-      const running = runProgram([...step, "--data-dir", server.dataDir]);
+      // With --wait, the command would wait five minutes for a killed node to return.
+      const words = step.filter((word) => !killed || word !== "--wait");
+      const running = runProgram([...words, "--data-dir", server.dataDir]);
       // Kill the node about when the command reaches it, or a little later.
       if (killed) await pause((commandMs * (60 + dice.below(80))) / 100);
       else expect((await running).status, (await running).output).toBe(0);

@@ -7,6 +7,7 @@
 
 import { randomBytes } from "node:crypto";
 import { afterAll, expect, test } from "vitest";
+import { whyNotReady } from "../../scripts/cluster/ready.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
 import { runSeed, sized } from "../../src/platform/testing/sized.ts";
 import { pause } from "../../src/platform/testing/wait.ts";
@@ -256,8 +257,7 @@ test(`mutators: kill -9 in each step to encryption (seed ${seed})`, {
 
 /** Starts a node that may be halted afterwards. */
 async function startHalted({ server }: Incarnations): Promise<AdminClient> {
-  // A halted node also replies to PING.
-  await server.start();
+  await server.startImpaired();
   return connectAdmin(findNode(disk, stateDir, server.dataDir));
 }
 
@@ -272,6 +272,7 @@ test(`mutators: kill -9 in the skip of an entry (seed ${seed})`, { timeout: limi
     const index = await spoilLog(incarnations.server.dataDir, logFileBytes);
     const halted = await startHalted(incarnations);
     expect((await halted.status()).keyring.state).toBe("halted");
+    expect(await whyNotReady([incarnations.server])).toContain("halted");
     const step: Step = {
       ask: (to, request) =>
         to.skipEntry({ index, reason: "spoiled by a test", requestId: request }),

@@ -3,16 +3,17 @@
  * API is used only to observe them; all changes go through the command line.
  * @module
  */
+
 import assert from "node:assert/strict";
 import { renameSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { whyNotReady } from "../../scripts/cluster/ready.ts";
 import { makeKeyFile } from "../../src/cli/key-file.ts";
 import { portsOf } from "../../src/cluster/machines/addresses.ts";
 import { systemRandom } from "../../src/platform/crypto/random.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
 import { probePort } from "../../src/platform/net/port-probe.ts";
 import { type AdminClient, connectAdmin, findNode } from "../../src/servers/admin/client.ts";
-import { program } from "../support/program.ts";
+import { commandOf, failureTimeout, placeOf, program } from "../support/program.ts";
 import { Client } from "../support/resp.ts";
 import { Authority } from "./authority.ts";
 import { Etcd } from "./etcd.ts";
@@ -22,7 +23,6 @@ export const clientPort = 11381;
 const peerPort = 11382;
 const sessionMsMax = 20_000;
 const disk = new NodeDisk();
-const run = join(import.meta.dirname, "../../scripts/run.sh");
 
 export interface Node {
   readonly name: string;
@@ -40,9 +40,6 @@ export interface Node {
 
 /** The later groups are smaller, to save CPU time. */
 const sizeOf = (group: number): number => (group === 0 ? 3 : 2);
-/** The processes do too little work to repay the top tier of the compiler. */
-export const commandOf = (node: Node): string[] => ["sh", run, "--no-opt", node.program];
-export const placeOf = (node: Node) => ["--data-dir", node.dataDir, "--state-dir", node.stateDir];
 export const etcdDirOf = (node: Node): string => `${node.dataDir}-etcd`;
 export const adminOf = (node: Node): AdminClient =>
   connectAdmin(findNode(disk, node.stateDir, node.dataDir));
@@ -118,7 +115,7 @@ export class Cluster {
     const ofMember = {
       ...(this.hasOwnEtcd ? {} : { ...this.etcd.settings, founders: sizeOf(node.group) }),
       "peer-port": peerPort,
-      "failure-timeout": "6s",
+      "failure-timeout": failureTimeout,
       "recovery-wait-ms": 0,
     };
     const ofVersion = node.program === program ? ["old-feature-level"] : [];
@@ -153,17 +150,17 @@ export class Cluster {
     this.configure(node);
     const group = node.group === 0 ? [] : ["--group", String(node.group)];
     const verb = node.token === undefined ? ["serve", ...group] : ["cluster", "join", node.token];
-    const argv = [...commandOf(node), ...verb, "--config", node.config, ...placeOf(node)];
-    this.site.start({ ...node, kind: "node", port: clientPort }, argv);
+    const words = [...verb, "--config", node.config, ...placeOf(node)];
+    this.site.start(node.name, commandOf(words, node));
   }
 
-  /** Starts the given nodes unless they are running, and waits until they serve. */
+  /** Starts the given nodes unless they are running, and waits until they are ready. */
   async start(nodes = this.stopped): Promise<void> {
     for (const node of nodes) if (!this.site.isRunning(node.name)) this.launch(node);
-    for (const node of nodes) {
-      await this.untilState(node, "serving");
-      await this.send(node, "PING");
-    }
+    await this.site.eventually("the nodes are ready", async () =>
+      assert.equal(await whyNotReady(nodes), null),
+    );
+    for (const node of nodes) node.id = (await adminOf(node).status()).node.nodeId;
   }
 
   untilState(node: Node, ...states: string[]): Promise<void> {

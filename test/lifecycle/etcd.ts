@@ -11,6 +11,7 @@ import { text } from "node:stream/consumers";
 import { EtcdMembers } from "../../scripts/cluster/etcd.ts";
 import type { Service } from "../../scripts/cluster/services.ts";
 import { GrpcConnection } from "../../src/platform/net/grpc.ts";
+import { etcdEnvironment, tlsFlags } from "../support/etcd-settings.ts";
 import { Authority } from "./authority.ts";
 import type { Site } from "./site.ts";
 
@@ -90,23 +91,17 @@ export class Etcd {
   async start(): Promise<void> {
     const { authority, site } = this;
     for (const service of this.services.filter(({ name }) => !site.isRunning(name))) {
-      const tls = ["--", "--peer-"].flatMap((prefix) => [
-        `${prefix}cert-file=${authority.path(`${service.name}.pem`)}`,
-        `${prefix}key-file=${authority.path(`${service.name}.key`)}`,
-        `${prefix}trusted-ca-file=${authority.path("ca.pem")}`,
-        `${prefix}client-cert-auth`,
-      ]);
-      site.start(service, [
-        ...["env", "GOMAXPROCS=1", "GOGC=400"],
+      const files = ["ca.pem", `${service.name}.pem`, `${service.name}.key`];
+      const [ca, cert, key] = files.map((file) => authority.path(file));
+      const argv = [
         ...(await service.command()),
-        ...tls,
+        ...tlsFlags({ ca, cert, key }),
         `--client-crl-file=${authority.path("ca.crl")}`,
         `--initial-cluster-token=strongroom-${this.generation}`,
-        // Like the variables above, these settings only save CPU time.
-        ...["--bcrypt-cost=4", "--heartbeat-interval=300", "--election-timeout=1500"],
-        // See test/support/etcd.ts.
-        "--snapshot-count=100",
-      ]);
+        // These settings only save CPU time.
+        ...["--heartbeat-interval=300", "--election-timeout=1500"],
+      ];
+      site.start(service.name, argv, etcdEnvironment);
     }
     for (const url of this.members.urls) await this.call("kv/range", { key: btoa("ready") }, url);
     await this.members.ready();

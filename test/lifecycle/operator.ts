@@ -3,12 +3,14 @@
  * operator follows the advice of a refusal, but only of one that the guides tell them to expect.
  * @module
  */
+
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { addAbortListener } from "node:events";
 import { readdirSync, readlinkSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Choices } from "../differential/random.ts";
-import { type Cluster, commandOf, type Node, placeOf } from "./cluster.ts";
+import { placeOf, startProgram } from "../support/program.ts";
+import type { Cluster, Node } from "./cluster.ts";
 import type { Condition } from "./plan.ts";
 import { waitMsMax } from "./site.ts";
 import type { Writer } from "./writer.ts";
@@ -72,23 +74,13 @@ export class Operator {
     const { site } = this.cluster;
     if (offline) this.cluster.configure(node);
     const place = offline ? ["--config", node.config] : placeOf(node);
-    const [program, ...args] = [...commandOf(node), ...line.split(" "), ...place];
+    site.signal.throwIfAborted();
     site.note(`${node.name}$ strongroom ${line}`);
-    const limits = { signal: site.signal, timeout: 2 * waitMsMax, killSignal: "SIGKILL" } as const;
-    const child = spawn(program, args, { stdio: ["ignore", "pipe", "pipe"], ...limits });
-    const ended = new Promise<void>((resolve) => child.once("close", () => resolve()));
-    const command = { child, ended, printed: "", output: "", isOver: false };
-    const collect = (part: unknown): void => {
-      command.output += part;
-    };
-    child.on("error", collect);
-    child.stderr.on("data", collect);
-    child.stdout.on("data", collect).on("data", (part) => {
-      command.printed += part;
-    });
-    child.once("close", (status, signal) => {
-      command.isOver = true;
-      site.note(`${node.name}: ${signal ?? `status ${status}`}\n${command.output.trimEnd()}`);
+    const command = startProgram([...line.split(" "), ...place], node);
+    const abort = addAbortListener(site.signal, () => command.signal("SIGKILL"));
+    void command.exit(2 * waitMsMax).then(({ status, output }) => {
+      abort[Symbol.dispose]();
+      site.note(`${node.name}: status ${status ?? command.child.signalCode}\n${output.trimEnd()}`);
     });
     return command;
   }
@@ -102,7 +94,7 @@ export class Operator {
     for (let attempt = isRepeated ? 2 : 1; ; attempt++) {
       const command = this.spawn(line, node, expected.offline);
       // Some commands wait for the missing node instead of failing.
-      while (!command.isOver && !needsAll?.test(command.output)) await delay(20);
+      while (command.alive && !needsAll?.test(command.output)) await delay(20);
       if (needsAll?.test(command.output)) await cluster.start();
       await command.ended;
       cluster.site.signal.throwIfAborted();
@@ -134,7 +126,7 @@ export class Operator {
     if (!this.interrupts()) return this.run(line, expected);
     const at = expected.at ?? (await this.pick());
     const command = this.spawn(line, at, expected.offline);
-    while (!command.isOver && command.output === "" && !hasConnected(command.child.pid))
+    while (command.alive && command.output === "" && !hasConnected(command.child.pid))
       await delay(5);
     const share = (this.choices.below(25) / 25) ** 2;
     await Promise.race([command.ended, delay(share * (expected.lastsMs ?? 625))]);

@@ -9,8 +9,7 @@ import { appendFileSync, mkdirSync, mkdtempSync, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { type Service, Services } from "../../scripts/cluster/services.ts";
-import type { Started } from "../../src/platform/process/supervisor.ts";
+import { Process } from "../support/process.ts";
 
 /** All keys, values and passwords contain this text. */
 export const marker = "plaintext-4111";
@@ -19,9 +18,8 @@ export const waitMsMax = 90_000;
 
 export class Site {
   readonly directory = mkdtempSync(join(tmpdir(), "strongroom-lifecycle-"));
-  private readonly supervisor = new Services(this.directory);
-  private readonly running = new Map<string, Started>();
-  private readonly leaving = new Set<Started | undefined>();
+  private readonly running = new Map<string, Process>();
+  private readonly leaving = new Set<Process | undefined>();
   private readonly aborter = new AbortController();
   /** Aborted when a process has exited by itself, or the walk is over. */
   readonly signal = this.aborter.signal;
@@ -52,11 +50,10 @@ export class Site {
     return this.running.has(name);
   }
 
-  start(service: Omit<Service, "command">, argv: readonly string[]): void {
+  start(name: string, argv: readonly string[], environment = {}): void {
     this.signal.throwIfAborted();
-    const { name } = service;
     this.note(`start ${name}`);
-    const started = this.supervisor.once(service, argv);
+    const started = new Process(argv, { environment, log: this.path(`${name}.log`) });
     this.running.set(name, started);
     void started.ended.then(() => {
       if (this.running.get(name) !== started) return;
@@ -72,7 +69,7 @@ export class Site {
 
   reload(name: string): void {
     this.note(`SIGHUP ${name}`);
-    this.running.get(name)?.child.kill("SIGHUP");
+    this.running.get(name)?.signal("SIGHUP");
   }
 
   /** @returns the exit status, or null if a signal has ended the process. */
@@ -81,11 +78,7 @@ export class Site {
     if (started === undefined) return 0;
     this.note(`${signal} ${name}`);
     this.running.delete(name);
-    started.child.kill(signal);
-    const late = setTimeout(() => started.child.kill("SIGKILL"), waitMsMax);
-    await started.ended;
-    clearTimeout(late);
-    return started.child.exitCode;
+    return (await started.stop(signal)).status;
   }
 
   /** Repeats a check until it no longer throws. */

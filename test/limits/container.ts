@@ -14,7 +14,7 @@ import {
 } from "../../src/replica/api/memory-budget.ts";
 import { MemoryLimits } from "../../src/state/keyspace/memory-limits.ts";
 import type { Argument } from "../support/resp.ts";
-import { root, Server, temporaryFolder } from "../support/server.ts";
+import { Server, temporaryFolder } from "../support/server.ts";
 
 export const mebibyte = 1 << 20;
 const containerBytes = 1024 * mebibyte;
@@ -86,8 +86,6 @@ export class Container {
   private readonly connections: Connection[] = [];
   private writes = 0;
   private readonly server = new Server({
-    // The launcher's settings for V8 and the allocator affect the size of the process.
-    prefix: ["sh", "-c", 'shift; exec sh "$0" "$@"', join(root, "scripts/run.sh")],
     environment: { NODE_OPTIONS: `--max-old-space-size=${containerBytes / mebibyte / 2}` },
     flags: [
       ...["--cache-bytes", cacheBytes, "--value-bytes-max", limits.valueBytesMax],

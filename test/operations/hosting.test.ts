@@ -27,7 +27,7 @@ test("health port: gives statuses to everybody, and neither reasons nor calls", 
 
 test("fsGroup: a node starts again after the kubelet has opened its files to a group", async () => {
   const stateDir = join(temporaryFolder(), "state");
-  const server = await new Server({ flags: ["--state-dir", stateDir] }).start();
+  const server = await new Server({ stateDir }).start();
   await (await server.client()).call("SET", "k", "v");
   await server.stop();
   const folders = [stateDir, server.dataDir];

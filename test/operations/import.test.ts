@@ -15,7 +15,7 @@ import { randomCommand } from "../differential/generator.ts";
 import { Choices } from "../differential/random.ts";
 import { readTree } from "../differential/wire.ts";
 import { type Running, startPeer } from "../support/peers.ts";
-import { program } from "../support/program.ts";
+import { commandOf, startProgram } from "../support/program.ts";
 import { type Ended, Process, Server, temporaryFolder } from "../support/server.ts";
 
 const equalMsMax = 20_000;
@@ -43,7 +43,7 @@ afterAll(async () => {
 
 function importer(...words: string[]): Process {
   const to = ["--to", `redis://127.0.0.1:${node.port}`];
-  return new Process([process.execPath, program, "import", ...words, ...to]);
+  return startProgram(["import", ...words, ...to]);
 }
 
 async function completed(...words: string[]): Promise<Ended> {
@@ -186,7 +186,7 @@ test("import: a file resumes after a lost connection, and no command runs twice"
   });
   await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
   const to = `redis://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
-  const words = [process.execPath, program, "import", file, "--flush", "--to", to];
+  const words = commandOf(["import", file, "--flush", "--to", to]);
   const { status, output } = await new Process(words).ended;
   proxy.close();
   expect([status, output]).toEqual([0, expect.stringContaining("trying again")]);
@@ -207,7 +207,7 @@ test("import: --flush deletes nothing after Ctrl-C", async () => {
   });
   await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
   const to = `redis://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
-  const child = new Process([process.execPath, program, "import", file, "--flush", "--to", to]);
+  const child = startProgram(["import", file, "--flush", "--to", to]);
   const { output } = await child.ended;
   expect(String(await target.call("DEL", "kept"))).toBe(":1\r\n");
   expect(output).toContain("IMPORT_INTERRUPTED");

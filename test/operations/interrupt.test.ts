@@ -5,8 +5,8 @@ import { writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { program } from "../support/program.ts";
-import { freePort, Process, temporaryFolder } from "../support/server.ts";
+import { startProgram } from "../support/program.ts";
+import { freePort, temporaryFolder } from "../support/server.ts";
 
 test.for([
   ["cluster balance", "SIGINT", 130],
@@ -21,7 +21,7 @@ test.for([
   const token = join(temporaryFolder(), "token");
   writeFileSync(token, "unused");
   const target = ["--url", `http://127.0.0.1:${port}`, "--token-file", token];
-  const run = new Process([process.execPath, program, ...command.split(" "), ...target]);
+  const run = startProgram([...command.split(" "), ...target]);
   await Promise.race([once(silent, "connection"), run.ended]);
   run.signal(signal);
   expect(await run.ended).toMatchObject({ status });

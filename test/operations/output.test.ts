@@ -3,7 +3,7 @@
 
 import { expect, test } from "vitest";
 import { pause } from "../../src/platform/testing/wait.ts";
-import { program } from "../support/program.ts";
+import { commandOf } from "../support/program.ts";
 import { Process, Server } from "../support/server.ts";
 
 test("availability: a node whose output cannot be written starts, serves and stops", async () => {
@@ -21,7 +21,7 @@ test("availability: a node whose output cannot be written starts, serves and sto
 });
 
 test("output: a command that cannot print says so, and does not report a bug", async () => {
-  const argv = ["sh", "-c", 'exec "$@" >/dev/full', "sh", process.execPath, program, "--help"];
+  const argv = ["sh", "-c", 'exec "$@" >/dev/full', "sh", ...commandOf(["--help"])];
   const output = expect.stringMatching(/^\[OUTPUT_FAILED\].*ENOSPC/);
   expect(await new Process(argv).ended).toEqual({ status: 1, output });
 });

@@ -4,11 +4,11 @@
 import { cpSync, existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { program as bundle } from "../support/program.ts";
+import { commandOf } from "../support/program.ts";
 import { type Ended, Process, Server, temporaryFolder, writeKek } from "../support/server.ts";
 
 const namespace = process.getuid?.() === 0 ? ["unshare", "-m"] : ["unshare", "-Urm"];
-const program = [process.execPath, bundle];
+const program = commandOf([]);
 const folder = temporaryFolder();
 const place = join(folder, "place");
 mkdirSync(place);

@@ -143,7 +143,7 @@ test("reload: SIGHUP does not end a node under nohup or without its terminal", a
   // script(1) runs the node on a terminal, which closes when script(1) is killed.
   const terminal = ["sh", "-c", 'exec script -qec "$*" /dev/null', "sh"];
   for (const prefix of [["nohup"], terminal]) {
-    const server = await new Server({ prefix }).start();
+    const server = await new Server({ prefix, withoutLauncher: true }).start();
     const client = await server.client();
     const pid = Number(/process_id:(\d+)/.exec(String(await client.call("INFO", "server")))?.[1]);
     if (prefix === terminal) server.process?.signal("SIGKILL");

@@ -2,23 +2,36 @@
  * Supervised nodes of the test build, and the ways in which a client makes them fail.
  * @module
  */
+
+import { execFileSync } from "node:child_process";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
+import { afterAll } from "vitest";
 import { pause, until } from "../../src/platform/testing/wait.ts";
 import type { EtcdCluster } from "../support/etcd.ts";
+import { defaultFailureTimeout, untilReady } from "../support/program.ts";
 import { sqsAt } from "../support/queues.ts";
 import { Client, type Reply } from "../support/resp.ts";
+import { resultsFolder } from "../support/results.ts";
 import { freePort, root, Server } from "../support/server.ts";
 
 /** The maximum number of restarts that each fault may cost one node. */
 export const restartsMax = { exception: 1, overrun: 1, loop: 1, oom: 2, segfault: 2 } as const;
 type Fault = keyof typeof restartsMax;
 
+/** A bundle needs a third of the CPU time to start. It must be two levels below package.json. */
+const bundle = join(resultsFolder, `bundle-${process.pid}`);
+execFileSync(process.execPath, ["scripts/bundle.ts", bundle, "test/poison/program.ts"], {
+  cwd: root,
+});
+afterAll(() => rmSync(bundle, { recursive: true }));
+
 export class TestBuild extends Server {
   sqsPort = 0;
 
   constructor(kek?: string, environment: Record<string, string> = {}) {
     super({
-      program: join(import.meta.dirname, "program.ts"),
+      program: join(bundle, "program.js"),
       prefix: ["sh", join(root, "scripts/supervise.sh")],
       environment,
       ...(kek === undefined ? {} : { kek }),
@@ -65,8 +78,11 @@ export async function startThree(etcd: EtcdCluster): Promise<TestBuild[]> {
       `${await freePort()}`,
       "--founders",
       "3",
+      `--failure-timeout=${defaultFailureTimeout}`,
     );
-  return Promise.all(nodes.map(join));
+  await Promise.all(nodes.map(join));
+  await untilReady(...nodes);
+  return nodes;
 }
 
 export const isAnswered = (reply: Promise<unknown>): Promise<boolean> =>

@@ -7,7 +7,7 @@ import { pause } from "../../src/platform/testing/wait.ts";
 import { Process, root, Server, temporaryFolder } from "../support/server.ts";
 
 test("signals: SIGUSR1 opens no debugger, and the node still serves", async () => {
-  const server = await new Server().start();
+  const server = await new Server({ withoutLauncher: true }).start();
   server.process?.signal("SIGUSR1");
   await pause(500);
   const client = await server.client();

@@ -3,23 +3,18 @@
  * measures the resources that its processes use.
  * @module
  */
-import { type ChildProcess, execFile, spawn } from "node:child_process";
-import { once } from "node:events";
-import {
-  appendFileSync,
-  existsSync,
-  globSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  statSync,
-} from "node:fs";
+
+import { execFile } from "node:child_process";
+import { existsSync, globSync, mkdirSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { memoryOf } from "../../bench/servers.ts";
 import { flagsOf, keyFile } from "../../scripts/cluster/nodes.ts";
+import type { NodeDirectories } from "../../scripts/cluster/ready.ts";
 import { makeCertificate } from "../../src/platform/testing/certificate.ts";
 import { childOf } from "../support/children.ts";
+import { Process } from "../support/process.ts";
+import { commandOf, failureTimeout, placeOf, untilReady } from "../support/program.ts";
 
 /** `own-etcd` is a cluster made by `cluster init`, whose clients use TLS. */
 export type Kind = "node" | "cluster" | "own-etcd";
@@ -31,7 +26,6 @@ interface ProcessRow {
 }
 
 const scripts = join(import.meta.dirname, "../../scripts");
-const strongroom = join(scripts, "strongroom.sh");
 const mebibyte = 2 ** 20;
 
 /** Files may disappear while they are counted. */
@@ -52,7 +46,7 @@ export class Database {
   /** The options for clients, if they must use TLS. */
   tls: { readonly ca: string } | undefined;
   private readonly folder: string;
-  private readonly children: ChildProcess[] = [];
+  private readonly children: Process[] = [];
   private readonly stopping = new AbortController();
   private processes: ProcessRow[] = [];
 
@@ -69,10 +63,12 @@ export class Database {
     const { folder } = this;
     mkdirSync(folder, { recursive: true, mode: 0o700 });
     const ports = flagsOf({ port: this.port, "sqs-port": this.sqsPort });
-    const node = [strongroom, "serve", ...this.placeOf(1), "--default-key-file", "--admin-port=0"];
-    const cluster = [join(scripts, "cluster.sh"), "--data-dir", folder];
+    const node = commandOf(["serve", ...this.placeOf(1), "--default-key-file", "--admin-port=0"]);
+    const cluster = ["sh", join(scripts, "cluster.sh"), "--data-dir", folder];
     if (this.kind === "own-etcd") await this.startMachines(periodS);
     else await this.launch([...(this.kind === "node" ? node : cluster), ...ports], periodS);
+    const numbers = this.kind === "node" ? [1] : [1, 2, 3];
+    await untilReady(...numbers.map((n) => this.directoriesOf(n)));
     this.processes = this.findProcesses();
   }
 
@@ -92,48 +88,49 @@ export class Database {
         "tls-key": files.keyFile,
         kek: `file:${keyFile(this.folder)}`,
       });
-      const command = [strongroom, "cluster", ...verb, ...this.placeOf(n + 1), ...flags];
+      const command = commandOf(["cluster", ...verb, ...this.placeOf(n + 1), ...flags]);
       await this.launch(command, periodS, "From now on");
     }
   }
 
-  private async launch(command: string[], periodS: number, ready = "is ready"): Promise<void> {
+  private async launch(command: string[], periodS: number, lastLine = "is ready"): Promise<void> {
     const { folder } = this;
     const flags = ["--backup", join(folder, "backup"), "--backup-keep", `${periodS}s`];
-    const env = {
-      ...process.env,
+    const environment = {
       HOME: folder,
       STRONGROOM_ROTATE_AFTER: `${periodS}s`,
       // Counting the objects must not cause a failover.
-      ...(this.kind !== "node" && { STRONGROOM_FAILURE_TIMEOUT: "10s" }),
+      STRONGROOM_FAILURE_TIMEOUT: failureTimeout,
       SOAK_FOLDER: folder,
       NODE_OPTIONS: `--require ${JSON.stringify(join(import.meta.dirname, "live-objects.cjs"))}`,
     };
-    const child = spawn("sh", [...command, ...flags], { env, stdio: ["ignore", "pipe", "pipe"] });
-    const log = join(folder, `process-${this.children.push(child)}.log`);
-    await new Promise<void>((resolve, reject) => {
-      child.stderr.on("data", (text) => appendFileSync(log, text));
-      child.stdout.on("data", (text) => String(text).includes(ready) && resolve());
-      child.once("exit", () => reject(new Error(`${this.kind} did not start; see ${log}`)));
-    });
+    const log = join(folder, `process-${this.children.length + 1}.log`);
+    const child = new Process([...command, ...flags], { environment, log });
+    this.children.push(child);
+    await child.untilPrinted(lastLine);
+  }
+
+  private directoriesOf(n: number): NodeDirectories {
+    const { folder } = this;
+    return { dataDir: join(folder, `node-${n}`), stateDir: join(folder, `state/node-${n}`) };
   }
 
   private placeOf(n: number): string[] {
-    const state = join(this.folder, `state/node-${n}`);
-    return ["--data-dir", join(this.folder, `node-${n}`), "--state-dir", state];
+    return placeOf(this.directoriesOf(n));
   }
 
   /** Runs a command for the first node. @returns its output. @throws unless it succeeds. */
   async command(...words: string[]): Promise<string> {
-    const argv = [strongroom, ...words, ...this.placeOf(1)];
-    return (await promisify(execFile)("sh", argv, { signal: this.stopping.signal })).stdout.trim();
+    const [shell, ...argv] = commandOf([...words, ...this.placeOf(1)]);
+    return (await promisify(execFile)(shell, argv, { signal: this.stopping.signal })).stdout.trim();
   }
 
   private findProcesses(): ProcessRow[] {
     const { folder } = this;
     if (this.kind === "cluster")
       return JSON.parse(readFileSync(join(folder, "cluster.json"), "utf8")).processes;
-    return this.children.flatMap(({ pid = Number.NaN }, n) => {
+    return this.children.flatMap(({ child }, n) => {
+      const pid = child.pid as number;
       const dataDir = join(folder, `node-${n + 1}`);
       if (this.kind === "node") return [{ kind: "node", pid, dataDir }];
       const [ofEtcd] = globSync(`${dataDir}-etcd/member-*`);
@@ -183,7 +180,6 @@ export class Database {
 
   async stop(): Promise<void> {
     this.stopping.abort();
-    const running = this.children.filter((child) => child.kill("SIGTERM"));
-    await Promise.all(running.map((child) => once(child, "close")));
+    await Promise.all(this.children.map((child) => child.stop()));
   }
 }

@@ -6,7 +6,11 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Redis } from "ioredis";
-import { pause } from "../../src/platform/testing/wait.ts";
+import { afterAll } from "vitest";
+import { pause, until } from "../../src/platform/testing/wait.ts";
+import { etcdEnvironment } from "./etcd-settings.ts";
+import { logFolders } from "./process.ts";
+import { failureTimeout, untilReady } from "./program.ts";
 import { freePort, Process, root, temporaryFolder } from "./server.ts";
 
 export interface ListedProcess {
@@ -15,25 +19,38 @@ export interface ListedProcess {
   readonly pid: number;
   readonly port: number;
   readonly dataDir: string;
+  readonly stateDir: string;
 }
+
+const launchers: Process[] = [];
+
+// A launcher that is killed leaves its nodes and etcd running.
+afterAll(() => Promise.all(launchers.map((launcher) => launcher.stop())));
 
 export class LocalCluster {
   readonly folder: string;
   private readonly launcher: Process;
 
-  private constructor(folder: string, port: number, flags: readonly string[]) {
+  private constructor(folder: string, port: number, flags: readonly string[], timeout: string) {
     this.folder = folder;
     const script = [join(root, "scripts/run.sh"), join(root, "scripts/cluster/main.ts")];
     const place = ["--data-dir", folder, "--port", String(port)];
-    this.launcher = new Process(["sh", ...script, ...place, ...flags]);
+    const environment = { ...etcdEnvironment, STRONGROOM_FAILURE_TIMEOUT: timeout };
+    this.launcher = new Process(["sh", ...script, ...place, ...flags], { environment });
+    launchers.push(this.launcher);
+    logFolders.add(folder);
   }
 
-  /** Resolves once clients can use every node. */
+  /**
+   * Resolves once the nodes are ready.
+   * @param timeout - Their `--failure-timeout`.
+   */
   static async start(
     folder = temporaryFolder(),
     flags: readonly string[] = [],
+    timeout = failureTimeout,
   ): Promise<LocalCluster> {
-    const cluster = new LocalCluster(folder, await freePort(), flags);
+    const cluster = new LocalCluster(folder, await freePort(), flags, timeout);
     const { launcher } = cluster;
     while (!launcher.printed.includes("The cluster is ready")) {
       if (!launcher.alive) throw new Error(launcher.output);
@@ -45,7 +62,8 @@ export class LocalCluster {
   /** The content of `cluster.json`. */
   get processes(): readonly ListedProcess[] {
     const text = readFileSync(join(this.folder, "cluster.json"), "utf8");
-    return (JSON.parse(text) as { processes: ListedProcess[] }).processes;
+    const { processes } = JSON.parse(text) as { processes: Omit<ListedProcess, "stateDir">[] };
+    return processes.map((one) => ({ ...one, stateDir: join(this.folder, "state", one.name) }));
   }
 
   get nodes(): readonly ListedProcess[] {
@@ -56,13 +74,15 @@ export class LocalCluster {
     return this.processes.find((one) => one.name === name);
   }
 
-  /** Kills a process, and waits until the launcher has started it again. */
+  /** Kills a process, and waits until the launcher has started it again and all are ready. */
   async kill({ name, pid }: ListedProcess): Promise<void> {
     process.kill(pid, "SIGKILL");
-    for (let now = this.named(name); now === undefined || now.pid === pid; ) {
-      await pause(10);
-      now = this.named(name);
-    }
+    await until(() => (this.named(name)?.pid ?? pid) !== pid);
+    await this.ready();
+  }
+
+  ready(): Promise<void> {
+    return untilReady(...this.nodes);
   }
 
   /** The node that leads a group with these nodes. Default: the only group. */
@@ -85,14 +105,12 @@ export class LocalCluster {
   /** Kills all processes at once, as when the machine loses power. */
   async crash(): Promise<void> {
     const { processes } = this;
-    this.launcher.signal("SIGKILL");
-    await this.launcher.ended;
+    await this.launcher.stop("SIGKILL");
     for (const { pid } of processes) process.kill(pid, "SIGKILL");
   }
 
   /** @returns the exit status. */
   async stop(): Promise<number | null> {
-    this.launcher.signal("SIGTERM");
-    return (await this.launcher.ended).status;
+    return (await this.launcher.stop()).status;
   }
 }

@@ -16,8 +16,7 @@ export async function startDaemon(
 ): Promise<Process> {
   const daemon = new Process(argv, { environment });
   onTestFinished(async () => {
-    daemon.signal("SIGKILL");
-    await daemon.ended;
+    await daemon.stop("SIGKILL");
   });
   const listens = async (): Promise<boolean> => {
     if (!daemon.alive) throw new Error(`${argv[0]} has exited: ${daemon.output}`);

@@ -3,16 +3,17 @@
  * @module
  */
 
-import { cpSync, existsSync, mkdirSync, rmSync } from "node:fs";
+import { cpSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { EtcdMembers } from "../../scripts/cluster/etcd.ts";
+import type { EtcdPorts } from "../../scripts/cluster/ports.ts";
 import { GrpcConnection, type GrpcTls } from "../../src/platform/net/grpc.ts";
-import { pause } from "../../src/platform/testing/wait.ts";
+import { until } from "../../src/platform/testing/wait.ts";
 import { EtcdChannel } from "../../src/storage/log/etcd/client/channel.ts";
 import { MessageWriter } from "../../src/storage/log/etcd/client/protobuf.ts";
-import { freePort, Process, root, temporaryFolder } from "./server.ts";
+import { type EtcdTlsFiles, etcdEnvironment, tlsFlags } from "./etcd-settings.ts";
+import { freePort, Process, temporaryFolder } from "./server.ts";
 
-export const etcdProgram = join(root, ".etcd/etcd");
-const readyMsMax = 30_000;
 const connect = (url: string, tls: GrpcTls) => new GrpcConnection(url, tls);
 
 interface EtcdOptions {
@@ -20,114 +21,76 @@ interface EtcdOptions {
   /** Additional flags of each member. */
   readonly flags?: readonly string[];
   /** Files for TLS, for clients and for the members. */
-  readonly tls?: { readonly ca: string; readonly cert: string; readonly key: string };
+  readonly tls?: EtcdTlsFiles;
   readonly clientTls?: GrpcTls;
-}
-
-interface EtcdMember {
-  readonly name: string;
-  readonly port: number;
-  readonly peerPort: number;
-  process: Process | null;
 }
 
 export class EtcdCluster {
   readonly folder = temporaryFolder();
-  readonly members: EtcdMember[] = [];
+  readonly members: EtcdMembers;
+  private readonly processes: Process[] = [];
   private readonly options: EtcdOptions;
 
-  private constructor(options: EtcdOptions) {
+  private constructor(options: EtcdOptions, ports: EtcdPorts) {
     this.options = options;
+    const access = {
+      scheme: options.tls === undefined ? "http" : "https",
+      connect: (url: string) => connect(url, options.clientTls ?? {}),
+    } as const;
+    this.members = new EtcdMembers(this.folder, ports, { access });
   }
 
   static async start(options: EtcdOptions = {}): Promise<EtcdCluster> {
-    if (!existsSync(etcdProgram))
-      throw new Error("etcd is missing: run scripts/etcd.sh, which says what it needs");
-    const cluster = new EtcdCluster(options);
-    for (let n = 0; n < (options.members ?? 1); n++) {
-      const port = await freePort();
-      const peerPort = await freePort();
-      cluster.members.push({ name: `m${n}`, port, peerPort, process: null });
-    }
-    for (const n of cluster.members.keys()) cluster.startMember(n);
-    await cluster.ready();
+    const ports = () => Promise.all(Array.from({ length: options.members ?? 1 }, freePort));
+    const cluster = new EtcdCluster(options, { etcd: await ports(), etcdPeers: await ports() });
+    await cluster.restart();
     return cluster;
   }
 
-  private get scheme(): string {
-    return this.options.tls === undefined ? "http" : "https";
-  }
-
   get endpoints(): string[] {
-    return this.members.map(({ port }) => `${this.scheme}://127.0.0.1:${port}`);
+    return this.members.urls;
   }
 
-  /** @param changed - Flags that replace the usual ones or add to them. */
-  startMember(n: number, changed: Readonly<Record<string, string>> = {}): void {
-    const member = this.members[n];
-    const { tls } = this.options;
-    const client = `${this.scheme}://127.0.0.1:${member.port}`;
-    const peers = this.members.map(({ name, peerPort }) => `${name}=http://127.0.0.1:${peerPort}`);
-    const flags: Record<string, string> = {
-      name: member.name,
-      "data-dir": join(this.folder, member.name),
-      "listen-client-urls": client,
-      "advertise-client-urls": client,
-      "listen-peer-urls": `http://127.0.0.1:${member.peerPort}`,
-      "initial-advertise-peer-urls": `http://127.0.0.1:${member.peerPort}`,
-      "initial-cluster": peers.join(),
-      // etcd 3.6 can panic if an election starts while it replays more than 100 entries without a
-      // snapshot ("error scanning unapplied entries"), which happens on a busy machine.
-      "snapshot-count": "100",
-      "log-level": "error",
-      ...(tls && { "trusted-ca-file": tls.ca, "cert-file": tls.cert, "key-file": tls.key }),
-      ...changed,
-    };
-    const all = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
-    const mutual = tls === undefined ? [] : ["--client-cert-auth"];
-    member.process = new Process([etcdProgram, ...all, ...mutual, ...(this.options.flags ?? [])]);
+  /** @param flags - They override the usual ones. */
+  startMember(n: number, ...flags: string[]): void {
+    const { tls, flags: common = [] } = this.options;
+    const argv = [...this.members.argvOf(n), ...(tls ? tlsFlags(tls) : []), ...common, ...flags];
+    this.processes[n] = new Process(argv, { environment: etcdEnvironment });
   }
 
-  /** Waits until every running member answers and knows a leader. */
+  /** Waits until every member answers and knows a leader. */
   async ready(): Promise<void> {
     const tls = this.options.clientTls ?? {};
-    for (const [n, endpoint] of this.endpoints.entries()) {
-      const channel = new EtcdChannel({ connect, endpoints: [endpoint], tls });
-      const deadline = Date.now() + readyMsMax;
-      for (;;) {
-        const { process: started } = this.members[n];
-        if (started?.alive !== true) throw new Error(`no etcd: ${started?.output}`);
+    for (const [n, started] of this.processes.entries()) {
+      const channel = new EtcdChannel({ connect, endpoints: [this.endpoints[n]], tls });
+      const answers = (): Promise<boolean> => {
+        if (!started.alive) throw new Error(`etcd has exited: ${started.output}`);
         // A linearizable read needs a leader.
         const range = new MessageWriter().data(1, Buffer.from("ready"));
-        const answer = channel.call("/etcdserverpb.KV/Range", range, 1000);
-        if (await answer.then(() => true, isReady)) break;
-        if (Date.now() > deadline) throw new Error(`etcd is not ready: ${started.output}`);
-        await pause(30);
-      }
-      channel.close();
+        return channel.call("/etcdserverpb.KV/Range", range, 1000).then(() => true, isReady);
+      };
+      await until(answers, () => started.output).finally(() => channel.close());
     }
   }
 
   async kill(n: number): Promise<void> {
-    const member = this.members[n];
-    member.process?.signal("SIGKILL");
-    await member.process?.ended;
+    await this.processes[n].stop("SIGKILL");
   }
 
   signal(n: number, name: "SIGSTOP" | "SIGCONT"): void {
-    this.members[n]?.process?.signal(name);
+    this.processes[n].signal(name);
   }
 
   async stop(): Promise<void> {
-    for (const n of this.members.keys()) await this.kill(n);
+    for (const n of this.processes.keys()) await this.kill(n);
   }
 
   /** Copies the data of the stopped members, or puts a copy back. */
   copyData(direction: "save" | "restore"): void {
     const backup = join(this.folder, "backup");
     mkdirSync(backup, { recursive: true });
-    for (const { name } of this.members) {
-      const paths = [join(this.folder, name), join(backup, name)] as const;
+    for (const { name, dataDir } of this.members.services) {
+      const paths = [dataDir, join(backup, name)] as const;
       const [from, to] = direction === "save" ? paths : [paths[1], paths[0]];
       rmSync(to, { recursive: true, force: true });
       cpSync(from, to, { recursive: true });
@@ -138,12 +101,12 @@ export class EtcdCluster {
   async interrupt(how: "save" | "restore" | "lose"): Promise<void> {
     await this.stop();
     if (how !== "lose") this.copyData(how);
-    else for (const { name } of this.members) rmSync(join(this.folder, name), { recursive: true });
+    else for (const { dataDir } of this.members.services) rmSync(dataDir, { recursive: true });
     await this.restart();
   }
 
   async restart(): Promise<void> {
-    for (const n of this.members.keys()) this.startMember(n);
+    for (const n of this.endpoints.keys()) this.startMember(n);
     await this.ready();
   }
 

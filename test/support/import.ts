@@ -9,8 +9,8 @@ import { RawClient } from "../differential/client.ts";
 import { randomCommand } from "../differential/generator.ts";
 import { Choices } from "../differential/random.ts";
 import { type Peer, startPeer } from "./peers.ts";
-import { program } from "./program.ts";
-import { Process, Server, temporaryFolder } from "./server.ts";
+import { startProgram } from "./program.ts";
+import { type Process, Server, temporaryFolder } from "./server.ts";
 
 export let node: Server;
 /** A connection to the node. */
@@ -60,7 +60,7 @@ export type Source = Awaited<ReturnType<typeof startSource>>;
 
 export function importer(...words: string[]): Process {
   const to = ["--to", `redis://127.0.0.1:${node.port}`];
-  const child = new Process([process.execPath, program, "import", ...to, ...words]);
+  const child = startProgram(["import", ...to, ...words]);
   closers.push(() => child.alive && child.signal("SIGKILL"));
   return child;
 }

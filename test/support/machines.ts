@@ -12,9 +12,9 @@ import { until } from "../../src/platform/testing/wait.ts";
 import type { MemberFile } from "../../src/replica/api/machine-api.ts";
 import { connectAdmin, findNode } from "../../src/servers/admin/client.ts";
 import { childOf } from "./children.ts";
-import { program } from "./program.ts";
+import { failureTimeout, startProgram } from "./program.ts";
 import { Client } from "./resp.ts";
-import { Process, runProgram, temporaryFolder, writeKek } from "./server.ts";
+import { type Process, runProgram, temporaryFolder, writeKek } from "./server.ts";
 
 /** Each worker has its own addresses. */
 const network = `127.${21 + Number(process.env.VITEST_POOL_ID ?? 1)}.${randomInt(256)}`;
@@ -38,14 +38,14 @@ export class Machine {
   readonly etcdDir = `${this.dataDir}-etcd`;
   environment: Record<string, string> = { STRONGROOM_REQUIREPASS: password };
   process!: Process;
-  private readonly stateDir = join(this.folder, "state");
+  readonly stateDir = join(this.folder, "state");
   private readonly config = join(temporaryFolder(), "config.json");
   private settings: Settings = {
     port,
     "peer-port": port + 2,
     "admin-port": 0,
     "data-dir": this.dataDir,
-    "failure-timeout": "4s",
+    "failure-timeout": failureTimeout,
     "recovery-wait-ms": 0,
   };
 
@@ -64,8 +64,7 @@ export class Machine {
   }
 
   start(...words: string[]): this {
-    const argv = [process.execPath, program, ...words, ...this.place];
-    this.process = new Process(argv, { environment: this.environment });
+    this.process = startProgram([...words, ...this.place], { environment: this.environment });
     return this;
   }
 
@@ -78,14 +77,8 @@ export class Machine {
   }
 
   /** Waits for a text in the output. By default, it is the end of a setup command. */
-  async says(text = "From now on"): Promise<void> {
-    const { process } = this;
-    await until(
-      () => process.output.includes(text) || !process.alive,
-      () => process.output,
-    );
-    if (!process.alive) await process.ended;
-    expect(process.output).toContain(text);
+  says(text = "From now on"): Promise<void> {
+    return this.process.untilPrinted(text);
   }
 
   async fails(text: string): Promise<void> {
@@ -95,15 +88,13 @@ export class Machine {
 
   /** Kills the supervisor, and waits until its children have ended as well. */
   async kill(): Promise<void> {
-    this.process.signal("SIGKILL");
-    await this.process.ended;
+    await this.process.stop("SIGKILL");
     for (const offset of [0, 2, 4, 5])
       await until(async () => (await probePort(`${this.host}:${port + offset}`)) !== null);
   }
 
   async stop(): Promise<void> {
-    this.process.signal("SIGTERM");
-    const { status, output } = await this.process.ended;
+    const { status, output } = await this.process.stop();
     expect(status, output).toBe(0);
   }
 

@@ -104,6 +104,7 @@ const needs: Readonly<Record<string, Need>> = {
     `php -r 'require "Predis/Autoloader.php";' && perl -MRedis -e 1 && ${python} -c 'import redis'`,
   ],
   softhsm: ["softhsm2 and opensc", "command -v softhsm2-util && command -v pkcs11-tool"],
+  strace: ["strace, and permission to use it", "strace true", "! command -v strace"],
   tinyproxy: ["tinyproxy (the Debian package tinyproxy-bin)", "command -v tinyproxy"],
   valkey: [
     "Valkey 9.1 (micromamba, scripts/conda.sh)",
@@ -116,15 +117,20 @@ const needs: Readonly<Record<string, Need>> = {
 /** The needs that `npm start` has as well. The quick tier omits the tests with any other tag. */
 const quickNeeds = ["addon", "glibc"];
 
+/** The tags of the tests that the quick tier omits. */
+export const omittedTags = ["slow", ...Object.keys(needs)].filter(
+  (tag) => !quickNeeds.includes(tag),
+);
+
 function succeeds(command: string): boolean {
   return spawnSync(command, { shell: true, cwd: root, stdio: "ignore" }).status === 0;
 }
 
 /**
  * Defines the tags for a run.
- * @param tier - `quick`, `all`, or anything else to run whatever this machine can.
- * @throws if the tier is `all` and something is missing that the setup can install, because a
- *   failed download must not make a run pass with fewer tests.
+ * @param tier - `quick`, `all`, `rest`, or anything else to run whatever this machine can.
+ * @throws if the tier is `all` or `rest` and something is missing that the setup can install,
+ *   because a failed download must not make a run pass with fewer tests.
  */
 export function tagsFor(tier: string, check = succeeds) {
   const omitted = (name: string) => ({ name, skip: true, meta: { omitted: true } });
@@ -135,7 +141,7 @@ export function tagsFor(tier: string, check = succeeds) {
     if (isInstallable === undefined || check(isInstallable)) missing.push(text);
     return { name, skip: true, meta: { needs: text } };
   });
-  if (tier === "all" && missing.length > 0)
+  if (["all", "rest"].includes(tier) && missing.length > 0)
     throw new Error(
       `No test has run. Run 'npm run test:setup' to install:\n- ${missing.join("\n- ")}`,
     );

@@ -70,8 +70,7 @@ export async function startPeer(
   return {
     port,
     async stop() {
-      started.signal("SIGTERM");
-      await started.ended;
+      await started.stop();
     },
   };
 }
