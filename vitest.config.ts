@@ -5,9 +5,12 @@
  * (docs/development/testing.md).
  * @module
  */
+
+import { matchesGlob, relative } from "node:path";
 import { defineConfig } from "vitest/config";
 import { sized } from "./src/platform/testing/sized.ts";
-import { tagsFor } from "./test/support/needs.ts";
+import { omittedTags, tagsFor } from "./test/support/needs.ts";
+import { readReport, resultsFolder } from "./test/support/results.ts";
 
 /**
  * A node allocates about 25 MiB of buffers when it opens. With V8's defaults, the garbage
@@ -26,7 +29,7 @@ const shared = {
   maxWorkers: 3,
   // Other versions of V8 may refuse the flags.
   execArgv: process.version.startsWith("v24.") ? fewerCollections : [],
-  setupFiles: ["test/support/setup.ts"],
+  setupFiles: ["test/support/reporting.ts", "test/support/setup.ts"],
   testTimeout: timeoutMs,
   hookTimeout: timeoutMs,
   expect: { poll: { timeout: 60_000, interval: 20 } },
@@ -40,7 +43,7 @@ const smoke = [
   "test/simulation/simulation.test.ts",
   "test/upgrade/*.test.ts",
 ];
-const projects = [
+const quickProjects = [
   { name: "house", include: house },
   {
     name: "unit",
@@ -49,16 +52,32 @@ const projects = [
     setupFiles: [...shared.setupFiles, "test/support/virtual-time.ts"],
   },
   { name: "smoke", include: smoke },
-  { name: "process", include: ["test/**/*.test.ts"], exclude: [...house, ...smoke] },
 ];
+const processProject = {
+  name: "process",
+  include: ["test/**/*.test.ts"],
+  exclude: [...house, ...smoke],
+};
+
+function projectsOf(tier: string) {
+  if (tier === "quick") return quickProjects;
+  if (tier !== "rest") return [...quickProjects, processProject];
+  const files = (readReport(resultsFolder, "quick") ?? [])
+    .filter(({ assertionResults }) => assertionResults.some(({ meta }) => meta.omitted))
+    .map(({ name }) => relative(import.meta.dirname, name));
+  const remainders = quickProjects.map((project) => ({
+    ...project,
+    include: files.filter((file) => project.include.some((glob) => matchesGlob(file, glob))),
+    tagsFilter: [omittedTags.join(" || ")],
+  }));
+  return [...remainders, processProject];
+}
 
 export default defineConfig(({ mode }) => {
   const tags = [...tagsFor(mode), { name: "virtual-time" }, { name: "real-time" }];
   return {
     test: {
-      projects: projects
-        .filter(({ name }) => mode !== "quick" || name !== "process")
-        .map((project) => ({ test: { ...shared, tags, ...project } })),
+      projects: projectsOf(mode).map((project) => ({ test: { ...shared, tags, ...project } })),
       coverage: { provider: "v8", include: ["src/**/*.ts"], exclude: ["src/**/*.test.ts"] },
     },
   };

@@ -18,7 +18,7 @@ build() {
   [ "${version:-0}" -ge 21 ] || return 1
   echo "strongroom: building etcd, which takes one to three minutes" >&2
   (cd scripts/etcd && CGO_ENABLED=0 go build -trimpath -buildvcs=false -ldflags='-s -w' \
-    -o ../../.etcd/etcd.new . >&2)
+    -gcflags=all=-dwarf=false -o ../../.etcd/etcd.new . >&2)
 }
 
 # The package lists of a new machine may be missing or old, and only root can update them.

@@ -12,7 +12,7 @@ go env GOVERSION 2>/dev/null | grep -qE '^go1\.(2[1-9]|[3-9][0-9])' || {
   exit 3
 }
 (cd "$here/../test/faults/program" && CGO_ENABLED=0 go build -trimpath -buildvcs=false \
-  -o ../../../.faults/faults .)
+  -ldflags=-w -gcflags=all=-dwarf=false -o ../../../.faults/faults .)
 [ "${1:-}" != --build ] || exit 0
 sh "$here/install.sh" --tools
 sh "$here/build.sh"

@@ -47,9 +47,13 @@ function takeBack(): void {
  */
 function compile(): void {
   const tsc = join(root, "node_modules/.bin/tsc");
-  const run = spawnSync(process.execPath, [tsc, "-p", join(root, "tsconfig.package.json")], {
-    stdio: ["ignore", 2, 2],
-  });
+  const run = spawnSync(
+    process.execPath,
+    [tsc, "--singleThreaded", "-p", join(root, "tsconfig.package.json")],
+    {
+      stdio: ["ignore", 2, 2],
+    },
+  );
   if (run.status !== 0) throw new Error("the sources do not compile");
 }
 

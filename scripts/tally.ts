@@ -1,81 +1,109 @@
 /**
- * Summarizes the results of `scripts/test.sh`: prints each failed test with the first lines of its
- * message, each skipped test with its reason, and then `N passed, N failed, N skipped`.
- * The results directory has `<step>.status` with the exit
- * status of each step, `<step>.log` with its output and, for test steps, `<step>.json` with the
- * report of vitest. A step that failed without a failed test counts as one failure, so that no
- * error is missed. Its cause is an error outside of the tests, which only the output shows.
+ * Summarizes the results of `scripts/test.sh`: prints the costliest files and the total CPU time,
+ * each failed test with the first lines of its message, each skipped test with its reason, and then
+ * `N passed, N failed, N skipped`. A step that failed without a failed test counts as one failure,
+ * so that no error is missed. Its cause is an error outside of the tests, which only the output
+ * shows.
  *
- * Usage: tally.ts DIRECTORY quick|all|part. With `all`, a test file that did not run is a failure.
+ * Usage: tally.ts DIRECTORY quick|all|rest|part. With `all` and `rest`, every test in the
+ * repository must have run in one of the steps, unless the machine cannot provide what it needs.
  * @module
  */
-import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { join, relative } from "node:path";
+import { readdirSync, readFileSync } from "node:fs";
+import { basename, join, relative } from "node:path";
 import { sourceFiles } from "../test/house/sources.ts";
-
-interface Report {
-  readonly numPassedTests: number;
-  readonly numFailedTests: number;
-  readonly testResults: readonly {
-    readonly name: string;
-    readonly message: string;
-    readonly assertionResults: readonly {
-      readonly status: string;
-      readonly fullName: string;
-      readonly meta: { readonly needs?: string; readonly omitted?: boolean };
-      readonly failureMessages: readonly string[];
-    }[];
-  }[];
-}
+import {
+  type FileCost,
+  type FileResult,
+  readReport,
+  type TestResult,
+} from "../test/support/results.ts";
 
 const messageLines = 6;
 const outputLines = 40;
 const [folder = ".", scope] = process.argv.slice(2);
+const isComplete = scope === "all" || scope === "rest";
+const filesEndingIn = (suffix: string): string[] =>
+  readdirSync(folder)
+    .filter((name) => name.endsWith(suffix))
+    .sort();
+const read = (name: string): string => readFileSync(join(folder, name), "utf8").trim();
+const hasFailed = ({ status }: TestResult): boolean => status === "failed";
 let passed = 0;
 let failed = 0;
 let skipped = 0;
-for (const file of readdirSync(folder)
-  .filter((name) => name.endsWith(".status"))
-  .sort()) {
-  const step = file.slice(0, -".status".length);
-  const succeeded = readFileSync(join(folder, file), "utf8").trim() === "0";
-  const path = join(folder, `${step}.json`);
-  const report = existsSync(path) ? (JSON.parse(readFileSync(path, "utf8")) as Report) : undefined;
-  const failures = report?.numFailedTests ?? (succeeded ? 0 : 1);
-  passed += report?.numPassedTests ?? (succeeded ? 1 : 0);
-  failed += succeeded ? failures : Math.max(failures, 1);
-  if (report !== undefined) countNotRun(report);
-  if (succeeded) continue;
-  console.log(`failed: ${step}`);
-  if (report !== undefined) explain(report);
-  if ((report?.numFailedTests ?? 0) === 0) printOutput(join(folder, `${step}.log`));
-}
+
+printCosts(isComplete ? 20 : 5);
+countTests(filesEndingIn(".status").flatMap((name) => countStep(basename(name, ".status"))));
 console.log(`${passed} passed, ${failed} failed, ${skipped} skipped`);
 process.exitCode = failed === 0 && passed > 0 ? 0 : 1;
 
-/** Prints and counts what did not run. Only the tier or a missing need excuses that. */
-function countNotRun({ testResults }: Report): void {
-  const files = new Set(sourceFiles("", [".test.ts", ".test.tsx"]).map(({ path }) => path));
-  let omitted = 0;
-  for (const { name, assertionResults } of testResults) {
+function printCosts(filesMax: number): void {
+  const lines = filesEndingIn(".costs").flatMap((name) => read(name).split("\n"));
+  if (lines.length === 0) return;
+  const costs = lines.map((line): FileCost => JSON.parse(line));
+  const rows = Array.from(
+    Map.groupBy(costs, ({ path }) => path),
+    ([path, runs]) => ({
+      path,
+      cpu: runs.reduce((sum, run) => sum + run.cpuSeconds, 0),
+      elapsed: runs.reduce((sum, run) => sum + run.elapsedSeconds, 0),
+    }),
+  );
+  const cell = (seconds: number): string => `${Math.round(seconds)} s`.padStart(8);
+  console.log("CPU time  elapsed  costliest files");
+  for (const { path, cpu, elapsed } of rows.sort((a, b) => b.cpu - a.cpu).slice(0, filesMax))
+    console.log(`${cell(cpu)} ${cell(elapsed)}  ${path}`);
+  const times = filesEndingIn(".times").map(read).join(" ");
+  let total = 0;
+  for (const [, minutes, seconds] of times.matchAll(/(\d+)m(\S+)s/g))
+    total += 60 * Number(minutes) + Number.parseFloat(seconds);
+  console.log(`total CPU time: ${Math.round(total)} s`);
+}
+
+/** Explains a failed step, and counts the outcome unless its tests show it. @returns its report. */
+function countStep(step: string): readonly FileResult[] {
+  const report = readReport(folder, step);
+  const files = report ?? [];
+  if (read(`${step}.status`) === "0") {
+    if (report === null) passed++;
+    return files;
+  }
+  console.log(`failed: ${step}`);
+  explain(files);
+  if (!files.some(({ assertionResults }) => assertionResults.some(hasFailed))) {
+    printOutput(join(folder, `${step}.log`));
+    failed++;
+  }
+  return files;
+}
+
+/** Counts each test once. Only the tier or a missing need excuses one that ran in no step. */
+function countTests(files: readonly FileResult[]): void {
+  const unseen = new Set(sourceFiles("", [".test.ts", ".test.tsx"]).map(({ path }) => path));
+  const results = files.flatMap(({ name, assertionResults }) => {
     const file = relative(process.cwd(), name);
-    files.delete(file);
-    for (const { status, fullName, meta } of assertionResults) {
-      if (status === "passed" || status === "failed") continue;
-      if (meta.omitted === true) {
-        omitted++;
-      } else if (meta.needs === undefined) {
-        failAsNotRun(`${file} > ${fullName}`);
-      } else {
-        console.log(`skipped: ${file} > ${fullName}: needs ${meta.needs}`);
-        skipped++;
-      }
+    unseen.delete(file);
+    return assertionResults.map((test, n) => ({ ...test, n, title: `${file} > ${test.fullName}` }));
+  });
+  let omitted = 0;
+  // Two tests of a file may have the same name.
+  for (const runs of Map.groupBy(results, ({ n, title }) => `${n} ${title}`).values()) {
+    const [{ title, meta }] = runs;
+    const needs = runs.find((run) => !run.meta.omitted)?.meta.needs;
+    if (runs.some(hasFailed)) failed++;
+    else if (runs.some(({ status }) => status === "passed")) passed++;
+    else if (meta.omitted === true && !isComplete) omitted++;
+    else if (needs === undefined) failAsNotRun(title);
+    else {
+      console.log(`skipped: ${title}: needs ${needs}`);
+      skipped++;
     }
   }
-  if (scope === "all") for (const file of files) failAsNotRun(file);
+  if (isComplete) for (const file of unseen) failAsNotRun(file);
   if (scope === "quick")
     console.log(
-      `omitted: ${omitted} tests and ${files.size} further test files, which are slow or need ` +
+      `omitted: ${omitted} tests and ${unseen.size} further test files, which are slow or need ` +
         "other programs. 'npm run test:all' runs them",
     );
 }
@@ -85,10 +113,10 @@ function failAsNotRun(what: string): void {
   failed++;
 }
 
-function explain(report: Report): void {
-  for (const { name, message, assertionResults } of report.testResults) {
+function explain(files: readonly FileResult[]): void {
+  for (const { name, message, assertionResults } of files) {
     const file = relative(process.cwd(), name);
-    const broken = assertionResults.filter(({ status }) => status === "failed");
+    const broken = assertionResults.filter(hasFailed);
     if (broken.length === 0 && message !== "") printFailure(file, message);
     for (const test of broken)
       printFailure(`${file} > ${test.fullName}`, test.failureMessages.join("\n"));

@@ -15,6 +15,8 @@ with_npm() {
 }
 
 with_go() {
+  # Trades the memory of the compiler for CPU time.
+  export GOGC=400
   sh scripts/etcd.sh || return 1
   # Status 3 means that there is no suitable Go.
   sh scripts/faults.sh --build || [ $? = 3 ]
@@ -34,7 +36,7 @@ fail() {
 echo "strongroom: this installs missing Debian packages on the system, as root or with sudo" >&2
 sh scripts/apt.sh gcc libc6-dev git procps redis-server redis-tools curl softhsm2 opensc openssl \
   iproute2 python3 python3-venv python3-cryptography python3-zstandard python3-redis \
-  php-cli php-predis libredis-perl chromium nginx-light tinyproxy-bin || fail
+  php-cli php-predis libredis-perl chromium nginx-light tinyproxy-bin strace || fail
 sh scripts/promtool.sh || fail
 
 jobs=
@@ -45,4 +47,6 @@ done
 status=0
 for job in $jobs; do wait "$job" || status=1; done
 [ $status = 0 ] || fail
+# The summary of `npm run test:rest` includes this in the total CPU time.
+[ ! -d .test-results ] || times >.test-results/setup.times
 echo "strongroom: the setup is complete. Next, run 'npm run test:all'" >&2

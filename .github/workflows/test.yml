@@ -53,6 +53,12 @@ jobs:
           init-shell: none
       - run: npm run test:setup
       - run: npm run "test:$TIER" -- --shard=${{ matrix.shard }}/${{ strategy.job-total }}
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: test-results-${{ matrix.shard }}
+          path: .test-results
+          include-hidden-files: true
 
   macos:
     runs-on: macos-15
