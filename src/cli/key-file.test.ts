@@ -25,3 +25,9 @@ test("key file: a key is durable before anything can be encrypted with it", () =
     run: (disk) => makeKeyFile(disk, systemRandom, "/keys/kek"),
     check: (found, { isDone }) => isDone && expect(found.readFile("/keys/kek")).toHaveLength(32),
   }));
+
+test("key file: two machines get different keys", () => {
+  const disks = [diskOf({ "/keys/": "" }), diskOf({ "/keys/": "" })];
+  for (const disk of disks) makeKeyFile(disk, systemRandom, "/keys/kek");
+  expect(disks[0].readFile("/keys/kek")).not.toEqual(disks[1].readFile("/keys/kek"));
+});

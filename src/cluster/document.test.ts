@@ -87,6 +87,15 @@ test("document: one without a MAC needs the setting, and a group without known k
   }
 });
 
+test("document: one without a MAC cannot pass the floor by choosing its key id", async () => {
+  const clear = planClearStart(testRandom(2), "a");
+  const unsigned = encodeDocument(clear, place, { keystore, primitives }).toString();
+  const forged = Buffer.from(unsigned.replace(/"key_id": \d+/, '"key_id": 5002'));
+  expect(peekDocument(forged, place).clear?.keyId).toBe(5002);
+  for (const encryption of ["off", "migrate"] as const)
+    expect(await verdict(forged, { encryption, floor: 5001 })).toBe(refused);
+});
+
 /** The document with its peer key under another id. */
 function withPeerKeyId(keyId: number): KeyringFileDocument {
   const keys = [...document.keys].map(([id, key]) => [id === 5001 ? keyId : id, key] as const);

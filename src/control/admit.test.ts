@@ -66,6 +66,18 @@ test("shared log: an entry must follow the node's history, in a known session", 
   expect(() => check({ keyId: 0 }, opcode.keyring)).not.toThrow();
 });
 
+test("shared log: a control entry must match the histories of the state and the keyring", () => {
+  const { logDigest } = state;
+  const other = Buffer.alloc(32, 1);
+  const check = (previous: Uint8Array, ofKeyring: Uint8Array, index: number) => () => {
+    const document = { ...keeper.document, appliedIndex: 9, logDigest: ofKeyring };
+    requireHonestEntry(state, entryOf({ keyId: 0, previous }, opcode.keyring), index, document);
+  };
+  expect(check(logDigest, logDigest, 9)).not.toThrow();
+  expect(check(logDigest, other, 9)).toThrow("does not match the keyring");
+  expect(check(other, logDigest, 8)).toThrow("LOG_HISTORY_BROKEN");
+});
+
 test("shared log: an unencrypted database accepts only its own bootstrap", () => {
   const clear = clearCluster();
   const check =

@@ -2,7 +2,7 @@
 // left in memory.
 import { expect, test, vi } from "vitest";
 import { type ErrorCode, StrongroomError } from "../base/errors.ts";
-import { type Kek, unwrapAll, unwrapDek, wrapDek, wrappedDeks } from "./deks.ts";
+import { type Kek, newDek, unwrapAll, unwrapDek, wrapDek, wrappedDeks } from "./deks.ts";
 import { planClearStart, planFirstKeys, planMigration } from "./planning.ts";
 import { add, Cluster, cluster, clusterAfter, fence, key, retire } from "./testing/cluster.ts";
 import { TestKek, testRandom } from "./testing/world.ts";
@@ -73,4 +73,10 @@ test.each([
   };
   await expect(plan([kek])).rejects.toThrow("KEK_UNAVAILABLE");
   expect(raws).toEqual(Array(4).fill(zeros));
+});
+
+test("new key: the same id, purpose and cluster give different bytes", async () => {
+  const random = testRandom(1);
+  const draw = async () => (await newDek("log", key(4), cluster, [new TestKek(1)], random)).dek.raw;
+  expect(await draw()).not.toEqual(await draw());
 });

@@ -142,6 +142,15 @@ function certificates(): void {
     expect(transports().map(({ encrypted }) => encrypted)).toEqual([true]);
   });
 
+  test("tls: the handshake itself fails for a client without a certificate", async () => {
+    await restart({ tlsCa: path("ca") });
+    const { secure, closed } = new TlsClient(await rig.openPlain());
+    const errors: unknown[] = [];
+    secure.on("error", (error: NodeJS.ErrnoException) => errors.push(error.code));
+    await closed;
+    expect(errors).toContain("ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED");
+  });
+
   test.each(versions)("tls: a session is resumed until a reload, %s", async (maxVersion) => {
     const first = new TlsClient(await rig.openPlain(), { maxVersion });
     const [session] = await once(first.secure, "session");

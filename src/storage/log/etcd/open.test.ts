@@ -23,6 +23,7 @@ test("keyring: the first document wins, and the loser gets it", () =>
 test("keyring: only the document that was seen is replaced", () =>
   checkConditions({
     prepare: replacement,
+    isDecidedEarlier: true,
     rivals: {
       "it has changed": puts(keys.keyring, "foreign"),
       "it is gone": deletes(keys.keyring),

@@ -21,6 +21,7 @@ test("recovery: a loss is reported only for the log that was inspected", () =>
       const seen = await recovery.inspect();
       return () => recovery.reportLoss(seen, 5).then(() => etcd.get(keys.lost) === "5");
     },
+    isDecidedEarlier: true,
     rivals: {
       ...otherRecovery,
       "the entry has arrived": puts(keys.entry(5)),
@@ -61,6 +62,7 @@ async function adoption(etcd: ModelEtcd) {
 test("recovery: a log is adopted only under its own closure", () =>
   checkConditions({
     prepare: adoption,
+    isDecidedEarlier: true,
     rivals: {
       "the log is open again": deletes(keys.lost),
       "the log was closed again": puts(keys.lost, "closed foreign"),

@@ -17,6 +17,7 @@ test("discard: nothing is deleted if the log or its leader has changed", () =>
       await node.outlive();
       return async () => [await discardFrom(node, 2), etcd.get(keys.leader)];
     },
+    isDecidedEarlier: true,
     rivals: {
       ...termEnds,
       "the last entry was replaced": puts(keys.entry(3)),

@@ -117,6 +117,8 @@ interface Race {
   readonly target?: (transaction: Transaction) => boolean;
   /** Each of these changes must make the transaction fail. */
   readonly rivals: Readonly<Record<string, Rival>>;
+  /** The caller has inspected etcd, so a rival must also win before the operation's first read. */
+  readonly isDecidedEarlier?: boolean;
   /** The result or error code of the operation without a rival, and with one. */
   readonly won?: unknown;
   readonly lost?: unknown;
@@ -154,6 +156,11 @@ export async function checkConditions(race: Race): Promise<void> {
     expect(failed, `the conditions that fail if ${name}`).not.toEqual([]);
     expect(outcome, `the outcome if ${name}`).toEqual(race.lost);
     if (failed.length === 1) alone.conditions.delete(failed[0]);
+    if (race.isDecidedEarlier !== true) continue;
+    const etcd = new ModelEtcd();
+    const operation = await race.prepare(etcd);
+    rival(etcd);
+    expect(await etcd.outcomeOf(operation()), `the outcome if ${name} earlier`).toEqual(race.lost);
   }
   expect([...alone.conditions], "conditions without a rival of their own").toEqual([]);
 }
