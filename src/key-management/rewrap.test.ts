@@ -127,6 +127,32 @@ describe.each(["remove", "replace"])("%s a KEK", (how) => {
   });
 });
 
+describe("replace a KEK by a new one, which leaves the number of copies unchanged", () => {
+  async function openWithNewKek() {
+    const pair = await openPair({ keks: ["test:a"] });
+    const { leader } = pair;
+    const configure = ({ keys }: KeyNode) => keys.configureKeks(["test:a", "test:b"]);
+    await configure(leader);
+    const expectKept = (error: RegExp) =>
+      expectRefused(leader, (id) => leader.keys.replaceKek(id, "test:a", "test:b"), error);
+    return { ...pair, configure, expectKept };
+  }
+
+  test("refused if a follower lacks the new one, or is down", async () => {
+    const { cluster, follower, expectKept } = await openWithNewKek();
+    await expectKept(/MEMBER_INCAPABLE.*b: it has none of the KEKs/);
+    await cluster.kill(follower);
+    await expectKept(/KEY_NODE_DOWN.*node b/);
+  });
+
+  test("refused if a machine cannot rewrap its member file", async () => {
+    const { leader, follower, configure, expectKept } = await openWithNewKek();
+    await configure(follower);
+    addMemberFile(leader, ["a", "b", "c"]);
+    await expectKept(/KEY_NODE_DOWN.*machine c/);
+  });
+});
+
 test("remove a KEK: refused if it is the only one of an old key", async () => {
   const node = await openSingle();
   await node.keys.rotate(fresh(), "log", 0, ["test:b"]);

@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { systemRandom } from "../crypto/random.ts";
 import { MemoryDisk } from "../testing/memory-disk.ts";
 import { ScratchDisk } from "./scratch.ts";
+import { fromSectors, headerBytes } from "./scratch-file.ts";
 import { diskSuite } from "./suite.ts";
 
 function scratchOn(inner: MemoryDisk): ScratchDisk {
@@ -55,6 +56,30 @@ test("scratch: no overwrite, truncation or lost write makes a key stream repeat"
   file = disk.open("/space/a", { mode: "write" });
   writeZeros();
   expect(streams.size).toBe(4);
+});
+
+test("scratch: no two sectors share any part of a key stream", () => {
+  const inner = new MemoryDisk();
+  const disk = scratchOn(inner);
+  const zeros = Buffer.alloc(16_000);
+  disk.replaceFile("/space/replaced", zeros);
+  const file = disk.open("/space/appended", { mode: "create" });
+  for (const position of [0, zeros.length, 3 * zeros.length]) file.write(zeros, position);
+  for (const path of ["/space/replaced", "/space/appended"]) {
+    const blocks = inner.readFile(path).toString("hex", headerBytes).match(/.{32}/g);
+    expect(new Set(blocks).size, path).toBe(blocks?.length);
+  }
+});
+
+test("scratch: the header of a file does not contain its key", () => {
+  const inner = new MemoryDisk();
+  const text = Buffer.from("a wrapped data key");
+  scratchOn(inner).replaceFile("/space/a", text);
+  const stored = inner.readFile("/space/a");
+  for (let at = 0; at + 32 <= headerBytes; at += 16)
+    expect(fromSectors(stored.subarray(at, at + 32), stored.subarray(headerBytes))).not.toEqual(
+      text,
+    );
 });
 
 test("scratch: an append leaves alone the bytes that another thread may be reading", () => {
