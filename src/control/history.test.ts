@@ -96,13 +96,13 @@ test("history: a missing event in the store is detected", () => {
 
 test("history: a detail is bounded and is read back unchanged", () => {
   fc.assert(
-    fc.property(fc.string({ unit: "binary", maxLength: 3000 }), (text) => {
+    fc.property(fc.string({ unit: "binary", maxLength: detailMax, size: "max" }), (text) => {
       const detail = detailText(text);
       expect(detail.length).toBeLessThanOrEqual(detailMax);
       expect(Buffer.from(detail, "utf8").toString("utf8")).toBe(detail);
       expect(detailText(detail)).toBe(detail);
     }),
-    { numRuns: sized(25, 100) },
+    { numRuns: sized(25, 100), endOnFailure: true },
   );
 });
 

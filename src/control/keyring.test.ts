@@ -157,6 +157,22 @@ describe("rewrap, fence, retire", () => {
     expect(outcomeText(world.change(rewrap(1, 7, 8)))).toBe("accepted");
     expect(outcomeText(world.change(rewrap(9, 7, 8)))).toBe("refused CONTROL_KEY_UNKNOWN");
   });
+  test.each([
+    ["removes", ["a"]],
+    ["replaces", ["a", "d"]],
+    ["adds", ["a", "b", "d"]],
+  ])("a rewrap that %s a copy is refused if another one came first", (_, wanted) => {
+    const copies = (ids: string[]) => ids.map((kekId) => ({ ...wrappedKeysOf(1)[0], kekId }));
+    const change = (from: KeyRow["wrappedKeys"], to: string[]) => {
+      const replaces = wrappedKeysDigest(from, deps.sha256);
+      const wrappedKeys = copies(to);
+      return outcomeText(world.change({ kind: "rewrap", keyId: key(1), replaces, wrappedKeys }));
+    };
+    expect(change(wrappedKeysOf(1), ["a", "b"])).toBe("accepted");
+    expect(change(copies(["a", "b"]), ["a", "c"])).toBe("accepted");
+    expect(change(copies(["a", "b"]), wanted)).toBe("refused CONTROL_WRAPS_CHANGED");
+    expect(world.state.keys.get(1)?.wrappedKeys).toEqual(copies(["a", "c"]));
+  });
   test("fence closes the sessions under the key; retire drops its rows and wrapped copies", () => {
     world.register(2, nodeB, 1, 70);
     world.change(add(4, "log", 2));

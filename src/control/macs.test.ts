@@ -33,3 +33,12 @@ test("macs: a missing key signs nothing, and other errors are not taken for one"
 test("macs: a prefix of a tag is not that tag", () => {
   expect(sameTag(data.subarray(0, 3), data)).toBe(false);
 });
+
+test("macs: every byte of a tag counts, and two differences do not cancel out", () => {
+  const tag = Buffer.alloc(32, 7);
+  for (const first of tag.keys())
+    for (const second of [first, (first + 1) % tag.length]) {
+      const forged = tag.map((byte, at) => (at === first || at === second ? byte ^ 1 : byte));
+      expect(sameTag(tag, forged), `bytes ${first} and ${second}`).toBe(false);
+    }
+});

@@ -5,7 +5,7 @@ import { controlRows, rowText, rowValue } from "./row-text.ts";
 
 test("a row is read back unchanged", () => {
   fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
+    fc.property(fc.uint8Array({ maxLength: 300, size: "max" }), (bytes) => {
       expect(rowValue(rowText(Buffer.from(bytes))).equals(bytes)).toBe(true);
     }),
   );

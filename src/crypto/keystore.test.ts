@@ -125,7 +125,7 @@ test("physical keys: prefetched names get the same keys, and no other name does"
     keyspace: fc.constantFrom(1, 2, 0xffff_ffff),
     bytes: fc.oneof(
       fc.constantFrom("", "a", "b", "key:1", "key:2").map((text) => Buffer.from(text)),
-      fc.uint8Array({ maxLength: 70 }),
+      fc.uint8Array({ maxLength: 70, size: "max" }),
     ),
   });
   const rootOf = (
@@ -152,7 +152,7 @@ test("physical keys: prefetched names get the same keys, and no other name does"
           rootOf(plain, one).slice(2, 34),
         );
     }),
-    { numRuns: 200 },
+    { numRuns: 200, endOnFailure: true },
   );
 });
 
@@ -160,7 +160,7 @@ test("physical keys: long names are hashed like short ones", () => {
   const keys = new PhysicalKeys(primitives, dek(3), 7);
   const header = Buffer.from("R\0\x07\xff\xff\xff\xff", "latin1");
   fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 9000 }), (name) => {
+    fc.property(fc.uint8Array({ maxLength: 9000, size: "max" }), (name) => {
       const out = Buffer.alloc(16);
       const expected = Buffer.alloc(16);
       keys.root(0xffff_ffff, name, 0, name.length, out, 0);
@@ -168,7 +168,7 @@ test("physical keys: long names are hashed like short ones", () => {
       primitives.mac(dek(3)).sign(data, 0, data.length, expected, 0, 16);
       expect(out.equals(expected)).toBe(true);
     }),
-    { numRuns: 50 },
+    { numRuns: 50, endOnFailure: true },
   );
 });
 

@@ -153,7 +153,38 @@ describe("replace a KEK by a new one, which leaves the number of copies unchange
   });
 });
 
-test("remove a KEK: refused if it is the only one of an old key", async () => {
+describe.each(["decrypt-only", "fenced"])("a %s key", (state) => {
+  async function openWithOldKey() {
+    const node = await openSingle();
+    await node.keys.rotate(fresh(), "storage", 0);
+    if (state === "fenced") await node.keys.fence(fresh(), 1);
+    const row = node.replica.control.keys.get(1) ?? expect.unreachable();
+    expect(row.state).toBe(state);
+    return { node, row };
+  }
+
+  test("it keeps its last working copy, even if all other keys have two", async () => {
+    const { node, row } = await openWithOldKey();
+    const other = node.kek("test:b");
+    const unwrap = other.unwrap.bind(other);
+    other.unwrap = async (wrapped, ...rest) => {
+      const isOld = row.wrappedKeys.some(({ bytes }) => Buffer.compare(bytes, wrapped) === 0);
+      return isOld ? Buffer.alloc(32, 1) : unwrap(wrapped, ...rest);
+    };
+    await expectRefused(node, (id) => node.keys.removeKek(id, "test:a"), /KEY_LAST_WRAP.*key 1,/);
+  });
+
+  test("it follows each change of the KEKs", async () => {
+    const { node, row } = await openWithOldKey();
+    await node.keys.configureKeks(["test:a", "test:b", "test:c", "test:d"]);
+    await node.keys.addKek(fresh(), "test:c");
+    await node.keys.replaceKek(fresh(), "test:b", "test:d");
+    await node.keys.removeKek(fresh(), "test:a");
+    expect(row.wrappedKeys.map(({ kekId }) => kekId)).toEqual(["test:c", "test:d"]);
+  });
+});
+
+test("remove a KEK: refused if it is the only one of a new key", async () => {
   const node = await openSingle();
   await node.keys.rotate(fresh(), "log", 0, ["test:b"]);
   await expectRefused(node, (id) => node.keys.removeKek(id, "test:a"), /KEY_LAST_WRAP.*key 4/);

@@ -32,7 +32,7 @@ describe("with the addon", { tags: "addon" }, () => {
   primitivesSuite(native);
 
   test("primitives: both implementations produce the same bytes", () => {
-    const bytes = (maxLength: number) => fc.uint8Array({ maxLength });
+    const bytes = (maxLength: number) => fc.uint8Array({ maxLength, size: "max" });
     fc.assert(
       fc.property(
         fc.uint8Array({ minLength: 32, maxLength: 32 }),
@@ -50,7 +50,7 @@ describe("with the addon", { tags: "addon" }, () => {
           expect(outputs[0]!.equals(outputs[1]!)).toBe(true);
         },
       ),
-      { numRuns: 150 },
+      { numRuns: 150, endOnFailure: true },
     );
   });
 

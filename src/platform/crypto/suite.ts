@@ -31,7 +31,7 @@ export function primitivesSuite(primitives: Primitives): void {
 
 function aeadSuite(primitives: Primitives): void {
   test("sealed text opens again, and no byte around it changes", () => {
-    const bytes = fc.uint8Array({ maxLength: 700 });
+    const bytes = fc.uint8Array({ maxLength: 700, size: "max" });
     fc.assert(
       fc.property(bytes, bytes, fc.nat(50), fc.nat(50), (text, aad, at, room) => {
         const aead = primitives.aead(key, prefix);
@@ -46,12 +46,12 @@ function aeadSuite(primitives: Primitives): void {
         expect(buffer.subarray(textAt, textAt + text.length).equals(Buffer.from(text))).toBe(true);
         aead.dispose();
       }),
-      { numRuns: 60 },
+      { numRuns: 60, endOnFailure: true },
     );
   });
 
   test("sealFrom equals seal in place and leaves the source unchanged", () => {
-    const bytes = fc.uint8Array({ maxLength: 700 });
+    const bytes = fc.uint8Array({ maxLength: 700, size: "max" });
     fc.assert(
       fc.property(bytes, bytes, fc.nat(50), fc.nat(50), (text, aad, at, from) => {
         const aead = primitives.aead(key, prefix);
@@ -65,7 +65,7 @@ function aeadSuite(primitives: Primitives): void {
         expect(source.equals(before)).toBe(true);
         aead.dispose();
       }),
-      { numRuns: 60 },
+      { numRuns: 60, endOnFailure: true },
     );
   });
 
