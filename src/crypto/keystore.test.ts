@@ -125,7 +125,7 @@ test("physical keys: prefetched names get the same keys, and no other name does"
     keyspace: fc.constantFrom(1, 2, 0xffff_ffff),
     bytes: fc.oneof(
       fc.constantFrom("", "a", "b", "key:1", "key:2").map((text) => Buffer.from(text)),
-      fc.uint8Array({ maxLength: 70, size: "max" }),
+      fc.uint8Array({ maxLength: 70 }),
     ),
   });
   const rootOf = (
@@ -160,7 +160,7 @@ test("physical keys: long names are hashed like short ones", () => {
   const keys = new PhysicalKeys(primitives, dek(3), 7);
   const header = Buffer.from("R\0\x07\xff\xff\xff\xff", "latin1");
   fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 9000, size: "max" }), (name) => {
+    fc.property(fc.uint8Array({ maxLength: 9000 }), (name) => {
       const out = Buffer.alloc(16);
       const expected = Buffer.alloc(16);
       keys.root(0xffff_ffff, name, 0, name.length, out, 0);

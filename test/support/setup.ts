@@ -6,7 +6,8 @@ import fc from "fast-check";
 import { afterAll, afterEach, expect } from "vitest";
 import { runSeed } from "../../src/platform/testing/sized.ts";
 
-fc.configureGlobal({ seed: runSeed() });
+// By default, fast-check draws about ten elements, however large `maxLength` is.
+fc.configureGlobal({ seed: runSeed(), defaultSizeToMaxWhenMaxSpecified: true });
 
 // Synchronous tests would keep the worker from answering vitest, which then ends the run.
 afterEach(() => new Promise<void>((resolve) => setImmediate(resolve)));

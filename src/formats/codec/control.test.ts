@@ -257,19 +257,14 @@ test("random bytes are refused with a code or are canonical", () => {
     recodeRegistration,
   ];
   fc.assert(
-    fc.property(
-      fc.uint8Array({ maxLength: 120, size: "max" }),
-      fc.nat(2),
-      fc.nat(11),
-      (bytes, which, tag) => {
-        const body = Buffer.concat([Buffer.from([1]), Buffer.alloc(24), Buffer.from([tag]), bytes]);
-        try {
-          expect(decoders[which]!(body)).toEqual(body);
-        } catch (error) {
-          expect(error).toBeInstanceOf(StrongroomError);
-        }
-      },
-    ),
+    fc.property(fc.uint8Array({ maxLength: 120 }), fc.nat(2), fc.nat(11), (bytes, which, tag) => {
+      const body = Buffer.concat([Buffer.from([1]), Buffer.alloc(24), Buffer.from([tag]), bytes]);
+      try {
+        expect(decoders[which]!(body)).toEqual(body);
+      } catch (error) {
+        expect(error).toBeInstanceOf(StrongroomError);
+      }
+    }),
     { numRuns: 500 },
   );
 });

@@ -10,7 +10,7 @@ test("crc32: the result for the published check value is right", () => {
 });
 
 test("crc32: the result equals zlib's for every length, offset and start", () => {
-  const bytes = fc.uint8Array({ minLength: 0, maxLength: 700, size: "max" });
+  const bytes = fc.uint8Array({ minLength: 0, maxLength: 700 });
   fc.assert(
     fc.property(bytes, fc.nat(80), fc.integer({ min: 0, max: 0xffff_ffff }), (data, cut, start) => {
       const at = Math.min(cut, data.length);

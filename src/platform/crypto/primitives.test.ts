@@ -32,7 +32,7 @@ describe("with the addon", { tags: "addon" }, () => {
   primitivesSuite(native);
 
   test("primitives: both implementations produce the same bytes", () => {
-    const bytes = (maxLength: number) => fc.uint8Array({ maxLength, size: "max" });
+    const bytes = (maxLength: number) => fc.uint8Array({ maxLength });
     fc.assert(
       fc.property(
         fc.uint8Array({ minLength: 32, maxLength: 32 }),

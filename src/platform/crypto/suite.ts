@@ -31,7 +31,7 @@ export function primitivesSuite(primitives: Primitives): void {
 
 function aeadSuite(primitives: Primitives): void {
   test("sealed text opens again, and no byte around it changes", () => {
-    const bytes = fc.uint8Array({ maxLength: 700, size: "max" });
+    const bytes = fc.uint8Array({ maxLength: 700 });
     fc.assert(
       fc.property(bytes, bytes, fc.nat(50), fc.nat(50), (text, aad, at, room) => {
         const aead = primitives.aead(key, prefix);
@@ -51,7 +51,7 @@ function aeadSuite(primitives: Primitives): void {
   });
 
   test("sealFrom equals seal in place and leaves the source unchanged", () => {
-    const bytes = fc.uint8Array({ maxLength: 700, size: "max" });
+    const bytes = fc.uint8Array({ maxLength: 700 });
     fc.assert(
       fc.property(bytes, bytes, fc.nat(50), fc.nat(50), (text, aad, at, from) => {
         const aead = primitives.aead(key, prefix);

@@ -34,7 +34,7 @@ const commands = fc.array(
     { weight: 30, arbitrary: set },
     { weight: 1, arbitrary: other },
   ) as fc.Arbitrary<Command>,
-  { minLength: 1, maxLength: 200, size: "max" },
+  { minLength: 1, maxLength: 200 },
 );
 const steps = [
   ...(["freeze", "encode", "encode all", "land", "fail"] as const),
@@ -100,7 +100,7 @@ test("bulk: evictions in bulk leave the same tables as single ones", {
   tags: ["addon", "slow"],
 }, () => {
   fc.assert(
-    fc.property(fc.array(entry, { minLength: 1, maxLength: 12, size: "max" }), (entries) => {
+    fc.property(fc.array(entry, { minLength: 1, maxLength: 12 }), (entries) => {
       const steady = new Rig(1);
       const quick = new Rig(1, nativeEntries);
       // The fast path chooses other slots for growing values.

@@ -59,7 +59,7 @@ test("arena: allocations never overlap and every byte is accounted for", () => {
     { weight: 2, arbitrary: fc.nat().map((place) => ({ bytes: 0, place })) },
   );
   fc.assert(
-    fc.property(fc.array(step, { maxLength: 200, size: "max" }), (steps) => {
+    fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
       const model = new Model();
       for (const { bytes, place } of steps)
         if (place < 0) model.allocate(bytes);

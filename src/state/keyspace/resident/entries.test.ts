@@ -98,7 +98,7 @@ test.each<[string, HashOf]>([
     remove: fc.boolean(),
   });
   fc.assert(
-    fc.property(fc.array(step, { maxLength: 120, size: "max" }), (steps) => {
+    fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
       const model = new Model(hashOf);
       steps.forEach(({ key, keyspace, bytes, remove }, n) => {
         if (remove) model.remove(key, keyspace);

@@ -6,7 +6,7 @@ import { IdList } from "./idlist.ts";
 test("id list: it equals an array after single and bulk additions", { tags: "slow" }, () => {
   const step = fc.oneof(
     fc.nat().map((id) => [id]),
-    fc.array(fc.nat(), { maxLength: 3000, size: "max" }),
+    fc.array(fc.nat(), { maxLength: 3000 }),
     fc.constant(null),
   );
   fc.assert(

@@ -10,7 +10,7 @@ test("ranks follow ascending keys, and equal keys keep their order", () => {
   const near = fc.tuple(half, half).map(([high, low]) => high * 0x1_0000 + low);
   const heads = fc.oneof(near, fc.integer({ min: 0, max: 0xffff_ffff }));
   fc.assert(
-    fc.property(fc.array(heads, { maxLength: 300, size: "max" }), (all) => {
+    fc.property(fc.array(heads, { maxLength: 300 }), (all) => {
       const order = all.map((_head, place) => place).sort((a, b) => all[a]! - all[b]! || a - b);
       const ranks = ranksOf(Uint32Array.from(all));
       expect(order.map((place) => ranks[place])).toEqual(all.map((_head, rank) => rank));
