@@ -61,7 +61,7 @@ export async function checkPowerCuts(procedure: Procedure): Promise<void> {
   const { at = () => true } = procedure;
   const disk = procedure.disk.fork({ kind: "kept" });
   const progress = { acknowledged: 0, isDone: false };
-  /** Of equal states, only the last is checked, because the most has been promised by then. */
+  /** A state that recurs is checked only at its last occurrence, which has promised the most. */
   const states = new Map<string, [MemoryDisk, Progress, string]>();
   const cut = (when: string): void => {
     for (const kind of fates) {
