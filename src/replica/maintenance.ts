@@ -69,7 +69,7 @@ export class Maintenance {
     const { state, machine, flusher, rewrites, store, engine, node } = this.replica;
     if (!state.isServing) return;
     if (state.isRunning) {
-      if (!machine.midEntry) this.reclaim();
+      if (!machine.midEntry) this.reclaimPages();
       flusher.tick();
       rewrites.tick();
       store.warmer.tick(node.clock.monotonicMs());
@@ -112,14 +112,6 @@ export class Maintenance {
       // The first run only starts the interval, because startup has just written the file.
       if (runs++ > 0) await this.replica.noteDurable(store.durable.appliedIndex);
     });
-  }
-
-  /** Frees the pages and the memory of deleted data. */
-  private reclaim(): void {
-    const { eviction, entries } = this.replica.databases.resident;
-    this.reclaimPages();
-    eviction.sweep((keyspace) => this.replica.databases.isLive(keyspace));
-    for (const slab of entries.arena.takeIdle()) this.replica.node.disk.releasePages(slab);
   }
 
   /** Makes compaction more aggressive while disk space is short. */

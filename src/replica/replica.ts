@@ -16,6 +16,7 @@ import type { PhysicalKeys } from "../crypto/physical-keys.ts";
 import { evictCode } from "../formats/codec/batch.ts";
 import type { SealedPlace } from "../formats/sealed/place.ts";
 import { afterTick } from "../platform/net/after-tick.ts";
+import { memoryBytes } from "../platform/process/memory.ts";
 import type { CommandSpec } from "../state/commands/command.ts";
 import { codeToSpec } from "../state/commands/table.ts";
 import { Databases } from "../state/keyspace/databases.ts";
@@ -37,6 +38,7 @@ import { ApplyLoop } from "./apply/apply-loop.ts";
 import { ControlExecutor } from "./apply/control-executor.ts";
 import { EntryGuard } from "./apply/entry-guard.ts";
 import { ApplyHooks } from "./apply-hooks.ts";
+import { addCacheRelease } from "./cache-release.ts";
 import { CacheWarmup } from "./cache-warmup.ts";
 import { addCrashReports } from "./crash-reports.ts";
 import { describeFailure } from "./dropped-entries.ts";
@@ -144,6 +146,7 @@ export class Replica implements ReplicaParts {
       source,
       random.secret(4, "hash-seed").readInt32BE(),
       node.nativeEntries,
+      memoryBytes(node.disk),
     );
     if (store.durable.appliedIndex === 0) resident.holds = "all";
     this.databases = new Databases(resident, catalog, keys.orderSeed(), control);
@@ -172,6 +175,7 @@ export class Replica implements ReplicaParts {
     this.engine = this.makeEngine(source, catalog, expiry);
     this.role = new Role(this.stateHolder, this, this.blocks);
     this.maintenance = new Maintenance(this, expiry, this.blocks, this.sharedSpace);
+    addCacheRelease(this, catalog);
     if (node.options.cacheWarmup !== "off") new CacheWarmup(this, source).start();
     const timer = new CommandTimer(node);
     const { keyEvents, blocked } = this.engine;

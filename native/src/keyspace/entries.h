@@ -21,7 +21,7 @@
 #define WORD_ACCESS 6
 #define WORD_ROOM 7
 #define WORD_WHOLE 14
-/* Word 15 is free. */
+#define WORD_LINK 15
 /* Indexes in units of doubles. */
 #define DOUBLE_ADDRESS 4
 #define DOUBLE_EXPIRE_AT 5

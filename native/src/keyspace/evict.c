@@ -81,6 +81,7 @@ static bool remove_entry(struct entry_cache *cache, int32_t *line, uint32_t id) 
   *used = word_sum(*used, -1);
   line[WORD_FLAGS] = 0;
   line[WORD_KEYSPACE] = 0;
+  line[WORD_LINK] = (int32_t)(size_t)free_ids;
   cache->tables[TABLE_FREE_IDS].words[(size_t)free_ids] = (int32_t)id;
   count_set(cache, COUNT_FREE_IDS, free_ids + 1);
   count_set(cache, COUNT_ENTRIES, count_get(cache, COUNT_ENTRIES) - 1);

@@ -78,7 +78,7 @@ export class ExpiryCycle {
     if (this.isPassing) return 0;
     const found = new Map<number, Buffer[]>();
     const { resident } = this.databases;
-    const version = resident.index + this.store.durable.appliedIndex;
+    const version = resident.index + this.store.durable.appliedIndex + resident.entries.renumbered;
     const holdsAll = resident.holds === "all";
     const isQuiet = this.lull.holds(version, resident.entries.top, holdsAll, nowMs);
     let count = isQuiet ? 0 : this.sweepResident(nowMs, found);
@@ -103,13 +103,13 @@ export class ExpiryCycle {
     const { entries } = this.databases.resident;
     this.isPassing = true;
     try {
-      this.hand = 0;
-      for (let isLast = false; !isLast; yield) {
+      for (let end = entries.top; end > 0; yield) {
         const found = new Map<number, Buffer[]>();
-        const slots = Math.min(residentKeysMax, entries.top - this.hand);
-        this.sweepResident(nowMs, found, slots);
+        const last = Math.min(end, entries.top);
+        end = Math.max(0, last - residentKeysMax);
+        this.hand = end;
+        this.sweepResident(nowMs, found, last - end);
         this.propose(found);
-        isLast = this.hand >= entries.top;
       }
       // The first pass over the store begins at an arbitrary position.
       for (let ends = 0; ends < 2; yield) {
@@ -232,7 +232,7 @@ class Lull {
 
   /**
    * True if the search has seen every key since the data last changed, and none is due yet.
-   * @param version - Increases with each applied entry and each flush.
+   * @param version - Increases with each applied entry and each flush, and when ids change.
    * @param holdsAll - True if the store has no keys other than the resident ones.
    */
   holds(version: number, entries: number, holdsAll: boolean, nowMs: number): boolean {

@@ -124,6 +124,11 @@ export class NodeKeyCatalog implements KeyCatalog {
       entries.setFlags(id, entries.flags(id) & ~(flag.countedPresent | flag.countedDeleted));
   }
 
+  /** Frees memory if the cache has shrunk. */
+  trim(): void {
+    this.inMemory.trim(this.data.resident.entries);
+  }
+
   /** The counts by keyspace, or null if some records are only on disk or if marking is faster. */
   private countInMemory(): ReturnType<typeof countKeys> | null {
     const { holds, entries, dirty } = this.data.resident;

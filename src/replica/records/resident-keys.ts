@@ -3,6 +3,7 @@
  * from memory needs no keyed hashes.
  * @module
  */
+import { detachBuffer } from "../../base/bytes.ts";
 import type { MemberVisitor } from "../../state/keyspace/collections.ts";
 import {
   type EntryTable,
@@ -22,6 +23,8 @@ const stepEntries = 64;
  * of keys on disk would spend most of its time on cache misses in a table that is complete.
  */
 const uselessEntriesMax = 2;
+/** Number of ids in one page of memory. */
+const pageIds = 1024;
 
 /** Number of keys in each keyspace, and of those with an expiry. Expired keys are included. */
 export function countKeys(entries: EntryTable): Map<number, { keys: number; expires: number }> {
@@ -57,9 +60,12 @@ export function eachName(
   }
 }
 
+const isHashed = (entries: EntryTable, id: number): boolean =>
+  id <= entries.top && (entries.flags(id) & flag.physical) !== 0;
+
 /** False for an id that is unused or has been reused for another key. */
 export function hasPhysical(entries: EntryTable, id: number, physical: Buffer): boolean {
-  if ((entries.flags(id) & flag.physical) === 0) return false;
+  if (!isHashed(entries, id)) return false;
   const buffer = entries.buffer(id);
   const at = entries.physicalAt(id);
   for (let n = 0; n < physicalBytes; n++) if (buffer[at + n] !== physical[n]) return false;
@@ -74,14 +80,34 @@ export class EntriesByPhysical {
   private ids = new Int32Array(ways);
   /** The most recently added entry. */
   private last = 0;
+  /**
+   * Number of ids whose memory has been written to. Searches touch one page each before they use a
+   * new table, because random writes would make the kernel provide all of it during one command.
+   */
+  private touched = 0;
+
+  /** Frees the table if it is much larger than the cache needs. */
+  trim(entries: EntryTable): void {
+    if (this.ids.length > Math.max(pageIds, 6 * entries.top)) this.replace(ways);
+  }
+
+  private replace(length: number): void {
+    detachBuffer(this.ids);
+    this.ids = new Int32Array(length);
+    this.touched = 0;
+  }
 
   /** @returns 0 if the key is not in memory, or not in the table yet. */
   find(entries: EntryTable, physical: Buffer): number {
+    if (this.ids.length < 2 * entries.top) this.replace(2 ** Math.ceil(Math.log2(2 * entries.top)));
+    if (this.touched < this.ids.length) {
+      this.ids[this.touched] = 0;
+      this.touched += pageIds;
+      return 0;
+    }
     const bucket = this.bucketOf(physical, 0);
     for (let at = bucket; at < bucket + ways; at++)
       if (hasPhysical(entries, this.ids[at], physical)) return this.ids[at];
-    if (this.ids.length < 2 * entries.top)
-      this.ids = new Int32Array(2 ** Math.ceil(Math.log2(2 * entries.top)));
     let useless = 0;
     for (let left = Math.min(stepEntries, entries.top); left > 0; left--) {
       this.last = (this.last % entries.top) + 1;
@@ -98,7 +124,7 @@ export class EntriesByPhysical {
 
   /** Returns an entry's bucket, or -1 if the entry is not a key or has no physical key yet. */
   private homeOf(entries: EntryTable, id: number): number {
-    if ((entries.flags(id) & flag.physical) === 0 || entries.keyspace(id) >= pageBit) return -1;
+    if (!isHashed(entries, id) || entries.keyspace(id) >= pageBit) return -1;
     return this.bucketOf(entries.buffer(id), entries.physicalAt(id));
   }
 

@@ -5,6 +5,10 @@
  * exactly. Every size class in use keeps at least one slab, so slabs are small. Larger values get a
  * buffer of their own.
  *
+ * Slabs are cut from pieces of 16 MiB. Only whole pieces return to the system, because the kernel
+ * fills the holes in huge pages again. So the lowest empty slab is used first, and compaction
+ * empties the last pieces.
+ *
  * An address is slab * 2^18 + offset. A negative address names a large buffer.
  * @module
  */
@@ -12,20 +16,14 @@ import { assert } from "../../../base/assert.ts";
 import { detachBuffer } from "../../../base/bytes.ts";
 
 const slabBytes = 1 << 18;
-const pieceBytes = 64 * slabBytes;
+const pieceSlabs = 64;
+const pieceBytes = pieceSlabs * slabBytes;
 const smallestBytes = 32;
 /** Larger allocations get a buffer of their own. */
 export const slotBytesMax = slabBytes / 4;
 
-/**
- * Slabs whose occupancy is below this fraction may be drained, since four such slabs fit into
- * three.
- */
-const sparseShare = 3 / 4;
-
-/** Number of empty slabs that keep their memory, and the maximum number released at a time. */
-const spareSlabs = 64;
-const idleSlabsMax = 256;
+/** Number of empty slabs that keep their memory, in addition to the rest of the last piece. */
+const spareSlabs = 16;
 
 const classSizes: number[] = [];
 for (let base = smallestBytes; base < slotBytesMax; base *= 2)
@@ -83,11 +81,11 @@ export class Arena {
   private readonly buffers: Buffer[] = [];
   /** First slab with free slots, per size class. */
   private readonly heads = new Int32Array(classSizes.length);
-  private readonly emptySlabs: number[] = [];
-  /** Number of leading empty slabs whose memory has been returned to the system. */
-  private returned = 0;
-  /** The lowest number of empty slabs since the last `takeIdle`. */
-  private emptyMin = 0;
+  /** By slab: true if it belongs to no size class. */
+  private readonly isEmpty: boolean[] = [];
+  /** No slab below this one is empty. */
+  private firstEmpty = 0;
+  private usedSlabs = 0;
   private readonly large: (Buffer | null)[] = [];
   private readonly largeFree: number[] = [];
   /** Total size of all large buffers, in bytes. */
@@ -99,7 +97,7 @@ export class Arena {
 
   /** Bytes allocated from the system, excluding empty slabs. */
   get bytes(): number {
-    return (this.buffers.length - this.emptySlabs.length) * slabBytes + this.largeBytes;
+    return this.usedSlabs * slabBytes + this.largeBytes;
   }
 
   /** Total size of all live allocations, each rounded up to its slot size. */
@@ -192,8 +190,11 @@ export class Arena {
   }
 
   private addSlab(sizeClass: number): void {
-    const number = this.emptySlabs.pop() ?? this.cutSlab();
-    this.emptyMin = Math.min(this.emptyMin, this.emptySlabs.length);
+    const empty = this.isEmpty.indexOf(true, this.firstEmpty);
+    const number = empty < 0 ? this.cutSlab() : empty;
+    this.isEmpty[number] = false;
+    this.firstEmpty = number + 1;
+    this.usedSlabs++;
     const at = number * slab.words;
     this.slabs.fill(0, at, at + slab.words);
     this.setField(number, slab.sizeClass, sizeClass);
@@ -264,54 +265,80 @@ export class Arena {
   private retire(number: number): void {
     this.setField(number, slab.free, 0);
     this.setField(number, slab.fresh, 0);
-    if ((this.field(number, slab.state) & draining) !== 0) {
-      this.setField(number, slab.state, 0);
-      this.emptySlabs.push(number);
-      return;
+    if ((this.field(number, slab.state) & draining) === 0) {
+      if (!this.isListed(number)) this.list(number);
+      if (this.alone(number)) return;
+      this.unlist(number);
     }
-    if (!this.isListed(number)) this.list(number);
-    if (this.alone(number)) return;
-    this.unlist(number);
-    this.emptySlabs.push(number);
+    this.setField(number, slab.state, 0);
+    this.isEmpty[number] = true;
+    this.firstEmpty = Math.min(this.firstEmpty, number);
+    this.usedSlabs--;
+  }
+
+  /** Stops allocation from a slab. It is retired once its entries have moved (`isDraining`). */
+  private drain(number: number): void {
+    if (this.isListed(number)) this.unlist(number);
+    this.setField(number, slab.state, draining);
+    if (this.field(number, slab.used) === 0) this.retire(number);
   }
 
   /**
-   * Stops allocation from the emptiest slabs until about `bytes` bytes are free in them. The caller
-   * then moves their entries elsewhere (`isDraining`), which makes the slabs available to every
-   * class.
+   * Drains the emptiest slabs, about `bytes` bytes of them. Their entries must fit into the other
+   * slabs of their class, so that a compaction needs no additional memory.
    * @returns the number of slabs to drain.
    */
   drainSparse(bytes: number): number {
-    const sparse: { number: number; used: number; slots: number }[] = [];
+    const freeSlots = new Float64Array(classSizes.length);
+    const byPercentUsed = Array.from({ length: 100 }, (): number[] => []);
     for (let number = 0; number < this.buffers.length; number++) {
+      if (!this.isListed(number)) continue;
       const used = this.field(number, slab.used);
       const slots = this.field(number, slab.slots);
-      const drains = (this.field(number, slab.state) & draining) !== 0;
-      if (used > 0 && !drains && used < slots * sparseShare) sparse.push({ number, used, slots });
+      freeSlots[this.field(number, slab.sizeClass)] += slots - used;
+      byPercentUsed[Math.floor((100 * used) / slots)].push(number);
     }
-    sparse.sort((one, other) => one.used * other.slots - other.used * one.slots);
     let count = 0;
-    let left = bytes;
-    for (const { number, used, slots } of sparse) {
-      if (left <= 0) break;
-      if (this.alone(number)) continue;
-      this.unlist(number);
-      this.setField(number, slab.state, draining);
-      left -= (slots - used) * this.sizeOf(number);
+    for (const number of byPercentUsed.flat()) {
+      if (count * slabBytes >= bytes) break;
+      const sizeClass = this.field(number, slab.sizeClass);
+      freeSlots[sizeClass] -= this.field(number, slab.slots);
+      if (freeSlots[sizeClass] < 0) continue;
+      this.drain(number);
       count++;
     }
     return count;
   }
 
-  /**
-   * Returns the memory of slabs that have been empty since the last call, so that the caller can
-   * release it to the system. A long value can occupy more slabs than the cache limit allows.
-   */
-  takeIdle(): Buffer[] {
-    const from = Math.min(this.returned, this.emptyMin);
-    this.returned = Math.max(from, Math.min(this.emptyMin - spareSlabs, from + idleSlabsMax));
-    this.emptyMin = this.emptySlabs.length;
-    return this.emptySlabs.slice(from, this.returned).map((number) => this.buffers[number]);
+  private get neededPieces(): number {
+    return Math.ceil((this.usedSlabs + spareSlabs) / pieceSlabs);
+  }
+
+  private get hasSparePiece(): boolean {
+    return this.pieces.length > this.neededPieces;
+  }
+
+  /** Drains the pieces that are not needed. @returns the number of slabs to drain. */
+  drainSparePieces(): number {
+    let count = 0;
+    for (let number = this.neededPieces * pieceSlabs; number < this.buffers.length; number++) {
+      if (this.isEmpty[number]) continue;
+      this.drain(number);
+      count++;
+    }
+    return count;
+  }
+
+  /** Frees the last piece if it is empty and not needed. @returns whether it did. */
+  freeSparePiece(): boolean {
+    const first = (this.pieces.length - 1) * pieceSlabs;
+    if (!this.hasSparePiece || this.isEmpty.includes(false, first)) return false;
+    this.buffers.length = first;
+    this.isEmpty.length = first;
+    this.pieceWords.pop();
+    detachBuffer(this.pieces.pop() as Buffer);
+    this.moves++;
+    return true;
   }
 
   isDraining(address: number): boolean {

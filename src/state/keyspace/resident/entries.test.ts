@@ -187,7 +187,9 @@ test("entries: compaction releases memory and loses no byte", () => {
     live.delete(id);
   });
   const before = entries.arena.bytes;
-  entries.compact();
+  let steps = 0;
+  for (; entries.compact(); steps++) expect(entries.arena.bytes).toBeLessThanOrEqual(before);
+  expect(steps).toBeGreaterThan(1);
   expect(entries.arena.bytes).toBeLessThan(before / 4);
   expect(entries.arena.bytes).toBeLessThan(entries.arena.liveBytes * 1.25 + (16 << 20));
   for (const [id, value] of live) {
@@ -215,4 +217,54 @@ test("entries: a value that grows by appending is moved rarely, and can shrink",
   expect(moves).toBeLessThan(20);
   entries.resize(id, 100);
   expect(entries.arena.liveBytes).toBeLessThan(200);
+});
+
+test("entries: a table that is no longer small is never copied again", () => {
+  const entries = new EntryTable(1, 64 << 20);
+  const key = Buffer.alloc(4);
+  const tables = new Set<Int32Array>();
+  for (let n = 0; n < 120_000; n++) {
+    key.writeUInt32BE(n);
+    entries.insert(entries.hashOf(1, key, 0, 4), 1, key, 0, 4, 0);
+    if (n > 70_000) tables.add(entries.lines);
+  }
+  expect(tables.size).toBe(1);
+});
+
+test.for([true, false])("entries: shrinking keeps every entry (pages released: %s)", (releases) => {
+  const entries = new EntryTable(1, 64 << 20);
+  const key = Buffer.alloc(4);
+  const hashOf = (n: number): number => entries.hashOf(1, key, 0, key.writeUInt32BE(n));
+  const insert = (n: number): number => {
+    const id = entries.insert(hashOf(n), 1, key, 0, 4, 300);
+    entries.setFlags(id, 1);
+    entries.buffer(id).writeUInt32BE(n, entries.valueAt(id));
+    return id;
+  };
+  const ids = Int32Array.from({ length: 120_000 }, (_, n) => insert(n));
+  for (let step = 0; step < 110_000; step++) {
+    const n = (step * 7919) % ids.length;
+    entries.remove(ids[n]);
+    ids[n] = 0;
+  }
+  const shardBefore = entries.tables.words[0].length;
+  for (let isBusy = true; isBusy; ) {
+    isBusy = entries.trim();
+    if (entries.shrink()) {
+      entries.forward(ids);
+      entries.releaseLines((memory) => releases && memory.fill(0xdd) === memory);
+    }
+    const n = ids.indexOf(0);
+    ids[n] = insert(n);
+  }
+  expect(entries.top).toBeLessThan(30_000);
+  expect(entries.arena.pieces).toHaveLength(1);
+  expect(entries.tables.words[0].length).toBeLessThan(shardBefore);
+  expect(entries.lines.byteLength > 4 << 20).toBe(releases);
+  for (const n of ids.keys()) ids[n] ||= insert(n);
+  const isWrong = (id: number, n: number): boolean =>
+    entries.find(hashOf(n), 1, key, 0, 4) !== id ||
+    entries.buffer(id).readUInt32BE(entries.valueAt(id)) !== n;
+  expect(ids.findIndex(isWrong)).toBe(-1);
+  expect(entries.top).toBe(ids.length);
 });

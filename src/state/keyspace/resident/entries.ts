@@ -4,13 +4,16 @@
  * line of 64 bytes, because cache misses dominate the cost of a lookup. Key and value lie in the
  * arena as `physical key 16 | key | value`. A slot of the table is `hash, id`, so a lookup reads
  * only the matching entry.
+ *
+ * Hazard: clients wait while the table grows, shrinks or is compacted, so none of these may handle
+ * all entries at once. See docs/decisions/0380-cache-in-steps.md.
  * @module
  */
 import { assert } from "../../../base/assert.ts";
 import { detachBuffer, sameBytes } from "../../../base/bytes.ts";
 import { type HashSecret, hashIn, hashSecret } from "../pages/hash.ts";
 import { Arena, slotBytesMax } from "./arena.ts";
-import { putSlot, shiftBack } from "./hash-table.ts";
+import { putSlot, shiftBack, slotOf } from "./hash-table.ts";
 
 export const flag = {
   type: 15,
@@ -63,9 +66,24 @@ const spareBytes = 4 << 20;
 
 const shardCount = 64;
 const shardSlotsMin = 256;
+/** Shards do not shrink below this size, at which they take 1 MiB together. */
+const shardSlotsKept = 2048;
 
-/** Above this capacity the table grows by a quarter instead of doubling. */
-const largeTable = 1 << 16;
+/** Up to this capacity, the table doubles. Copying it then takes a few milliseconds. */
+const smallTable = 1 << 16;
+/** A cache never has more than one entry for this many bytes of the machine's memory. */
+const machineBytesPerEntry = 160;
+/** Keeps the offsets of words within 31 bits. */
+const reservedMax = 1 << 27;
+/** The lines of this many entries fill a huge page. */
+const hugePageLines = 1 << 15;
+/** Number of ids that one step of `shrink` gives up. Fewer free ids are not worth a step. */
+const shrinkStepIds = 16_384;
+
+/** The work of one compaction step, about 2 ms. Checking an entry or copying 32 bytes is a unit. */
+const compactStepUnits = 1 << 18;
+const moveUnits = 64;
+const bytesPerUnit = 32;
 
 /** Number of 32-bit words per entry. */
 export const lineWords = 16;
@@ -85,6 +103,8 @@ const doubleExpireAt = 5;
 const doubleIndex = 6;
 /** See `PageIndex.isWhole`. */
 export const wordWhole = 14;
+/** For a free id, its position in `freeIds`. Right after `shrink`, the entry's new id or 0. */
+const wordLink = 15;
 
 /** Indices of the counters. */
 const countEntries = 0;
@@ -111,12 +131,18 @@ interface EntryTables {
 export class EntryTable {
   readonly arena = new Arena();
   private capacity = 1024;
+  /** The capacity of a table that is no longer small. Its unused pages take no memory. */
+  private reserved: number;
   private i32 = new Int32Array(1024 * words);
   private f64 = new Float64Array(this.i32.buffer);
-  /** The number of entries, the highest id ever used, and the number of free ids. */
+  /** The number of entries, `top`, and the number of free ids. */
   private readonly counts = new Float64Array(3);
-  /** Size of the arena in bytes at which the next compaction is worthwhile. */
-  private compactAt = 0;
+  /** The lowest number of free bytes in slabs since a compaction last found nothing to do. */
+  private settledWaste = 0;
+  /** The next entry that the compaction visits, counting down, or 0 if none is in progress. */
+  private compactHand = 0;
+  /** Number of entries that `shrink` has given a lower id. */
+  renumbered = 0;
   private freeIds = new Int32Array(1024);
   private readonly shards: Int32Array[] = [];
   private readonly shardUsed = new Int32Array(shardCount);
@@ -126,8 +152,12 @@ export class EntryTable {
   private moves = 0;
   private moved: EntryTables | null = null;
 
-  /** @param seed - A secret 32-bit value. */
-  constructor(seed: number) {
+  /**
+   * @param seed - A secret 32-bit value.
+   * @param memoryBytes - Memory of the machine or container.
+   */
+  constructor(seed: number, memoryBytes = 0) {
+    this.reserved = Math.min(Math.floor(memoryBytes / machineBytesPerEntry), reservedMax);
     this.secret = hashSecret(seed);
     for (let n = 0; n < shardCount; n++) this.shards.push(new Int32Array(shardSlotsMin * 2));
   }
@@ -136,7 +166,7 @@ export class EntryTable {
     return this.counts[countEntries];
   }
 
-  /** The highest id used so far. */
+  /** No entry has a higher id. A walk in steps must count down, because `shrink` lowers ids. */
   get top(): number {
     return this.counts[countTop];
   }
@@ -166,22 +196,99 @@ export class EntryTable {
   }
 
   /**
-   * Moves entries out of sparse slabs when the arena holds much more memory than its live entries,
-   * for example after the sizes of values changed. Makes one pass over all entries, then pauses for
-   * a while.
+   * Takes one step in moving entries out of sparse slabs, if the arena holds much more memory than
+   * its live entries, for example after the sizes of values changed.
+   * @returns false if there was nothing to do.
    */
-  compact(): void {
-    const arena = this.arena;
-    const excess = arena.bytes - arena.liveBytes * (1 + spareShare) - spareBytes;
-    if (excess < 0 || arena.bytes < this.compactAt) return;
-    this.compactAt = arena.bytes + spareBytes / 2;
-    if (arena.drainSparse(excess + spareBytes / 2) === 0) return;
-    for (let id = 1; id <= this.top; id++) {
-      if (this.flags(id) === 0 || !arena.isDraining(this.address(id))) continue;
+  compact(): boolean {
+    if (this.compactHand === 0 && !this.drainSparse()) return false;
+    let id = Math.min(this.compactHand, this.top);
+    for (let units = 0; id > 0 && units < compactStepUnits; id--) {
+      units++;
+      if (this.flags(id) === 0 || !this.arena.isDraining(this.address(id))) continue;
       const bytes = physicalBytes + this.keyLength(id) + this.valueLength(id);
       this.move(id, bytes, bytes);
+      units += moveUnits + bytes / bytesPerUnit;
     }
-    this.compactAt = arena.bytes + spareBytes / 2;
+    this.compactHand = id;
+    this.version++;
+    return true;
+  }
+
+  private drainSparse(): boolean {
+    const { arena } = this;
+    const waste = arena.bytes - arena.liveBytes;
+    const allowed = arena.liveBytes * spareShare + spareBytes;
+    this.settledWaste = Math.min(this.settledWaste, waste);
+    if (waste < allowed || waste < this.settledWaste + spareBytes / 2) return false;
+    if (arena.drainSparse(waste - allowed / 2) > 0) this.compactHand = this.top;
+    else this.settledWaste = waste;
+    return this.compactHand > 0;
+  }
+
+  /**
+   * Takes one step in returning the spare memory of the arena and the shards to the system.
+   * @returns false if there was nothing to do.
+   */
+  trim(): boolean {
+    if (this.arena.freeSparePiece() || this.compact() || this.shrinkShard()) return true;
+    if (this.arena.drainSparePieces() === 0) return false;
+    this.compactHand = this.top;
+    return true;
+  }
+
+  /**
+   * Lowers `top` by one step if many ids are free. The entries above it get free ids, so the caller
+   * must pass the ids that it keeps to `forward` before it adds an entry or calls `releaseLines`.
+   * @returns false if there was nothing to do.
+   */
+  shrink(): boolean {
+    const { counts, freeIds, i32 } = this;
+    if (counts[countFreeIds] < this.count * spareShare + shrinkStepIds) return false;
+    for (let n = 0; n < shrinkStepIds; n++) {
+      const id = counts[countTop]--;
+      const free = freeIds[--counts[countFreeIds]];
+      const isUsed = this.flags(id) !== 0;
+      if (isUsed) this.renumber(id, free);
+      else this.listFree(free, i32[id * words + wordLink]);
+      i32[id * words + wordLink] = isUsed ? free : 0;
+    }
+    this.version++;
+    return true;
+  }
+
+  private renumber(id: number, to: number): void {
+    const { i32 } = this;
+    const shard = this.shards[this.hash(id) & (shardCount - 1)];
+    shard[slotOf(shard, this.hash(id), id) + 1] = to;
+    i32.copyWithin(to * words, id * words, (id + 1) * words);
+    // The key catalog knows the entry by its old id, and must mark it again.
+    i32[to * words + wordFlags] &= ~flag.countedPresent;
+    i32[id * words + wordFlags] = 0;
+    i32[id * words + wordKeyspace] = 0;
+    this.renumbered++;
+  }
+
+  /** Updates ids after `shrink`. The id of a removed entry may become 0, which is never used. */
+  forward(ids: Int32Array): void {
+    const { i32, top } = this;
+    for (let at = 0; at < ids.length; at++)
+      while (ids[at] > top) ids[at] = i32[ids[at] * words + wordLink];
+  }
+
+  /**
+   * Returns the memory that the last `shrink` has vacated to the system.
+   * @param release - See `Disk.releasePages`.
+   */
+  releaseLines(release: (memory: Buffer) => boolean): void {
+    const bytesOf = (view: Int32Array): Buffer =>
+      Buffer.from(view.buffer, view.byteOffset, view.byteLength);
+    const free = this.counts[countFreeIds];
+    const from = (this.top + 1) * words;
+    const length = (shrinkStepIds + hugePageLines) * words;
+    if (release(bytesOf(this.i32.subarray(from, from + length))))
+      release(bytesOf(this.freeIds.subarray(free, free + length)));
+    else if (this.capacity > smallTable && this.top < smallTable / 2) this.reallocate(smallTable);
   }
 
   hashOf(keyspace: number, buffer: Uint8Array, start: number, end: number): number {
@@ -242,6 +349,7 @@ export class EntryTable {
     i32[line + wordKeyspace] = keyspace;
     i32[line + wordAccess] = 0;
     i32[line + wordWhole] = 0;
+    i32[line + wordLink] = 0;
     i32[line + wordRoom] = Arena.slotBytes(needed);
     f64[id * doubles + doubleAddress] = address;
     f64[id * doubles + doubleExpireAt] = 0;
@@ -267,20 +375,41 @@ export class EntryTable {
     return id;
   }
 
+  private grow(): void {
+    const { capacity, reserved } = this;
+    if (capacity >= smallTable && capacity < reserved) {
+      try {
+        this.reallocate(reserved);
+        return;
+      } catch (error) {
+        // The system limits address space, or does not overcommit memory.
+        if (!(error instanceof RangeError)) throw error;
+        this.reserved = 0;
+      }
+    }
+    this.reallocate(Math.ceil(capacity * (capacity < smallTable ? 2 : 1.25)));
+  }
+
   /**
    * The old tables are freed immediately, because the garbage collector might keep them for hours.
    */
-  private grow(): void {
-    this.capacity = Math.ceil(this.capacity * (this.capacity < largeTable ? 2 : 1.25));
-    const lines = new Int32Array(this.capacity * words);
-    lines.set(this.i32);
+  private reallocate(capacity: number): void {
+    const lines = new Int32Array(capacity * words);
+    const freeIds = new Int32Array(capacity);
+    lines.set(this.i32.subarray(0, (this.top + 1) * words));
+    freeIds.set(this.freeIds.subarray(0, this.counts[countFreeIds]));
     detachBuffer(this.i32);
+    detachBuffer(this.freeIds);
+    this.capacity = capacity;
     this.i32 = lines;
     this.f64 = new Float64Array(lines.buffer);
-    // The table grows only when no id is free.
-    detachBuffer(this.freeIds);
-    this.freeIds = new Int32Array(this.capacity);
+    this.freeIds = freeIds;
     this.moves++;
+  }
+
+  private listFree(id: number, position: number): void {
+    this.freeIds[position] = id;
+    this.i32[id * words + wordLink] = position;
   }
 
   private place(id: number, hash: number): void {
@@ -288,13 +417,22 @@ export class EntryTable {
     let shard = this.shards[number];
     const used = this.shardUsed[number] + 1;
     this.shardUsed[number] = used;
-    if (used * 3 > shard.length) shard = this.growShard(number);
+    if (used * 3 > shard.length) shard = this.resizeShard(number, shard.length * 2);
     putSlot(shard, hash, id);
   }
 
-  private growShard(number: number): Int32Array {
+  /** Halves one shard that uses less than a fifth of its slots. @returns false if there is none. */
+  private shrinkShard(): boolean {
+    const number = this.shards.findIndex(
+      ({ length }, n) => length > shardSlotsKept * 2 && this.shardUsed[n] * 10 < length,
+    );
+    if (number >= 0) this.resizeShard(number, this.shards[number].length / 2);
+    return number >= 0;
+  }
+
+  private resizeShard(number: number, length: number): Int32Array {
     const old = this.shards[number];
-    const shard = new Int32Array(old.length * 2);
+    const shard = new Int32Array(length);
     for (let at = 0; at < old.length; at += 2)
       if (old[at + 1] !== 0) putSlot(shard, old[at], old[at + 1]);
     detachBuffer(old);
@@ -309,16 +447,13 @@ export class EntryTable {
     const hash = this.i32[id * words + wordHash];
     const number = hash & (shardCount - 1);
     const shard = this.shards[number];
-    const mask = shard.length - 1;
-    let at = (hash >>> 5) & mask & ~1;
-    while (shard[at + 1] !== id) at = (at + 2) & mask;
-    shiftBack(shard, at);
+    shiftBack(shard, slotOf(shard, hash, id));
     this.shardUsed[number] = this.shardUsed[number] - 1;
     this.arena.free(this.f64[id * doubles + doubleAddress]);
     this.i32[id * words + wordFlags] = 0;
     this.i32[id * words + wordKeyspace] = 0;
     const { counts } = this;
-    this.freeIds[counts[countFreeIds]] = id;
+    this.listFree(id, counts[countFreeIds]);
     counts[countFreeIds]++;
     counts[countEntries]--;
   }

@@ -47,7 +47,7 @@ export class Eviction {
   evict(limit: number, live: Uint32Array): void {
     const { entries, many } = this;
     entries.version++;
-    if (entries.arena.bytes > limit) entries.compact();
+    entries.compact();
     let steps = this.pinnedScans === pinnedScansMax ? pinnedStepsMax : evictStepsMax;
     let movable = false;
     while (entries.bytes > limit && entries.count > 0 && steps > 0) {
@@ -61,18 +61,27 @@ export class Eviction {
     else this.skipPinned();
   }
 
+  /** True if the last eviction found nothing that it could remove. */
+  get isStuck(): boolean {
+    return this.pinnedScans > 0;
+  }
+
   /** Call when a keyspace no longer belongs to a database. */
   keyspaceDropped(): void {
     this.sweepsAgain = true;
   }
 
-  /** Removes a batch of entries from dropped keyspaces, so that FLUSHDB frees memory. */
-  sweep(isLive: (keyspace: number) => boolean): void {
+  /**
+   * Removes a batch of entries from dropped keyspaces, so that FLUSHDB frees memory.
+   * @returns true until the pass is complete. Another pass follows if it has left pinned entries.
+   */
+  sweep(isLive: (keyspace: number) => boolean): boolean {
     const { entries } = this;
     if (this.sweepHand === 0 && this.sweepsAgain) {
       this.sweepHand = entries.top;
       this.sweepsAgain = false;
     }
+    this.sweepHand = Math.min(this.sweepHand, entries.top);
     const end = Math.max(0, this.sweepHand - evictStepsMax);
     for (; this.sweepHand > end; this.sweepHand--) {
       const flags = entries.flags(this.sweepHand);
@@ -81,6 +90,7 @@ export class Eviction {
       if ((flags & pinned) === 0) entries.remove(this.sweepHand);
       else this.sweepsAgain = true;
     }
+    return this.sweepHand > 0;
   }
 
   /**

@@ -15,6 +15,14 @@ export function putSlot(shard: Int32Array, hash: number, id: number): void {
   shard[at + 1] = id;
 }
 
+/** Returns the position of a slot that is in the shard. */
+export function slotOf(shard: Int32Array, hash: number, id: number): number {
+  const mask = shard.length - 1;
+  let at = (hash >>> 5) & mask & ~1;
+  while (shard[at + 1] !== id) at = (at + 2) & mask;
+  return at;
+}
+
 /** Closes the gap left by a removed slot, because probing stops at the first free slot. */
 export function shiftBack(shard: Int32Array, from: number): void {
   const mask = shard.length - 1;

@@ -91,10 +91,16 @@ export class ResidentSet {
   /**
    * @param seed - A secret 32-bit value.
    * @param native - If null, entries are handled one at a time in JavaScript.
+   * @param memoryBytes - Memory of the machine or container.
    */
-  constructor(source: RecordSource, seed: number, native: EntriesNative | null = null) {
+  constructor(
+    source: RecordSource,
+    seed: number,
+    native: EntriesNative | null = null,
+    memoryBytes = 0,
+  ) {
     this.source = source;
-    this.entries = new EntryTable(seed);
+    this.entries = new EntryTable(seed, memoryBytes);
     this.bulk = new BulkEntries(this.entries, native);
     this.pages = new PageIndex(this.entries);
     this.eviction = new Eviction(this.entries, this.bulk, this.pages);
@@ -424,7 +430,7 @@ export class ResidentSet {
    * Freezes the dirty set for the next flush. Its entries do not change before they are encoded.
    * The previous flush must have finished, because the flags of an entry cannot distinguish between
    * two flushes.
-   * @returns the ids, valid until the next freeze.
+   * @returns the ids, valid until the next freeze. `shrink` updates them in place.
    */
   freeze(): Int32Array {
     const { dirty } = this;
@@ -477,6 +483,21 @@ export class ResidentSet {
   evict(limit: number, live: Uint32Array): void {
     if (this.entries.bytes > limit) this.holds = "some";
     this.eviction.evict(limit, live);
+  }
+
+  /**
+   * Takes one step in returning spare memory to the system. Entries may get other ids, so no log
+   * entry may be in progress.
+   * @param release - See `EntryTable.releaseLines`.
+   * @returns false if there was nothing to do.
+   */
+  shrink(release: (memory: Buffer) => boolean): boolean {
+    const { entries } = this;
+    if (!entries.shrink()) return entries.trim();
+    entries.forward(this.dirty.view);
+    entries.forward(this.frozen.view);
+    entries.releaseLines(release);
+    return true;
   }
 
   /** Evicts every clean entry. Used by determinism tests. */
