@@ -51,7 +51,7 @@ function indexRows(): StoreBenchRow[] {
   return [
     { what: "index insert", value: (insert * 1000) / indexKeys, unit: "us" },
     { what: "index find", value: (find * 1000) / indexKeys, unit: "us" },
-    { what: "index memory", value: index.shards.bytes() / indexKeys, unit: "bytes/key" },
+    { what: "index memory", value: index.shards.bytes / indexKeys, unit: "bytes/key" },
   ];
 }
 

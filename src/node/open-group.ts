@@ -26,7 +26,7 @@ import type { ClusterLog } from "../storage/log/cluster-log.ts";
 import { SharedGroupLog } from "../storage/log/group-log.ts";
 import { openSegmentLog } from "../storage/log/segments/open.ts";
 import { WriteBehindLog } from "../storage/log/write-behind.ts";
-import { openSegmentStore, type SegmentStore } from "../storage/store/segments/store.ts";
+import { loadSegmentStore, type SegmentStore } from "../storage/store/segments/store.ts";
 import { type Close, closeAll, restoreRows } from "./checks.ts";
 
 export interface OpenedGroup {
@@ -59,7 +59,7 @@ async function buildGroup(node: NodeContext, at: GroupPlace, closers: Close[]) {
   const encrypted = bornEncrypted(document) || (isEmptyMember && migratedAt(document) > 0);
   const port = new StorageKeyProvider(keystore, group, identity.node16, encrypted);
   requireLevel(node.build, document.featureLevel);
-  const store = openStore(node, at, port, encrypted);
+  const store = await openStore(node, at, port, encrypted);
   closers.push(() => store.close());
   const records = [...store.controls()];
   const sha256 = (data: Uint8Array): Buffer => primitives.sha256(data);
@@ -97,12 +97,12 @@ function requireLevel({ levelMin, levelMax }: Build, level: number): void {
   throw new StrongroomError("FEATURE_LEVEL_UNSUPPORTED", detail);
 }
 
-function openStore(
+async function openStore(
   node: NodeContext,
   at: GroupPlace,
   keys: StorageKeyProvider,
   requireSealed: boolean,
-): SegmentStore {
+): Promise<SegmentStore> {
   const { options, disk, random, scheduler, primitives, alarm } = node;
   const { document } = node.keeper;
   const { segmentBytes, idleBytes, outputBytes } = fileSizesOf(disk, options);
@@ -111,8 +111,12 @@ function openStore(
   const executors = workers
     ? { executor: new WorkerExecutor(scratch), compactExecutor: new WorkerExecutor(scratch) }
     : {};
+  const loading = (done: number, total: number): void => {
+    if (node.stopping()) throw new StrongroomError("NODE_STOPPING");
+    node.loading(done, total);
+  };
   try {
-    return openSegmentStore({
+    const storeOptions = {
       disk,
       directory: at.store,
       place: { cluster: document.cluster, group: at.group },
@@ -128,7 +132,8 @@ function openStore(
       requireCutover: document.storageCutover > 0 && !requireSealed,
       segmentBytes,
       ...executors,
-    });
+    };
+    return await loadSegmentStore(storeOptions, loading);
   } catch (error) {
     void executors.executor?.close();
     void executors.compactExecutor?.close();

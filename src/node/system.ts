@@ -69,6 +69,8 @@ export interface NodeDeps {
   readonly locked?: () => Promise<void>;
   /** Lets the node terminate the process if a request is stuck or has failed halfway. */
   readonly watchdog?: Watchdog;
+  /** Called often while a large index is loaded, with the bytes of the store that it covers. */
+  readonly loading?: (done: number, total: number) => void;
   /** Called during startup, before each log entry is applied. */
   readonly replaying?: (index: number, last: number) => void;
 }
@@ -115,6 +117,7 @@ export function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
     activity,
     activityFile: new ActivityFile(activity),
     watchdog: deps.watchdog ?? null,
+    loading: deps.loading ?? (() => {}),
     replaying: deps.replaying ?? (() => {}),
     shutdown: deps.shutdown ?? (() => Promise.resolve()),
     revoked: deps.revoked ?? (() => {}),

@@ -79,6 +79,8 @@ export interface NodeSystem {
   readonly activityFile: ActivityFile;
   /** Null if the node must not terminate the process. */
   readonly watchdog: Watchdog | null;
+  /** Called often while a large index is loaded, with the bytes of the store that it covers. */
+  readonly loading: (done: number, total: number) => void;
   /** Called during startup, before each log entry is applied. */
   readonly replaying: (index: number, last: number) => void;
   /** Called when a client sends SHUTDOWN. */

@@ -32,7 +32,7 @@ export function statsOf(
   return {
     ...all,
     keys: [...keys.values()].sort((one, other) => one.keyId - other.keyId),
-    indexBytes: storeState.index.shards.bytes(),
+    indexBytes: storeState.index.shards.bytes,
     flushes: flusher.flushes,
     flushedBytes: flusher.flushedBytes,
     compactions: compactor.compactions,

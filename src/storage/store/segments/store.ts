@@ -3,6 +3,7 @@
  * changes nothing on disk. `settle` or the first flush repairs the effects of a crash.
  * @module
  */
+
 import { assert } from "../../../base/assert.ts";
 import { StrongroomError } from "../../../base/errors.ts";
 import { envelopesMax } from "../../../crypto/envelope.ts";
@@ -30,7 +31,8 @@ import { PageCacheWarmer } from "./read/page-cache-warmer.ts";
 import { SegmentReader } from "./read/reader.ts";
 import { finishRecovery } from "./recovery/finish-recovery.ts";
 import { linkStoreFiles, listStoreFiles, type StoreFile } from "./recovery/list-files.ts";
-import { type Recovered, recover } from "./recovery/recover.ts";
+import { runPaced } from "./recovery/paced.ts";
+import { type Recovered, recover, recoverInSteps } from "./recovery/recover.ts";
 import { type VerifyVisitor, verifySegment } from "./recovery/verify.ts";
 import { ManifestWriter } from "./state/manifest-writer.ts";
 import type { Segment, StoreState } from "./state/store-state.ts";
@@ -45,11 +47,22 @@ const sweepSlots = 4096;
 
 /** Does not modify the disk. @throws STORE_*, FILE_*, FORMAT_*, CRYPTO_KEY_UNKNOWN. */
 export function openSegmentStore(options: SegmentStoreOptions): SegmentStore {
-  const { disk, directory, place, primitives, keys, requireSealed = false } = options;
-  const { requireCutover = false } = options;
-  const required = { requireSealed, requireCutover };
-  const recovered = recover({ disk, directory, place, primitives, keys, ...required });
-  return new SegmentStore(options, recovered);
+  return new SegmentStore(options, recover({ requireSealed: false, ...options }));
+}
+
+/**
+ * Like `openSegmentStore`, but lets other work run while the index of a large store is loaded.
+ * @param loading - Called after each pause with the bytes of the segments that have been loaded,
+ *   and of all segments. It may throw to cancel the loading.
+ */
+export async function loadSegmentStore(
+  options: SegmentStoreOptions,
+  loading: (done: number, total: number) => void,
+): Promise<SegmentStore> {
+  const progress = { done: 0, total: 0 };
+  const steps = recoverInSteps({ requireSealed: false, ...options }, progress);
+  const paused = (): void => loading(progress.done, progress.total);
+  return new SegmentStore(options, await runPaced(steps, options.scheduler, paused));
 }
 
 export class SegmentStore implements Store {
@@ -320,7 +333,8 @@ export class SegmentStore implements Store {
     return this.manifestWriter.exclusive(async () => {
       const { recovered } = this;
       if (recovered === null) return;
-      finishRecovery(this.options.disk, this.options, this.manifestWriter, recovered);
+      const { disk, scheduler } = this.options;
+      await runPaced(finishRecovery(disk, this.options, this.manifestWriter, recovered), scheduler);
       this.recovered = null;
     });
   }

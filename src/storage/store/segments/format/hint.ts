@@ -30,7 +30,7 @@ export const hintOffsetAt = recordHeaderBytes;
 export const hintLengthAt = recordHeaderBytes + 4;
 export const hintEntryBytes = recordHeaderBytes + 8;
 
-const headBytes = 65;
+export const hintHeadBytes = 65;
 
 export interface HintIdentity {
   readonly keyId: number;
@@ -99,7 +99,7 @@ export class HintEntries {
 export function encodeHint(identity: HintIdentity, hint: HintEntries, key: MacKey): Buffer {
   const controls = readControls(hint);
   const entriesBytes = hint.records * hintEntryBytes;
-  const writer = new ByteWriter(headBytes + entriesBytes + controls.length * 8 + macBytes);
+  const writer = new ByteWriter(hintHeadBytes + entriesBytes + controls.length * 8 + macBytes);
   writer.bytes(Buffer.from(hintKind.magic, "latin1")).u8(hintKind.version);
   writer.u32(identity.keyId).u32(identity.number).safe64(identity.length).bytes(identity.lastMac);
   writer.u32(hint.records).u32(controls.length);
@@ -165,7 +165,7 @@ export function decodeHint(
   key: MacKey,
   segment: SegmentBytes,
 ): DecodedHint | null {
-  if (data.length < headBytes + macBytes) return null;
+  if (data.length < hintHeadBytes + macBytes) return null;
   const signed = data.subarray(0, data.length - macBytes);
   const reader = new ByteReader(signed);
   if (reader.bytes(8).toString("latin1") !== hintKind.magic) return null;

@@ -82,12 +82,13 @@ test("index: while loading the highest sequence wins in any order, and copies ar
       const key = keys[0] as Buffer;
       let dead = 0;
       for (const sequence of sequences) {
-        put(index, key, 1000 + sequence, sequence === 5 ? slotTombstone : 0, sequence);
+        put(index, key, 1000 + sequence, sequence === 5 ? slotTombstone : 0, sequence * 3e9);
         dead += index.dead.segment === 0 ? 0 : 1;
       }
-      index.finishLoading();
+      Array.from(index.finishLoading(() => {}));
       index.find(key, 0);
       expect(index.offset).toBe(1000 + Math.max(...sequences));
+      expect([index.segment, index.access]).toEqual([1, 0]);
       expect(index.copies).toBe(sequences.length - 1);
       expect(dead).toBe(sequences.length - 1);
     }),

@@ -5,6 +5,7 @@
  * statistics.
  * @module
  */
+
 import { assert } from "../../../../base/assert.ts";
 import {
   collectionRecord,
@@ -14,8 +15,8 @@ import {
 } from "../../../../formats/codec/record.ts";
 import { nativeCachePrefetchSlots } from "../../../../platform/native/slots.ts";
 import { KeyspaceCounts } from "./keyspace-counts.ts";
+import { LoadedSequences } from "./loaded-sequences.ts";
 import {
-  loadingWords,
   Shards,
   shardBits,
   slotCollection,
@@ -33,7 +34,6 @@ import {
   wordLength,
   wordOffset,
   wordSegment,
-  wordSequence,
 } from "./shard.ts";
 
 const copiesShift = 8;
@@ -82,7 +82,7 @@ interface RecordLocation {
 }
 
 export class RecordIndex {
-  readonly shards: Shards;
+  readonly shards = new Shards();
   readonly keyspaceCounts = new KeyspaceCounts();
   /** Number of slots with an expiry. If it is 0, the expiry sweep is skipped. */
   expiring = 0;
@@ -94,7 +94,8 @@ export class RecordIndex {
   shard = 0;
   /** The record that the last change made dead; segment 0 if none. */
   readonly dead: RecordLocation = { segment: 0, offset: 0, length: 0 };
-  private loading: boolean;
+  /** Null once the index has been loaded. */
+  private loading: LoadedSequences | null;
   private w0 = 0;
   private w1 = 0;
   private w2 = 0;
@@ -102,8 +103,7 @@ export class RecordIndex {
 
   /** @param loading - Keep sequences until `finishLoading`, so that the highest one wins. */
   constructor(loading: boolean) {
-    this.loading = loading;
-    this.shards = new Shards(loading ? loadingWords : slotWords);
+    this.loading = loading ? new LoadedSequences() : null;
     this.words = this.shards.words[0];
   }
 
@@ -242,31 +242,34 @@ export class RecordIndex {
     }
     this.take(key, at);
     if (!this.locate()) this.create(keyspace);
+    const { loading } = this;
     let copies = this.copies;
     if ((this.flags & slotPlaced) !== 0) {
       copies = Math.min(copies + 1, copiesMax);
-      if (this.loading && this.sequence() > sequence) {
+      if (loading !== null && loading.sequence(this.words, this.at) > sequence) {
         this.setFlags(this.flags, copies);
         this.died(segment, offset, length);
         return;
       }
-      // Except while loading, a tombstone without older copies was already counted as dead.
-      if (this.loading || !this.shadowsNothing()) this.died(this.segment, this.offset, this.length);
+      if (loading !== null)
+        this.died(loading.segment(this.words, this.at), this.offset, this.length);
+      // A tombstone without older copies was already counted as dead.
+      else if (!this.shadowsNothing()) this.died(this.segment, this.offset, this.length);
     }
     const before = this.putLength;
     this.put(segment, offset, length, seconds, sequence);
     this.setFlags(slotUsed | slotPlaced | flags, copies);
-    this.keyspaceCounts.of(keyspace).bytes += this.putLength - before;
+    this.keyspaceCounts.replacePut(keyspace, before, this.putLength);
     if ((flags & slotCollection) !== 0) this.hasCollections = true;
-    if (!this.loading && this.shadowsNothing()) this.died(segment, offset, length);
+    if (loading === null && this.shadowsNothing()) this.died(segment, offset, length);
   }
 
   /** Updates the counts for a record that `IndexRecords` has indexed; `what` is its result. */
   count(keyspace: number, what: number, length: number, deadLength: number): void {
     const counts = this.keyspaceCounts.of(keyspace);
     counts.records++;
-    if ((what & putAfter) !== 0) counts.bytes += sizeOf(length);
-    if ((what & putBefore) !== 0) counts.bytes -= sizeOf(deadLength);
+    const before = (what & putBefore) === 0 ? 0 : sizeOf(deadLength);
+    this.keyspaceCounts.replacePut(keyspace, before, (what & putAfter) === 0 ? 0 : sizeOf(length));
     counts.live += ((what >>> 2) & 1) - ((what >>> 1) & 1);
     if ((what & placedCollection) !== 0) this.hasCollections = true;
     const expiring = ((what >>> 4) & 1) - ((what >>> 3) & 1);
@@ -280,14 +283,7 @@ export class RecordIndex {
     words[this.at + wordOffset] = offset;
     words[this.at + wordLength] = length;
     this.setExpiry(seconds);
-    if (!this.loading) return;
-    words[this.at + wordSequence] = Math.floor(sequence / 0x1_0000_0000);
-    words[this.at + wordSequence + 1] = sequence >>> 0;
-  }
-
-  private sequence(): number {
-    const high = this.words[this.at + wordSequence];
-    return high * 0x1_0000_0000 + this.words[this.at + wordSequence + 1];
+    this.loading?.set(words, this.at, segment, sequence);
   }
 
   /** True if a record of the key is on disk. */
@@ -324,7 +320,7 @@ export class RecordIndex {
   move(segment: number, offset: number, length: number, tombstone: boolean): void {
     const { putLength } = this;
     if (putLength > 0)
-      this.keyspaceCounts.of(this.keyspace).bytes += (tombstone ? 0 : sizeOf(length)) - putLength;
+      this.keyspaceCounts.replacePut(this.keyspace, putLength, tombstone ? 0 : sizeOf(length));
     this.words[this.at + wordSegment] = segment;
     this.words[this.at + wordOffset] = offset;
     this.words[this.at + wordLength] = length;
@@ -350,7 +346,7 @@ export class RecordIndex {
    */
   forget(): void {
     assert(this.copies === 0, "an older copy would reappear");
-    this.keyspaceCounts.of(this.keyspace).bytes -= this.putLength;
+    this.keyspaceCounts.replacePut(this.keyspace, this.putLength, 0);
     this.setExpiry(0);
     const pending = this.flags & (slotPending | slotRoot);
     if ((pending & slotPending) !== 0) {
@@ -378,10 +374,27 @@ export class RecordIndex {
     this.setFlags(flags | (exists ? slotPending : slotPendingDelete), this.copies);
   }
 
-  /** Ends loading: every slot has its newest record, so sequences are no longer needed. */
-  finishLoading(): void {
-    this.loading = false;
-    this.shards.finishLoading();
+  /**
+   * Ends loading, and yields the number of slots after each shard.
+   * @param died - Receives the segment and length of each tombstone without older copies.
+   */
+  *finishLoading(died: (segment: number, length: number) => void): Generator<number> {
+    const { loading, shards } = this;
+    assert(loading !== null, "the index is not being loaded");
+    const finish = (shard: number, words: Uint32Array): void => {
+      for (let at = 0; at < words.length; at += slotWords) {
+        if ((words[at + wordFlags] & slotUsed) === 0) continue;
+        loading.restore(words, at);
+        this.use(shard, at);
+        if (this.droppable) died(this.segment, this.length);
+      }
+    };
+    for (const [shard, words] of shards.words.entries()) {
+      if (words.length === 0) continue;
+      finish(shard, words);
+      yield shards.used[shard];
+    }
+    this.loading = null;
   }
 
   /** Selects the slot at word offset `at` of `shard` as the current one. */
@@ -393,6 +406,7 @@ export class RecordIndex {
 
   /** Removes the current slot, whatever it holds, because its keyspace was dropped. */
   evict(): void {
+    this.keyspaceCounts.of(this.keyspace).swept++;
     this.setExpiry(0);
     this.setFlags(slotUsed, 0);
     this.shards.remove(this.shard, this.at);

@@ -5,8 +5,7 @@
  * scan reads sequential memory.
  *
  * A slot has 11 words: key 4 | segment | offset | length | keyspace | flags 8 bits, older copies 24
- * bits | expiry in seconds | accesses, for eviction. While loading, two more words hold the
- * record's sequence.
+ * bits | expiry in seconds | accesses, for eviction.
  *
  * Hazard: a slot could become unreachable. Every change keeps the keys ordered and free of gaps,
  * which `check` verifies in tests.
@@ -18,8 +17,6 @@ import { detachBuffer } from "../../../../base/bytes.ts";
 export const shardBits = 10;
 export const shardCount = 1 << shardBits;
 export const slotWords = 11;
-/** While loading, the high and low word of the sequence follow. */
-export const loadingWords = 13;
 
 export const wordSegment = 4;
 export const wordOffset = 5;
@@ -28,7 +25,6 @@ export const wordKeyspace = 7;
 export const wordFlags = 8;
 export const wordExpiry = 9;
 export const wordAccess = 10;
-export const wordSequence = 11;
 
 export const slotUsed = 1;
 export const slotRoot = 2;
@@ -45,35 +41,44 @@ export const slotPlaced = 64;
 const capacityMin = 8;
 /** Growth factor of a full shard. A larger factor means fewer rebuilds but more unused memory. */
 const growth = 1.25;
+/** A shard is full when it has keys for this fraction of its homes. */
+const loadMax = 0.85;
 /** Shifts of more words than this use copyWithin. */
 const shiftWordsMax = 64;
 const perTwo32 = 1 / 0x1_0000_0000;
 
+/** The number of slots after the last home. A shard that needs more of them grows early. */
 function slackOf(capacity: number): number {
-  return 16 + (capacity >>> 4);
+  return 16 + Math.min(capacity >>> 4, 64);
 }
 
-function homesFor(keys: number): number {
-  return Math.max(capacityMin, Math.ceil(keys / 0.7));
+/**
+ * The smallest capacity that holds `keys`. Each shard has its own series of capacities, because the
+ * shards fill at the same rate and would otherwise all grow at once. The index therefore takes
+ * about 58 bytes per key at any size, whether it has grown or was loaded.
+ */
+function homesFor(shard: number, keys: number): number {
+  let homes = capacityMin * growth ** (shard / shardCount);
+  while (Math.floor(homes) * loadMax < keys) homes *= growth;
+  return Math.floor(homes);
 }
 
+const none = new Uint32Array(0);
 let generations = 0;
 
 export class Shards {
-  stride: number;
+  readonly stride = slotWords;
   /** Changes whenever a shard is reallocated. Unique among all indexes of this thread. */
   generation = ++generations;
   readonly words: Uint32Array[] = [];
   readonly used = new Int32Array(shardCount);
   readonly capacity = new Uint32Array(shardCount);
   total = 0;
-  /** The memory that the shards share while they are loaded. */
-  private reserved: ArrayBuffer | null = null;
+  /** The memory of all shards. */
+  bytes = 0;
 
-  constructor(stride: number) {
-    this.stride = stride;
+  constructor() {
     // A shard allocates its memory when its first key is added.
-    const none = new Uint32Array(0);
     for (let shard = 0; shard < shardCount; shard++) this.words.push(none);
   }
 
@@ -114,7 +119,7 @@ export class Shards {
   insert(shard: number, sought: number, w0: number, w1: number, w2: number, w3: number): number {
     let at = sought;
     const used = this.used[shard];
-    if (used + 1 > this.capacity[shard] * 0.8) {
+    if (used + 1 > this.capacity[shard] * loadMax) {
       this.grow(shard);
       at = this.seek(shard, w0, w1, w2, w3);
     }
@@ -142,17 +147,9 @@ export class Shards {
   /** Allocates memory for about `keys` evenly distributed keys. The shards must be empty. */
   reserve(keys: number): void {
     if (keys < shardCount * capacityMin) return;
-    const homes = homesFor(keys / shardCount);
-    const words = (homes + slackOf(homes)) * this.stride;
-    // One allocation, which the kernel can back with huge pages.
-    const memory = new ArrayBuffer(shardCount * words * 4);
-    this.reserved = memory;
-    this.generation = ++generations;
-    for (let shard = 0; shard < shardCount; shard++) {
-      assert(this.capacity[shard] === 0, "memory must be reserved before the first key is added");
-      this.capacity[shard] = homes;
-      this.words[shard] = new Uint32Array(memory, shard * words * 4, words);
-    }
+    assert(this.total === 0, "memory must be reserved before the first key is added");
+    for (let shard = 0; shard < shardCount; shard++)
+      this.rebuild(shard, homesFor(shard, keys / shardCount));
   }
 
   private nextFree(words: Uint32Array, from: number): number {
@@ -178,46 +175,58 @@ export class Shards {
   }
 
   private grow(shard: number): void {
-    const wanted = Math.ceil(this.capacity[shard] * growth);
-    this.rebuild(shard, Math.max(wanted, capacityMin), this.stride);
+    this.rebuild(shard, homesFor(shard, this.capacity[shard] * loadMax + 1));
   }
 
-  /** Rebuilds a shard with at least `capacity` homes, and frees its old array. */
-  private rebuild(shard: number, capacity: number, stride: number): void {
-    const old = this.words[shard];
-    for (let homes = capacity; ; homes += (homes >>> 3) + 8) {
-      this.capacity[shard] = homes;
-      const words = new Uint32Array((homes + slackOf(homes)) * stride);
-      if (this.spread(shard, old, words, stride)) {
-        this.words[shard] = words;
-        this.generation = ++generations;
-        if (old.length > 0 && old.buffer !== this.reserved) detachBuffer(old);
-        return;
-      }
-    }
-  }
-
-  private spread(shard: number, old: Uint32Array, words: Uint32Array, stride: number): boolean {
-    const kept = Math.min(stride, this.stride);
-    let next = 0;
-    for (let from = 0; from < old.length; from += this.stride) {
-      if ((old[from + wordFlags] & slotUsed) === 0) continue;
-      const home = this.home(shard, old[from], old[from + 1]) * stride;
-      const to = home > next ? home : next;
-      if (to >= words.length) return false;
-      for (let word = 0; word < kept; word++) words[to + word] = old[from + word];
-      next = to + stride;
-    }
+  /**
+   * Frees memory if the shard has lost many of its keys. Must not be called during a scan.
+   * @returns whether it has rebuilt the shard.
+   */
+  shrink(shard: number): boolean {
+    const homes = homesFor(shard, this.used[shard]);
+    if (this.capacity[shard] <= (homes + slackOf(homes)) * growth) return false;
+    this.rebuild(shard, homes);
     return true;
   }
 
-  /** Frees the words that only loading needs. */
-  finishLoading(): void {
-    for (let shard = 0; shard < shardCount; shard++)
-      if (this.capacity[shard] !== 0) this.rebuild(shard, homesFor(this.used[shard]), slotWords);
-    this.stride = slotWords;
-    this.reserved?.transfer(0);
-    this.reserved = null;
+  /** Frees all memory at once, without waiting for the garbage collector. */
+  clear(): void {
+    for (let shard = 0; shard < shardCount; shard++) this.replace(shard, none);
+    this.capacity.fill(0);
+    this.used.fill(0);
+    this.total = 0;
+  }
+
+  /** Rebuilds a shard with at least `capacity` homes. */
+  private rebuild(shard: number, capacity: number): void {
+    for (let homes = capacity; ; homes += (homes >>> 3) + 8) {
+      this.capacity[shard] = homes;
+      const words = new Uint32Array((homes + slackOf(homes)) * slotWords);
+      if (!this.spread(shard, this.words[shard], words)) continue;
+      this.replace(shard, words);
+      return;
+    }
+  }
+
+  private replace(shard: number, words: Uint32Array): void {
+    const old = this.words[shard];
+    this.words[shard] = words;
+    this.generation = ++generations;
+    this.bytes += words.byteLength - old.byteLength;
+    if (old !== none) detachBuffer(old);
+  }
+
+  private spread(shard: number, old: Uint32Array, words: Uint32Array): boolean {
+    let next = 0;
+    for (let from = 0; from < old.length; from += slotWords) {
+      if ((old[from + wordFlags] & slotUsed) === 0) continue;
+      const home = this.home(shard, old[from], old[from + 1]) * slotWords;
+      const to = home > next ? home : next;
+      if (to >= words.length) return false;
+      for (let word = 0; word < slotWords; word++) words[to + word] = old[from + word];
+      next = to + slotWords;
+    }
+    return true;
   }
 
   /** Asserts order, reachability and counts. For tests only: it reads every slot. */
@@ -236,11 +245,5 @@ export class Shards {
       total += count;
     }
     assert(total === this.total, "the index's counts are wrong");
-  }
-
-  bytes(): number {
-    let sum = 0;
-    for (const words of this.words) sum += words.byteLength;
-    return sum;
   }
 }

@@ -8,6 +8,7 @@
  * idempotent and may be repeated after a crash.
  * @module
  */
+import { detachBuffer } from "../../../../base/bytes.ts";
 import { StrongroomError } from "../../../../base/errors.ts";
 import type { Disk } from "../../../../base/ports.ts";
 import { isDiskFull } from "../../../../formats/files/batch-file.ts";
@@ -19,34 +20,40 @@ import { withSegmentMac } from "../format/segment-keys.ts";
 import type { ManifestWriter, StoreKeysAndPaths } from "../state/manifest-writer.ts";
 import type { Segment } from "../state/store-state.ts";
 import type { Recovered, Tail } from "./recover.ts";
+import { readSegment } from "./segment-files.ts";
 
-/** @throws STORE_DISK_FULL, STORE_WRITE_FAILED. */
-export function finishRecovery(
+/** Yields the bytes that each step has read. @throws STORE_DISK_FULL, STORE_WRITE_FAILED. */
+export function* finishRecovery(
   disk: Disk,
   input: StoreKeysAndPaths,
   manifestWriter: ManifestWriter,
   recovered: Recovered,
-): void {
+): Generator<number, void> {
   try {
     if (recovered.fresh) disk.makeDirectory(input.directory);
-    repairDirectory(disk, input, manifestWriter, recovered);
+    yield* repairDirectory(disk, input, manifestWriter, recovered);
   } catch (cause) {
     if (isDiskFull(cause)) throw new StrongroomError("STORE_DISK_FULL", "", { cause });
     throw new StrongroomError("STORE_WRITE_FAILED", "at start", { cause });
   }
 }
 
-function repairDirectory(
+function* repairDirectory(
   disk: Disk,
   input: StoreKeysAndPaths,
   manifestWriter: ManifestWriter,
   recovered: Recovered,
-): void {
+): Generator<number, void> {
   const { storeState, tail, leftovers, manifest, durable, durableMac } = recovered;
   // An earlier attempt that failed because the disk was full may have deleted some of them.
   for (const path of leftovers) if (disk.status(path) !== null) disk.unlink(path);
   let changed = manifest.pending.length > 0 || manifest.retired.length > 0;
-  for (const [segment, entries] of recovered.withoutHint) writeHint(disk, input, segment, entries);
+  // Keeping the entries from the first reading would take as much memory as the index.
+  for (const segment of recovered.withoutHint) {
+    const { entries } = yield* readSegment({ ...input, disk }, segment, segment);
+    writeHint(disk, input, segment, entries);
+    detachBuffer(entries.entries);
+  }
   let emptied: Segment | null = null;
   if (tail !== null) {
     changed = true;
@@ -105,4 +112,5 @@ function writeHint(
     encodeHint(identity, entries, mac),
   );
   disk.replaceFile(hintPath(input.directory, number), data);
+  detachBuffer(data);
 }

@@ -11,20 +11,25 @@ import { StrongroomError } from "../../../../base/errors.ts";
 import type { Disk } from "../../../../base/ports.ts";
 import { blockBytes } from "../../../../formats/files/framing.ts";
 import { type Commit, emptyCommit } from "../../store.ts";
-import { hintPath, manifestName, parseName, segmentPath } from "../format/file-names.ts";
+import { manifestName, parseName, segmentPath } from "../format/file-names.ts";
 import { macBytes } from "../format/header.ts";
-import { type HintEntries, hintEntryBytes, toDecodedHint } from "../format/hint.ts";
+import { type HintEntries, toDecodedHint } from "../format/hint.ts";
 import { type ManifestSegment, type ManifestState, readState } from "../format/manifest.ts";
-import { withSegmentMac } from "../format/segment-keys.ts";
 import { type LoadedSegment, type Segment, StoreState } from "../state/store-state.ts";
-import { type ScanResult, scanSegment, scanTarget } from "../worker/segment-scan.ts";
-import { readHint, readSegmentHeader, type StoreFiles } from "./segment-files.ts";
+import { runSteps } from "../worker/segment-scan.ts";
+import { estimateKeys } from "./estimate-keys.ts";
+import { readHint, readSegment, readSegmentHeader, type StoreFiles } from "./segment-files.ts";
 
 export interface RecoveryInput extends StoreFiles {
   /** Refuse unencrypted data, because encryption was enabled before the first record. */
   readonly requireSealed: boolean;
   /** Encryption was enabled later: require a manifest that was written after that cutover. */
   readonly requireCutover?: boolean;
+}
+
+export interface LoadProgress {
+  done: number;
+  total: number;
 }
 
 export interface Tail {
@@ -48,16 +53,13 @@ export interface Recovered {
   /** Files left by a crash that nothing refers to. */
   readonly leftovers: readonly string[];
   /** Closed segments that had to be read because their hint was missing or corrupted. */
-  readonly withoutHint: ReadonlyMap<Segment, HintEntries>;
+  readonly withoutHint: readonly Segment[];
 }
 
-/**
- * Limit on the memory that is reserved based on the size of the hints, which have not been verified
- * at that point.
- */
-const reservedKeysMax = 8_000_000;
 /** Hints are added to the index in batches of at least this many bytes. */
-const togetherBytes = 32 << 20;
+const togetherBytes = 16 << 20;
+/** Opening a segment and its hint counts as much work as this many records. */
+const segmentUnits = 256;
 
 const emptyState: ManifestState = {
   generation: 0,
@@ -72,6 +74,17 @@ const emptyState: ManifestState = {
 
 /** Does not modify the disk. @throws STORE_*, FILE_*, FORMAT_*, CRYPTO_KEY_UNKNOWN. */
 export function recover(input: RecoveryInput): Recovered {
+  return runSteps(recoverInSteps(input, { done: 0, total: 0 }));
+}
+
+/**
+ * Like `recover`, but yields the records or bytes that each step has handled.
+ * @param progress - Receives the bytes of the segments that have been read, and of all of them.
+ */
+export function* recoverInSteps(
+  input: RecoveryInput,
+  progress: LoadProgress,
+): Generator<number, Recovered> {
   const { primitives, keys, disk, directory, place } = input;
   const read = readState(primitives, keys, disk, directory, place);
   const manifest = read?.state ?? emptyState;
@@ -82,7 +95,8 @@ export function recover(input: RecoveryInput): Recovered {
   if (input.requireCutover === true)
     requireCutoverKnown(directory, read === null ? null : manifest);
   const leftovers = checkFiles(input, manifest, read === null);
-  return new Recovery(input, manifest).finish(manifestKeyId, read === null, leftovers);
+  const loaded = yield* new Recovery(input, manifest).run(progress);
+  return { ...loaded, manifest, manifestKeyId, fresh: read === null, leftovers };
 }
 
 /**
@@ -140,7 +154,7 @@ class Recovery {
   private readonly input: RecoveryInput;
   private readonly manifest: ManifestState;
   private readonly storeState = new StoreState(true);
-  private readonly withoutHint = new Map<Segment, HintEntries>();
+  private readonly withoutHint: Segment[] = [];
   /** Segments that have been read but not yet added to the index. */
   private readonly waiting: LoadedSegment[] = [];
   private waitingBytes = 0;
@@ -155,35 +169,22 @@ class Recovery {
     this.durableMac = manifest.commitMac;
   }
 
-  finish(manifestKeyId: number, fresh: boolean, leftovers: string[]): Recovered {
-    this.storeState.index.shards.reserve(this.hintedRecords());
-    for (const listed of this.manifest.segments) this.segment(listed);
-    this.load();
-    this.storeState.finishLoading();
-    const { storeState, manifest, durable, durableMac, tail, withoutHint } = this;
-    return {
-      storeState,
-      manifest,
-      manifestKeyId,
-      fresh,
-      durable,
-      durableMac,
-      tail,
-      leftovers,
-      withoutHint,
-    };
+  *run(progress: LoadProgress) {
+    const { segments } = this.manifest;
+    progress.total = segments.reduce((sum, { length }) => sum + length, 0);
+    this.storeState.index.shards.reserve(yield* estimateKeys(this.input, segments));
+    for (const listed of segments) {
+      yield* this.segment(listed);
+      progress.done += listed.length;
+      yield segmentUnits;
+    }
+    yield* this.load();
+    yield* this.storeState.finishLoading();
+    const { storeState, durable, durableMac, tail, withoutHint } = this;
+    return { storeState, durable, durableMac, tail, withoutHint };
   }
 
-  /** Estimates the number of records in the hints from their file sizes. */
-  private hintedRecords(): number {
-    const { disk, directory } = this.input;
-    let bytes = 0;
-    for (const { number } of this.manifest.segments)
-      bytes += disk.status(hintPath(directory, number))?.bytes ?? 0;
-    return Math.min(bytes / hintEntryBytes, reservedKeysMax);
-  }
-
-  private segment(listed: ManifestSegment): void {
+  private segment(listed: ManifestSegment): Generator<number> {
     const { disk, directory } = this.input;
     const path = segmentPath(directory, listed.number);
     const status = disk.status(path);
@@ -195,8 +196,7 @@ class Recovery {
         `${path} has ${status.bytes} bytes instead of ${listed.length}`,
       );
     const segment = this.header(listed, path);
-    if (listed.closed) this.closed(segment);
-    else this.open(segment);
+    return listed.closed ? this.closed(segment) : this.open(segment);
   }
 
   private header(listed: ManifestSegment, path: string): Segment {
@@ -225,48 +225,33 @@ class Recovery {
     };
   }
 
-  private closed(segment: Segment): void {
+  private *closed(segment: Segment): Generator<number> {
     let hint = readHint(this.input, segment);
     if (hint === null) {
-      const { length, lastMac } = segment;
-      const { entries } = this.scan(segment, { length, lastMac });
-      this.withoutHint.set(segment, entries);
+      const { entries } = yield* readSegment(this.input, segment, segment);
+      this.withoutHint.push(segment);
       hint = toDecodedHint(entries);
     }
     this.storeState.segments.set(segment.header.number, segment);
     this.waiting.push({ segment, hint });
     this.waitingBytes += hint.entries.length;
-    if (this.waitingBytes >= togetherBytes) this.load();
+    if (this.waitingBytes >= togetherBytes) yield* this.load();
   }
 
   /** Adds the waiting segments to the index. */
-  private load(): void {
+  private *load(): Generator<number> {
     const taken = this.waiting.splice(0);
-    this.storeState.load(taken);
-    // Entries collected by a scan are still needed to write the hint.
-    for (const { segment, hint } of taken)
-      if (!this.withoutHint.has(segment)) detachBuffer(hint.entries);
+    yield* this.storeState.load(taken);
+    for (const { hint } of taken) detachBuffer(hint.entries);
     this.waitingBytes = 0;
   }
 
-  private scan(
-    segment: Segment,
-    closed: { length: number; lastMac: Buffer } | null,
-    seen: (commit: Commit, mac: Buffer) => void = () => {},
-  ): ScanResult {
-    const { disk, primitives, keys } = this.input;
-    const target = scanTarget(segment.header, segment.path, closed);
-    return withSegmentMac(primitives, keys, segment.header, (mac) =>
-      scanSegment(disk, target, mac, { commit: seen }),
-    );
-  }
-
   /** Recovers the open segment. Its commit chain must contain the commit in the manifest. */
-  private open(segment: Segment): void {
+  private *open(segment: Segment): Generator<number> {
     const { commit, commitMac } = this.manifest;
     const { chainNumber, chainMac } = segment.header;
     let met = chainNumber === commit.number && equalBytes(chainMac, commitMac);
-    const found = this.scan(segment, null, (seen, mac) => {
+    const found = yield* readSegment(this.input, segment, null, (seen, mac) => {
       if (seen.number === commit.number && equalBytes(mac, commitMac)) met = true;
     });
     if (!met)
@@ -281,7 +266,7 @@ class Recovery {
       this.durableMac = found.lastMac;
     }
     this.storeState.segments.set(segment.header.number, segment);
-    this.storeState.load([{ segment, hint: toDecodedHint(found.entries) }]);
+    yield* this.storeState.load([{ segment, hint: toDecodedHint(found.entries) }]);
     this.tail = { segment, entries: found.entries, lastRun: found.lastRun };
   }
 }

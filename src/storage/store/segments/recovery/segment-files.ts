@@ -3,12 +3,13 @@
  * Recovery and verification share this code, so they accept the same files.
  * @module
  */
+
 import type { Disk } from "../../../../base/ports.ts";
 import { readHeaderBlock } from "../../../../formats/files/header.ts";
 import type { SealedPlace } from "../../../../formats/sealed/place.ts";
 import type { Primitives } from "../../../../platform/crypto/primitives.ts";
 import { isSystemError } from "../../../../platform/disk/path-errors.ts";
-import type { StorageKeys } from "../../store.ts";
+import type { Commit, StorageKeys } from "../../store.ts";
 import { hintPath } from "../format/file-names.ts";
 import {
   checkHeaderMac,
@@ -17,7 +18,13 @@ import {
   type SegmentHeader,
 } from "../format/header.ts";
 import { type DecodedHint, decodeHint } from "../format/hint.ts";
-import { withSegmentMac } from "../format/segment-keys.ts";
+import { segmentMacKey, withSegmentMac } from "../format/segment-keys.ts";
+import {
+  type ScanResult,
+  type ScanTarget,
+  scanInSteps,
+  scanTarget,
+} from "../worker/segment-scan.ts";
 
 export interface StoreFiles {
   readonly disk: Disk;
@@ -69,5 +76,22 @@ export function readHint(source: StoreFiles, segment: ClosedSegment): DecodedHin
     );
   } finally {
     file.close();
+  }
+}
+
+/** Reads a whole segment, and yields the bytes of each step. @throws as `scanInSteps`. */
+export function* readSegment(
+  { disk, primitives, keys }: StoreFiles,
+  { header, path }: Pick<ClosedSegment, "header" | "path">,
+  closed: ScanTarget["closed"],
+  commit: (commit: Commit, mac: Buffer) => void = () => {},
+): Generator<number, ScanResult> {
+  const key = segmentMacKey(primitives, keys, header);
+  const mac = primitives.mac(key);
+  key.fill(0);
+  try {
+    return yield* scanInSteps(disk, scanTarget(header, path, closed), mac, { commit });
+  } finally {
+    mac.dispose();
   }
 }

@@ -112,9 +112,10 @@ test("loading: a batch gives the same index as single records in any order", {
       const deaths = new Deaths();
       const index = new RecordIndex(true);
       const all = segments.map((records, n) => new SegmentRecords(entriesOf(records), n + 1));
-      loadRecords(index, all, (segment, length) => deaths.add(segment, length));
+      Array.from(loadRecords(index, all, (segment, length) => deaths.add(segment, length)));
       index.shards.check();
       const other = oneByOne(segments, wanted);
+      for (const each of [index, other]) Array.from(each.finishLoading(() => {}));
       expect(seen(index)).toEqual(seen(other));
       expect([...deaths.of].sort()).toEqual([...wanted.of].sort());
       const greatest = segments.map((r) => Math.max(0, ...r.map(({ sequence }) => sequence)));

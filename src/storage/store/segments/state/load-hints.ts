@@ -49,21 +49,35 @@ export class SegmentRecords {
 /** Receives the segment and length of every record that a newer one replaces. */
 type Died = (segment: number, length: number) => void;
 
-/** @throws FORMAT_RANGE if a sequence or expiry is not a safe integer. */
-export function loadRecords(index: RecordIndex, all: readonly SegmentRecords[], died: Died): void {
-  for (let shard = 0; shard < shardCount; shard++)
-    for (const records of all) {
-      const end = records.endOf(shard);
-      if (end > records.at) take(index, records, end, died);
-    }
-  for (const records of all) take(index, records, records.entries.length, died);
+const unsortedStepBytes = 4096 * hintEntryBytes;
+
+/**
+ * Yields the number of records after each step.
+ * @throws FORMAT_RANGE if a sequence or expiry is not a safe integer.
+ */
+export function* loadRecords(
+  index: RecordIndex,
+  all: readonly SegmentRecords[],
+  died: Died,
+): Generator<number> {
+  for (let shard = 0; shard < shardCount; shard++) {
+    let count = 0;
+    for (const records of all) count += take(index, records, records.endOf(shard), died);
+    if (count > 0) yield count;
+  }
+  for (const records of all) {
+    const { length } = records.entries;
+    while (records.at < length)
+      yield take(index, records, Math.min(length, records.at + unsortedStepBytes), died);
+  }
 }
 
 const shardOf = (w0: number): number => w0 >>> (32 - shardBits);
 
-/** Adds the records up to `end`. */
-function take(index: RecordIndex, records: SegmentRecords, end: number, died: Died): void {
+/** Adds the records up to `end`, and returns their number. */
+function take(index: RecordIndex, records: SegmentRecords, end: number, died: Died): number {
   const { entries, view, segment } = records;
+  const count = (end - records.at) / hintEntryBytes;
   for (let at = records.at; at < end; at += hintEntryBytes) {
     const length = view.getUint32(at + hintLengthAt);
     const sequence = readSafe64(entries, at + sequenceAt);
@@ -83,4 +97,5 @@ function take(index: RecordIndex, records: SegmentRecords, end: number, died: Di
     if (index.dead.segment !== 0) died(index.dead.segment, index.dead.length);
   }
   records.at = end;
+  return count;
 }

@@ -95,12 +95,12 @@ export class StoreState {
     segment.recordBytes += frameHeaderBytes + length;
   }
 
-  /** Adds the records of loaded segments. */
-  load(all: readonly LoadedSegment[]): void {
+  /** Adds the records of loaded segments, and yields their number after each step. */
+  *load(all: readonly LoadedSegment[]): Generator<number> {
     const read = all.map(({ segment, hint }) => {
       return new SegmentRecords(hint.entries, segment.header.number);
     });
-    loadRecords(this.index, read, (segment, length) => this.markDead(segment, length));
+    yield* loadRecords(this.index, read, (segment, length) => this.markDead(segment, length));
     for (const [at, { segment, hint }] of all.entries()) {
       const { bytes, sequence } = read[at];
       segment.records += hint.records;
@@ -112,13 +112,8 @@ export class StoreState {
   }
 
   /** Ends loading. From now on tombstones without older copies count as dead. */
-  finishLoading(): void {
-    this.index.finishLoading();
-    new IndexCursor(this.index).walk(Number.POSITIVE_INFINITY, (_words, at, shard) => {
-      this.index.use(shard, at);
-      if (this.index.droppable) this.markDead(this.index.segment, this.index.length);
-      return false;
-    });
+  finishLoading(): Generator<number> {
+    return this.index.finishLoading((segment, length) => this.markDead(segment, length));
   }
 
   /** Indexes a record of a run. Its body is at `bodyAt` in the run's memory. */
