@@ -14,6 +14,12 @@ test("descriptors: the shares never exceed the total, and the node keeps 64", ()
 test("descriptors: the minimum is correct, and without a limit there is no restriction", () => {
   expect(shareDescriptors(descriptorsLeast).clients).toBe(1);
   expect(shareDescriptors(descriptorsLeast - 1).clients).toBe(0);
-  const all = { segments: 512, admin: 64, clients: Number.POSITIVE_INFINITY };
+  const all = { segments: 66_048, admin: 64, clients: Number.POSITIVE_INFINITY };
   expect(shareDescriptors(Number.POSITIVE_INFINITY)).toEqual(all);
+});
+
+test("descriptors: 1 TiB of segments stays open, but never at the cost of 10,000 clients", () => {
+  expect(shareDescriptors(65_536).segments * (64 << 20)).toBeGreaterThan(2 ** 40);
+  for (const total of [10_640, 12_288, 16_384])
+    expect(shareDescriptors(total).clients).toBeGreaterThanOrEqual(10_000);
 });

@@ -10,6 +10,12 @@ const ownMax = 64;
 /** The store and the admin port each get 1/16 of all descriptors, within their limits. */
 const share = 16;
 const leastOfShare = 8;
+/**
+ * The store also gets a third of the descriptors beyond this number, which is enough for the
+ * default `maxclients`. With a limit of 65,536, it keeps 1.1 TiB of segments open.
+ */
+const plenty = 12_288;
+const moreSegmentsMax = 65_536;
 
 interface DescriptorShares {
   /** Store segments that stay open for reading. */
@@ -32,7 +38,8 @@ export const descriptorsLeast = ownMax + 2 * leastOfShare + 1;
 export function shareDescriptors(total: number): DescriptorShares {
   const part = (max: number): number =>
     Math.min(Math.max(Math.floor(total / share), leastOfShare), max);
-  const segments = part(512);
+  const more = Math.min(Math.floor(Math.max(0, total - plenty) / 3), moreSegmentsMax);
+  const segments = part(512) + more;
   const admin = part(64);
   return { segments, admin, clients: total - ownMax - segments - admin };
 }

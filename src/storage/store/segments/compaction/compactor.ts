@@ -276,16 +276,19 @@ export class Compactor {
     const { automatic } = this.options;
     const usual = this.idle() ? idleShareMin : this.options.deadShareMin;
     const shareMin = Math.min(usual, this.shortage.deadShareMin);
-    const all = this.candidates().sort((one, other) => share(other) - share(one));
+    const all = this.candidates()
+      .map((segment) => ({ segment, dead: share(segment) }))
+      .sort((one, other) => other.dead - one.dead)
+      .map(({ segment }) => segment);
     // Remove fully dead segments first: that needs no copy, so it works on a full disk.
     const wanted = (one: Segment) =>
       automatic || this.orders.of(one.header.keyId)?.paused === false;
     const dead = all.filter((segment) => share(segment) >= 1 && wanted(segment));
     if (dead.length > 0) return { ...nothing, victims: dead.slice(0, victimsMax) };
-    const small = all.filter((segment) => segment.length < this.options.outputBytes / 8);
-    const merge = small.length >= smallMax;
+    const isSmall = (segment: Segment) => segment.length < this.options.outputBytes / 8;
+    const merge = all.filter(isSmall).length >= smallMax;
     const room = all.filter(
-      (segment) => automatic && (share(segment) >= shareMin || (merge && small.includes(segment))),
+      (segment) => automatic && (share(segment) >= shareMin || (merge && isSmall(segment))),
     );
     // A follower writes under the old key until it has registered under the new one. Until then, a
     // rewrite would copy its own output endlessly.
