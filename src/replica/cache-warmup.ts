@@ -11,6 +11,7 @@ import { indexedRecordBytes } from "../formats/codec/record.ts";
 import { internalKeyspace } from "../state/keyspace/internal-database.ts";
 import { fullShare } from "./flush/flusher.ts";
 import type { ReplicaParts } from "./parts.ts";
+import { prefetchFrom } from "./records/background-fetch.ts";
 import type { RecordLoader } from "./records/record-loader.ts";
 
 /**
@@ -19,8 +20,6 @@ import type { RecordLoader } from "./records/record-loader.ts";
 const stepRecords = 128;
 /** A step also ends after this many bytes. A compressed record may be far larger than on disk. */
 const stepBytes = 1 << 20;
-/** The store reads and decrypts at most this many records together. */
-const prefetchedRecords = 16;
 /**
  * Minimum interval between warm-ups. This matters if the data is about the same size as the cache.
  */
@@ -126,10 +125,7 @@ export class CacheWarmup {
         rest.push(physical);
         continue;
       }
-      if (n % prefetchedRecords === 0) {
-        const next = physicals.slice(n, n + prefetchedRecords);
-        store.prefetch(Buffer.concat(next), next.length);
-      }
+      prefetchFrom(store, physicals, n);
       try {
         // Expired keys are loaded too, because the time of a log entry may be earlier.
         const record = this.source.loadPhysical(physical, 0);

@@ -80,6 +80,18 @@ test.for(["all", "some"] as const)(
   },
 );
 
+test("expiry: the record of an uncached key is not read again for its deletion", async () => {
+  const { node, run } = await openTestNode(new MemoryDisk(), usual);
+  for (let n = 0; n < 100; n++) await run("set", `k${n}`, "v", "EX", "2");
+  await node.checkpoint();
+  await node.engine.evictAll();
+  const loadsByName = vi.spyOn(databasesOf(node).resident.source, "load");
+  await until(() => node.engine.counters().expiredKeys === 100);
+  const [keyspace] = databasesOf(node).ids;
+  expect(loadsByName.mock.calls.filter(([of]) => of === keyspace).length).toBe(0);
+  await node.close();
+});
+
 test("lifetimes: the average follows the visited keys", () => {
   const lifetimes = new Lifetimes();
   expect(lifetimes.of(1)).toBe(0);

@@ -11,7 +11,7 @@ import { expireFieldsCode } from "../../formats/codec/batch.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
 import { flag } from "../../state/keyspace/resident/entries.ts";
 import type { Store } from "../../storage/store/store.ts";
-import { BackgroundFetch, wantAll } from "./background-fetch.ts";
+import { BackgroundFetch, prefetchFrom, wantAll } from "./background-fetch.ts";
 import { FieldExpiry } from "./field-expiry.ts";
 import type { RecordLoader } from "./record-loader.ts";
 
@@ -149,6 +149,7 @@ export class ExpiryCycle {
       return root === null || root.expireAt === 0 || root.expireAt > nowMs ? null : root;
     } catch (error) {
       if (!isStrongroomError(error)) throw error;
+      if (error.code === "STORE_RECORD_COLD") this.unread.push(physical);
       return null;
     }
   }
@@ -183,17 +184,33 @@ export class ExpiryCycle {
   }
 
   private sweepStore(nowMs: number, found: Map<number, Buffer[]>, steps: number): number {
-    const { entries } = this.databases.resident;
     if (this.unread.length === 0) this.findExpired(nowMs, steps);
-    if (!this.fetch.isReady(() => wantAll(this.store, this.unread))) return 0;
     let count = 0;
-    for (const physical of this.unread.splice(0)) {
+    const load = (): void => {
+      count += this.loadUnread(nowMs, found);
+    };
+    // The second call finds records only if fetching them has not helped.
+    if (this.fetch.isReady(load)) load();
+    return count;
+  }
+
+  /**
+   * Reads the records of `unread`, and leaves those there that the fetcher has queued. They enter
+   * the cache, so that their deletion need not read them again.
+   */
+  private loadUnread(nowMs: number, found: Map<number, Buffer[]>): number {
+    const { store, databases } = this;
+    const { resident } = databases;
+    const physicals = this.unread.splice(0);
+    let count = 0;
+    for (const [n, physical] of physicals.entries()) {
+      prefetchFrom(store, physicals, n);
       const root = this.expiredRoot(physical, nowMs);
-      if (root === null) continue;
+      if (root === null || !databases.isLive(root.keyspace)) continue;
       const { buffer, keyStart, valueStart, keyspace } = root;
-      const hash = entries.hashOf(keyspace, buffer, keyStart, valueStart);
-      // The resident set was checked above.
-      if (entries.find(hash, keyspace, buffer, keyStart, valueStart) !== 0) continue;
+      // A resident entry may be newer, and is left to `sweepResident`.
+      if (resident.peek(keyspace, buffer, keyStart, valueStart, 0) !== 0) continue;
+      if (!resident.isOverfull) resident.adopt(root);
       add(found, keyspace, buffer, keyStart, valueStart);
       count++;
     }

@@ -14,6 +14,16 @@ export function wantAll(store: Store, physicals: readonly Buffer[]): void {
   for (const physical of physicals) store.want(physical, 0);
 }
 
+/** The store reads and decrypts at most this many records together. */
+const prefetchedRecords = 16;
+
+/** Call before reading each record of a list, so that the store handles them in batches. */
+export function prefetchFrom(store: Store, physicals: readonly Buffer[], n: number): void {
+  if (n % prefetchedRecords !== 0) return;
+  const next = physicals.slice(n, n + prefetchedRecords);
+  store.prefetch(Buffer.concat(next), next.length);
+}
+
 export class BackgroundFetch {
   isWaiting = false;
   private rounds = 0;
