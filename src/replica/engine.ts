@@ -61,7 +61,6 @@ import type { Proposer } from "./propose/proposer.ts";
 import { ReadRunner, type ReadRunnerDeps } from "./read/read-runner.ts";
 import { type Token, watchInterrupted } from "./read/watched-keys.ts";
 import type { ExpiryCycle } from "./records/active-expiry.ts";
-import type { NodeKeyCatalog } from "./records/key-catalog.ts";
 import type { RecordLoader } from "./records/record-loader.ts";
 import { BlockedClients } from "./reply/blocked-clients.ts";
 import { KeyEventQueue } from "./reply/key-events.ts";
@@ -92,7 +91,6 @@ interface EngineDeps extends AdmissionDeps, ReadRunnerDeps {
   readonly log: ReplicatedLog;
   readonly store: Store;
   readonly source: RecordLoader;
-  readonly catalog: Pick<NodeKeyCatalog, "indexRecords" | "totals">;
   readonly expiry: ExpiryCycle;
   readonly memory: MemoryLimit;
   readonly settings: EngineSettings & RequestLimits & { readonly readMsMax: number };

@@ -402,6 +402,7 @@ export class Replica implements ReplicaParts {
       watchdog: this.node.watchdog,
       activity: this.node.activity,
       defer: afterTick,
+      scheduler: this.node.scheduler,
       settings,
       notePosition: () => this.notePosition(),
       initialSlots: {

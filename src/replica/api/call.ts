@@ -11,7 +11,7 @@ import { ReplyError, type Value, ValueReply } from "../../resp/values.ts";
 import { Args } from "../../state/commands/args.ts";
 import { type CommandSpec, isWrite } from "../../state/commands/command.ts";
 import { look } from "../../state/commands/look.ts";
-import type { Database } from "../../state/keyspace/api.ts";
+import type { Database, Keyspace } from "../../state/keyspace/api.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
 import { discardReply } from "../../state/machine/discard.ts";
 import { DiskWait } from "./disk-wait.ts";
@@ -138,10 +138,18 @@ export function readInternalLocally<Result>(
   engine: CommandEngine,
   read: (db: Database) => Result,
 ): Promise<Result> {
+  return readLocally(engine, (keyspace) => read(keyspace.internal));
+}
+
+/** Like `readInternalLocally`, for all databases. */
+export function readLocally<Result>(
+  engine: Pick<CommandEngine, "read">,
+  read: (keyspace: Keyspace) => Result,
+): Promise<Result> {
   return attempting((wait, done) => {
     let result: Result | undefined;
     const spec = look(({ keyspace }) => {
-      result = read(keyspace.internal);
+      result = read(keyspace);
     });
     engine.read(spec, 0, noArgs, discardReply, null, null, wait);
     if (!wait.isWaiting) done(result as Result);

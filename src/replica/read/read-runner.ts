@@ -6,30 +6,34 @@
  * @module
  */
 
-import type { Clock, Watchdog } from "../../base/ports.ts";
+import type { Watchdog } from "../../base/ports.ts";
 import type { Reply } from "../../resp/reply.ts";
 import type { Args } from "../../state/commands/args.ts";
-import { type CommandContext, type CommandSpec, isWrite } from "../../state/commands/command.ts";
+import {
+  type CommandContext,
+  type CommandSpec,
+  isWrite,
+  listsKeys,
+} from "../../state/commands/command.ts";
 import { changesNothing, payForArguments } from "../../state/commands/dispatch.ts";
 import type { Budget } from "../../state/keyspace/budget.ts";
 import { databasesMax } from "../../state/keyspace/encoding-limits.ts";
-import type { RequestLimits } from "../../state/keyspace/memory-limits.ts";
 import type { ScriptRuntime } from "../../state/lua/runtime.ts";
 import { discardReply } from "../../state/machine/discard.ts";
-import type { StateMachine } from "../../state/machine/machine.ts";
 import { ScriptPermissions } from "../../state/machine/script-permissions.ts";
 import { type Activity, workKind } from "../api/activity.ts";
 import type { DiskWait } from "../api/disk-wait.ts";
 import type { Client, QueuedCommand, Requester, WatchToken } from "../api/engine-api.ts";
 import type { Observers } from "../api/observers.ts";
 import type { CommandProbe } from "../counters/latency-probe.ts";
-import { type AdmissionDeps, commandErrorOf, halted, readError } from "../prepare/admission.ts";
+import { commandErrorOf, halted, readError } from "../prepare/admission.ts";
 import type { ColdReads } from "../prepare/cold-reads.ts";
 import { type Reader, runUnreplicated } from "../reply/batch-replies.ts";
 import { CommandTimer } from "../reply/command-timer.ts";
 import type { KeyEventQueue } from "../reply/key-events.ts";
 import type { SearchService } from "../search/search-service.ts";
 import type { CommandBlocks } from "../shared/command-blocks.ts";
+import { type ListingDeps, ListingQueue } from "./listing-queue.ts";
 import { ReadBudget } from "./read-budget.ts";
 import { ReadCommands } from "./read-commands.ts";
 import { type Token, WatchedKeys } from "./watched-keys.ts";
@@ -37,16 +41,13 @@ import { type Token, WatchedKeys } from "./watched-keys.ts";
 /** Fraction of the time limit allowed for a run that only determines which records a read needs. */
 const lookShare = 1 / 16;
 
-export interface ReadRunnerDeps extends Pick<AdmissionDeps, "state"> {
-  readonly machine: StateMachine;
+export interface ReadRunnerDeps extends ListingDeps {
   readonly search: SearchService;
-  readonly clock: Clock;
   readonly watchdog: Watchdog | null;
   readonly activity: Activity;
   readonly blocks: CommandBlocks;
   /** Runs a function at the end of the current event loop tick. */
   readonly defer: (run: () => void) => void;
-  readonly settings: RequestLimits & { readonly readMsMax: number };
   readonly scripts: ScriptRuntime;
   readonly probe: CommandProbe;
   readonly observers: Observers;
@@ -75,6 +76,7 @@ export class ReadRunner implements Reader {
   private readonly hooks: EngineHooks;
   /** Times the commands of transactions. */
   private readonly stopwatch: CommandTimer;
+  private readonly listings: ListingQueue;
   private readonly readBudget: ReadBudget;
   /** The negative id of the transaction whose reads are running, or 0 if there is none. */
   private transaction = 0;
@@ -92,6 +94,7 @@ export class ReadRunner implements Reader {
     this.hooks = hooks;
     this.watched = new WatchedKeys(deps.machine, () => this.readTime);
     this.stopwatch = new CommandTimer(deps);
+    this.listings = new ListingQueue(deps, this);
     this.readBudget = new ReadBudget(deps.settings, deps.clock);
     const { scripts, search } = deps;
     const { databases } = deps.machine;
@@ -162,7 +165,13 @@ export class ReadRunner implements Reader {
     const isScript = spec.readKind === "script";
     // Observers see the commands of a script immediately, so it must not run twice.
     if (isScript && wait !== undefined) this.prepare(client, spec, db, args, user, wait);
+    const mayList =
+      wait !== undefined &&
+      listsKeys(spec) &&
+      this.deps.blocks.refusalFor(spec, client?.userName) === null;
+    const listed = mayList ? this.listings.namesFor(client, spec, db, args, wait) : null;
     if (wait?.isWaiting) return;
+    const context = listed === null ? this.contexts[db] : { ...this.contexts[db], listed };
     const attempt = isScript ? undefined : wait;
     this.inner.permissions.begin(user, client);
     if (isScript) this.beginReadScript(spec, client);
@@ -176,7 +185,16 @@ export class ReadRunner implements Reader {
     if (spec.isOwn !== true) reply.refuseAbove?.(this.deps.settings.memory.temporaryMax);
     try {
       const budget = this.budgetFor(spec, group, 1);
-      this.run(client, spec.isOwn ? "inspect" : "read", budget, spec, db, args, reply, isQuiet);
+      this.run(
+        client,
+        spec.isOwn ? "inspect" : "read",
+        budget,
+        spec,
+        context,
+        args,
+        reply,
+        isQuiet,
+      );
     } catch (error) {
       failure = error;
     }
@@ -235,7 +253,7 @@ export class ReadRunner implements Reader {
         if (!cold.mayMiss(spec, db, args)) continue;
         this.inner.permissions.begin(user, null);
         const budget = this.budgetFor(spec, group, lookShare);
-        this.run(client, "inspect", budget, spec, db, args, discardReply);
+        this.run(client, "inspect", budget, spec, this.contexts[db], args, discardReply);
       } catch {
         // The command itself will report the error.
       }
@@ -264,7 +282,7 @@ export class ReadRunner implements Reader {
     kind: "read" | "inspect",
     budget: Budget | null,
     spec: CommandSpec,
-    db: number,
+    context: CommandContext,
     args: Args,
     reply: Reply,
     isQuiet = false,
@@ -280,7 +298,7 @@ export class ReadRunner implements Reader {
     try {
       databases.beginCommand(true, spec.touches !== false && !isQuiet);
       if (budget !== null) payForArguments(budget, spec, args);
-      spec.run(this.contexts[db], spec.parse(args), reply);
+      spec.run(context, spec.parse(args), reply);
     } finally {
       activity.leave(outerWork);
       databases.execution.leave(outer);

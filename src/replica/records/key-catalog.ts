@@ -16,7 +16,14 @@ import { flag } from "../../state/keyspace/resident/entries.ts";
 import { expirySecondsMax } from "../../state/keyspace/resident/ports.ts";
 import type { Store, VisitRoot } from "../../storage/store/store.ts";
 import type { RecordLoader } from "./record-loader.ts";
-import { countKeys, EntriesByPhysical, eachName, hasPhysical, isAlive } from "./resident-keys.ts";
+import {
+  countKeys,
+  EntriesByPhysical,
+  eachName,
+  hasPhysical,
+  isAlive,
+  type NameVisitor,
+} from "./resident-keys.ts";
 
 /** Maximum number of attempts that RANDOMKEY makes to find an unexpired key, as in Redis. */
 const randomAttempts = 100;
@@ -48,6 +55,8 @@ export class NodeKeyCatalog implements KeyCatalog {
   /** Unflushed entries that are marked in the index, by physical key. */
   private readonly marks = new Map<string, number>();
   private readonly inMemory = new EntriesByPhysical();
+  /** The expiry of the key whose name was returned last. */
+  private expireAt = 0;
 
   constructor(deps: DirectoryDeps) {
     this.deps = deps;
@@ -229,6 +238,21 @@ export class NodeKeyCatalog implements KeyCatalog {
     return { cursor: next, keys };
   }
 
+  /** Like `scan`, for a keyspace, and with the expiries. @returns the next cursor. */
+  scanNames(keyspace: number, cursor: bigint, count: number, visit: NameVisitor): bigint {
+    this.resolve();
+    return this.scanStore(keyspace, cursor, count, (physical) => {
+      const name = this.readableName(keyspace, physical);
+      if (name !== null) visit(name, 0, name.length, this.expireAt);
+    });
+  }
+
+  /** The average number of records that `random` passes to draw one key. */
+  recordsPerDraw(database: number): number {
+    const count = this.deps.store.count(this.data.ids[database]);
+    return this.indexRecords * Math.min(1, keysPerDraw / count);
+  }
+
   eachInMemory(database: number, visit: MemberVisitor): boolean {
     const { resident, ids, nowMs } = this.data;
     if (resident.holds !== "all") return false;
@@ -275,8 +299,7 @@ export class NodeKeyCatalog implements KeyCatalog {
     // With few keys, each attempt searches much of the index.
     const attempts = Math.min(randomAttempts, this.deps.store.count(keyspace) * 4);
     for (let attempt = 0; attempt < attempts; attempt++) {
-      const searchedShare = Math.min(1, keysPerDraw / this.deps.store.count(keyspace));
-      this.charge(nameUnits + this.indexRecords * searchedShare * slotUnits);
+      this.charge(nameUnits + this.recordsPerDraw(database) * slotUnits);
       const draw = this.data.random(2 ** 32) / 2 ** 32;
       const physical = this.deps.store.random(keyspace, draw);
       if (physical === null) return null;
@@ -317,12 +340,14 @@ export class NodeKeyCatalog implements KeyCatalog {
     const id = entries.find(hash, keyspace, buffer, keyStart, valueStart);
     if (id !== 0) return this.liveName(id, nowMs);
     if (root.expireAt !== 0 && root.expireAt <= nowMs) return null;
+    this.expireAt = root.expireAt;
     return Buffer.from(buffer.subarray(keyStart, valueStart));
   }
 
   private liveName(id: number, nowMs: number): Buffer | null {
     const { entries } = this.data.resident;
     if (!isAlive(entries, id, nowMs)) return null;
+    this.expireAt = entries.expireAt(id);
     const at = entries.keyAt(id);
     const name = Buffer.allocUnsafe(entries.keyLength(id));
     copyBytes(name, 0, entries.buffer(id), at, at + name.length);

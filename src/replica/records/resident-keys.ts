@@ -4,7 +4,6 @@
  * @module
  */
 import { detachBuffer } from "../../base/bytes.ts";
-import type { MemberVisitor } from "../../state/keyspace/collections.ts";
 import {
   type EntryTable,
   flag,
@@ -45,18 +44,23 @@ export function isAlive(entries: EntryTable, id: number, nowMs: number): boolean
   return (entries.flags(id) & flag.deleted) === 0 && (expireAt === 0 || expireAt > nowMs);
 }
 
-/** Visits the names of the unexpired keys of a keyspace. */
+/** Receives a key's name, which is valid only during the call, and its expiry or 0. */
+export type NameVisitor = (buffer: Buffer, start: number, end: number, expireAt: number) => void;
+
+/** Visits the unexpired keys of a keyspace, among the entries from `first` to `last`. */
 export function eachName(
   entries: EntryTable,
   keyspace: number,
   nowMs: number,
-  visit: MemberVisitor,
+  visit: NameVisitor,
+  first = 1,
+  last = entries.top,
 ): void {
-  for (let id = 1; id <= entries.top; id++) {
+  for (let id = first; id <= last; id++) {
     if (entries.keyspace(id) !== keyspace || entries.flags(id) === 0) continue;
     if (!isAlive(entries, id, nowMs)) continue;
     const at = entries.keyAt(id);
-    visit(entries.buffer(id), at, at + entries.keyLength(id));
+    visit(entries.buffer(id), at, at + entries.keyLength(id), entries.expireAt(id));
   }
 }
 

@@ -159,6 +159,7 @@ export interface ClientConnection {
   forward(replies: Buffer, isWhole: boolean): boolean;
   /** Must be called after writing to `reply` outside one of this connection's commands. */
   wake(): void;
+  readonly closed: boolean;
   /** Tells a relayed client's node which keys have changed. Null means all keys. */
   changed(keys: readonly string[] | null): void;
   /**

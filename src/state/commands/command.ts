@@ -8,6 +8,7 @@
 
 import type { Reply } from "../../resp/reply.ts";
 import type { Database, Keyspace } from "../keyspace/api.ts";
+import type { Members } from "../keyspace/members.ts";
 import type { ScriptRuntime } from "../lua/runtime.ts";
 import type { SearchContext } from "../search/api.ts";
 import type { Args } from "./args.ts";
@@ -113,6 +114,8 @@ export interface CommandContext {
   readonly inner?: InnerCommands;
   /** This node's search indexes. Omitted in log entries and dry runs. */
   readonly search?: SearchContext;
+  /** The names for which this read has waited, if any. See `CommandSpec.readKind`. */
+  readonly listed?: Members;
 }
 
 /** The permissions of the user who runs a script or a search command. */
@@ -377,8 +380,11 @@ export interface CommandDefinition<Parsed = unknown> extends CommandDocs {
    *   Its records are fetched by a trial run.
    * - `search`: it may wait for an index or for other groups. It may also move a cursor, so it must
    *   not have a trial run.
+   * - `matching-keys`: it needs the names that match its first argument. On a large node, it waits
+   *   until they have been collected, and finds them in `CommandContext.listed`.
+   * - `any-key`: the same for all names, if the database has only a few of the node's keys.
    */
-  readonly readKind?: "one-value" | "script" | "search";
+  readonly readKind?: "one-value" | "script" | "search" | "matching-keys" | "any-key";
   /** The write changes the definitions of search indexes, which all groups of a cluster share. */
   readonly changesIndexes?: true;
   /**
@@ -515,3 +521,7 @@ export function defineCommand<Parsed>(definition: CommandDefinition<Parsed>): Co
   const isSubcommand = definition.name.includes("|");
   return { ...absentFields, ...definition, cost, preload, isSubcommand } as CommandSpec<Parsed>;
 }
+
+/** True for a read that may wait for a listing of keys. */
+export const listsKeys = ({ readKind }: CommandSpec): boolean =>
+  readKind === "matching-keys" || readKind === "any-key";

@@ -38,7 +38,7 @@ import { needsLostWatches, watchesLost } from "./lost-watches.ts";
 import type { ConnectionMemory } from "./memory.ts";
 import { checkedAgain } from "./permissions.ts";
 import type { ReplyQueue, WaitingCommand } from "./reply-queue.ts";
-import { runRead } from "./run-read.ts";
+import { mayWaitLong, runRead } from "./run-read.ts";
 import { failTransaction, needsChecks, needsPassword, releaseExecWatches } from "./session.ts";
 import type { WaitState } from "./wait-state.ts";
 
@@ -253,8 +253,8 @@ export class Dispatcher {
 
   private performData(entry: TableEntry, args: Args, db: number): void {
     const { client } = this;
-    // CLIENT CACHING must still be valid when the command runs, and a query must be able to wait.
-    if (!this.order.idle && ((this.tracked && this.guarded) || entry.spec!.readKind === "search")) {
+    // CLIENT CACHING must still be valid when the command runs.
+    if (!this.order.idle && ((this.tracked && this.guarded) || mayWaitLong(entry.spec!))) {
       client.waitWith("order", entry, args);
       return;
     }

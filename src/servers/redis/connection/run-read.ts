@@ -3,12 +3,17 @@
  * @module
  */
 import type { Args } from "../../../state/commands/args.ts";
+import { type CommandSpec, listsKeys } from "../../../state/commands/command.ts";
 import type { ConnectionServer } from "../connection-api.ts";
 import type { ClientConnection, TableEntry } from "../context.ts";
 import type { Client, DiskWait } from "../engine-api.ts";
 import { showCommand } from "../monitor/monitor.ts";
 
 type Reader = ClientConnection & Client & { readonly scriptUser: string | null };
+
+/** True for a read that must not run between the writes of a log entry, where it cannot wait. */
+export const mayWaitLong = (spec: CommandSpec): boolean =>
+  spec.readKind === "search" || listsKeys(spec);
 
 /** Writes the reply or the error. @returns false if the read must wait for the disk first. */
 export function runRead(
@@ -20,8 +25,8 @@ export function runRead(
   wait?: DiskWait,
 ): boolean {
   const isMonitored = server.monitors.size > 0;
-  // A query may have to wait for its index or for other groups, so it is shown once it has run.
-  const isShownFirst = isMonitored && entry.spec!.group !== "search";
+  // A query or a listing may have to wait for more than the disk, so it is shown once it has run.
+  const isShownFirst = isMonitored && entry.spec!.group !== "search" && !listsKeys(entry.spec!);
   if (isShownFirst) {
     // A command that has to wait for the disk runs again, and must be shown only once.
     if (wait !== undefined)

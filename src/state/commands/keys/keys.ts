@@ -8,7 +8,7 @@
 import type { KeyCatalog } from "../../keyspace/api.ts";
 import type { MemberVisitor } from "../../keyspace/collections.ts";
 import { Members, memberBytes } from "../../keyspace/members.ts";
-import { defineCommand } from "../command.ts";
+import { type CommandContext, defineCommand } from "../command.ts";
 import { matchesAll, paidMatch } from "../glob.ts";
 
 const pageSize = 1024;
@@ -21,6 +21,20 @@ function eachKey(directory: KeyCatalog, database: number, visit: MemberVisitor):
     for (const key of page.keys) visit(key, 0, key.length);
     cursor = page.cursor;
   } while (cursor !== 0n);
+}
+
+function matching({ db, keyspace, inner }: CommandContext, pattern: Buffer): Members {
+  const { budget } = db;
+  // The catalog charges for each name.
+  const found = new Members(null);
+  const every = matchesAll(pattern);
+  eachKey(keyspace.directory, db.number, (buffer, start, end) => {
+    if (!every && !paidMatch(budget, pattern, buffer, start, end)) return;
+    // The order of the names differs between replicas, so a logged script must see them all.
+    if (inner?.isRead === true) budget.hold(memberBytes(end - start));
+    found.add(buffer, start, end);
+  });
+  return found;
 }
 
 export const keys = defineCommand<Buffer>({
@@ -37,18 +51,9 @@ export const keys = defineCommand<Buffer>({
   complexity: "O(keys of the database)",
   arguments: "pattern:pattern",
   parse: (args) => args.bytes(0),
-  run({ db, keyspace, inner }, pattern, reply) {
-    const { budget } = db;
-    // The catalog charges for each name.
-    const found = new Members(null);
-    const every = matchesAll(pattern);
-    eachKey(keyspace.directory, db.number, (buffer, start, end) => {
-      if (!every && !paidMatch(budget, pattern, buffer, start, end)) return;
-      // The order of the names differs between replicas, so a logged script must see them all.
-      if (inner?.isRead === true) budget.hold(memberBytes(end - start));
-      found.add(buffer, start, end);
-    });
-    const { length, bytes, starts, ends } = found;
+  readKind: "matching-keys",
+  run(context, pattern, reply) {
+    const { length, bytes, starts, ends } = context.listed ?? matching(context, pattern);
     reply.array(length);
     for (let n = 0; n < length; n++) reply.bulkFrom(bytes, starts[n], ends[n]);
   },

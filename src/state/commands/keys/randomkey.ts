@@ -5,7 +5,15 @@
  * https://redis.io/docs/latest/commands/randomkey/
  * @module
  */
+import type { Keyspace } from "../../keyspace/api.ts";
+import type { Members } from "../../keyspace/members.ts";
 import { defineCommand } from "../command.ts";
+
+function oneOf({ length, bytes, starts, ends }: Members, keyspace: Keyspace): Buffer | null {
+  if (length === 0) return null;
+  const n = keyspace.random(length);
+  return bytes.subarray(starts[n], ends[n]);
+}
 
 export const randomkey = defineCommand<null>({
   name: "randomkey",
@@ -19,8 +27,9 @@ export const randomkey = defineCommand<null>({
   summary: "Picks a key of this database at random",
   complexity: "O(1)",
   parse: () => null,
-  run({ db, keyspace }, _, reply) {
-    const key = keyspace.directory.random(db.number);
+  readKind: "any-key",
+  run({ db, keyspace, listed }, _, reply) {
+    const key = listed ? oneOf(listed, keyspace) : keyspace.directory.random(db.number);
     if (key === null) reply.nil();
     else reply.bulk(key);
   },

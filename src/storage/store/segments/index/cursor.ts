@@ -34,6 +34,8 @@ function keyOf(words: Uint32Array, at: number): Buffer {
  * may match.
  */
 const examinedMin = 32 * 1024;
+/** An empty slot counts too, because most slots are empty after a mass deletion. */
+const emptySlotShare = 1 / 8;
 
 /**
  * Visits about `count` live roots of a keyspace, starting at `cursor`.
@@ -46,6 +48,7 @@ export function scanRoots(
   count: number,
   visit: Visit,
 ): bigint {
+  if (index.keyspaceCounts.live(keyspace) === 0) return 0n;
   const isWanted = (flags: number, of: number): boolean => of === keyspace && isLiveRoot(flags);
   return scan(index, cursor, count, isWanted, visit);
 }
@@ -74,6 +77,7 @@ function scan(
   let budget = Math.max(examinedMin, count * 8);
   let wanted = count;
   for (let shard = from0 >>> (32 - shardBits); shard < shardCount; shard++) {
+    if (index.shards.used[shard] === 0) continue;
     const words = index.shards.words[shard];
     const stride = index.shards.stride;
     const first = from0 >>> (32 - shardBits) === shard;
@@ -81,7 +85,10 @@ function scan(
     let last0 = -1;
     for (; at < words.length; at += stride) {
       const flags = words[at + wordFlags];
-      if ((flags & slotUsed) === 0) continue;
+      if ((flags & slotUsed) === 0) {
+        budget -= emptySlotShare;
+        continue;
+      }
       const w0 = words[at];
       // Keys with the same cursor must be returned together.
       if ((wanted <= 0 || budget <= 0) && w0 !== last0) return BigInt(w0) << 32n;

@@ -4,9 +4,12 @@
  * @module
  */
 import { slotCount } from "../../../../../base/slots.ts";
+import { systemScheduler } from "../../../../../platform/process/scheduler.ts";
+import { readLocally } from "../../../../../replica/api/call.ts";
 import { Args } from "../../../../../state/commands/args.ts";
 import { look } from "../../../../../state/commands/look.ts";
 import { slotOf } from "../../../../../state/commands/slot.ts";
+import type { Keyspace, ScanPage } from "../../../../../state/keyspace/api.ts";
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
 import type { Call } from "../../../context.ts";
 import { clusterOf } from "./nodes-of.ts";
@@ -19,21 +22,37 @@ export function keyslot(call: Call): void {
 }
 
 /**
- * Returns up to `countMax` keys in a slot, omitting those that the client's user may not access.
+ * Passes up to `countMax` keys in a slot to `answer`, omitting those that the client's user may not
+ * access. Outside a transaction, other clients are served between the pages.
  */
-function keysIn({ server, client, reply }: Call, slot: number, countMax: number): Buffer[] {
+function withKeysIn(
+  { server, client, reply, isQueued }: Call,
+  slot: number,
+  countMax: number,
+  answer: (keys: Buffer[]) => void,
+): void | Promise<void> {
   const { user } = client.session;
   const found: Buffer[] = [];
   let cursor = 0n;
-  const page = look(({ keyspace, db }) => {
-    const { keys, cursor: next } = keyspace.directory.scan(db.number, cursor, pageKeys);
-    for (const key of keys)
+  let isDone = false;
+  const read = ({ directory }: Keyspace): ScanPage => directory.scan(0, cursor, pageKeys);
+  const take = (page: ScanPage): void => {
+    for (const key of page.keys)
       if (slotOf(key) === slot && user.allowsName(key)) found.push(Buffer.from(key));
-    cursor = next;
-  });
-  do server.engine.read(page, 0, new Args(), reply);
-  while (cursor !== 0n && found.length < countMax);
-  return found.slice(0, countMax);
+    cursor = page.cursor;
+    isDone = cursor === 0n || found.length >= countMax;
+  };
+  const inTurns = async (): Promise<void> => {
+    while (!isDone && !client.closed) {
+      await systemScheduler.yieldNow();
+      take(await readLocally(server.engine, read));
+    }
+    answer(found.slice(0, countMax));
+  };
+  if (isQueued !== true) return inTurns();
+  const page = look(({ keyspace }) => take(read(keyspace)));
+  while (!isDone) server.engine.read(page, 0, new Args(), reply);
+  answer(found.slice(0, countMax));
 }
 
 function slotIn({ args }: Call, error: string): number {
@@ -42,20 +61,21 @@ function slotIn({ args }: Call, error: string): number {
   return Number(slot);
 }
 
-export function countkeysinslot(call: Call): void {
+export function countkeysinslot(call: Call): void | Promise<void> {
   clusterOf(call);
   const slot = slotIn(call, "ERR Invalid slot");
-  call.reply.integer(keysIn(call, slot, Number.POSITIVE_INFINITY).length);
+  return withKeysIn(call, slot, Infinity, (keys) => call.reply.integer(keys.length));
 }
 
-export function getkeysinslot(call: Call): void {
+export function getkeysinslot(call: Call): void | Promise<void> {
   clusterOf(call);
   const { args, reply } = call;
   const error = "ERR Invalid slot or number of keys";
   const slot = slotIn(call, error);
   const count = args.int64(1);
   if (count < 0n) throw new CommandError(error);
-  const keys = keysIn(call, slot, Number(count));
-  reply.array(keys.length);
-  for (const key of keys) reply.bulk(key);
+  return withKeysIn(call, slot, Number(count), (keys) => {
+    reply.array(keys.length);
+    for (const key of keys) reply.bulk(key);
+  });
 }
