@@ -19,6 +19,7 @@ import { type AuditEvent, codeOf, noAudit } from "./audit/event.ts";
 import type { AuditLog } from "./audit/log.ts";
 import { openAuditLog } from "./audit/place.ts";
 import { StrongroomError } from "./base/errors.ts";
+import { cacheBytesFor, valueBytesFor } from "./base/memory-budget.ts";
 import { parseTime } from "./cli/backup/time.ts";
 import {
   checkBackupOptions,
@@ -47,7 +48,6 @@ import { memoryBytes } from "./platform/process/memory.ts";
 import { keepAliveScheduler, keepingAlive, systemScheduler } from "./platform/process/scheduler.ts";
 import type { NodeOptions, NodeStatus, RotateResult } from "./replica/api/api.ts";
 import type { ErasureStatus } from "./replica/api/erasure-api.ts";
-import { cacheBytesFor, valueBytesFor } from "./replica/api/memory-budget.ts";
 import { ReplyError } from "./resp/values.ts";
 import { CommandError } from "./state/keyspace/errors.ts";
 

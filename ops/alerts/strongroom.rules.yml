@@ -93,6 +93,14 @@ groups:
         annotations:
           summary: 'The background job {{ $labels.name }} keeps failing'
           description: '`strongroom health` shows the error and its remedy'
+      - alert: StrongroomKeyIndexAlmostFull
+        expr: 'strongroom_store_index_records >= 0.9 * strongroom_store_index_records_limit'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The key index uses over 90% of its memory limit'
+          description: 'At 100%, keys are evicted or new ones fail with OOM. Delete keys, or add memory or a group. See docs/operations/sizing.md'
       - alert: StrongroomDiskAlmostFull
         expr: 'strongroom_disk_free_bytes < 4 * strongroom_disk_reserve_bytes'
         for: 10m

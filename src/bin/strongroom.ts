@@ -14,6 +14,12 @@ import type { Audit } from "../audit/event.ts";
 import type { AlarmListener } from "../base/alarm.ts";
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import { installCollector } from "../base/garbage.ts";
+import {
+  criticalResidentBytes,
+  etcdBytesFor,
+  searchBytesFor,
+  usualResidentBytes,
+} from "../base/memory-budget.ts";
 import type { CliContext } from "../cli/context.ts";
 import type { Supervised } from "../cli/machine/supervised.ts";
 import { exitStatus, type Parts, run } from "../cli/program.ts";
@@ -36,11 +42,6 @@ import { exitNow } from "../platform/process/exit.ts";
 import { memoryBytes } from "../platform/process/memory.ts";
 import { isService, notifyReady } from "../platform/process/systemd.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
-import {
-  criticalResidentBytes,
-  searchBytesFor,
-  usualResidentBytes,
-} from "../replica/api/memory-budget.ts";
 import type { PeerConnections } from "../servers/peers/network.ts";
 
 // Every small Buffer keeps its whole backing pool alive. With the default pool of 64 KiB,
@@ -95,6 +96,7 @@ function nodeOptions(settings: Settings): NodeOptions {
     keks: settings.kek,
     encryption: settings.encryption,
     cacheBytes: settings["cache-bytes"],
+    indexBytesMax: settings["index-bytes-max"],
     cacheWarmup: settings["cache-warmup"],
     redisReplicas: settings["redis-replicas"],
     redisReplicasJson: settings["redis-replicas-json"],
@@ -187,7 +189,8 @@ async function openServed(
   await supervised?.convert(nodeOptions(settings), converting, cluster.root);
   peers = cluster.network;
   hooks.reloads(cluster.prepareTls);
-  const node = await openNode(nodeOptions(settings), { ...deps, cluster });
+  const etcdBytes = supervised === null ? 0 : etcdBytesFor(memoryBytes(context.disk));
+  const node = await openNode(nodeOptions(settings), { ...deps, cluster, etcdBytes });
   await supervised?.opened(node);
   return node;
 }

@@ -3,8 +3,10 @@
  * later, the operator would have lost the target's data for nothing, so all checks come first.
  * @module
  */
+
 import { setTimeout as delay } from "node:timers/promises";
 import { StrongroomError } from "../base/errors.ts";
+import { memoryBytesFor } from "../base/memory-budget.ts";
 import type { RedisClient } from "./client.ts";
 import { Findings } from "./findings.ts";
 import { readIndexes } from "./indexes/copy.ts";
@@ -18,9 +20,6 @@ import { listMissingCommands } from "./usage.ts";
 /** An import that is loading keys updates its record about once per second. */
 const quietMs = 2500;
 
-/** The memory of an empty node with a small cache, and of a key in the index. */
-const processBytes = 256 << 20;
-const indexBytes = 64;
 const cacheFactor = 1.5;
 /** The disk holds the write-ahead log, and up to twice the data until compaction has run. */
 const diskBytes = 256 << 20;
@@ -50,6 +49,10 @@ interface GroupState {
   /** The value is 0 if there is none. */
   readonly limitBytes: number;
   readonly policy: string;
+  /** The keys and pages in the index, and their limit. Earlier versions report no limits. */
+  readonly records: number;
+  readonly recordsMax: number;
+  readonly diskFreeBytes: number;
 }
 
 export function findingsOf(request: ImportRequest): Findings {
@@ -59,7 +62,7 @@ export function findingsOf(request: ImportRequest): Findings {
 }
 
 async function stateOf(client: RedisClient): Promise<GroupState> {
-  const info = String(await client.call("INFO", "memory"));
+  const info = String(await client.call("INFO", "memory", "persistence"));
   const field = (name: string) => new RegExp(`^${name}:(\\S+)`, "m").exec(info)?.[1];
   const [libraries] = await client.exchange([["FUNCTION", "LIST"]]);
   return {
@@ -68,6 +71,9 @@ async function stateOf(client: RedisClient): Promise<GroupState> {
     usedBytes: Number(field("used_memory") ?? 0),
     limitBytes: Number(field("maxmemory") ?? 0),
     policy: field("maxmemory_policy") ?? "noeviction",
+    records: Number(field("index_records") ?? 0),
+    recordsMax: Number(field("index_records_max") ?? Infinity),
+    diskFreeBytes: Number(field("disk_free_bytes") ?? Infinity),
   };
 }
 
@@ -117,6 +123,25 @@ function sizeError({ request }: Plan, states: readonly GroupState[], { bytes }: 
   return null;
 }
 
+function memoryError({ request }: Plan, states: readonly GroupState[], survey: Survey) {
+  for (const [n, { records, recordsMax }] of states.entries()) {
+    const needed = survey.records[n] + (request.filled === "merge" ? records : 0);
+    const detail = `about ${needed} keys and pages, and its memory has room for ${recordsMax}`;
+    if (needed > recordsMax) return new StrongroomError("IMPORT_TARGET_TOO_SMALL", detail);
+  }
+  return null;
+}
+
+/** Only `--check` reports this, because a node with `--compress` may need much less. */
+function diskError({ request }: Plan, states: readonly GroupState[], { bytes }: Survey) {
+  for (const [n, { usedBytes, diskFreeBytes }] of states.entries()) {
+    const free = diskFreeBytes + (request.filled === "merge" ? 0 : usedBytes);
+    const detail = `${mebibytes(bytes[n])} uncompressed, and ${mebibytes(free)} of free disk`;
+    if (bytes[n] > free) return new StrongroomError("IMPORT_TARGET_TOO_SMALL", detail);
+  }
+  return null;
+}
+
 const present = (errors: readonly (StrongroomError | null)[]): StrongroomError[] =>
   errors.filter((error) => error !== null);
 
@@ -141,7 +166,7 @@ export async function prepareTarget(plan: Plan): Promise<Records> {
   const loses = flushes && states.some(({ keys, libraries }) => keys + libraries > 0);
   if (loses || states.some(({ limitBytes }) => limitBytes > 0)) {
     const survey = await plan.survey();
-    refuse(findings.refusal(), sizeError(plan, states, survey));
+    refuse(findings.refusal(), sizeError(plan, states, survey), memoryError(plan, states, survey));
   }
   if (loses)
     await target.each(async (client) => {
@@ -153,10 +178,9 @@ export async function prepareTarget(plan: Plan): Promise<Records> {
 }
 
 /** A generous estimate of the resources of each node. */
-function needsOf({ bytes, keys }: Survey): string {
+function needsOf({ bytes, records }: Survey): string {
   const largest = Math.max(...bytes);
-  const groupKeys = (keys * largest) / bytes.reduce((sum, each) => sum + each, 1);
-  const leastBytes = processBytes + groupKeys * indexBytes;
+  const leastBytes = memoryBytesFor(Math.max(...records));
   const memory = `${mebibytes(leastBytes)} of memory`;
   const cached = `${mebibytes(leastBytes + cacheFactor * largest)} to cache all data`;
   const disk = `${mebibytes(diskBytes + diskFactor * largest)} of disk`;
@@ -175,18 +199,25 @@ export async function checkImport(plan: Plan): Promise<void> {
   const states = await target.each(stateOf);
   const continues = records.some(Boolean) && plan.continues(records);
   const missing = await listMissingCommands(plan.masters ?? [], target, request.report);
+  const shortages = present(
+    [sizeError, memoryError, diskError].map((of) => of(plan, states, survey)),
+  );
   const obstacles = present([
     findings.refusal(),
     missing === 0 || request.skips ? null : new StrongroomError("IMPORT_COMMANDS_MISSING"),
     continues ? null : filledError(plan, states, records),
     evictionError(states),
-    sizeError(plan, states, survey),
+    ...shortages,
   ]);
   const size = mebibytes(survey.bytes.reduce((sum, bytes) => sum + bytes));
   const commands = survey.commands === 0 ? "" : `, then ${survey.commands} commands`;
   const highest = `the highest database is ${survey.highestDatabase}`;
   request.report.note(`the source has ${survey.keys} keys of about ${size}${commands}; ${highest}`);
   request.report.note(needsOf(survey));
+  if (shortages.length === 0 && states.every(({ recordsMax }) => recordsMax < Infinity))
+    request.report.note(
+      "the source fits into the target's memory, and onto the disk of its leader",
+    );
   for (const obstacle of obstacles) request.report.list(`obstacle: ${obstacle.explain()}`);
   if (obstacles.length > 0)
     throw new StrongroomError("IMPORT_CHECK_FAILED", obstacles.map(({ code }) => code).join(", "));

@@ -3,9 +3,11 @@
  * target cannot store, and measures the size of the data.
  * @module
  */
+
 import type { Word } from "../resp/requests.ts";
 import { decodePayload, type LoadedValue } from "../state/commands/rdb/loading.ts";
 import { entriesIn } from "../state/commands/rdb/stream-nodes.ts";
+import { chunkBytes } from "../state/keyspace/pages/chunks.ts";
 import type { Findings } from "./findings.ts";
 import { corrupted, type RdbInput } from "./rdb/input.ts";
 import { RdbLoader } from "./rdb/loader.ts";
@@ -16,6 +18,8 @@ import type { Target } from "./target.ts";
 /** The approximate overhead that `maxmemory` counts for a key and for an element. */
 const keyBytes = 100;
 const elementBytes = 2;
+/** The usual contents of a collection's page. */
+const pageBytes = 1400;
 
 const bytesOf = (words: readonly Word[]): number =>
   words.reduce((sum, { length }) => sum + length + elementBytes, 0);
@@ -27,12 +31,15 @@ function elementsOf(value: LoadedValue): Buffer[] {
   return value.nodes.flatMap(entriesIn).flatMap(({ id, fields }) => [id, ...fields]);
 }
 
-/** The size of the data that a loader command adds. */
-function addedBy(words: readonly Word[]): number {
-  if (words[0] !== "RESTORE") return bytesOf(words.slice(2));
-  const value = decodePayload(words[3] as Buffer);
+/** The size of the data that a loader command adds, and the pages that it fills. */
+function addedBy(words: readonly Word[]): { bytes: number; pages: number } {
+  const value = words[0] === "RESTORE" ? decodePayload(words[3] as Buffer) : undefined;
   if (value === null) throw corrupted("a value is invalid");
-  return bytesOf(elementsOf(value));
+  const elements: readonly Word[] = value === undefined ? words.slice(2) : elementsOf(value);
+  // A long element is split into chunks, which are much larger than pages.
+  const pagesOf = ({ length }: Word): number =>
+    Math.max(Math.min(1, (length + elementBytes) / pageBytes), length / chunkBytes);
+  return { bytes: bytesOf(elements), pages: elements.reduce((sum, one) => sum + pagesOf(one), 0) };
 }
 
 export class Survey {
@@ -42,6 +49,8 @@ export class Survey {
   highestDatabase = 0;
   /** One value for each group of the target. */
   readonly bytes: number[];
+  /** The keys and pages of each group. */
+  readonly records: number[];
   private readonly target: Target;
   private readonly findings: Findings;
   private readonly report: Report;
@@ -51,6 +60,7 @@ export class Survey {
     this.findings = findings;
     this.report = report;
     this.bytes = target.groups.map(() => 0);
+    this.records = target.groups.map(() => 0);
   }
 
   /** Runs passes over the source, during which findings do not abort the import. */
@@ -65,6 +75,7 @@ export class Survey {
   async readKeys(input: RdbInput, source: Pick<Shard, "slots">): Promise<number> {
     const { target, findings, report } = this;
     let bytes = 0;
+    let pages = 0;
     const loader = new RdbLoader({
       input,
       findings,
@@ -73,13 +84,17 @@ export class Survey {
       takes: (key) => owns(source, key),
       select: async (database) => this.use(database),
       send: (...words) => {
-        bytes += addedBy(words);
+        const added = addedBy(words);
+        bytes += added.bytes;
+        pages += added.pages;
         return null;
       },
       loaded: ({ key }) => {
         const group = target.groups.findIndex((each) => owns(each, key));
         this.bytes[group] += keyBytes + key.length + bytes;
+        this.records[group] += Math.max(1, Math.round(pages));
         bytes = 0;
+        pages = 0;
         if ((++this.keys & 8191) !== 0) return null;
         checkStop(report);
         const size = mebibytes(this.bytes.reduce((sum, each) => sum + each));

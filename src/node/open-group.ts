@@ -6,6 +6,7 @@
 
 import { StrongroomError } from "../base/errors.ts";
 import type { Build } from "../base/feature-level.ts";
+import { entryBytesFor } from "../base/memory-budget.ts";
 import { activeKey, bornEncrypted, migratedAt } from "../control/document.ts";
 import { explainStoreFailure, type Reconciliation, reconcile } from "../control/reconcile.ts";
 import { fromRecords } from "../control/restore.ts";
@@ -13,7 +14,6 @@ import { controlRows } from "../control/row-text.ts";
 import { ScratchDisk } from "../platform/disk/scratch.ts";
 import { memoryBytes } from "../platform/process/memory.ts";
 import type { GroupPlace } from "../replica/api/data-directory.ts";
-import { entryBytesFor } from "../replica/api/memory-budget.ts";
 import { fileSizesOf } from "../replica/flush/file-sizes.ts";
 import { runBytesFor } from "../replica/flush/flusher.ts";
 import { WorkerExecutor } from "../replica/flush/worker-executor.ts";

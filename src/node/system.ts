@@ -51,6 +51,10 @@ export interface NodeDeps {
   readonly nativeEntries?: EntriesNative | null;
   /** Makes the node a member of a cluster. Without it, the node has its own log. */
   readonly cluster?: ClusterParts;
+  /** Overrides the memory of the machine or container. */
+  readonly memoryBytes?: number;
+  /** The part of that memory which belongs to the machine's own member of etcd. */
+  readonly etcdBytes?: number;
   /** Reports a problem to the operator. The message contains no keys and no user data. */
   readonly alarm?: AlarmListener;
   /** Records halts and automatic key rotations. */
@@ -101,7 +105,8 @@ export function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
     scheduler,
     primitives: deps.primitives ?? loadPrimitives(),
     nativeEntries: deps.nativeEntries === undefined ? nativeEntries : deps.nativeEntries,
-    settings: new NodeSettings(options, memoryBytes(disk)),
+    settings: new NodeSettings(options, deps.memoryBytes ?? memoryBytes(disk)),
+    etcdBytes: deps.etcdBytes ?? 0,
     scripts: openScripts(),
     observers,
     probe: new CommandProbe(observers),

@@ -3,7 +3,7 @@
  * it joins, and a node with a full disk serves reads, so this must not wait for the end of startup.
  * @module
  */
-import { expectedResidentBytes } from "../replica/api/memory-budget.ts";
+import { expectedResidentBytes } from "../base/memory-budget.ts";
 import type { NodeContext } from "../replica/node-context.ts";
 
 /** CPU time after which such work is considered stuck. It equals several work budgets. */

@@ -15,8 +15,8 @@ import { interrupted } from "./errors.ts";
 import type { SnapshotFormat } from "./snapshot-encoder.ts";
 import { openSnapshotReader, type SnapshotReader } from "./snapshot-reader.ts";
 
-/** The peak memory for each record while the second index is built. About half of it remains. */
-const indexingBytesPerRecord = 140;
+/** The peak memory for each record while the second index is built, including its hints. */
+const indexingBytesPerRecord = 80;
 
 let snapshots = 0;
 
@@ -38,7 +38,7 @@ export class Snapshot {
   /** A container would otherwise kill the whole node. @throws REDIS_REPLICA_NO_MEMORY. */
   private requireMemory(): void {
     const { node, store } = this.replica;
-    const neededBytes = store.indexRecords * indexingBytesPerRecord;
+    const neededBytes = store.indexSlots * indexingBytesPerRecord;
     if (process.memoryUsage.rss() + neededBytes <= memoryBytes(node.disk)) return;
     const detail = `it needs ${Math.ceil(neededBytes / 2 ** 20)} MiB`;
     throw new StrongroomError("REDIS_REPLICA_NO_MEMORY", detail);

@@ -7,6 +7,7 @@
  */
 
 import { StrongroomError } from "../base/errors.ts";
+import { entryBytesFor } from "../base/memory-budget.ts";
 import { transactionCode } from "../formats/codec/batch.ts";
 import type { Reply } from "../resp/reply.ts";
 import { type Hasher, UserDirectory } from "../state/acl/directory.ts";
@@ -40,7 +41,6 @@ import type {
   WatchScope,
   WatchToken,
 } from "./api/engine-api.ts";
-import { entryBytesFor } from "./api/memory-budget.ts";
 import type { Observers } from "./api/observers.ts";
 import type { RedisReplicas } from "./api/redis-replicas-api.ts";
 import type { CommandProbe } from "./counters/latency-probe.ts";
@@ -246,7 +246,7 @@ export class GroupEngine implements Engine {
     user: string | null,
     wait?: DiskWait,
   ): void {
-    admitWrite(this.deps, spec, args);
+    admitWrite(this.deps, spec, db, args);
     refuseOversized(args, entryBytesFor(this.memoryLimits.valueBytesMax));
     if (this.deps.blocks.mayBlock) refuseBlocked(this.deps.blocks, spec.code, client, "ERR ");
     const parsed = spec.parse(args);
@@ -332,7 +332,8 @@ export class GroupEngine implements Engine {
     return {
       bytes: memory.size.estimate(),
       peakBytes: memory.size.peakBytes,
-      indexBytes: store.stats().indexBytes,
+      indexBytes: store.indexBytes,
+      index: memory.index.usage,
       isCached: machine.databases.resident.holds === "all",
     };
   }

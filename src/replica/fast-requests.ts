@@ -93,7 +93,8 @@ export class FastRequests implements FastPathApi, EncodedWrites {
   private get acceptsWrites(): boolean {
     const { state, memory, space, sharedSpace, blocks, proposer } = this.deps;
     if (state.clientRefusal !== null || proposer.refusing !== null || blocks.mayBlock) return false;
-    return !memory.isExceeded && !space.isShort && sharedSpace.refusalOf(0) === null;
+    if (memory.isExceeded || memory.refusesKeys) return false;
+    return !space.isShort && sharedSpace.refusalOf(0) === null;
   }
 
   write(client: Client, db: number, from: number, to: number): number {

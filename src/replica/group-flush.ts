@@ -77,7 +77,7 @@ export class GroupFlush implements FlusherDeps {
   }
 
   cacheBytes(): number {
-    return this.group.node.settings.cacheBytes;
+    return this.group.indexBudget.cacheBytes;
   }
 
   mayFlush(): boolean {

@@ -74,6 +74,7 @@ export class Maintenance {
       rewrites.tick();
       store.warmer.tick(node.clock.monotonicMs());
       store.reader.trimBuffers();
+      this.replica.indexBudget.tick();
       this.saveSpace();
       this.keepTime();
     }

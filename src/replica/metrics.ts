@@ -3,9 +3,11 @@
  * values.
  * @module
  */
+
 import type { FailingJob } from "../base/job.ts";
 import type { StoreStats } from "../storage/store/store.ts";
 import type { NodeStatus, SearchMetrics } from "./api/api.ts";
+import type { IndexUsage } from "./api/engine-api.ts";
 import type { QueueCounters, QueueTotals } from "./api/queue-api.ts";
 import type { Histogram } from "./counters/histogram.ts";
 import type { Replica } from "./replica.ts";
@@ -21,6 +23,7 @@ export interface NodeMetrics {
   readonly status: NodeStatus;
   readonly uptimeMs: number;
   readonly store: StoreStats;
+  readonly index: IndexUsage;
   readonly envelopes: { readonly log: EnvelopeCounts; readonly store: EnvelopeCounts };
   /** Number of records that failed to decrypt, by error code. */
   readonly failures: ReadonlyMap<string, number>;
@@ -105,6 +108,7 @@ export function metricsOf(group: Replica): NodeMetrics {
     status: statusOf(group),
     uptimeMs: node.clock.monotonicMs() - node.startedMs,
     store: store.stats(),
+    index: group.indexBudget.usage,
     envelopes: {
       log: { seals: session.seals, opens: session.opens },
       store: { seals: figures.sealed, opens: figures.opened },

@@ -49,6 +49,8 @@ export interface NodeSystem {
   /** The addon's fast path and bulk cache operations, or null if the addon is not loaded. */
   readonly nativeEntries: EntriesNative | null;
   readonly settings: NodeSettings;
+  /** The memory that is set aside for a member of etcd on this machine. */
+  readonly etcdBytes: number;
   /** The Lua interpreter. */
   readonly scripts: ScriptRuntime;
   /** The front ends. */

@@ -22,6 +22,7 @@ import type { GroupEngine } from "./engine.ts";
 import type { DiskSpace } from "./flush/disk-space.ts";
 import type { Flusher } from "./flush/flusher.ts";
 import type { PageReclaimer } from "./flush/page-reclaimer.ts";
+import type { IndexBudget } from "./index-budget.ts";
 import type { ReplicaJobs } from "./jobs.ts";
 import type { RequestLog } from "./keystate/request-log.ts";
 import type { RewriteJobs } from "./keystate/rewrites.ts";
@@ -55,6 +56,7 @@ export interface ReplicaParts {
   readonly machine: StateMachine;
   readonly flusher: Flusher;
   readonly space: DiskSpace;
+  readonly indexBudget: IndexBudget;
   readonly applier: ApplyLoop;
   readonly entryGuard: EntryGuard;
   readonly proposer: Proposer;

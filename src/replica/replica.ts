@@ -50,6 +50,7 @@ import { fileSizesOf } from "./flush/file-sizes.ts";
 import { Flusher } from "./flush/flusher.ts";
 import { PageReclaimer } from "./flush/page-reclaimer.ts";
 import { GroupFlush } from "./group-flush.ts";
+import { IndexBudget } from "./index-budget.ts";
 import { ReplicaJobs } from "./jobs.ts";
 import type { ClearingDeps } from "./keystate/purge.ts";
 import { RequestLog } from "./keystate/request-log.ts";
@@ -98,6 +99,7 @@ export class Replica implements ReplicaParts {
   readonly machine: StateMachine;
   readonly flusher: Flusher;
   readonly space: DiskSpace;
+  readonly indexBudget: IndexBudget;
   readonly applier: ApplyLoop;
   readonly entryGuard: EntryGuard;
   readonly proposer: Proposer;
@@ -117,7 +119,7 @@ export class Replica implements ReplicaParts {
   private readonly hooks: ApplyHooks;
   private readonly blocks: CommandBlocks;
   private readonly sharedSpace: SharedSpace;
-  private readonly memory: MemoryLimit;
+  readonly memory: MemoryLimit;
   private attachedRole = noClusterRole;
   private attachedBackup: GroupBackup | null = null;
   private attachedRedis: RedisReplicas | null = null;
@@ -150,6 +152,7 @@ export class Replica implements ReplicaParts {
     );
     if (store.durable.appliedIndex === 0) resident.holds = "all";
     this.databases = new Databases(resident, catalog, keys.orderSeed(), control);
+    this.indexBudget = new IndexBudget(this, () => this.search.bytes);
     this.reclaimer = new PageReclaimer(this.databases, source, alarm);
     this.executor = this.makeExecutor();
     this.machine = new StateMachine(this.databases, codeToSpec, this.executor, node.scripts);
@@ -347,6 +350,7 @@ export class Replica implements ReplicaParts {
       machine,
       proposer,
       source,
+      index: this.indexBudget,
       clock: guard.steady,
       scheduler: node.scheduler,
       slots: () => this.engine.slots.table,

@@ -2,14 +2,16 @@
  * CONFIG parameters that belong to the node.
  * @module
  */
+import { StrongroomError } from "../base/errors.ts";
+import { cacheProblem, indexProblem, searchBytesFor } from "../base/memory-budget.ts";
 import { budgetMax } from "../state/keyspace/budget.ts";
 import { MemoryLimits } from "../state/keyspace/memory-limits.ts";
 import type { NodeOptions } from "./api/api.ts";
 import type { EngineSettings } from "./api/engine-api.ts";
-import { cacheProblem, searchBytesFor } from "./api/memory-budget.ts";
 import type { FlushLimits } from "./flush/flusher.ts";
 
 const cacheBytesMin = 4 << 20;
+const indexBytesMin = 1 << 20;
 /** Keeps the overhead of headers and commits small, and saves memory. */
 const flushBytesDefault = 16 << 20;
 const flushIntervalMsDefault = 2000;
@@ -42,10 +44,15 @@ export class NodeSettings implements EngineSettings {
     "busy-reply-threshold",
     "cache-bytes",
     "clock",
+    "index-bytes-max",
     ...Object.keys(searchParameters),
     "work-budget",
   ];
   cacheBytes: number;
+  /** 0 if the limit follows from the memory. */
+  indexBytesMax: number;
+  /** The size of the index when `IndexBudget` last looked. */
+  indexBytes = 0;
   workBudget: number;
   /** Time limit for a read in milliseconds, or 0 for no limit. */
   readMsMax: number;
@@ -56,12 +63,16 @@ export class NodeSettings implements EngineSettings {
   searchTimeoutMs: number;
   searchTimeoutMsMax: number;
 
-  private readonly memoryBytes: number;
+  readonly memoryBytes: number;
 
-  /** @param memoryBytes - Memory of the machine or container. */
+  /** @param memoryBytes - Memory of the machine or container. @throws CONFIG_INVALID. */
   constructor(options: NodeOptions, memoryBytes: number) {
     this.memoryBytes = memoryBytes;
     this.cacheBytes = options.cacheBytes;
+    this.indexBytesMax = options.indexBytesMax ?? 0;
+    const problem = indexProblem(this.indexBytesMax, memoryBytes);
+    if (problem !== null)
+      throw new StrongroomError("CONFIG_INVALID", `index-bytes-max is too large: ${problem}`);
     this.clock = options.clock ?? "guarded";
     this.workBudget = options.workBudget ?? budgetMax;
     this.readMsMax = options.busyReplyThreshold ?? readMsDefault;
@@ -74,6 +85,7 @@ export class NodeSettings implements EngineSettings {
 
   get(name: string): string | null {
     if (name === "cache-bytes") return String(this.cacheBytes);
+    if (name === "index-bytes-max") return String(this.indexBytesMax);
     if (name === "work-budget") return String(this.workBudget);
     if (name === "busy-reply-threshold") return String(this.readMsMax);
     if (isSearchParameter(name)) return String(this[searchParameters[name].property]);
@@ -82,6 +94,7 @@ export class NodeSettings implements EngineSettings {
 
   set(name: string, value: string): string | null {
     if (name === "clock") return this.setClock(value.toLowerCase());
+    if (name === "index-bytes-max") return this.setIndexLimit(value);
     if (name === "work-budget") return this.setBudget(value);
     if (name === "busy-reply-threshold") return this.setReadLimit(value);
     if (isSearchParameter(name)) return this.setSearch(name, value);
@@ -92,6 +105,14 @@ export class NodeSettings implements EngineSettings {
     if (problem !== null) return problem;
     this.cacheBytes = Number(value);
     return null;
+  }
+
+  private setIndexLimit(value: string): string | null {
+    if (!/^\d{1,15}$/.test(value) || (Number(value) > 0 && Number(value) < indexBytesMin))
+      return `argument must be 0 or a number of bytes, at least ${indexBytesMin}`;
+    const problem = indexProblem(Number(value), this.memoryBytes);
+    if (problem === null) this.indexBytesMax = Number(value);
+    return problem;
   }
 
   private setBudget(value: string): string | null {

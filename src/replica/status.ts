@@ -173,5 +173,7 @@ interface Writers {
 export function saveStatus({ flusher, proposer, space, state }: Writers): SaveStatus {
   const { flushes, lastTookMs, failing } = flusher;
   const logFails = (proposer.refusing !== null && state.clientRefusal === null) || space.isShort;
-  return { flushes, lastTookMs, storeFails: failing, logFails };
+  const { freeBytes, reserveBytes } = space.usage;
+  const diskFreeBytes = Math.max(0, freeBytes - reserveBytes);
+  return { flushes, lastTookMs, storeFails: failing, logFails, diskFreeBytes };
 }

@@ -7,11 +7,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { expect } from "vitest";
-import {
-  cacheBytesFor,
-  searchBytesFor,
-  valueBytesFor,
-} from "../../src/replica/api/memory-budget.ts";
+import { cacheBytesFor, searchBytesFor, valueBytesFor } from "../../src/base/memory-budget.ts";
 import { MemoryLimits } from "../../src/state/keyspace/memory-limits.ts";
 import type { Argument } from "../support/resp.ts";
 import { Server, temporaryFolder } from "../support/server.ts";

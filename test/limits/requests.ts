@@ -3,7 +3,7 @@
  * section on memory in docs/operations/configuration.md. The requests change only the key `k`.
  * @module
  */
-import { entryBytesFor } from "../../src/replica/api/memory-budget.ts";
+import { entryBytesFor } from "../../src/base/memory-budget.ts";
 import { defaultRespLimits } from "../../src/resp/limits.ts";
 import { documentBytesMax, matchesMax, pathBytesMax } from "../../src/state/json/limits.ts";
 import { bytes, type Command, limits, mebibyte, times } from "./container.ts";

@@ -85,6 +85,20 @@ test("import: obstacles are listed, and the target keeps its data until none is 
   expect(await say(target, "DBSIZE")).toBe(":1");
 });
 
+test("import: a source with too many keys is refused before the target is emptied", async () => {
+  const source = await startSource("redis8");
+  await source.run("EVAL for\ti=1,14000\tdo\tredis.call('set',i,i)end 0");
+  await say(target, "SET own 1");
+  expect(await ends(0, source.url, "--check", "--flush")).toContain("the source fits");
+  expect(await say(target, "CONFIG SET index-bytes-max 1mb")).toBe("+OK");
+  await say(target, "SET own 2");
+  const refusal = /IMPORT_TARGET_TOO_SMALL.*about 14000 keys and pages.*room for 13107/;
+  expect(await ends(1, source.url, "--check", "--flush")).toMatch(refusal);
+  expect(await ends(1, source.url, "--flush")).toMatch(refusal);
+  expect(await say(target, "EXISTS own")).toBe(":1");
+  await say(target, "CONFIG SET index-bytes-max 0");
+});
+
 test("import: the comparison names each key that differs", async () => {
   const source = await startSource("redis8");
   const stream = (key: string) => [

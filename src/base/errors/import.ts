@@ -110,6 +110,12 @@ export const importErrors = {
       "run `CONFIG SET maxmemory 0` on each group of the target, repeat the command, and set the " +
       "limit again when the import is complete",
   },
+  IMPORT_TARGET_TOO_SMALL: {
+    retryable: false,
+    what: "the source does not fit into the target",
+    kept: "nothing was changed",
+    todo: "give the target's nodes more memory or disk space, or add a group",
+  },
   IMPORT_SOURCE_FAILED: {
     retryable: true,
     what: "the source cannot be read",

@@ -28,6 +28,24 @@ export const nodeErrors = {
       "delete keys (DEL, UNLINK, GETDEL, FLUSHDB, FLUSHALL), queue messages, or other files on " +
       "the disk; writes then resume automatically",
   },
+  NODE_INDEX_FULL: {
+    retryable: true,
+    what: "the key index has reached its share of the memory",
+    kept:
+      "existing keys can be read, overwritten and deleted, but new keys are refused unless " +
+      "`maxmemory` and `maxmemory-policy` allow eviction",
+    todo:
+      "delete keys, give the node more memory, raise `index-bytes-max` if you have set it, or " +
+      "move slots to another group; if that node is gone, run `strongroom cluster forget`",
+  },
+  NODE_INDEX_LARGE: {
+    retryable: false,
+    what: "the key index is close to its share of the memory",
+    kept: "all commands still work, but the cache may have shrunk",
+    todo:
+      "delete keys, give the node more memory, or move slots to another group before it has to " +
+      "evict keys or refuse new ones",
+  },
   NODE_RECORD_NEEDED: {
     retryable: false,
     what: "the write needs the key's old value, but its stored record is corrupted",

@@ -3,12 +3,14 @@
  * supervisor's environment, which may hold secrets or `ETCD_*` settings.
  * @module
  */
+
 import { spawnSync } from "node:child_process";
 import { closeSync, existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { StrongroomError } from "../../base/errors.ts";
+import { etcdBytesFor } from "../../base/memory-budget.ts";
 import { clientUrlOf, peerUrlOf } from "../../cluster/machines/addresses.ts";
 import type { Credentials } from "../../platform/crypto/x509.ts";
 import { memoryDescriptor } from "../../platform/disk/memory-descriptor.ts";
@@ -111,7 +113,7 @@ export function etcdArguments(host: Host, overrides: EtcdFlags): string[] {
  * @returns its exit status, and the message of its panic or "".
  */
 export async function runEtcd(host: Host, processes: Supervisor, tls: Credentials, argv: string[]) {
-  const environment = { GOMEMLIMIT: String(Math.floor(memoryBytes(host.context.disk) / 4)) };
+  const environment = { GOMEMLIMIT: String(etcdBytesFor(memoryBytes(host.context.disk))) };
   const { child, ended } = withTlsFiles(host, tls, (files) => {
     const stdio = ["ignore", "ignore", "pipe", ...files] as const;
     return processes.start("etcd", { argv, environment, stdio, isTied: true });

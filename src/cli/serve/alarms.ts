@@ -39,6 +39,7 @@ export const alarmMessages: Readonly<Record<string, string>> = {
   "history-forked":
     "the node has data that is missing from the cluster's history; it is keeping the data and " +
     "waiting",
+  "index-memory": "the node is running out of memory for its key index",
   "job-suspended": "a background job has crashed the node twice, and does not run on this node",
   "kek-broken": "a configured KEK cannot be used",
   "kek-not-configured": "a KEK that wraps data keys is not configured",

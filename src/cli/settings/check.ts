@@ -4,8 +4,8 @@
  */
 import { isLoopback } from "../../base/address.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import { cacheProblem } from "../../base/memory-budget.ts";
 import { isKekSpec, kekForms } from "../../crypto/kek/spec.ts";
-import { cacheProblem } from "../../replica/api/memory-budget.ts";
 import { riskAreas } from "../../servers/admin/doctor/risks.ts";
 import { parsePublicUrl } from "../../servers/admin/public-url.ts";
 import { clusterAddresses } from "./cluster.ts";

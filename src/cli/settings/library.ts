@@ -5,8 +5,8 @@
  */
 import { formatDuration, parseDuration } from "../../base/duration.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import { cacheProblem } from "../../base/memory-budget.ts";
 import { isKekSpec, kekForms } from "../../crypto/kek/spec.ts";
-import { cacheProblem } from "../../replica/api/memory-budget.ts";
 import { effective } from "../../servers/redis/config/parameters.ts";
 import type { Setting } from "./spec.ts";
 import { settingTable } from "./table.ts";
@@ -35,6 +35,7 @@ const shared = [
   "erase-within",
   "flush-bytes",
   "flush-interval-ms",
+  "index-bytes-max",
   "kek",
   "lock-without-kek",
   "log-file-bytes",

@@ -6,8 +6,8 @@
 import { closeSync, fstatSync, globSync, openSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { StrongroomError } from "../../base/errors.ts";
+import { cacheBytesFor, valueBytesFor } from "../../base/memory-budget.ts";
 import { memoryBytes } from "../../platform/process/memory.ts";
-import { cacheBytesFor, valueBytesFor } from "../../replica/api/memory-budget.ts";
 import type { CliContext } from "../context.ts";
 import { givenFlags } from "../flags.ts";
 import type { FileEntry } from "./file.ts";

@@ -380,6 +380,14 @@ export const settingTable = {
     default: 5000,
     help: "milliseconds after which a read or a read-only script fails; 0 means no limit",
   },
+  "index-bytes-max": {
+    kind: "size",
+    min: mebibyte,
+    max: Number.MAX_SAFE_INTEGER,
+    default: undefined,
+    defaultText: "up to three quarters of the memory",
+    help: "memory for the key index, which limits the number of keys",
+  },
   "search-bytes-max": {
     kind: "size",
     min: mebibyte,

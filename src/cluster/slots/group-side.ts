@@ -70,9 +70,9 @@ export class OwnSide implements GroupSide {
     const { replica } = this;
     const check = (): void => {
       this.requireLeader();
-      const { writeRefusal } = replica;
-      if (writeRefusal !== null && keys.some(({ payload }) => payload.length > 0))
-        throw writeRefusal;
+      const { writeRefusal, memory } = replica;
+      const refusal = writeRefusal ?? (memory.refusesKeys ? memory.index.error() : null);
+      if (refusal !== null && keys.some(({ payload }) => payload.length > 0)) throw refusal;
     };
     const late = (): Error => new StrongroomError("PEER_UNREACHABLE", "the log does not respond");
     const args = movedKeysArgs(row, keys);

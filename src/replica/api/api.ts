@@ -22,6 +22,8 @@ export interface NodeOptions extends BucketOptions {
   readonly encryption: Encryption;
   /** Size limit of the resident set. Default 256 MiB. */
   readonly cacheBytes: number;
+  /** Memory for the key index, in bytes. If 0 or absent, it follows from the machine's memory. */
+  readonly indexBytesMax?: number | undefined;
   /** Compress string values of 4 KiB or more with zstd before sealing. */
   readonly compress: boolean;
   /**

@@ -246,8 +246,16 @@ export interface DataFigures {
   readonly peakBytes: number;
   /** Memory used by the store's index. */
   readonly indexBytes: number;
+  readonly index: IndexUsage;
   /** True if all data is in the cache. */
   readonly isCached: boolean;
+}
+
+export interface IndexUsage {
+  /** The keys and pages in the store. */
+  readonly records: number;
+  /** How many of them fit into the index of every node of the group. */
+  readonly recordsMax: number;
 }
 
 /** The state of the disk writes, for INFO persistence. */
@@ -260,6 +268,8 @@ export interface SaveStatus {
   readonly storeFails: boolean;
   /** True if writes are refused because the log or the store cannot accept them. */
   readonly logFails: boolean;
+  /** The free space of the data directory's volume, without the node's reserve. */
+  readonly diskFreeBytes: number;
 }
 
 /** Node-local CONFIG parameters, keyed by their Redis names, such as "maxmemory". */

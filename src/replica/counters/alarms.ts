@@ -40,6 +40,7 @@ export const alarmEvents = [
   "founding-waits",
   "halted",
   "history-forked",
+  "index-memory",
   "job-suspended",
   "kek-broken",
   "kek-not-configured",

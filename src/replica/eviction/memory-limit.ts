@@ -1,21 +1,30 @@
 /**
- * Enforces `maxmemory` on the leader. It proposes key evictions, applies backpressure while
- * eviction is behind, and decides when writes get OOM. Replicas see only the names of the evicted
- * keys. See docs/decisions/0110-eviction.md.
+ * Enforces `maxmemory` and the limit of the index on the leader. It proposes key evictions, applies
+ * backpressure while eviction is behind, and decides when writes get OOM. Replicas see only the
+ * names of the evicted keys. See docs/decisions/0110-eviction.md.
  * @module
  */
+
+import type { StrongroomError } from "../../base/errors.ts";
 import type { Clock, Scheduler } from "../../base/ports.ts";
 import { evictCode } from "../../formats/codec/batch.ts";
+import type { Args } from "../../state/commands/args.ts";
+import type { CommandSpec } from "../../state/commands/command.ts";
 import type { StateMachine } from "../../state/machine/machine.ts";
+import type { IndexUsage } from "../api/engine-api.ts";
 import type { Proposer } from "../propose/proposer.ts";
 import { DataSize, type DataSizeDeps } from "./data-size.ts";
-import { type Victim, Victims, type VictimsDeps } from "./victims.ts";
+import { EvictedRecords } from "./evicted-records.ts";
+import { addsKey, addsSlot } from "./index-growth.ts";
+import { pagesIn, type Unit, type Victim, Victims, type VictimsDeps } from "./victims.ts";
 
 /**
  * Fractions of the limit at which eviction starts, eviction stops, writers wait, and a flush
  * starts.
  */
 const share = { begin: 255 / 256, end: 253 / 256, wait: 33 / 32, flush: 1 / 16 } as const;
+/** Unflushed keys may be new, so near the index's limit they are kept below this fraction of it. */
+const uncountedShare = 1 / 32;
 /**
  * A lower limit is exceeded even without data. An empty Redis uses about a megabyte, so operators
  * and test suites set a tiny limit to make it refuse all writes.
@@ -44,9 +53,20 @@ const deadShareMax = 0.05;
  */
 const stuckMs = 3000;
 
+/** See `IndexBudget`. */
+interface IndexRoom extends IndexUsage {
+  readonly usage: IndexUsage;
+  readonly isFull: boolean;
+  readonly isExhausted: boolean;
+  readonly awaitsCompaction: boolean;
+  update(): void;
+  error(): StrongroomError;
+}
+
 interface MemoryLimitDeps extends DataSizeDeps, VictimsDeps {
   readonly machine: StateMachine;
   readonly proposer: Proposer;
+  readonly index: IndexRoom;
   readonly flusher: DataSizeDeps["flusher"] & { readonly flushes: number; tick(): void };
   readonly clock: Clock;
   readonly scheduler: Scheduler;
@@ -59,6 +79,8 @@ interface MemoryLimitDeps extends DataSizeDeps, VictimsDeps {
 
 export class MemoryLimit {
   readonly size: DataSize;
+  readonly index: IndexRoom;
+  private readonly evicted = new EvictedRecords();
   private readonly deps: MemoryLimitDeps;
   private readonly victims: Victims;
   /**
@@ -77,6 +99,7 @@ export class MemoryLimit {
 
   constructor(deps: MemoryLimitDeps) {
     this.deps = deps;
+    this.index = deps.index;
     this.size = new DataSize(deps);
     this.victims = new Victims(deps, () => this.step());
     const { databases, source } = deps;
@@ -134,6 +157,43 @@ export class MemoryLimit {
     return this.size.bytesMax > bytesMax && !(this.evicts && this.awaitsVictims);
   }
 
+  /** True if the index has no room for new keys, and eviction is not about to make some. */
+  get refusesKeys(): boolean {
+    const { index } = this;
+    return index.isExhausted || (index.isFull && !(this.evicts && this.hasVictims));
+  }
+
+  /** The error reply if the index has no room for a write, otherwise null. */
+  indexRefusal(spec: CommandSpec, db: number, args: Args): string | null {
+    if (!this.refusesKeys) return null;
+    const grows = this.index.isExhausted ? addsSlot : addsKey;
+    return grows(this.deps, spec, db, args) ? `OOM ${this.index.error().explain()}` : null;
+  }
+
+  /** The records in the index that have been neither evicted nor dropped with their collection. */
+  private get keptRecords(): number {
+    const { dropped } = this.deps.databases.resident;
+    return this.index.records - this.evicted.count - pagesIn(dropped.bytes);
+  }
+
+  /** True if the next flush could take the index beyond its limit, by more than this fraction. */
+  private mayOverfill(fraction: number): boolean {
+    const { databases, flusher } = this.deps;
+    const { records, recordsMax } = this.index;
+    const unflushed = databases.resident.dirty.length + flusher.flushing.length;
+    return unflushed > Math.max(0, recordsMax - records) + recordsMax * fraction;
+  }
+
+  /** True while writers must wait for a flush, a compaction or an eviction to protect the index. */
+  private get awaitsIndex(): boolean {
+    const { index } = this;
+    if (index.awaitsCompaction) return true;
+    if (index.isExhausted) return false;
+    if (this.mayOverfill(uncountedShare)) return true;
+    const isBehind = index.isFull && this.keptRecords > index.recordsMax * share.wait;
+    return isBehind && this.evicts && this.hasVictims && this.deps.mayEvict();
+  }
+
   /** Measures again if the data has changed, unless a recent measurement was slow. */
   private measureAgain(): void {
     const { clock, databases, flusher } = this.deps;
@@ -149,13 +209,15 @@ export class MemoryLimit {
 
   /** True while writers must wait for eviction, or for the flush that makes more keys evictable. */
   get holdsWriters(): boolean {
+    if (this.awaitsIndex) return true;
     const { evicts, size, settings, excess } = this;
     if (!evicts || size.bytesMax <= settings.bytesMax * share.wait + excess.bytes) return false;
     return this.deps.mayEvict() && (this.hasVictims || this.awaitsVictims);
   }
 
-  /** True if the next flush must not wait, because only flushed keys can be evicted. */
+  /** True if the next flush must not wait, because only flushed keys are counted and evicted. */
   get needsFlush(): boolean {
+    if (this.mayOverfill(uncountedShare / 2)) return true;
     if (!this.evicts) return false;
     const { bytesMax } = this.settings;
     if (this.deps.databases.resident.dirtyBytes > bytesMax * share.flush) return true;
@@ -165,9 +227,12 @@ export class MemoryLimit {
 
   /** Call after each entry and flush, and a few times per second. */
   step(): void {
-    const { proposer, machine, mayEvict, flusher } = this.deps;
+    const { proposer, machine, mayEvict, flusher, store } = this.deps;
+    this.index.update();
+    this.evicted.flushed(store.durable.appliedIndex);
     // Victims that have already been proposed would be found again.
     if (proposer.expiring + proposer.swapping > 0 || machine.midEntry) return;
+    this.evicted.applied(machine.appliedIndex);
     if (this.size.isEstimate && this.settings.bytesMax > 0) this.measureAgain();
     if (!this.evicts || !mayEvict()) {
       this.excess.limit = 0;
@@ -182,6 +247,9 @@ export class MemoryLimit {
     if (this.size.bytesMax <= limit * share.begin) this.excess.bytes = 0;
     else if (this.hasVictims) this.evictDownTo(limit * share.end);
     else if (this.size.bytesMax > bytesMax) this.measureAgain();
+    const { recordsMax } = this.index;
+    if (proposer.expiring === 0 && this.keptRecords > recordsMax * share.begin && this.hasVictims)
+      this.evict(this.keptRecords - recordsMax * share.end, "records");
     if (this.needsFlush) flusher.tick();
   }
 
@@ -192,27 +260,27 @@ export class MemoryLimit {
     else this.measureAgain();
     if (this.awaitsFlush) return;
     const before = size.measuredBytes;
-    this.evict(before - bytes);
+    this.evict(before - bytes, "bytes");
     const left = excess.bytes - (before - size.measuredBytes) * (1 - refillShare);
     excess.bytes = Math.max(0, Math.min(left, size.bytesMax - excess.limit));
   }
 
-  private evict(bytes: number): void {
-    if (bytes <= 0 || this.victims.isWaiting) return;
+  private evict(amount: number, unit: Unit): void {
+    if (amount <= 0 || this.victims.isWaiting) return;
     const { clock, machine, flusher, scheduler, reclaim, slots } = this.deps;
     const { name, samples } = this.settings;
     const roundMs = this.holdsWriters ? roundMsMax.whileWritersWait : roundMsMax.usual;
     const endMs = clock.monotonicMs() + roundMs;
     const nowMs = Math.max(machine.timeMs, clock.nowMs());
     const found: Victim[] = [];
-    let left = bytes;
+    let left = amount;
     let namesBytes = 0;
     reclaim();
     this.victims.forget();
     do
-      for (const victim of this.victims.choose(name, samples, left, nowMs)) {
+      for (const victim of this.victims.choose(name, samples, left, unit, nowMs)) {
         found.push(victim);
-        left -= victim.bytes;
+        left -= victim[unit];
         namesBytes += victim.key.length;
       }
     while (
@@ -222,7 +290,7 @@ export class MemoryLimit {
       this.victims.fruitlessWalks < 2 &&
       clock.monotonicMs() < endMs
     );
-    this.size.evicting(bytes - left);
+    this.size.evicting(found.reduce((sum, { bytes }) => sum + bytes, 0));
     if (found.length > 0) this.propose(found);
     else if (this.victims.isWaiting) return;
     else if (this.victims.fruitlessWalks < 2) void scheduler.yieldNow().then(() => this.step());
@@ -232,6 +300,7 @@ export class MemoryLimit {
 
   private propose(victims: readonly Victim[]): void {
     const { machine, proposer } = this.deps;
+    this.evicted.proposed(victims.reduce((sum, { records }) => sum + records, 0));
     const index = Buffer.alloc(8);
     index.writeBigUInt64BE(BigInt(machine.appliedIndex));
     for (const [database, some] of Map.groupBy(victims, (victim) => victim.database))

@@ -33,7 +33,15 @@ export interface Victim {
   readonly database: number;
   readonly key: Buffer;
   readonly bytes: number;
+  /** Its root and an estimate of its pages. */
+  readonly records: number;
 }
+
+/** The measure of how much must be evicted. */
+export type Unit = "bytes" | "records";
+
+/** Estimates a number of pages from their size. It is rather too high, so that less is evicted. */
+export const pagesIn = (bytes: number): number => Math.ceil(bytes / 2048);
 
 interface Candidate {
   /** The physical key, in latin1. */
@@ -98,10 +106,10 @@ export class Victims {
   }
 
   /**
-   * Takes one sample, and returns its lowest-ranked keys until their total size reaches `bytes`.
+   * Takes one sample, and returns its lowest-ranked keys until they add up to `amount`.
    * @param policy - A value of `maxmemory-policy`, except noeviction.
    */
-  choose(policy: string, samples: number, bytes: number, nowMs: number): Victim[] {
+  choose(policy: string, samples: number, amount: number, unit: Unit, nowMs: number): Victim[] {
     const [scope, order] = policy.split("-");
     const isVolatile = scope === "volatile";
     const perVictim = order === "random" ? 1 : samplesFactor * Math.min(samples, 64);
@@ -116,13 +124,13 @@ export class Victims {
     const victims: Victim[] = [];
     const wanted = Math.ceil(candidates.length / perVictim);
     candidates.sort((one, other) => other.rank - one.rank);
-    for (let left = bytes; left > 0 && victims.length < wanted; ) {
+    for (let left = amount; left > 0 && victims.length < wanted; ) {
       const candidate = candidates.pop();
       if (candidate === undefined) break;
       if (candidate.victim !== undefined) {
         victims.push(candidate.victim);
         this.chosen.add(candidate.name);
-        left -= candidate.victim.bytes;
+        left -= candidate.victim[unit];
       } else if (this.examine(candidate, isVolatile, order, nowMs))
         candidates.splice(placeOf(candidate.rank, candidates), 0, candidate);
     }
@@ -188,7 +196,8 @@ export class Victims {
     const hasPages = root.type !== typeString && buffer[valueStart] === treesForm;
     const pagesBytes = hasPages ? pagesBytesIn(buffer.subarray(valueStart, valueEnd)) : 0;
     const bytes = store.lengthOf(physical, 0) + pagesBytes;
-    candidate.victim = { database: databases.ids.indexOf(keyspace), key, bytes };
+    const records = 1 + pagesIn(pagesBytes);
+    candidate.victim = { database: databases.ids.indexOf(keyspace), key, bytes, records };
     return true;
   }
 

@@ -1,6 +1,6 @@
 /**
- * Refuses writes for which the disk, etcd or `maxmemory` has no capacity, before they enter the
- * log. Also creates the errors for other refused commands.
+ * Refuses writes for which the disk, etcd, the index or `maxmemory` has no capacity, before they
+ * enter the log. Also creates the errors for other refused commands.
  * @module
  */
 
@@ -22,7 +22,11 @@ const noSpace = new StrongroomError("NODE_DISK_FULL");
 export interface AdmissionDeps {
   readonly space: DiskSpace;
   readonly sharedSpace: SharedSpace;
-  readonly memory: { readonly isExceeded: boolean };
+  readonly memory: {
+    readonly isExceeded: boolean;
+    readonly refusesKeys: boolean;
+    indexRefusal(spec: CommandSpec, db: number, args: Args): string | null;
+  };
   /** False for a command that requires a higher feature level. */
   readonly hasCommand: (spec: Pick<CommandSpec, "name">) => boolean;
   readonly state: StateView;
@@ -33,12 +37,20 @@ export interface AdmissionDeps {
  * @returns the size of the write in bytes.
  * @throws CommandError if the write must be refused.
  */
-export function admitWrite(deps: AdmissionDeps, spec: CommandSpec, args: Args, before = 0): number {
+export function admitWrite(
+  deps: AdmissionDeps,
+  spec: CommandSpec,
+  db: number,
+  args: Args,
+  before = 0,
+): number {
   const { space } = deps;
   const { clientRefusal } = deps.state;
   if (clientRefusal !== null) throw new CommandError(refusalText(clientRefusal));
   if (!deps.hasCommand(spec)) throw levelTooLow(spec.name);
   if (deps.memory.isExceeded && spec.flags.includes("denyoom")) throw new CommandError(outOfMemory);
+  const noSlot = deps.memory.indexRefusal(spec, db, args);
+  if (noSlot !== null) throw new CommandError(noSlot);
   const { starts, ends, first, count } = args;
   const bytes = count === 0 ? 0 : ends[first + count - 1] - starts[first];
   if (!space.admits(bytes, spec.frees === true))
@@ -67,8 +79,12 @@ export function admitTransaction(to: AdmissionDeps, commands: readonly QueuedCom
   if (to.memory.isExceeded && commands.some(({ spec }) => spec?.flags.includes("denyoom")))
     throw new CommandError(transactionRefused + outOfMemory);
   let bytes = 0;
-  for (const { spec, args } of commands)
-    if (spec !== null && isWrite(spec)) bytes += admitWrite(to, spec, args, bytes);
+  for (const { spec, db, args } of commands) {
+    if (spec === null || !isWrite(spec)) continue;
+    const noSlot = to.memory.indexRefusal(spec, db, args);
+    if (noSlot !== null) throw new CommandError(transactionRefused + noSlot);
+    bytes += admitWrite(to, spec, db, args, bytes);
+  }
 }
 
 /** @throws CommandError if the user's requests with this command have made the node restart. */

@@ -217,6 +217,11 @@ export class SearchService implements SearchContext {
       throw errorReply("OOM", "SEARCH_MEMORY_FULL");
   }
 
+  /** The memory of all indexes and cursors. */
+  get bytes(): number {
+    return totalBytes(this.indexer.all);
+  }
+
   /**
    * Ends an attempt of a search command.
    * @param error - What the attempt has thrown, or null.

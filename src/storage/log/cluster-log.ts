@@ -30,6 +30,15 @@ export interface Member {
   readonly waits?: boolean;
   /** True while the member is alive but too busy computing to respond. */
   readonly isBusy?: true;
+  /** Absent until the member has opened its store, and in earlier versions. */
+  readonly index?: IndexReport | undefined;
+}
+
+/** The capacity of a member's key index. */
+export interface IndexReport {
+  readonly bytesMax: number;
+  /** True while it has no free slots. */
+  readonly isFull: boolean;
 }
 
 /** Space usage of the shared storage, which several groups may have in common. */
@@ -113,6 +122,8 @@ export interface ClusterLog extends ReplicatedLog {
    * other node takes over in time, or if the last leader has named it as its successor.
    */
   deferElections(isUnfit: () => boolean): void;
+  /** Publishes the result of `report` as `Member.index` with each renewal. */
+  reportIndex(report: () => IndexReport): void;
   readonly space: LogSpace;
   /** The longest leader lease of any member, in milliseconds. */
   readonly failureTimeoutMs: number;

@@ -183,6 +183,8 @@ export interface Store {
   sample(slotsMax: number, onlyExpiring: boolean, visit: VisitSample): boolean;
   /** Number of keys and pages in the index, including deleted ones that it still holds. O(1). */
   readonly indexRecords: number;
+  /** Memory used by the index. O(1). */
+  readonly indexBytes: number;
   /** Returns the number of keys whose newest record on disk has an expiry. O(1). */
   expiring(keyspace: number): number;
   /** Returns true if the newest record of the key on disk has an expiry. */

@@ -6,13 +6,13 @@
  * @module
  */
 
+import { searchBytesFor, valueBytesFor } from "../../../src/base/memory-budget.ts";
 import { noLogDigest, opcode } from "../../../src/formats/codec/log-entry.ts";
 import {
   type BatchItem,
   type Command,
   writeBatch,
 } from "../../../src/formats/codec/testing/batches.ts";
-import { searchBytesFor, valueBytesFor } from "../../../src/replica/api/memory-budget.ts";
 import { KeyEventQueue } from "../../../src/replica/reply/key-events.ts";
 import { openScripts } from "../../../src/replica/scripts.ts";
 import { Indexer } from "../../../src/replica/search/indexer.ts";

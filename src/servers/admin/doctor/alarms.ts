@@ -108,12 +108,17 @@ function stateAlarms({ status }: Snapshot["node"]): Alarm[] {
   return [alarmIn("service", true, `the node is refusing writes: ${writesRefused}`)];
 }
 
-function serviceRows({ node: { disk, store }, audit }: Facts): (Row | false)[] {
+function serviceRows({ node: { disk, store, index }, audit }: Facts): (Row | false)[] {
   return [
     disk.freeBytes < reservesMin * disk.reserveBytes && [
       false,
       "the disk is almost full, so the node will soon refuse writes",
       "enlarge the disk, or delete keys or other files on it",
+    ],
+    index.records >= 0.9 * index.recordsMax && [
+      false,
+      "the key index has used over 90% of its memory; at 100%, keys are evicted or refused",
+      "delete keys, give the nodes more memory, or move slots to another group",
     ],
     store.damage.length > 0 && [
       true,

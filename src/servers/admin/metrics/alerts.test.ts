@@ -50,6 +50,14 @@ const cases: readonly Case[] = [
   ["JobFailing", 11, { 'strongroom_job_failing{name="etcd-access"}': always(1) }],
   ["Waiting", 7, { 'strongroom_state{state="waiting"}': event }],
   [
+    "KeyIndexAlmostFull",
+    6,
+    {
+      strongroom_store_index_records: always(95),
+      strongroom_store_index_records_limit: always(100),
+    },
+  ],
+  [
     "DiskAlmostFull",
     11,
     { strongroom_disk_free_bytes: always(300), strongroom_disk_reserve_bytes: always(100) },

@@ -119,6 +119,16 @@ const store: readonly Family[] = [
     ({ node }) => node.store.indexBytes,
   ),
   gauge(
+    "strongroom_store_index_records",
+    "Existing keys and pages in the index",
+    ({ node }) => node.index.records,
+  ),
+  gauge(
+    "strongroom_store_index_records_limit",
+    "Keys and pages that fit into the memory of every node of the group",
+    ({ node }) => node.index.recordsMax,
+  ),
+  gauge(
     "strongroom_store_damaged_segments",
     "Segments that are corrupted or could not be read",
     ({ node }) => node.store.damage.length,

@@ -176,6 +176,7 @@ export class NodeDouble implements AdminBackend, KeyOperations {
         compactedBytes: 0,
         damage: [],
       },
+      index: { records: 3, recordsMax: 1000 },
       envelopes: { log: { seals: 3, opens: 1 }, store: { seals: 2, opens: 4 } },
       failures: this.failures,
       disk: { freeBytes: 2 ** 40, reserveBytes: 2 ** 27 },

@@ -104,7 +104,7 @@ class Parameters implements ConfigParameters {
   set(name: string, value: string): string | null {
     const { settings } = this.server.engine;
     if (this.isOfNode(name)) {
-      const size = ["cache-bytes", "search-bytes-max"].includes(name) ? bytes(value) : null;
+      const size = /-bytes(-max)?$/.test(name) ? bytes(value) : null;
       return settings.set(name, size !== null && "text" in size ? size.text : value);
     }
     const parameter = this.own.get(canonical(name)) as Parameter;

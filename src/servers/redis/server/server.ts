@@ -390,7 +390,7 @@ export class RedisServer implements ConnectionServer {
 
   writeFailed(client: ClientConnection, entry: TableEntry, args: Args, error: unknown): string {
     const text = this.errorText(error);
-    const isRejected = text === outOfMemory;
+    const isRejected = text === outOfMemory || text.startsWith("OOM [NODE_INDEX_FULL]");
     this.countError(isRejected ? null : entry, text);
     if (isRejected) {
       entry.stats.calls--;

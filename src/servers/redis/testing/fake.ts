@@ -245,11 +245,12 @@ export class FakeEngine implements Engine {
     return new Promise((resolve) => this.checkpoints.push(resolve));
   }
   saves(): ReturnType<Engine["saves"]> {
-    return { flushes: 0, lastTookMs: -1, storeFails: false, logFails: false };
+    return { flushes: 0, lastTookMs: -1, storeFails: false, logFails: false, diskFreeBytes: 0 };
   }
   readonly isOutOfMemory = false;
   dataSize() {
-    return { bytes: 0, peakBytes: 0, indexBytes: 0, isCached: true };
+    const index = { records: 0, recordsMax: 1000 };
+    return { bytes: 0, peakBytes: 0, indexBytes: 0, index, isCached: true };
   }
   setAccessPolicy(): void {}
   evictAll(): Promise<void> {

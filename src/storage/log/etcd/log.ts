@@ -11,6 +11,7 @@ import { RunningTime } from "../../../base/running-time.ts";
 import { Signal } from "../../../base/signal.ts";
 import { withTimeout } from "../../../base/timeout.ts";
 import { GrpcError } from "../../../platform/net/grpc.ts";
+import type { IndexReport } from "../cluster-log.ts";
 import {
   type ClusterLog,
   type LivenessKeys,
@@ -380,6 +381,10 @@ export class EtcdLog implements ClusterLog {
 
   refresh(): Promise<void> {
     return this.observer.refresh();
+  }
+
+  reportIndex(report: () => IndexReport): void {
+    this.heartbeat.index = report;
   }
 
   wait(waits: boolean): void {

@@ -4,11 +4,19 @@
  * or may not reach the log, as when a response is lost.
  * @module
  */
+
 import { assert } from "../../../base/assert.ts";
 import type { LogIndex } from "../../../base/brand.ts";
 import { StrongroomError } from "../../../base/errors.ts";
 import type { Scheduler } from "../../../base/ports.ts";
-import type { ClusterLog, ClusterRoot, KnownNode, LocalMember, Member } from "../cluster-log.ts";
+import type {
+  ClusterLog,
+  ClusterRoot,
+  IndexReport,
+  KnownNode,
+  LocalMember,
+  Member,
+} from "../cluster-log.ts";
 import type { Adoption, LogCondition, LogRecovery } from "../cluster-recovery.ts";
 import type { AppendDone, LogEntry } from "../log.ts";
 
@@ -259,6 +267,7 @@ export class SharedLog implements ClusterLog {
   private readonly incarnation = (++incarnations).toString(16).padStart(32, "0");
   private synced = 0;
   private waits = false;
+  private index: (() => IndexReport) | null = null;
   /** The entry that \`follow\` has delivered last. */
   private delivered = 0;
   private closing = false;
@@ -298,7 +307,8 @@ export class SharedLog implements ClusterLog {
   }
   get self(): Member {
     const { incarnation, synced, closed, waits } = this;
-    return { ...this.local, incarnation, synced: synced as LogIndex, alive: !closed, waits };
+    const local = { ...this.local, ...(this.index && { index: this.index() }) };
+    return { ...local, incarnation, synced: synced as LogIndex, alive: !closed, waits };
   }
   get members(): readonly Member[] {
     return [...this.group.members].map(({ self }) => self);
@@ -435,6 +445,10 @@ export class SharedLog implements ClusterLog {
   /** Only notes the function, because the tests choose the leader. */
   deferElections(isUnfit: () => boolean): void {
     this.isUnfit = isUnfit;
+  }
+
+  reportIndex(report: () => IndexReport): void {
+    this.index = report;
   }
 
   wait(waits: boolean): void {

@@ -84,6 +84,7 @@ export class SegmentStore implements Store {
   private recovered: Recovered | null;
   private queue: Promise<unknown> = Promise.resolve();
   private sweeping: Promise<void> | null = null;
+  private isClosed = false;
   private closing: Promise<void> | null = null;
 
   constructor(options: SegmentStoreOptions, recovered: Recovered) {
@@ -144,6 +145,7 @@ export class SegmentStore implements Store {
   }
 
   get(physical: Uint8Array, at: number): OpenedRecord | null {
+    if (this.isClosed) throw new StrongroomError("STORE_CLOSED");
     const { index } = this.storeState;
     if (!index.find(physical, at) || !index.readable) return null;
     this.lastAccess = index.access;
@@ -209,6 +211,20 @@ export class SegmentStore implements Store {
     return this.storeState.index.shards.total;
   }
 
+  get indexBytes(): number {
+    return this.storeState.index.shards.bytes;
+  }
+
+  /** See `StoreState.indexSlots`. */
+  get indexSlots(): number {
+    return this.storeState.indexSlots;
+  }
+
+  /** The number of existing keys and pages on disk, apart from those in some keyspaces. */
+  liveRecords(except: readonly number[]): number {
+    return this.storeState.index.keyspaceCounts.puts(except);
+  }
+
   expiring(keyspace: number): number {
     return this.storeState.index.keyspaceCounts.expiring(keyspace);
   }
@@ -257,13 +273,18 @@ export class SegmentStore implements Store {
 
   dropKeyspace(keyspace: number): void {
     this.storeState.dropKeyspace(keyspace);
-    this.sweeping ??= this.sweepDropped();
+    if (this.storeState.index.keyspaceCounts.sweeping) this.sweeping ??= this.sweepDropped();
   }
 
   private async sweepDropped(): Promise<void> {
-    do await this.options.scheduler.yieldNow();
-    while (this.closing === null && !this.storeState.sweepDropped(sweepSlots));
+    const { storeState } = this;
+    const { scheduler } = this.options;
+    while (this.closing === null && storeState.index.keyspaceCounts.sweeping) {
+      await scheduler.yieldNow();
+      if (storeState.sweepDropped(sweepSlots)) await storeState.shrinkIndex(scheduler);
+    }
     this.sweeping = null;
+    if (this.recovered === null) this.compactor.keyspaceDropped();
   }
 
   newRun(bytes = 0): RunBuilder {
@@ -475,6 +496,9 @@ export class SegmentStore implements Store {
       await this.executor.close();
       await this.compactExecutor.close();
       this.reader.close();
+      // A member that reopens its store has no memory for two indexes.
+      this.isClosed = true;
+      this.storeState.index.shards.clear();
     }
   }
 }

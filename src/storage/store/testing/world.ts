@@ -21,7 +21,11 @@ export function openTestStore(
   keys: TestKeys,
   extra: Partial<SegmentStoreOptions> = {},
 ): SegmentStore {
-  return openSegmentStore({
+  return openSegmentStore({ ...testStoreOptions(disk, keys), ...extra });
+}
+
+export function testStoreOptions(disk: Disk, keys: TestKeys): SegmentStoreOptions {
+  return {
     disk,
     directory: storeDirectory,
     place: testPlace,
@@ -37,8 +41,7 @@ export function openTestStore(
       stepBytes: 4096,
       outputBytes: 24 * 1024,
     },
-    ...extra,
-  });
+  };
 }
 
 export const nameCount = 12;

@@ -6,7 +6,7 @@
  * and its numbers are clamped. See docs/formats/etcd.md.
  * @module
  */
-import type { LivenessKeys, LocalMember } from "../../cluster-log.ts";
+import type { IndexReport, LivenessKeys, LocalMember } from "../../cluster-log.ts";
 import { etcdLogDefaults } from "./limits.ts";
 
 export interface LivenessRecord extends LocalMember {
@@ -14,6 +14,7 @@ export interface LivenessRecord extends LocalMember {
   readonly validMs: number;
   /** The node's clock at the renewal, in milliseconds since 1970. */
   readonly clockMs: number;
+  readonly index?: IndexReport | undefined;
 }
 
 type LivenessVerdict = "valid" | "invalid" | "unsigned";

@@ -8,7 +8,7 @@
  */
 import type { LogIndex } from "../../../../base/brand.ts";
 import type { Clock, Random } from "../../../../base/ports.ts";
-import type { LivenessKeys, LocalMember } from "../../cluster-log.ts";
+import type { IndexReport, LivenessKeys, LocalMember } from "../../cluster-log.ts";
 import type { EtcdChannel } from "../client/channel.ts";
 import { type Operation, type RevisionComparison, writtenAt } from "../client/requests.ts";
 import { type GroupKeys, waitsMark } from "../format/keys.ts";
@@ -59,6 +59,8 @@ export class Heartbeat {
   synced = 0 as LogIndex;
   /** True while this node is not following the log, in which case its store does not count. */
   waits = false;
+  /** See `ClusterLog.reportIndex`. */
+  index: (() => IndexReport) | null = null;
   /** Lower limit for the clock of this node when it took over, in milliseconds since 1970. */
   floorMs = 0;
   /** A reading of this node's clock, and the monotonic time at which it was taken. */
@@ -151,7 +153,8 @@ export class Heartbeat {
     this.base = { clockMs, monotonicMs };
     const sent = { monotonicMs, wallMs, clockMs };
     const key = keys.liveness(this.incarnation);
-    const value = encodeLiveness(key, { ...self, validMs, clockMs }, livenessKeys);
+    const index = this.index?.();
+    const value = encodeLiveness(key, { ...self, validMs, clockMs, index }, livenessKeys);
     return { sent, put: { kind: "put", key, value } };
   }
 

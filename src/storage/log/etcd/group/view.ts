@@ -218,7 +218,8 @@ export class GroupView {
     };
     const busy =
       alive && liveness.signRevision > liveness.modRevision ? { isBusy: true as const } : {};
-    return { incarnation, nodeId, ...addresses, synced, alive, waits: held < 0, ...busy };
+    const index = liveness.index && { index: liveness.index };
+    return { incarnation, nodeId, ...addresses, synced, alive, waits: held < 0, ...busy, ...index };
   }
 
   get members(): Member[] {

@@ -336,6 +336,7 @@ export class Compaction {
     }
     this.parts.storeState.forgetDropped();
     await this.removeFiles(sources);
+    await storeState.shrinkIndex(this.input.scheduler);
   }
 
   private async removeFiles(sources: readonly Source[]): Promise<void> {

@@ -1,7 +1,7 @@
 /**
  * Decides what to compact and how fast. There are three reasons, in order of priority:
  * 1. Space: segments with the largest share of dead records first. Fully dead segments are removed
- *    without copying.
+ *    without copying. Deleted keys also occupy the index until they have been compacted.
  * 2. A request to rewrite everything under one key.
  * 3. Background: segments sealed under a key that is no longer active.
  *
@@ -30,6 +30,12 @@ import { type RewriteProgress, type RewriteRequest, RewriteRequests } from "./re
 /** Factor applied to the copy rate while many bytes are being flushed. */
 const busyShare = 1 / 2;
 const victimsMax = 32;
+/** A compaction keeps about 63 bytes for each record of its segments in memory. */
+const recordsMax = 1 << 19;
+/** The index is crowded if fewer than this fraction of its slots are free, and more are dead. */
+const spareSlotsShare = 1 / 10;
+/** An open segment that is almost entirely dead is closed early only if that frees this much. */
+const openDeadBytesMin = 1 << 20;
 const urgencyMax = 8;
 /** A segment with this fraction of dead records is compacted even in a small store. */
 const idleShareMin = 0.95;
@@ -63,6 +69,10 @@ export class Compactor {
    * contains all earlier deletions, so that no deleted data reaches the new key.
    */
   flushDeletions: () => Promise<void> = () => Promise.resolve();
+  /** The number of slots that the index may have. */
+  indexSlotsMax = (): number => Number.POSITIVE_INFINITY;
+  /** True if a keyspace was dropped since the open segment was last examined. */
+  private hasDropped = false;
   /** The newest active key for which `flushDeletions` has resolved. */
   private flushedFor = -1;
   private readonly options: CompactorOptions;
@@ -119,6 +129,12 @@ export class Compactor {
     this.running ??= this.loop();
   }
 
+  /** Like `wake`, after the records of a keyspace have died. No further write may follow. */
+  keyspaceDropped(): void {
+    this.hasDropped = true;
+    this.wake();
+  }
+
   /** Stops the running compaction and discards its output. */
   async stop(): Promise<void> {
     this.stopped = true;
@@ -132,10 +148,42 @@ export class Compactor {
         this.again = false;
         await this.input.scheduler.yieldNow();
         if (this.options.automatic) await this.findExpired();
-        while (await this.once(() => this.due())) this.again = true;
+        if (this.wantsOpenSegment()) await this.closeOpenSegment();
+        while (await this.once(() => this.due())) {
+          this.again = true;
+          if (this.wantsOpenSegment()) await this.closeOpenSegment();
+        }
       }
     } finally {
       this.running = null;
+    }
+  }
+
+  private get isIndexCrowded(): boolean {
+    const { indexSlots, index } = this.parts.storeState;
+    const slotsMax = this.indexSlotsMax();
+    const spare = slotsMax * spareSlotsShare;
+    return slotsMax - indexSlots < spare && indexSlots - index.keyspaceCounts.puts() > spare;
+  }
+
+  /** True if the open segment holds space or slots that must not wait until it is full. */
+  private wantsOpenSegment(): boolean {
+    const { storeState, flusher } = this.parts;
+    const { hasDropped } = this;
+    this.hasDropped = false;
+    const open = storeState.segments.get(flusher.openNumber);
+    if (open === undefined || !this.options.automatic) return false;
+    const deadBytesMin = Math.max(openDeadBytesMin, open.recordBytes * idleShareMin);
+    if (hasDropped && open.deadBytes >= deadBytesMin) return true;
+    return this.isIndexCrowded && open.records > (this.indexSlotsMax() * spareSlotsShare) / 4;
+  }
+
+  private async closeOpenSegment(): Promise<void> {
+    try {
+      await this.rotate();
+    } catch (error) {
+      if (!isStrongroomError(error, "STORE_DISK_FULL", "STORE_CLOSED"))
+        this.parts.flusher.fail(error);
     }
   }
 
@@ -244,7 +292,7 @@ export class Compactor {
   }
 
   private urgency(): number {
-    if (this.shortage.urgent) return urgencyMax;
+    if (this.shortage.urgent || this.isIndexCrowded) return urgencyMax;
     let live = 0;
     let dead = 0;
     for (const segment of this.parts.storeState.segments.values()) {
@@ -275,7 +323,8 @@ export class Compactor {
       segment.recordBytes === 0 ? 1 : this.deadOf(segment) / segment.recordBytes;
     const { automatic } = this.options;
     const usual = this.idle() ? idleShareMin : this.options.deadShareMin;
-    const shareMin = Math.min(usual, this.shortage.deadShareMin);
+    const forIndex = this.isIndexCrowded ? Number.MIN_VALUE : 1;
+    const shareMin = Math.min(usual, this.shortage.deadShareMin, forIndex);
     const all = this.candidates()
       .map((segment) => ({ segment, dead: share(segment) }))
       .sort((one, other) => other.dead - one.dead)
@@ -284,7 +333,7 @@ export class Compactor {
     const wanted = (one: Segment) =>
       automatic || this.orders.of(one.header.keyId)?.paused === false;
     const dead = all.filter((segment) => share(segment) >= 1 && wanted(segment));
-    if (dead.length > 0) return { ...nothing, victims: dead.slice(0, victimsMax) };
+    if (dead.length > 0) return { ...nothing, victims: this.fitting(dead) };
     const isSmall = (segment: Segment) => segment.length < this.options.outputBytes / 8;
     const merge = all.filter(isSmall).length >= smallMax;
     const room = all.filter(
@@ -332,12 +381,14 @@ export class Compactor {
     const victims: Segment[] = [];
     const { roomBytes } = this.shortage;
     let live = 0;
+    let records = 0;
     for (const segment of due) {
       const bytes = segment.recordBytes - this.deadOf(segment);
-      if (live + bytes > roomBytes) continue;
+      if (bytes > 0 && live + bytes > roomBytes) continue;
       live += bytes;
+      records += segment.records;
       const full = live > this.options.outputBytes || victims.length === victimsMax;
-      if (victims.length > 0 && full) break;
+      if (victims.length > 0 && (full || records > recordsMax)) break;
       victims.push(segment);
     }
     return victims;

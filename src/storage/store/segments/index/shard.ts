@@ -180,21 +180,23 @@ export class Shards {
 
   /**
    * Frees memory if the shard has lost many of its keys. Must not be called during a scan.
-   * @returns whether it has rebuilt the shard.
    */
-  shrink(shard: number): boolean {
+  shrink(shard: number): void {
     const homes = homesFor(shard, this.used[shard]);
-    if (this.capacity[shard] <= (homes + slackOf(homes)) * growth) return false;
-    this.rebuild(shard, homes);
-    return true;
+    if (this.used[shard] === 0) this.free(shard);
+    else if (this.capacity[shard] > (homes + slackOf(homes)) * growth) this.rebuild(shard, homes);
   }
 
   /** Frees all memory at once, without waiting for the garbage collector. */
   clear(): void {
-    for (let shard = 0; shard < shardCount; shard++) this.replace(shard, none);
-    this.capacity.fill(0);
+    for (let shard = 0; shard < shardCount; shard++) this.free(shard);
     this.used.fill(0);
     this.total = 0;
+  }
+
+  private free(shard: number): void {
+    if (this.capacity[shard] !== 0) this.replace(shard, none);
+    this.capacity[shard] = 0;
   }
 
   /** Rebuilds a shard with at least `capacity` homes. */

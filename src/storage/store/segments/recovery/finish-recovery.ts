@@ -8,17 +8,20 @@
  * idempotent and may be repeated after a crash.
  * @module
  */
+
 import { detachBuffer } from "../../../../base/bytes.ts";
-import { StrongroomError } from "../../../../base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../../../../base/errors.ts";
 import type { Disk } from "../../../../base/ports.ts";
 import { isDiskFull } from "../../../../formats/files/batch-file.ts";
 import { blockBytes, fileSeed } from "../../../../formats/files/framing.ts";
 import { rewriteTail } from "../../../../formats/files/rewrite-tail.ts";
+import { isSystemError } from "../../../../platform/disk/path-errors.ts";
 import { hintPath } from "../format/file-names.ts";
 import { encodeHint, type HintEntries } from "../format/hint.ts";
 import { withSegmentMac } from "../format/segment-keys.ts";
 import type { ManifestWriter, StoreKeysAndPaths } from "../state/manifest-writer.ts";
 import type { Segment } from "../state/store-state.ts";
+import { quarantineCodes } from "../worker/read-errors.ts";
 import type { Recovered, Tail } from "./recover.ts";
 import { readSegment } from "./segment-files.ts";
 
@@ -48,12 +51,7 @@ function* repairDirectory(
   // An earlier attempt that failed because the disk was full may have deleted some of them.
   for (const path of leftovers) if (disk.status(path) !== null) disk.unlink(path);
   let changed = manifest.pending.length > 0 || manifest.retired.length > 0;
-  // Keeping the entries from the first reading would take as much memory as the index.
-  for (const segment of recovered.withoutHint) {
-    const { entries } = yield* readSegment({ ...input, disk }, segment, segment);
-    writeHint(disk, input, segment, entries);
-    detachBuffer(entries.entries);
-  }
+  for (const segment of recovered.withoutHint) yield* rebuildHint(disk, input, segment);
   let emptied: Segment | null = null;
   if (tail !== null) {
     changed = true;
@@ -98,6 +96,20 @@ function removeSegment(disk: Disk, directory: string, segment: Segment): void {
   const hint = hintPath(directory, segment.header.number);
   if (disk.status(hint) !== null) disk.unlink(hint);
   disk.syncDirectory(directory);
+}
+
+/** Reads the segment again, because keeping all entries would take as much memory as the index. */
+function* rebuildHint(disk: Disk, input: StoreKeysAndPaths, segment: Segment): Generator<number> {
+  let entries: HintEntries;
+  try {
+    ({ entries } = yield* readSegment({ ...input, disk }, segment, segment));
+  } catch (error) {
+    if (!isSystemError(error) && !isStrongroomError(error, ...quarantineCodes)) throw error;
+    // A hint is optional, so writing goes on. Whoever needs the segment's records gets the error.
+    return;
+  }
+  writeHint(disk, input, segment, entries);
+  detachBuffer(entries.entries);
 }
 
 function writeHint(

@@ -27,7 +27,7 @@ export interface RecoveryInput extends StoreFiles {
   readonly requireCutover?: boolean;
 }
 
-export interface LoadProgress {
+interface LoadProgress {
   done: number;
   total: number;
 }

@@ -6,6 +6,7 @@
 
 import { assert } from "../../../../base/assert.ts";
 import { readSafe64 } from "../../../../base/bytes.ts";
+import type { Scheduler } from "../../../../base/ports.ts";
 import {
   expireAtAt,
   keyspaceAt,
@@ -20,8 +21,11 @@ import type { SegmentHeader } from "../format/header.ts";
 import type { DecodedHint } from "../format/hint.ts";
 import { IndexCursor } from "../index/cursor.ts";
 import { expirySeconds, flagsOf, RecordIndex } from "../index/record-index.ts";
+import { shardCount } from "../index/shard.ts";
 import { Controls } from "./control-records.ts";
 import { loadRecords, SegmentRecords } from "./load-hints.ts";
+
+const shrinkStepBytes = 1 << 20;
 
 export interface Segment {
   readonly header: SegmentHeader;
@@ -71,6 +75,24 @@ export class StoreState {
     let sum = 0;
     for (const { length } of this.segments.values()) sum += length;
     return sum;
+  }
+
+  /** The slots that the index would have after a restart, which also loads dropped keyspaces. */
+  get indexSlots(): number {
+    return this.index.shards.total + this.index.keyspaceCounts.sweptOnDisk;
+  }
+
+  /** Frees the memory of removed slots. */
+  async shrinkIndex(scheduler: Scheduler): Promise<void> {
+    const { shards } = this.index;
+    for (let shard = 0, freed = 0; shard < shardCount; shard++) {
+      const before = shards.bytes;
+      shards.shrink(shard);
+      freed += before - shards.bytes;
+      if (freed < shrinkStepBytes) continue;
+      freed = 0;
+      await scheduler.yieldNow();
+    }
   }
 
   segment(number: number): Segment {

@@ -137,5 +137,7 @@ export function memorySection(server: ServerContext): Field[] {
     ["resident_dirty_bytes", resident.dirtyBytes],
     ["resident_complete", Number(data.isCached)],
     ["index_bytes", data.indexBytes],
+    ["index_records", data.index.records],
+    ["index_records_max", data.index.recordsMax],
   ];
 }

@@ -81,7 +81,7 @@ function clientsSection({ clients, engine, settings, pause, tracking }: ServerCo
 
 function persistenceSection({ engine }: ServerContext): Field[] {
   const { log, store, appliedIndex, durableIndex } = engine.status();
-  const { flushes, lastTookMs, storeFails, logFails } = engine.saves();
+  const { flushes, lastTookMs, storeFails, logFails, diskFreeBytes } = engine.saves();
   return [
     ["loading", 0],
     ["async_loading", 0],
@@ -110,6 +110,7 @@ function persistenceSection({ engine }: ServerContext): Field[] {
     ["aof_rewrites", 0],
     ["aof_rewrites_consecutive_failures", 0],
     ["aof_last_write_status", logFails ? "err" : "ok"],
+    ["disk_free_bytes", diskFreeBytes],
     ["aof_last_cow_size", 0],
     ["module_fork_in_progress", 0],
     ["module_fork_last_cow_size", 0],

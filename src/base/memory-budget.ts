@@ -3,7 +3,6 @@
  * of its container, so the defaults must fit, and a cache that cannot fit is refused.
  * @module
  */
-
 const mebibyte = 1 << 20;
 
 /**
@@ -11,7 +10,7 @@ const mebibyte = 1 << 20;
  * threads.
  */
 const runtimeBytes = 192 * mebibyte;
-/** Memory that the defaults leave for the program, the index, connections and other buffers. */
+/** Memory that the defaults leave for the program, connections and other buffers. */
 const spareBytes = 256 * mebibyte;
 const cacheBytesMin = 4 * mebibyte;
 const cacheBytesMax = 16_384 * mebibyte;
@@ -26,6 +25,15 @@ const valueBytesMax = 512 * mebibyte;
 const valueShare = 1 / 16;
 const searchShare = 1 / 4;
 const criticalShare = 4 / 5;
+/** The shares of a full index, and of the cache beside it. The rest is left for requests. */
+const indexShare = 3 / 4;
+const squeezedCacheShare = 1 / 8;
+/** An upper bound for a used slot of the index, with its share of the free ones. */
+export const indexSlotBytes = 64;
+const indexBytesMin = 16 * mebibyte;
+/** The remaining slots are for deleted keys, which keep theirs until they have been compacted. */
+const liveSlotsShare = 4 / 5;
+const etcdShare = 1 / 4;
 
 function within(bytes: number, min: number, max: number): number {
   return Math.floor(Math.min(Math.max(bytes, min), max) / mebibyte) * mebibyte;
@@ -40,6 +48,33 @@ export function cacheBytesFor(memoryBytes: number): number {
     cacheBytesMax,
   );
 }
+
+/** The default for `--index-bytes-max`. @param memoryBytes - Without search indexes and etcd. */
+export const indexBytesFor = (memoryBytes: number): number =>
+  within((memoryBytes - spareBytes) * indexShare, indexBytesMin, Number.MAX_SAFE_INTEGER);
+
+/** The number of existing keys and pages that an index of this size accepts. */
+export const indexRecordsIn = (indexBytes: number): number =>
+  Math.floor((indexBytes / indexSlotBytes) * liveSlotsShare);
+
+/** The memory of a node that accepts this many keys and pages by default. */
+export const memoryBytesFor = (records: number): number =>
+  spareBytes + Math.ceil((records * indexSlotBytes) / liveSlotsShare / indexShare);
+
+/**
+ * The largest cache that fits beside an index. It falls steadily from all that `cacheProblem`
+ * allows to a small share.
+ * @param otherBytes - The memory of search indexes and of etcd.
+ */
+export function cacheBytesBeside(indexBytes: number, memoryBytes: number, otherBytes: number) {
+  const most = memoryBytes - runtimeBytes;
+  const least = (memoryBytes - otherBytes - spareBytes) * squeezedCacheShare;
+  const filled = indexBytes / indexBytesFor(memoryBytes - otherBytes);
+  return within(most - (most - least) * filled, cacheBytesMin, Number.MAX_SAFE_INTEGER);
+}
+
+/** The soft limit for the etcd member that `cluster init` runs beside a node. */
+export const etcdBytesFor = (memoryBytes: number): number => Math.floor(memoryBytes * etcdShare);
 
 /** The default for `--value-bytes-max`. */
 export function valueBytesFor(memoryBytes: number): number {
@@ -60,8 +95,10 @@ export function usualResidentBytes(cacheBytes: number, largestValueBytes: number
 }
 
 /** The process size that the settings account for. */
-export function expectedResidentBytes(settings: { cacheBytes: number; searchBytesMax: number }) {
-  return settings.cacheBytes + settings.searchBytesMax + spareBytes;
+export function expectedResidentBytes(
+  settings: Record<"cacheBytes" | "indexBytes" | "searchBytesMax", number>,
+): number {
+  return settings.cacheBytes + settings.indexBytes + settings.searchBytesMax + spareBytes;
 }
 
 /**
@@ -89,4 +126,12 @@ export function cacheProblem(cacheBytes: number, memoryBytes: number): string | 
     `${cache} for the cache and ${replica} for the program are ${all}, but the machine or ` +
     `container has ${memory}; use at most ${most}mb`
   );
+}
+
+/** Returns the reason why an index of this size does not fit into memory, or null if it fits. */
+export function indexProblem(indexBytes: number, memoryBytes: number): string | null {
+  const most = within(memoryBytes - spareBytes, indexBytesMin, Number.MAX_SAFE_INTEGER);
+  if (indexBytes <= most) return null;
+  const memory = Math.ceil(memoryBytes / mebibyte);
+  return `the machine or container has ${memory} MiB; use at most ${most / mebibyte}mb`;
 }

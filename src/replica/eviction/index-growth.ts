@@ -1,0 +1,68 @@
+/**
+ * Decides which writes would make a full index grow. It reads no record, because the index and the
+ * cache know which keys exist.
+ * @module
+ */
+import type { PhysicalKeys } from "../../crypto/physical-keys.ts";
+import { physicalBytes } from "../../formats/codec/record.ts";
+import { accessOf } from "../../state/acl/refusal.ts";
+import type { Args } from "../../state/commands/args.ts";
+import type { CommandSpec } from "../../state/commands/command.ts";
+import type { Databases } from "../../state/keyspace/databases.ts";
+import { shortStringBytesMax } from "../../state/keyspace/pages/chunks.ts";
+import type { Store } from "../../storage/store/store.ts";
+
+interface GrowthDeps {
+  readonly databases: Databases;
+  readonly store: Store;
+  readonly keys: PhysicalKeys;
+}
+
+interface WrittenKey {
+  /** The flags of its key specification, such as "RW insert". */
+  readonly flags: string;
+  readonly isNew: boolean;
+  readonly hasPages: boolean;
+}
+
+const physical = Buffer.alloc(physicalBytes);
+
+function writtenKeys(deps: GrowthDeps, spec: CommandSpec, db: number, args: Args): WrittenKey[] {
+  const { databases, store, keys } = deps;
+  const keyspace = databases.ids[db];
+  return accessOf(spec)
+    .findKeys(args)
+    .filter(({ at, flags }) => at < args.count && !/^RO|^RM|delete/.test(flags))
+    .map(({ at, flags }) => {
+      const name = [keyspace, args.buffer, args.start(at), args.end(at)] as const;
+      keys.root(...name, physical, 0);
+      const isElsewhere = spec.preload.moves === "other-database";
+      const exists = store.has(physical, 0) || databases.resident.peek(...name, 0) > 0;
+      return { flags, isNew: isElsewhere || !exists, hasPages: store.isCollection(physical, 0) };
+    });
+}
+
+/**
+ * True if the write names a key that it may create. Scripts often declare more keys than they
+ * write, so they count only if none of their keys exists.
+ */
+export function addsKey(deps: GrowthDeps, spec: CommandSpec, db: number, args: Args): boolean {
+  if (!spec.runsScripts && !spec.flags.includes("denyoom")) return false;
+  const written = writtenKeys(deps, spec, db, args);
+  const added = written.filter(({ isNew }) => isNew).length;
+  return added > 0 && (!spec.runsScripts || added === written.length);
+}
+
+/** Like `addsKey`, but also true if the write may add pages, or keys that it does not name. */
+export function addsSlot(deps: GrowthDeps, spec: CommandSpec, db: number, args: Args): boolean {
+  if (spec.frees) return false;
+  if (spec.runsScripts || (spec.keys.first === 0 && !spec.flags.includes("movablekeys")))
+    return true;
+  const written = writtenKeys(deps, spec, db, args);
+  if (!spec.flags.includes("denyoom"))
+    return written.some(({ flags, isNew }) => isNew && /^OW|insert/.test(flags));
+  const { changes, stringEnd } = spec.cost;
+  const isLarge = args.totalBytes > shortStringBytesMax * Math.max(1, written.length);
+  if (isLarge || changes === "copies" || stringEnd !== undefined) return true;
+  return written.some(({ isNew, hasPages }) => isNew || (hasPages && changes !== "replaces"));
+}
