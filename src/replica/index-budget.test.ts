@@ -30,7 +30,7 @@ const batch = (prefix: string, from: number): string[] =>
 /** Obeys backpressure, as a connection does. @returns the number of keys before a refusal. */
 async function fill({ run, node }: TestNode, prefix: string, count: number): Promise<number> {
   for (let done = 0; done < count; done += batchKeys) {
-    while (node.engine.busy) await pause(5);
+    while (node.engine.busy) await pause(20);
     const reply = await run("mset", ...batch(prefix, done).flatMap((key) => [key, "1"]));
     if (reply === ok) continue;
     expect(reply).toMatch(full);
@@ -190,7 +190,7 @@ test("index budget: a node that is far too small causes no eviction and no refus
   await leader.node.engine.checkpoint();
   const follower = await cluster.open("small", small);
   onTestFinished(() => follower.node.close());
-  await pause(12_000);
+  await pause(32_000);
   expect(follower.alarms.join()).toContain("NODE_INDEX_FULL");
   expect(await leader.run("set", "new", "1")).toBe(ok);
   expect(await leader.run("dbsize")).toBe(":2401\r\n");

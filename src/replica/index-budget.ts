@@ -24,8 +24,8 @@ import type { NodeContext } from "./node-context.ts";
  * which existing collections may no longer grow.
  */
 const share = { alarm: 0.9, calm: 0.85, exhausted: 9 / 8 } as const;
-/** Writers wait this long for compaction to free the slots of deleted keys. */
-const waitMsMax = 10_000;
+/** Writers wait for the slots of deleted keys until no compaction has finished for this long. */
+const waitMsMax = 30_000;
 const enrollmentCheckMs = 5000;
 
 interface Parts {
@@ -50,8 +50,9 @@ export class IndexBudget {
   /** The other node with the lowest limit, and one that has no free slots. */
   private smallest: { nodeId: string; bytesMax: number } | null = null;
   private crowdedNode: string | null = null;
-  /** Since when some node has had no free slots, on the monotonic clock. */
+  /** Since when some node has had no free slots and made no progress, on the monotonic clock. */
   private crowdedSinceMs: number | null = null;
+  private compactions = 0;
   private alarmed: "no" | "almost" | "full" = "no";
 
   constructor(parts: Parts, searchBytes: () => number) {
@@ -110,6 +111,10 @@ export class IndexBudget {
     const { store, databases, node } = this.parts;
     this.records = store.liveRecords(databases.droppedKeyspaces);
     this.recordsMax = indexRecordsIn(Math.min(this.bytesMax, this.smallest?.bytesMax ?? Infinity));
+    const { compactions } = store.compactor;
+    if (this.isCrowded && this.awaitsCompaction && compactions > this.compactions)
+      this.crowdedSinceMs = null;
+    this.compactions = compactions;
     if (this.isCrowded || this.crowdedNode !== null)
       this.crowdedSinceMs ??= node.clock.monotonicMs();
     else this.crowdedSinceMs = null;

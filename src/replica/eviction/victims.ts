@@ -49,6 +49,7 @@ interface Candidate {
   /** The lowest rank is evicted first. If `victim` is not set, the true rank may be higher. */
   rank: number;
   victim?: Victim;
+  isFetched?: true;
 }
 
 export interface VictimsDeps {
@@ -86,6 +87,8 @@ export class Victims {
   private readonly fetch: BackgroundFetch;
   /** A sample whose records are being fetched. */
   private sampled: Candidate[] | null = null;
+  /** How many of a sample's lowest-ranked records are fetched. Most of the others are not read. */
+  private fetchedMax = Number.POSITIVE_INFINITY;
   private readonly resume: () => void;
 
   /** @param resume - Called when `isWaiting` has become false. */
@@ -117,13 +120,17 @@ export class Victims {
     this.sampled ??= this.sample(isVolatile, order, victimsMax * perVictim, nowMs);
     const candidates = this.sampled;
     const look = (): void => {
-      for (const { name } of candidates) store.want(Buffer.from(name, "latin1"), 0);
+      for (const candidate of candidates.slice(-this.fetchedMax)) {
+        store.want(Buffer.from(candidate.name, "latin1"), 0);
+        candidate.isFetched = true;
+      }
     };
     if (store.isCold && !this.fetch.isReady(look, this.resume)) return [];
     this.sampled = null;
     const victims: Victim[] = [];
     const wanted = Math.ceil(candidates.length / perVictim);
-    candidates.sort((one, other) => other.rank - one.rank);
+    const readsFetched = candidates.at(-1)?.isFetched === true;
+    let examined = 0;
     for (let left = amount; left > 0 && victims.length < wanted; ) {
       const candidate = candidates.pop();
       if (candidate === undefined) break;
@@ -131,10 +138,18 @@ export class Victims {
         victims.push(candidate.victim);
         this.chosen.add(candidate.name);
         left -= candidate.victim[unit];
-      } else if (this.examine(candidate, isVolatile, order, nowMs))
-        candidates.splice(placeOf(candidate.rank, candidates), 0, candidate);
+      } else if (readsFetched && candidate.isFetched !== true) {
+        // The ranks in the index were too low, so the next sample is fetched completely.
+        examined = Number.POSITIVE_INFINITY;
+        break;
+      } else {
+        examined++;
+        if (this.examine(candidate, isVolatile, order, nowMs))
+          candidates.splice(placeOf(candidate.rank, candidates), 0, candidate);
+      }
     }
-    if (victims.length > 0) this.fruitlessWalks = 0;
+    this.fetchedMax = Math.max(examined, victimsMax) + victimsMax / 4;
+    if (victims.length > 0 || examined === Number.POSITIVE_INFINITY) this.fruitlessWalks = 0;
     return victims;
   }
 
@@ -154,7 +169,7 @@ export class Victims {
       ends++;
       this.fruitlessWalks++;
     }
-    return [...found.values()];
+    return [...found.values()].sort((one, other) => other.rank - one.rank);
   }
 
   /** The number of records in the index for each key with an expiry, within limits. */

@@ -85,7 +85,7 @@ export function build(records: readonly Drawn[]): { buffer: Buffer; places: Uint
 
 export function segment(number: number): Segment {
   const header = { number, keyId: 5 } as Segment["header"];
-  const counts = { length: 0, records: 0, recordBytes: 0, deadBytes: 0 };
+  const counts = { length: 0, records: 0, recordBytes: 0, deadBytes: 0, deadRecords: 0 };
   const rest = { closed: false, lastMac: Buffer.alloc(0), corruption: null, leaving: false };
   return { header, headerMac: Buffer.alloc(0), path: "", ...counts, ...rest };
 }

@@ -319,11 +319,16 @@ export class Compactor {
   }
 
   private due(): Work {
-    const share = (segment: Segment) =>
-      segment.recordBytes === 0 ? 1 : this.deadOf(segment) / segment.recordBytes;
+    const { isIndexCrowded } = this;
+    const share = (segment: Segment): number => {
+      if (segment.recordBytes === 0) return 1;
+      // A tombstone takes few bytes, but a whole slot.
+      const ofRecords = isIndexCrowded ? segment.deadRecords / segment.records : 0;
+      return Math.max(this.deadOf(segment) / segment.recordBytes, ofRecords);
+    };
     const { automatic } = this.options;
     const usual = this.idle() ? idleShareMin : this.options.deadShareMin;
-    const forIndex = this.isIndexCrowded ? Number.MIN_VALUE : 1;
+    const forIndex = isIndexCrowded ? Number.MIN_VALUE : 1;
     const shareMin = Math.min(usual, this.shortage.deadShareMin, forIndex);
     const all = this.candidates()
       .map((segment) => ({ segment, dead: share(segment) }))

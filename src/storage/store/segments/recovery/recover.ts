@@ -220,6 +220,7 @@ class Recovery {
       records: 0,
       recordBytes: 0,
       deadBytes: 0,
+      deadRecords: 0,
       corruption: null,
       leaving: false,
     };

@@ -54,6 +54,7 @@ export function newSegment(
     records: 0,
     recordBytes: 0,
     deadBytes: 0,
+    deadRecords: 0,
     corruption: null,
     leaving: false,
   };

@@ -40,6 +40,7 @@ export interface Segment {
   /** Bytes of all frames, and of those that are no longer needed. */
   recordBytes: number;
   deadBytes: number;
+  deadRecords: number;
   /**
    * The reason why the segment is quarantined, or null. A quarantined segment is not compacted, so
    * that nothing is lost.
@@ -103,7 +104,9 @@ export class StoreState {
 
   /** Marks a record with a body of `length` bytes as dead. */
   markDead(segment: number, length: number): void {
-    this.segment(segment).deadBytes += frameHeaderBytes + length;
+    const holder = this.segment(segment);
+    holder.deadBytes += frameHeaderBytes + length;
+    holder.deadRecords++;
   }
 
   /** Marks the record that the last index change replaced as dead. */
