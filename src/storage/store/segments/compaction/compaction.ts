@@ -8,6 +8,7 @@
  * holds an older copy of its key, and copies keep their sequence numbers.
  * @module
  */
+
 import { detachBuffer } from "../../../../base/bytes.ts";
 import { isStrongroomError, type StrongroomError } from "../../../../base/errors.ts";
 import type { Random, Scheduler } from "../../../../base/ports.ts";
@@ -21,6 +22,7 @@ import { frameHeaderBytes } from "../../../../formats/files/framing.ts";
 import { storagePrefix } from "../../../../formats/sealed/place.ts";
 import { emptyCommit } from "../../store.ts";
 import type { RunFlusher } from "../flush/run-flusher.ts";
+import { copyWords, viewOf } from "../format/bytes.ts";
 import { hintPath } from "../format/file-names.ts";
 import { macBytes } from "../format/header.ts";
 import {
@@ -245,7 +247,10 @@ export class Compaction {
       const length = outcome.places[i * placeRow + 1];
       const control = record - source.hint.records;
       if (control >= 0) source.controlCopies.set(control, { offset, length });
-      else source.copies.set([offset, length], record * 2);
+      else {
+        source.copies[record * 2] = offset;
+        source.copies[record * 2 + 1] = length;
+      }
       output.records++;
       output.recordBytes += frameHeaderBytes + length;
     }
@@ -371,9 +376,9 @@ function listOf({ hint }: Source, rows: readonly number[], records: readonly num
 function pick(rows: Buffer, rowBytes: number, bytes: number, records: readonly number[]) {
   if (rows.length === 0) return new Uint8Array(0);
   const picked = new Uint8Array(records.length * bytes);
-  for (const [n, record] of records.entries()) {
-    const at = record * rowBytes;
-    picked.set(rows.subarray(at, at + bytes), n * bytes);
-  }
+  const from = viewOf(rows);
+  const to = viewOf(picked);
+  for (let n = 0; n < records.length; n++)
+    copyWords(from, records[n] * rowBytes, to, n * bytes, bytes);
   return picked;
 }
