@@ -12,6 +12,7 @@ import { condaProgram } from "./servers.ts";
 export const valueBytes = 1024;
 export const clients = 50;
 const fillBatch = 500;
+const okBytes = "+OK\r\n".length;
 
 export interface Load {
   readonly name: string;
@@ -37,13 +38,24 @@ export const loads: readonly Load[] = [
   { name: "GET 1 KiB -P 16", command: ["-t", "get"], pipeline: 16, requests: 4_000_000 },
 ];
 
-/** SETs key:000000000000 up to `keys`, pipelined on one connection. @returns Seconds. */
-export function fill(port: number, keys: number, bytes = valueBytes): Promise<number> {
-  const value = randomBytes(bytes);
+/**
+ * SETs key:000000000000 up to `keys` to random values, pipelined on one connection.
+ * @param options - Further arguments of SET.
+ * @returns Seconds.
+ */
+export function fill(
+  port: number,
+  keys: number,
+  bytes = valueBytes,
+  options: readonly string[] = [],
+  database = 0,
+): Promise<number> {
+  const command = `*${3 + options.length}\r\n$3\r\nSET\r\n`;
+  const tail = options.map((word) => `$${word.length}\r\n${word}\r\n`).join("");
   const begin = performance.now();
   return new Promise((resolve, reject) => {
     let sent = 0;
-    let left = 0;
+    let left = okBytes;
     const socket = connect(port, "127.0.0.1");
     const next = (): void => {
       if (sent === keys) {
@@ -51,18 +63,21 @@ export function fill(port: number, keys: number, bytes = valueBytes): Promise<nu
         resolve((performance.now() - begin) / 1000);
         return;
       }
-      const parts: Buffer[] = [];
-      for (; left < fillBatch * 5 && sent < keys; sent++, left += 5) {
+      const values = randomBytes(fillBatch * bytes);
+      let text = "";
+      for (let n = 0; n < fillBatch && sent < keys; n++, sent++, left += okBytes) {
         const key = `key:${String(sent).padStart(12, "0")}`;
-        const head = `*3\r\n$3\r\nSET\r\n$16\r\n${key}\r\n$${value.length}\r\n`;
-        parts.push(Buffer.from(head), value, Buffer.from("\r\n"));
+        const value = values.toString("latin1", n * bytes, (n + 1) * bytes);
+        text += `${command}$16\r\n${key}\r\n$${bytes}\r\n${value}\r\n${tail}`;
       }
-      socket.write(Buffer.concat(parts));
+      socket.write(text, "latin1");
     };
-    socket.on("connect", next);
+    socket.write(`SELECT ${database}\r\n`);
+    socket.on("close", () => reject(new Error("the server has closed the connection")));
     socket.on("error", reject);
     socket.on("data", (data) => {
-      if (data[0] === 0x2d) reject(new Error(data.toString("latin1").trim()));
+      const refusal = /-.*/.exec(data.toString("latin1"));
+      if (refusal !== null) return void socket.destroy(new Error(refusal[0]));
       left -= data.length;
       if (left === 0) next();
     });

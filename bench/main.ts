@@ -11,6 +11,7 @@ import { commonKeys, commonLoads } from "./common-loads.ts";
 import { type CompareOptions, compareCommon, compareLarge, profiles } from "./compare.ts";
 import { fill, type Load, loads, prepare } from "./load.ts";
 import { makeServers } from "./servers.ts";
+import { compareSize, sizeSteps } from "./size.ts";
 import { comparison, takeTurns } from "./turns.ts";
 
 function print(line: string): void {
@@ -74,6 +75,8 @@ function printTurns(load: Load, turns: ReadonlyMap<string, readonly number[]>): 
 const { values } = parseArgs({
   options: {
     keys: { type: "string", multiple: true, default: ["1000000"] },
+    "value-bytes": { type: "string", multiple: true, default: ["300"] },
+    port: { type: "string", default: "9300" },
     rounds: { type: "string", default: "3" },
     nodes: { type: "string", multiple: true, default: ["1", "3"] },
     rate: { type: "string", default: "1000" },
@@ -127,6 +130,18 @@ if (ofPart !== undefined) {
     await inTurns(Number(keys), Number(rounds), Number(seconds), beside, chosen);
 } else if (values.only === "cluster")
   await (await import("./cluster.ts")).run(Number(values.rounds));
+else if (values.only === "size")
+  for (const keys of values.keys)
+    for (const valueBytes of values["value-bytes"])
+      await compareSize({
+        keys: Number(keys),
+        valueBytes: Number(valueBytes),
+        cacheBytes: values["cache-bytes"] ?? "256mb",
+        steps: values.load.length > 0 ? values.load : sizeSteps,
+        beside: values.beside,
+        hasValkey: !values["without-redis"],
+        port: Number(values.port),
+      });
 else if (values.only === "scale")
   await (await import("./scale.ts")).run(Number(values.seconds ?? 10));
 else if (values.only === "backup")

@@ -14,7 +14,6 @@ import { EtcdMembers } from "../scripts/cluster/etcd.ts";
 
 /** This checkout. */
 const root = new URL("..", import.meta.url).pathname;
-const readyMsMax = 120_000;
 const healthRequest = "GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n";
 
 /** A server that uses at most this share of a CPU has no background work. */
@@ -74,7 +73,7 @@ function cpuSeconds(pid: number): number {
   return ticks / ticksPerSecond;
 }
 
-/** Returns true if the server at this port answers the probe with PONG, or in HTTP. */
+/** Returns true if the server at this port answers the probe with PONG or a number, or in HTTP. */
 function answers(port: number, probe: string): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(port, "127.0.0.1", () => socket.write(probe));
@@ -82,16 +81,18 @@ function answers(port: number, probe: string): Promise<boolean> {
       socket.destroy();
       resolve(is);
     };
-    socket.once("data", (data) => end(/^(\+PONG|HTTP)/.test(data.toString("latin1"))));
+    socket.once("data", (data) => end(/^(\+PONG|:|HTTP)/.test(data.toString("latin1"))));
     socket.once("error", () => end(false));
+    socket.once("end", () => end(false));
     socket.setTimeout(2000, () => end(false));
   });
 }
 
-class ChildServer implements Server {
+export class ChildServer implements Server {
   readonly name: string;
   readonly port: number;
   probe = "PING\r\n";
+  readyMsMax = 120_000;
   private readonly command: readonly string[];
   private child: ChildProcess | null = null;
 
@@ -107,9 +108,10 @@ class ChildServer implements Server {
     const begin = performance.now();
     this.child = spawn(program, rest, { stdio: ["ignore", "ignore", "inherit"] });
     while (!(await answers(this.port, this.probe))) {
-      if (performance.now() - begin > readyMsMax || this.child.exitCode !== null)
+      const hasEnded = this.child.exitCode !== null || this.child.signalCode !== null;
+      if (performance.now() - begin > this.readyMsMax || hasEnded)
         throw new Error(`${this.name} did not start`);
-      await sleep(10);
+      await sleep(Math.max(10, (performance.now() - begin) / 100));
     }
     return performance.now() - begin;
   }

@@ -3,17 +3,20 @@
  * @module
  */
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
+import { Process } from "../support/process.ts";
 import { adminOf, type Cluster, type Node } from "./cluster.ts";
 import type { Operator } from "./operator.ts";
 import { marker } from "./site.ts";
 
 /** Searches the nodes' directories and logs, etcd's files and the backup. */
-export function filesWithPlaintext({ site }: Cluster): string[] {
+export async function filesWithPlaintext({ site }: Cluster): Promise<string[]> {
   const ofOperator = ["--exclude-dir=etc", "--exclude=operator.txt"];
   const words = ["-rlsF", ...ofOperator, "-e", marker, "-e", "PRIVATE KEY", "."];
-  const found = spawnSync("grep", words, { cwd: site.directory });
-  return found.stdout.toString().split("\n").filter(Boolean);
+  const found = new Process(["grep", ...words], {
+    folder: site.directory,
+    environment: { LC_ALL: "C" },
+  });
+  return (await found.ended).output.split("\n").filter(Boolean);
 }
 
 async function healthAt(node: Node) {
@@ -63,9 +66,10 @@ function requireNoRestart({ site, nodes }: Cluster): void {
 
 export async function checkCluster({ cluster, writer, choices }: Operator): Promise<void> {
   await writer.check();
+  await writer.ballast.checkSample(choices);
   await requireHealthy(cluster, choices.of(cluster.nodes));
   await Promise.all(cluster.nodes.map((node) => requireCurrentPassword(cluster, node)));
   requireNoRestart(cluster);
-  const files = filesWithPlaintext(cluster);
+  const files = await filesWithPlaintext(cluster);
   assert(files.length === 0, `these files contain plaintext: ${files.join(", ")}`);
 }

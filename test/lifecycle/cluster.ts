@@ -215,14 +215,17 @@ export class Cluster {
   }
 
   leaderOf(group: number): Promise<Node> {
-    return this.site.eventually(`group ${group} has a leader`, async () => {
-      for (const node of this.runningIn(group)) {
-        // A node that is starting refuses the connection.
-        const role = await this.session(node, (client) => client.call("ROLE")).catch(String);
-        if (Array.isArray(role) && role[0] === "master") return node;
-      }
-      assert.fail("no node is the master");
+    return this.site.eventually(`group ${group} has a leader`, () => this.findLeader(group));
+  }
+
+  /** Asks all nodes at once, because one that is starting may not respond for a long time. */
+  findLeader(group: number): Promise<Node> {
+    const claims = this.runningIn(group).map(async (node) => {
+      const role = await this.session(node, (client) => client.call("ROLE"));
+      assert(Array.isArray(role) && role[0] === "master");
+      return node;
     });
+    return Promise.any(claims).catch(() => assert.fail("no node is the master"));
   }
 
   /** Uses a new connection, which is closed afterwards or when the node does not respond. */

@@ -21,6 +21,7 @@ async function found(operator: Operator, nodes = operator.cluster.addMissing(0))
   await cluster.send(await operator.pick(), "ACL", "SETUSER", "app", ...rules);
   await writer.addTenant();
   await writer.addTenant();
+  await writer.ballast.load();
   await writer.check();
   writer.start();
 }
@@ -35,7 +36,7 @@ async function migrated(operator: Operator): Promise<void> {
   await restartInTurn(cluster);
   // The search for plaintext would prove nothing if it found none now.
   for (const place of [/etcd-1\//, /node-1\//])
-    assert.match(filesWithPlaintext(cluster).join(), place);
+    assert.match((await filesWithPlaintext(cluster)).join(), place);
   await operator.change("encryption bootstrap");
   await operator.change("encryption enable-storage");
   for (const at of cluster.nodes) await operator.change("keys rewrite 0 --wait", { at });

@@ -6,6 +6,8 @@ import { sized } from "../../src/platform/testing/sized.ts";
 import { Choices } from "../differential/random.ts";
 import { Process, root } from "../support/server.ts";
 import { Appends } from "./appends.ts";
+import { Blocks } from "./blocks.ts";
+import { Deadline } from "./deadline.ts";
 import { coveredBy, Planner, type Step } from "./plan.ts";
 
 const steps = [
@@ -17,7 +19,7 @@ const steps = [
   "rotate-storage:interrupted",
   "retire:node-down",
 ];
-const short = ["--seed", "1", "--steps", steps.join()];
+const short = ["--seed", "1", "--steps", steps.join(), "--keys", "1000"];
 // A clone may lack the commit of the first release.
 const long = ["--walks", "4", "--histories", "encrypted,migrated,converted,restored"];
 
@@ -87,4 +89,33 @@ test("lifecycle: the record finds lost, doubled, refused and invented writes", (
   expect(read("arx")).toEqual(["r exists, but was refused", "x exists, but was never sent"]);
   expect(read("au")).toEqual([]);
   expect(read("a")).toEqual(["u is lost"]);
+});
+
+test("lifecycle: the ballast's record finds lost, misplaced, stale and refused values", () => {
+  const blocks = new Blocks(2, 32);
+  const [old, current, refused, unanswered] = Array.from({ length: 4 }, () => blocks.begin());
+  for (const version of [old, current, refused]) blocks.end(0, version, version !== refused);
+  const read = (found: unknown[]) => blocks.compare(0, current, found);
+  const values: unknown[] = blocks.valuesOf(0, current);
+  expect(values[99]).toHaveLength(32);
+  expect(read(values)).toBeNull();
+  expect(read(blocks.valuesOf(0, unanswered))).toBeNull();
+  for (const at of [0, 99]) expect(read(values.with(at, null))).toContain(`:${at} is lost`);
+  expect(read(values.with(7, values[8]))).toContain(":7 has a wrong value");
+  expect(read(blocks.valuesOf(1, current))).toContain("has a wrong value");
+  for (const version of [old, refused])
+    expect(read(blocks.valuesOf(0, version))).toContain(`has version ${version} instead`);
+});
+
+test("lifecycle: progress extends a deadline according to the size, but not forever", () => {
+  const secondsOf = (passMs: number, progressAt: (second: number) => number): number => {
+    const deadline = new Deadline(passMs, 0);
+    let second = 0;
+    while (!deadline.hasPassed(String(progressAt(second)), second * 1000)) second++;
+    return second;
+  };
+  expect(secondsOf(0, (second) => second)).toBe(90);
+  expect(secondsOf(100_000, () => 0)).toBe(190);
+  expect(secondsOf(100_000, (second) => Math.min(second, 500))).toBe(690);
+  expect(secondsOf(100_000, (second) => second)).toBe(1090);
 });

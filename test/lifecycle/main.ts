@@ -43,7 +43,7 @@ async function takeSteps(walk: Walk, choices: Choices): Promise<void> {
 
 /** @returns false after a finding. */
 async function runWalk(seed: number): Promise<boolean> {
-  const walk = new Walk(seed);
+  const walk = new Walk(seed, options, options.cacheBytes);
   current = walk;
   console.log(`walk with seed ${seed} in ${walk.site.directory}`);
   try {
@@ -51,9 +51,12 @@ async function runWalk(seed: number): Promise<boolean> {
   } catch (error) {
     console.log(`FINDING: ${(error as Error).stack}`);
     console.log(`The logs, and the commands in operator.txt, are in ${walk.site.directory}`);
-    console.log(
-      `To replay: npm run test:lifecycle -- --seed ${seed} --steps ${walk.steps.map(textOf)}`,
-    );
+    const flags = [`--seed ${seed} --steps ${walk.steps.map(textOf)}`];
+    const { keys, valueBytes, writeRate, cacheBytes } = options;
+    if (keys > 0)
+      flags.push(`--keys ${keys} --value-bytes ${valueBytes} --write-rate ${writeRate}`);
+    if (cacheBytes !== undefined) flags.push(`--cache-bytes ${cacheBytes}`);
+    console.log(`To replay: npm run test:lifecycle -- ${flags.join(" ")}`);
     return false;
   } finally {
     await walk.close();

@@ -11,13 +11,16 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { Choices } from "../differential/random.ts";
 import { placeOf, startProgram } from "../support/program.ts";
 import type { Cluster, Node } from "./cluster.ts";
+import { Deadline } from "./deadline.ts";
 import type { Condition } from "./plan.ts";
-import { waitMsMax } from "./site.ts";
 import type { Writer } from "./writer.ts";
 
 /** The errors of a failover, which a busy machine can cause at any time. */
 const outages =
   /\[(ADMIN_OUTCOME_UNKNOWN|CLUSTER_(NO_LEADER|CUT_OFF)|NODE_NOT_LEADER|(LOG|PEER)_UNREACHABLE)\]/;
+
+/** A command may first have to wait for a node to start. */
+const commandExtraMs = 90_000;
 
 interface Expectations {
   /** The node that receives the command. By default, the condition selects it. */
@@ -78,7 +81,12 @@ export class Operator {
     site.note(`${node.name}$ strongroom ${line}`);
     const command = startProgram([...line.split(" "), ...place], node);
     const abort = addAbortListener(site.signal, () => command.signal("SIGKILL"));
-    void command.exit(2 * waitMsMax).then(({ status, output }) => {
+    const deadline = new Deadline(site.passMs, performance.now() + commandExtraMs);
+    const watchdog = setInterval(() => {
+      if (deadline.hasPassed(command.output)) command.signal("SIGKILL");
+    }, 1000);
+    void command.ended.then(({ status, output }) => {
+      clearInterval(watchdog);
       abort[Symbol.dispose]();
       site.note(`${node.name}: status ${status ?? command.child.signalCode}\n${output.trimEnd()}`);
     });
@@ -89,7 +97,7 @@ export class Operator {
   async run(line: string, expected: Expectations = {}, isRepeated = false): Promise<string> {
     const { cluster } = this;
     const node = expected.at ?? (await this.pick());
-    const endMs = performance.now() + waitMsMax;
+    const deadline = new Deadline(cluster.site.passMs);
     const needsAll = cluster.stopped.length > 0 ? expected.needsAll : undefined;
     for (let attempt = isRepeated ? 2 : 1; ; attempt++) {
       const command = this.spawn(line, node, expected.offline);
@@ -103,7 +111,7 @@ export class Operator {
         return printed;
       const isExpected = [outages, needsAll, expected.notYet].some((one) => one?.test(output));
       const failure = `\`${line}\` ${child.killed ? "hangs" : "fails"} at ${node.name}:\n${output}`;
-      assert(isExpected && performance.now() < endMs, failure);
+      assert(isExpected && !deadline.hasPassed(output), failure);
       this.refusals.add(/\[([A-Z_]+)\]/.exec(output)?.[1] ?? line);
       await delay(500 * attempt);
     }

@@ -4,11 +4,13 @@
  */
 import { randomInt } from "node:crypto";
 import { Command, InvalidArgumentError, Option } from "commander";
+import { noBallast, type Size } from "./ballast.ts";
 import { histories } from "./histories.ts";
 import { type Condition, conditions, type Step } from "./plan.ts";
 import { appliesTo, procedures } from "./procedures/index.ts";
 
-interface Options {
+interface Options extends Size {
+  readonly cacheBytes?: string;
   readonly seed: number;
   readonly walks: number;
   readonly length: number;
@@ -52,7 +54,7 @@ Examples:
   $ npm run test:lifecycle -- --coverage /tmp/covered --walks 50    # until everything is covered
   $ npm run test:lifecycle -- --coverage /tmp/covered --walks 0     # list what is missing`;
 
-export const options = new Command("npm run test:lifecycle --")
+const command = new Command("npm run test:lifecycle --")
   .description(
     "Creates a cluster with one of several histories, takes it through a random sequence of " +
       "procedures, and checks it after each step. Exits with status 1 after a finding.",
@@ -69,6 +71,12 @@ export const options = new Command("npm run test:lifecycle --")
     stepsIn,
   )
   .option("--coverage <file>", "record of what has passed, which several runs can share")
+  .option("--keys <n>", "number of ballast keys to load first", count, 0)
+  .option("--value-bytes <n>", "size of their values", count, noBallast.valueBytes)
+  .option("--write-rate <n>", "bytes of ballast to overwrite per second", count, 0)
+  .option("--cache-bytes <size>", "cache of each node (default: 16mb)")
   .addHelpText("after", examples)
-  .parse()
-  .opts<Options>();
+  .parse();
+
+export const options = command.opts<Options>();
+if (options.writeRate > 0 && options.keys === 0) command.error("--write-rate requires --keys");

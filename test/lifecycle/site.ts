@@ -10,11 +10,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { Process } from "../support/process.ts";
+import { Deadline } from "./deadline.ts";
 
 /** All keys, values and passwords contain this text. */
 export const marker = "plaintext-4111";
-/** A busy machine needs a minute to start all processes. */
-export const waitMsMax = 90_000;
 
 export class Site {
   readonly directory = mkdtempSync(join(tmpdir(), "strongroom-lifecycle-"));
@@ -23,6 +22,8 @@ export class Site {
   private readonly aborter = new AbortController();
   /** Aborted when a process has exited by itself, or the walk is over. */
   readonly signal = this.aborter.signal;
+  /** A generous time for one pass over all data, by which deadlines grow. */
+  passMs = 0;
 
   constructor() {
     for (const name of ["etc", "state", "backup"]) mkdirSync(this.path(name), { mode: 0o700 });
@@ -84,14 +85,16 @@ export class Site {
   /** Repeats a check until it no longer throws. */
   async eventually<T>(what: string, check: () => T | Promise<T>): Promise<T> {
     const beginMs = performance.now();
+    const deadline = new Deadline(this.passMs);
     for (;;) {
       this.signal.throwIfAborted();
       try {
         return await check();
       } catch (error) {
         const waitedMs = performance.now() - beginMs;
-        assert(waitedMs < waitMsMax, `expected that ${what}, but: ${(error as Error).message}`);
-        if (waitedMs > 5000) this.note(`waiting until ${what}: ${(error as Error).message}`);
+        const { message } = error as Error;
+        assert(!deadline.hasPassed(message), `expected that ${what}, but: ${message}`);
+        if (waitedMs > 5000) this.note(`waiting until ${what}: ${message}`);
         await delay(Math.min(200 + waitedMs / 10, 2000));
       }
     }

@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { Choices } from "../differential/random.ts";
+import type { Size } from "./ballast.ts";
 import { checkCluster, requireAlarm } from "./checks.ts";
 import { Cluster } from "./cluster.ts";
 import { histories } from "./histories.ts";
@@ -15,6 +16,9 @@ import { joinNode } from "./procedures/machines.ts";
 import { replaceLiveMachine } from "./procedures/own-etcd.ts";
 import { Site } from "./site.ts";
 import { Writer } from "./writer.ts";
+
+const passMsPerKey = 0.06;
+const passBytesPerMs = 5000;
 
 export const textOf = ({ name, condition }: Step): string => `${name}:${condition}`;
 
@@ -35,6 +39,7 @@ async function conclude(operator: Operator): Promise<void> {
   await (operator.cluster.hasOwnEtcd ? replaceLiveMachine(operator) : joinNode(operator, 0));
   await drill(operator);
   await checkCluster(operator);
+  await operator.writer.ballast.check();
   await operator.run("cluster doctor --deep");
   await operator.run("verify");
   assert.match(await operator.run("health"), /^(the cluster can lose any one machine\n)?no alarm/);
@@ -45,10 +50,13 @@ export class Walk {
   /** The steps that have begun. */
   readonly steps: Step[] = [];
   private readonly cluster = new Cluster(this.site);
-  private readonly writer = new Writer(this.cluster);
+  private readonly writer: Writer;
   private readonly seeds: Choices;
 
-  constructor(seed: number) {
+  constructor(seed: number, size: Size, cacheBytes?: string) {
+    this.writer = new Writer(this.cluster, size);
+    this.site.passMs = size.keys * (passMsPerKey + size.valueBytes / passBytesPerMs);
+    if (cacheBytes !== undefined) this.cluster.overrides = () => ({ "cache-bytes": cacheBytes });
     this.seeds = new Choices(seed);
   }
 
@@ -70,6 +78,8 @@ export class Walk {
 
   private async perform(title: string, condition: Condition, work: Procedure): Promise<void> {
     const beginMs = performance.now();
+    const { ballast } = this.writer;
+    const bytesBefore = ballast.writtenBytes;
     // With a seed for each step, the timing of one step does not affect the choices of the next.
     const choices = new Choices(this.seeds.below(2 ** 31));
     const operator = new Operator(this.cluster, this.writer, choices, condition);
@@ -77,10 +87,11 @@ export class Walk {
     await work(operator);
     this.site.signal.throwIfAborted();
     const seconds = ((performance.now() - beginMs) / 1000).toFixed(1).padStart(5);
+    const rate = (ballast.writtenBytes - bytesBefore) / 1000 / (performance.now() - beginMs);
+    const ofBallast = ballast.keyCount > 0 ? `, ${rate.toFixed(2)} MB/s` : "";
     const refusals = [...operator.refusals].map((code) => `, repeated after ${code}`).join("");
-    console.log(
-      `  ${title.padEnd(32)} ${seconds} s, ${this.writer.acknowledged} writes${refusals}`,
-    );
+    const writes = `${this.writer.acknowledged} writes${ofBallast}`;
+    console.log(`  ${title.padEnd(32)} ${seconds} s, ${writes}${refusals}`);
   }
 
   async close(): Promise<void> {

@@ -8,6 +8,7 @@ import assert from "node:assert/strict";
 import { setTimeout as delay } from "node:timers/promises";
 import { type Client, type Reply, ServerError } from "../support/resp.ts";
 import { Appends } from "./appends.ts";
+import { Ballast, noBallast } from "./ballast.ts";
 import type { Cluster, Node } from "./cluster.ts";
 import { marker } from "./site.ts";
 
@@ -21,28 +22,30 @@ export class Writer {
   /** The prefixes of the tenants that exist, and of those that were erased. */
   readonly tenants: string[] = [];
   readonly erased: string[] = [];
+  readonly ballast: Ballast;
   private readonly cluster: Cluster;
   private readonly lists = new Map(keysOf(`${marker}:list:`).map((key) => [key, new Appends()]));
   private sent = 0;
   private isWriting = false;
-  private loop = Promise.resolve();
+  private loops: Promise<void>[] = [];
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: Cluster, size = noBallast) {
+    this.ballast = new Ballast(cluster, size);
     this.cluster = cluster;
   }
 
   get keyCount(): number {
-    return this.lists.size + this.tenants.flatMap(keysOf).length;
+    return this.lists.size + this.tenants.flatMap(keysOf).length + this.ballast.keyCount;
   }
 
   start(): void {
     this.isWriting = true;
-    this.loop = this.write();
+    this.loops = [this.write(), this.ballast.overwriteWhile(() => this.isWriting)];
   }
 
   async stop(): Promise<void> {
     this.isWriting = false;
-    await this.loop;
+    await Promise.all(this.loops);
   }
 
   private async write(): Promise<void> {

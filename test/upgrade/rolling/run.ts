@@ -171,7 +171,7 @@ export class Run {
     await operator.writer.check();
     if (!cluster.isSingleNode) await this.compareReplicas();
     const longestMs = await traffic.check();
-    assert.deepEqual(filesWithPlaintext(cluster), []);
+    assert.deepEqual(await filesWithPlaintext(cluster), []);
     site.signal.throwIfAborted();
     console.log(
       `  ${title.padEnd(34)} ${traffic.randomCommands} random commands, ${traffic.acknowledged} ` +
