@@ -5,7 +5,7 @@ import type { StrongroomNode } from "../node/serving-node.ts";
 import { NodeDisk } from "../platform/disk/disk.ts";
 import { checkSystemCalls } from "../platform/testing/system-calls.ts";
 import { joiningPath, markJoining } from "../replica/api/data-directory.ts";
-import { endJoining } from "./joining.ts";
+import { endJoining, requireClosedGroup } from "./joining.ts";
 
 test("joining: the marker is removed durably", () =>
   checkSystemCalls(
@@ -20,3 +20,12 @@ test("joining: the marker is removed durably", () =>
     },
     ["sync ./"],
   ));
+
+test("joining: a node with a password refuses a group without one", {
+  tags: "virtual-time",
+}, async () => {
+  const join = (isOpen: boolean) =>
+    requireClosedGroup({ engine: { users: { isOpen } } } as never, "requirepass");
+  await join(false);
+  await expect(join(true)).rejects.toThrow("JOIN_GROUP_OPEN");
+});

@@ -2,40 +2,23 @@
 // authentic successor there stops its log.
 // Method: real keyring documents, and a home that records reports of a loss.
 import { expect, test, vi } from "vitest";
-import { moveToKeystore } from "../control/deks.ts";
-import type { KeyringFileDocument } from "../control/document.ts";
-import { planFirstKeys } from "../control/planning.ts";
-import { TestKek, testRandom } from "../control/testing/world.ts";
+import { TestKek } from "../control/testing/world.ts";
 import type { KekSet } from "../crypto/kek/kek-set.ts";
-import { Keystore } from "../crypto/keystore.ts";
 import { nodePrimitives as primitives } from "../platform/crypto/node.ts";
 import type { NodeSystem } from "../replica/node-context.ts";
+import type { GroupHome } from "../storage/log/cluster-directory.ts";
 import type { LivenessKeys } from "../storage/log/cluster-log.ts";
 import { DirectoryGuard } from "./directory-guard.ts";
-import { encodeDocument } from "./document.ts";
-import { requireCurrentHome } from "./homes.ts";
+import { closeHome, requireCurrentHome } from "./homes.ts";
+import { testDatabase } from "./testing/documents.ts";
 
-const keks = [new TestKek(7)];
-const place = { root: "/r", group: 1 };
 const real = "1".repeat(32);
 const other = "2".repeat(32);
 
-async function database(seed: number, wrappedBy = keks) {
-  const keystore = new Keystore(primitives);
-  const plan = await planFirstKeys({ random: testRandom(seed), keks: wrappedBy, nodeId: "a" });
-  moveToKeystore(plan.deks, keystore);
-  const document = (fields: Partial<KeyringFileDocument> = {}): KeyringFileDocument => {
-    return { ...plan.document, generation: 2, historyId: real, ...fields };
-  };
-  const bytes = (fields: Partial<KeyringFileDocument> = {}): Buffer =>
-    encodeDocument(document(fields), place, { keystore, primitives });
-  return { keystore, document, bytes };
-}
+const own = await testDatabase(1);
+const { keks, place } = own;
 
-const own = await database(1);
-
-/** What a node does when the directory has `copy`, and its home has `original`. */
-async function outcome(copy: Buffer | null, fields = {}, original = own.bytes(fields)) {
+function guardOf(fields = {}, original = own.bytes(fields)) {
   const reportLoss = vi.fn();
   const recovery = { inspect: async () => ({ document: original, isLost: false }), reportLoss };
   const system = { cluster: { root: { place, recovery } }, primitives, options: {} };
@@ -43,6 +26,12 @@ async function outcome(copy: Buffer | null, fields = {}, original = own.bytes(fi
   const kekSet = { keks } as unknown as KekSet;
   const guard = new DirectoryGuard(system as unknown as NodeSystem, kekSet, keys);
   guard.use(own.document(fields), own.keystore);
+  return { guard, reportLoss };
+}
+
+/** What a node does when the directory has `copy`, and its home has `original`. */
+async function outcome(copy: Buffer | null, fields = {}, original = own.bytes(fields)) {
+  const { guard, reportLoss } = guardOf(fields, original);
   const permit = await guard.permit(copy, original);
   expect(guard.isAdmitted).toBe(permit !== null);
   if (reportLoss.mock.calls.length > 0) return "stops its log";
@@ -58,7 +47,7 @@ test("directory: only the node's own document is copied, and never over a later 
 });
 
 test("directory: another database or history keeps its place, but stops no log", async () => {
-  const foreign = [await database(2), await database(3, [new TestKek(8)])];
+  const foreign = [await testDatabase(2), await testDatabase(3, [new TestKek(8)])];
   for (const copy of [own.bytes({ historyId: other }), ...foreign.map((one) => one.bytes())])
     expect(await outcome(copy)).toBe("raises an alarm");
   expect(await outcome(own.bytes({ historyId: other, generation: 9 }))).toBe("raises an alarm");
@@ -88,4 +77,57 @@ test("homes: an abandoned home or one with another copy is not the one to close"
   expect(() => requireCurrentHome(own.document(), known)).not.toThrow();
   for (const found of [null, own.document({ generation: 1 }), own.document({ historyId: other })])
     expect(() => requireCurrentHome(found, known)).toThrow("HOME_MISMATCH");
+});
+
+test("directory: a leaked peer key or an unknown KEK cannot stop the log", async () => {
+  expect(await outcome(own.bytes({ generation: 3 }), own.rotated)).toBe("raises an alarm");
+  const unverifiable = await testDatabase(1, [new TestKek(8)]);
+  expect(await outcome(unverifiable.bytes({ generation: 3 }))).toBe("raises an alarm");
+});
+
+test("directory: a successor needs a later generation, and a later copy needs a MAC", async () => {
+  expect(await outcome(own.bytes({ historyId: other, replaces: real }))).toBe("raises an alarm");
+  const forged = Buffer.from(`${own.bytes({ appliedIndex: 777_777 })}`.replace("777777", "777778"));
+  expect(await outcome(forged)).toBe("writes its document");
+});
+
+test.for([
+  [{ document: null }, "move", "no keyring document"],
+  [{ closedFor: "removal" }, "move", "RECOVERY_GROUP_REMOVED"],
+  [{ closedFor: "move" }, "removal", "moved away"],
+  [{ document: "forged" }, "removal", "not authentic"],
+] as const)("homes: one with %o is not closed for a %s", async ([state, reason, error]) => {
+  const home = { inspect: async () => ({ document: own.bytes(), ...state }), close: vi.fn() };
+  const check = async (document: unknown) => {
+    if (document === "forged") throw new Error("not authentic");
+  };
+  await expect(closeHome(home as unknown as GroupHome, check, reason)).rejects.toThrow(error);
+  expect(home.close).not.toHaveBeenCalled();
+});
+
+test.for([{ generation: 3 }, { historyId: other }])(
+  "directory: a node neither speaks for nor stops a log with %o",
+  async (fields) => {
+    const home = own.bytes(fields);
+    const { guard, reportLoss } = guardOf({}, home);
+    expect(await guard.permit(null, own.bytes())).toMatchObject({ leader: true });
+    expect(await guard.permit(null, home)).toMatchObject({ leader: false });
+    await guard.permit(own.bytes({ generation: 4 }), own.bytes());
+    expect(reportLoss).not.toHaveBeenCalled();
+  },
+);
+
+test("directory: only the node's own document supersedes a copy, and only an older one", () => {
+  const { guard } = guardOf();
+  const older = own.bytes({ generation: 1 });
+  expect(guard.supersedes(own.bytes(), older)).toBe(true);
+  expect(guard.supersedes(Buffer.from("forged"), older)).toBe(false);
+  for (const fields of [{ appliedIndex: 9 }, { historyId: other }])
+    expect(guard.supersedes(own.bytes(), own.bytes(fields))).toBe(false);
+});
+
+test("directory: the secret of an authenticated copy is zeroed", async () => {
+  using derive = vi.spyOn(own.primitives, "hkdf");
+  await outcome(own.bytes({ generation: 3 }));
+  expect(derive.mock.results.at(-1)?.value).toEqual(Buffer.alloc(32));
 });

@@ -1,7 +1,7 @@
 // Goal: only an authentic and current keyring document of the expected group is accepted.
 // Method: real documents, and everything that somebody without a KEK can make of them.
-import { expect, test } from "vitest";
-import type { StrongroomError } from "../base/errors.ts";
+import { expect, test, vi } from "vitest";
+import { StrongroomError } from "../base/errors.ts";
 import { moveToKeystore } from "../control/deks.ts";
 import type { KeyringFileDocument } from "../control/document.ts";
 import { encodeKeyringFile } from "../control/keyring-file.ts";
@@ -12,10 +12,14 @@ import { Keystore } from "../crypto/keystore.ts";
 import { nodePrimitives as primitives } from "../platform/crypto/node.ts";
 import {
   acceptDocument,
+  areUnrelated,
   compareDocuments,
   type ExpectedDocument,
   encodeDocument,
+  isRefusal,
   peekDocument,
+  withEpochs,
+  withoutEpochs,
 } from "./document.ts";
 
 const keks = [new TestKek(7)];
@@ -117,4 +121,47 @@ test("document: the order is by peer key, then generation, then index", () => {
     withPeerKeyId(5002),
   ];
   expect(ascending.toReversed().sort(compareDocuments)).toEqual(ascending);
+});
+
+test("document: an unencrypted index key beside wrapped keys is refused at once", () => {
+  const { clear } = planClearStart(testRandom(2), "a");
+  const mixed = encodeDocument({ ...document, clear }, place, { keystore, primitives });
+  expect(() => peekDocument(mixed, place)).toThrow(refused);
+});
+
+test("document: a node neither publishes its epochs nor loses them to the group's document", () => {
+  const keys = new Map([...document.keys].map(([id, key]) => [id, { ...key, localEpoch: 7 }]));
+  const plain = planClearStart(testRandom(2), "a");
+  const clear = plain.clear && { ...plain.clear, localEpoch: 7 };
+  for (const own of [
+    { ...document, keys, historyId: "1".repeat(32) },
+    { ...plain, clear },
+  ]) {
+    const shared = withoutEpochs(own, "b");
+    expect([...shared.keys.values(), shared.clear].some((key) => key?.localEpoch)).toBe(false);
+    expect(withEpochs({ ...shared, historyId: "" }, own)).toEqual(own);
+  }
+  expect(encodeDocument({ ...document, keys }, place, { keystore, primitives })).toEqual(bytes);
+});
+
+test("document: another cluster id or another history makes it unrelated", () => {
+  const own = { ...document, historyId: "1".repeat(32) };
+  const changes = [{ generation: 9 }, { cluster: Buffer.alloc(16) }, { historyId: "2".repeat(32) }];
+  expect(changes.map((change) => areUnrelated(own, { ...own, ...change }))).toEqual([
+    false,
+    true,
+    true,
+  ]);
+});
+
+test("document: its peer key is zeroed, whether it is accepted or not", async () => {
+  using add = vi.spyOn(Keystore.prototype, "add");
+  const forged = Buffer.from(String(bytes).replace('"generation": 0', '"generation": 1'));
+  expect([await verdict(bytes), await verdict(forged)]).toEqual(["accepted", refused]);
+  expect((add.mock.contexts as Keystore[]).map((one) => one.list())).toEqual([[], []]);
+});
+
+test("document: an outage or a stop does not count as a refusal", () => {
+  const codes = [refused, "KEK_UNAVAILABLE", "NODE_STOPPING"] as const;
+  expect(codes.filter((code) => isRefusal(new StrongroomError(code)))).toEqual([refused]);
 });

@@ -1,10 +1,15 @@
 // Goal: the leader repairs the keyring document in etcd, but never replaces a valid newer one.
 // Method: a leader in memory, and a second publisher whose clock the test advances.
 // @module-tag virtual-time
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { movableClock, replicaOf } from "../backup/write/testing/rig.ts";
+import { systemClock } from "../platform/process/clock.ts";
+import { systemScheduler } from "../platform/process/scheduler.ts";
+import type { NodeContext } from "../replica/node-context.ts";
+import type { ClusterRoot } from "../storage/log/cluster-log.ts";
 import { encodeDocument } from "./document.ts";
 import { KeyringPublisher } from "./keyring.ts";
+import { testDatabase } from "./testing/documents.ts";
 import { TestCluster } from "./testing/nodes.ts";
 
 test("keyring: a missing, forged or old document is rewritten, and a newer one stays", async () => {
@@ -30,4 +35,54 @@ test("keyring: a missing, forged or old document is rewritten, and a newer one s
   for (const planted of [null, forged, at(0)])
     expect(await afterCheck(planted)).toEqual(at(document.appliedIndex));
   expect(await afterCheck(newer)).toEqual(newer);
+});
+
+const own = await testDatabase();
+
+function publisherOver(seen: Buffer, isReplaced = true, directory?: object) {
+  const replaceKeyring = vi.fn(async () => isReplaced);
+  const root = { place: own.place, keyring: async () => seen, replaceKeyring };
+  const node = {
+    ...own,
+    keeper: { document: own.document() },
+    kekSet: own,
+    options: { encryption: "on" },
+    cluster: { groups: { directory } },
+    clock: systemClock,
+    scheduler: systemScheduler,
+  };
+  return {
+    replaceKeyring,
+    publisher: new KeyringPublisher(root as unknown as ClusterRoot, node as unknown as NodeContext),
+  };
+}
+
+test("keyring: a later document of another database or copy does not count as newer", async () => {
+  const later = { appliedIndex: 9 };
+  for (const seen of [
+    (await testDatabase(2)).bytes(later),
+    own.bytes({ ...later, historyId: "2".repeat(32) }),
+  ]) {
+    const { publisher, replaceKeyring } = publisherOver(seen);
+    await publisher.publish();
+    expect(replaceKeyring).toHaveBeenCalledWith(seen, own.bytes());
+  }
+});
+
+test("keyring: it counts as published only once both etcd and the directory have it", async () => {
+  const old = own.bytes({ generation: 1 });
+  const published = (seen: Buffer, isReplaced: boolean, document: Buffer) =>
+    publisherOver(seen, isReplaced, { document, copy: async () => {} }).publisher.published();
+  await published(old, true, own.bytes());
+  await expect(published(old, false, own.bytes())).rejects.toThrow("does not accept");
+  await expect(published(own.bytes({ generation: 3 }), true, own.bytes())).rejects.toThrow(
+    "does not accept",
+  );
+  await expect(published(old, true, old)).rejects.toThrow("has not been copied");
+});
+
+test("keyring: the secret of a document that it has checked is zeroed", async () => {
+  using derive = vi.spyOn(own.primitives, "hkdf");
+  await publisherOver(own.bytes({ generation: 3 })).publisher.publish();
+  expect(derive.mock.results.at(-1)?.value).toEqual(Buffer.alloc(32));
 });

@@ -2,11 +2,14 @@
 // Method: whole nodes on a shared log, which the tests delay.
 // @module-tag virtual-time
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { planIncarnation } from "../control/planning.ts";
+import { encodeRegistration } from "../formats/codec/control.ts";
+import { openPair } from "../key-management/testing/group.ts";
 import { fresh } from "../node/testing/harness.ts";
 import { interceptCall } from "../node/testing/local-peers.ts";
 import { pause, until } from "../platform/testing/wait.ts";
-import { registerWriterCall } from "./storage-registration.ts";
+import { refuseOldCopy, registerWriterCall } from "./storage-registration.ts";
 import { closeAll, inStep, leaderOf, TestCluster } from "./testing/nodes.ts";
 
 test("registration: a node that stops before it got an entry can start again", async () => {
@@ -87,4 +90,26 @@ test("registration: an emptied node with its old id returns, however slowly it r
   await inStep([leader, node]);
   expect(node.node.status().state).toBe("serving");
   await closeAll([leader, node]);
+});
+
+test("registration: a copy that is even one epoch behind the registry is refused", async () => {
+  const { replica } = (await openPair()).follower;
+  const { keeper } = replica.node;
+  refuseOldCopy(replica, 1);
+  const older = keeper.epochOf(1) - 1;
+  using _epoch = vi.spyOn(keeper, "epochOf").mockReturnValue(older);
+  expect(() => refuseOldCopy(replica, 1)).toThrow("WRITER_ROLLED_BACK");
+});
+
+test("registration: a follower cannot register under the log key", async () => {
+  const { leader, follower } = await openPair();
+  const { node, control, cluster } = follower.replica;
+  const request = encodeRegistration(
+    planIncarnation(control, node.keeper.document, node.random).log,
+  );
+  const propose = vi.spyOn(leader.replica, "propose");
+  await expect(node.peers.atNode(cluster!.leader!, registerWriterCall, request)).rejects.toThrow(
+    "CONTROL_KEY_PURPOSE",
+  );
+  expect(propose).not.toHaveBeenCalled();
 });

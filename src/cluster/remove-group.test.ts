@@ -4,6 +4,7 @@ import { expect, test, vi } from "vitest";
 import { readGroupList } from "../state/keyspace/slots/group-list.ts";
 import { SlotState } from "../state/keyspace/slots/state.ts";
 import type { RowChange } from "../state/keyspace/stored-rows.ts";
+import { fenceGroup } from "./homes.ts";
 import { removeGroup } from "./remove-group.ts";
 
 function cluster(running = [0, 1]) {
@@ -106,4 +107,28 @@ test.each([
   await removeGroup(deps, 2, true, 0);
   expect(rows[1].get(name)?.trim()).toBe(ended);
   expect(owned()).toEqual([`0-${Number.parseInt(slots, 10) - 1}`, slots]);
+});
+
+test.for([
+  ["owned", "5", "owns the slots 5"],
+  ["leftover", "5", "still deleting"],
+  ["out", "1 given 0 5", "still in progress"],
+])("remove group: a group whose row %s is %s stays", async ([name, text, reason]) => {
+  const { rows, deps } = cluster([0, 1, 2]);
+  rows[0].set("owned", "0-199");
+  rows.push(new Map(Object.entries({ owned: "none", [name]: text })));
+  await expect(removeGroup(deps, 2, false)).rejects.toThrow(reason);
+});
+
+test("remove group: it is not marked as removed while its log may be open elsewhere", async () => {
+  const markRemoved = vi.fn();
+  const fence = (document: Buffer | null, home: Parameters<typeof fenceGroup>[3]) => {
+    const sharedHome = () => ({ inspect: async () => ({ document }), close: async () => {} });
+    return fenceGroup({ sharedHome, markRemoved } as never, 2, async () => {}, home);
+  };
+  await expect(fence(Buffer.of(1), "named")).rejects.toThrow("GROUP_HOME_UNKNOWN");
+  await expect(fence(null, "shared")).rejects.toThrow("GROUP_HOME_UNKNOWN");
+  expect(markRemoved).not.toHaveBeenCalled();
+  await fence(null, "closed");
+  expect(markRemoved).toHaveBeenCalledWith(2);
 });

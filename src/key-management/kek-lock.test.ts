@@ -2,7 +2,7 @@
 // Method: nodes on an in-memory disk, with test KEKs that fail on demand and a clock that the test
 // advances.
 // @module-tag virtual-time
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
 import { openTestNode } from "../node/testing/harness.ts";
 import { systemClock } from "../platform/process/clock.ts";
@@ -106,4 +106,12 @@ test("lock: a KEK whose source is gone does not count, although it is in memory"
     throw new StrongroomError("KEK_MISSING");
   };
   await until(() => alarms.some((alarm) => alarm.startsWith("locked")));
+});
+
+test("lock: the key that a check unwraps is zeroed", async () => {
+  const { node, pass, kek } = await watched(["test:a"]);
+  const unwrap = vi.spyOn(kek("test:a"), "unwrap");
+  await pass(10_000);
+  expect(await unwrap.mock.results[0].value).toEqual(Buffer.alloc(32));
+  await node.close();
 });

@@ -86,3 +86,14 @@ test("proof: it is verified only with the authentic keyring file of its cluster"
   disk.unlink(path);
   await expect(check({})).rejects.toThrow("SIDECAR_MISSING");
 });
+
+test("proof: its MAC covers each field of each count", async () => {
+  const { disk, keks, proof } = await made();
+  const deps = { disk, primitives: nodePrimitives, keks: [await keks.open("test:a")] };
+  for (const change of [{ surface: "other" }, { count: 99 }, { bytes: 99 }, { files: ["other"] }]) {
+    const counted = proof.counted.with(0, { ...proof.counted[0], ...change });
+    await expect(checkProof(deps, "/data", JSON.stringify({ ...proof, counted }))).rejects.toThrow(
+      "KEY_PROOF_INVALID",
+    );
+  }
+});

@@ -8,8 +8,10 @@ import type { LogIndex } from "../base/brand.ts";
 import { thisBuild } from "../base/feature-level.ts";
 import { TestCluster } from "../cluster/testing/nodes.ts";
 import { encodeKeyringFile } from "../control/keyring-file.ts";
+import type { ControlState } from "../control/state.ts";
 import { Keystore } from "../crypto/keystore.ts";
 import { PhysicalKeys } from "../crypto/physical-keys.ts";
+import { logDigestOf } from "../formats/codec/log-entry.ts";
 import { openPair, openSingle, storeValue } from "../key-management/testing/group.ts";
 import { Providers } from "../key-management/testing/providers.ts";
 import { nodePrimitives } from "../platform/crypto/node.ts";
@@ -17,8 +19,9 @@ import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../platform/testing/memory-objects.ts";
 import { folders } from "../replica/api/data-directory.ts";
 import { LogSession } from "../replica/propose/log-session.ts";
-import { checkLogMatchesStore } from "./checks.ts";
+import { checkLogMatchesStore, checkPosition } from "./checks.ts";
 import { attachToNewLog } from "./convert.ts";
+import { requireData } from "./directory-kind.ts";
 import { SharedDocument } from "./group-document.ts";
 import { checkKnown, KnownData } from "./known-database.ts";
 import { withStoppedNode } from "./open.ts";
@@ -141,4 +144,27 @@ test("stop: no keystore, session or index key of a founder or a member stays ope
   expect((add.mock.contexts as Keystore[]).flatMap((keystore) => keystore.list())).toEqual([]);
   expect(sessions.mock.contexts).toContain(follower.replica.session);
   expect(indexKeys).toHaveBeenCalled();
+});
+
+test("refused: an unflushed log with another entry at the recorded position", async () => {
+  const { sha256 } = nodePrimitives;
+  const state = { starts: { contains: () => false }, deps: { sha256 } } as unknown as ControlState;
+  const known = {
+    index: 7,
+    session: "",
+    digest: logDigestOf(Buffer.alloc(100, 1), sha256).toString("hex"),
+  };
+  const check = (fill: number) => {
+    const follow = (index: LogIndex) => [{ index, entry: Buffer.alloc(100, fill) }];
+    return checkPosition(known, { first: 1 as LogIndex, last: 9 as LogIndex, follow }, state, 5);
+  };
+  await check(1);
+  await expect(check(2)).rejects.toThrow("DATA_DIR_ROLLED_BACK");
+});
+
+test("refused: offline work on a store that a snapshot has only partly replaced", async () => {
+  const { disk } = await openSingle();
+  requireData(disk, "/data");
+  disk.replaceFile(`/data/${folders.incoming}`, Buffer.alloc(0));
+  expect(() => requireData(disk, "/data")).toThrow("DATA_DIR_INCOMPLETE");
 });

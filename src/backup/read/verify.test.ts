@@ -8,7 +8,9 @@ import { atIndex, BackupRig, shipped } from "../../node/restore/testing/rig.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
 import { OtherGroups } from "../write/other-groups.ts";
+import { requireHead } from "./expected-head.ts";
 import { groupsAt, timelinesOf } from "./listing.ts";
+import type { OpenedRecord } from "./timeline.ts";
 import { verifyTimeline } from "./verify.ts";
 
 async function written() {
@@ -72,4 +74,61 @@ test("added folders are mistaken for neither groups nor timelines", async () => 
   const lister = { objects: rig.objects, signal: rig.stop.signal };
   expect(await groupsAt(lister)).toEqual([0]);
   expect(await timelinesOf(lister, 0)).toEqual([name]);
+});
+
+test("an expected head needs its digest, unless its named timeline pruned it", async () => {
+  const { rig, name } = await written();
+  await rig.planned({}, async ([{ overview }]) => {
+    const { number } = overview.head.header;
+    const digest = overview.head.digest.toString("hex");
+    await requireHead([overview], { number, digest }, []);
+    await expect(requireHead([overview], { number: number + 1, digest }, [])).rejects.toThrow(
+      "ends at",
+    );
+    await expect(requireHead([overview], { number: number - 1, digest }, [])).rejects.toThrow(
+      "a different record",
+    );
+    Object.assign(overview.base?.bases[0] ?? {}, { writerEpoch: 2 });
+    await requireHead([overview], { number: 1, digest }, [name.timeline]);
+    for (const named of [[], ["other"], [name.timeline, "other"]])
+      await expect(requireHead([overview], { number: 1, digest }, named)).rejects.toThrow("pruned");
+  });
+});
+
+test("a quick check finds a cut or missing part, and a full one a changed part", async () => {
+  const { rig, name, verify } = await written();
+  const { objects } = rig.objects as MemoryObjects;
+  const [object, bytes] = [...objects].find(([one]) => one.includes("/data/"))!;
+  const quickly = () => rig.reading((timelines) => verifyTimeline(timelines.of(name), false));
+  bytes[bytes.length - 1] ^= 1;
+  expect((await verify()).problems).toMatchObject([{ object }]);
+  objects.set(object, bytes.subarray(1));
+  expect((await quickly()).problems).toMatchObject([{ object, code: "BACKUP_OBJECT_DAMAGED" }]);
+  objects.delete(object);
+  expect((await quickly()).problems).toMatchObject([{ object, code: "BACKUP_OBJECT_MISSING" }]);
+});
+
+test("entries that do not lead to their record's log digest are reported", async () => {
+  const { rig, name, verify } = await written();
+  const all = await rig.planned({}, ([{ overview }]) =>
+    Array.fromAsync(overview.reader.records(1, overview.head.header.number)),
+  );
+  const { header } = all.findLast(
+    ({ content }) => content.kind === "entries" && content.count > 0,
+  ) as OpenedRecord;
+  await rig.reseal(name, header.number, (record) => ({
+    ...record,
+    content: { ...record.content, logDigest: Buffer.alloc(32) },
+  }));
+  expect((await verify()).problems[0].detail).toContain("a different digest");
+});
+
+test("a reader zeroes the backup keys and the data keys when it closes", async () => {
+  const { rig, name } = await written();
+  const secrets = await rig.reading(async (timelines) => {
+    const { content } = await timelines.of(name).record(1);
+    const [{ key }] = await timelines.of(name).keysOf(1);
+    return [key, content.kind === "writer-epoch" && content.keys[0].raw];
+  });
+  expect(secrets).toEqual([Buffer.alloc(32), Buffer.alloc(32)]);
 });

@@ -1,16 +1,18 @@
 // Goal: member files and tokens are accepted only intact, and only a successor stops a machine.
 import { X509Certificate } from "node:crypto";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { KeyId } from "../../base/brand.ts";
 import { wrapBinding } from "../../control/deks.ts";
 import { LocalKek } from "../../crypto/kek/local.ts";
 import { nodePrimitives } from "../../platform/crypto/node.ts";
 import { systemRandom } from "../../platform/crypto/random.ts";
 import { issueCredentials } from "../../platform/crypto/x509.ts";
+import { systemClock } from "../../platform/process/clock.ts";
+import { systemScheduler } from "../../platform/process/scheduler.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import type { MemberFile } from "../../replica/api/machine-api.ts";
 import { addressOf, endpointsOf, peerUrlOf } from "./addresses.ts";
-import { findMachine } from "./machines.ts";
+import { findMachine, NodeMachines } from "./machines.ts";
 import {
   memberFilePath,
   readMemberFile,
@@ -133,4 +135,48 @@ test("vacancy: a reply needs the secret, and holds only for one request and addr
   expect(vacancyReply(Buffer.alloc(32), "a:6382", request)).toBe("");
   expect(vacancyExchange(secret, "a:6382", systemRandom).reply).not.toBe(reply);
   expect(request).not.toContain(reply);
+});
+
+test("member file: the secret is bound to its etcd, and zeroed after a wrong MAC", async () => {
+  await expect(reopen({ ...file, etcdId: "ef".repeat(16) })).rejects.toThrow("KEY_WRAP_DAMAGED");
+  using unwrap = vi.spyOn(kek, "unwrap");
+  await expect(verifyMemberFile({ file, mac: "" }, [kek])).rejects.toThrow("its MAC is invalid");
+  expect(await unwrap.mock.results[0].value).toEqual(Buffer.alloc(32));
+});
+
+test("member file: a MAC that was made without the secret is refused", async () => {
+  const disk = new MemoryDisk();
+  disk.makeDirectory("/etcd");
+  writeMemberFile(disk, "/etcd", file, Buffer.alloc(32));
+  await expect(verifyMemberFile(readMemberFile(disk, "/etcd")!, [kek])).rejects.toThrow("its MAC");
+});
+
+test("successor: no two predecessors are masked with the same pad", () => {
+  const twice = recovered(recovered({ file, secret }, secret[0]), 2);
+  expect(new Set(twice.file.predecessors).size).toBe(2);
+});
+
+test("names: a host with two machines, or an empty name, selects none", () => {
+  const machines = ["", "node-1"].map((nodeId, n) => ({ address: `a:${6382 + n}`, nodeId }));
+  for (const name of ["a", ""]) expect(findMachine(machines, name)).toBeUndefined();
+});
+
+test("removal: neither a needed voter nor the last copy of the data is removed", async () => {
+  const removeSpare = vi.fn();
+  const node = {
+    cluster: { machine: { members: { removeSpare } } },
+    clock: systemClock,
+    scheduler: systemScheduler,
+  };
+  const machines = NodeMachines.of({ node, cluster: {} } as never) as NodeMachines;
+  const removeFirstOf = (...stores: boolean[]) => {
+    const all = stores.map((hasStore, n) => ({ address: `m${n}:6382`, isVoter: true, hasStore }));
+    vi.spyOn(machines, "list").mockResolvedValue(all as never);
+    return machines.remove("m0");
+  };
+  await expect(removeFirstOf(true, true, true)).rejects.toThrow("MACHINE_IS_VOTER");
+  await expect(removeFirstOf(true, false, false, false)).rejects.toThrow("CLUSTER_LAST_NODE");
+  expect(removeSpare).not.toHaveBeenCalled();
+  await removeFirstOf(true, true, false, false);
+  expect(removeSpare).toHaveBeenCalledOnce();
 });

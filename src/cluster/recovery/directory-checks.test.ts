@@ -9,6 +9,7 @@ import {
   areOthersSilent,
   foundingObstacle,
   type Listing,
+  requireKnownCluster,
   requireLatest,
   requireOwnGroup,
 } from "./directory-checks.ts";
@@ -83,4 +84,11 @@ test("recovery: a log that was closed for a move is reopened only on request", (
   expect(() => requireOwnGroup(closed, { ...request, cancelsMove: true }, newHome)).not.toThrow();
   // The group is moving back to a former home.
   expect(() => requireOwnGroup(closed, request, { ...newHome, isCurrent: false })).not.toThrow();
+});
+
+test("recovery: a group with neighbours does not continue under an empty directory", () => {
+  const blank = { ...empty, isBlank: true };
+  expect(() => requireKnownCluster(blank, request)).toThrow("RECOVERY_DIRECTORY_EMPTY");
+  requireKnownCluster(blank, { ...request, oldHomeEnd: positionAt(0, 0n) });
+  requireKnownCluster(empty, request);
 });

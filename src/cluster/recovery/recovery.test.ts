@@ -3,6 +3,7 @@
 // Method: whole nodes on a shared log in memory. test/etcd/recovery.test.ts uses a real etcd.
 // @module-tag virtual-time
 import { expect, onTestFinished, test, vi } from "vitest";
+import { openPair } from "../../key-management/testing/group.ts";
 import { fresh, type TestNode } from "../../node/testing/harness.ts";
 import { systemClock } from "../../platform/process/clock.ts";
 import { systemScheduler } from "../../platform/process/scheduler.ts";
@@ -11,6 +12,7 @@ import { Flusher } from "../../replica/flush/flusher.ts";
 import { SharedStorage } from "../../storage/log/testing/shared-log.ts";
 import { inStep, leaderOf, recover, TestCluster } from "../testing/nodes.ts";
 import { awaitDocument } from "./founding.ts";
+import { Waiting } from "./waiting.ts";
 
 const rareFlushes = { flushIntervalMs: 600_000, flushBytes: 1 << 20 };
 
@@ -175,4 +177,50 @@ test("founding: a database is created only while all founders are running", asyn
   expect(await founds(() => {})).toBe(true);
   // The offer of a founder that has died stays in etcd.
   expect(await founds(() => {}, false)).toBe(false);
+});
+
+test("founding: nothing is created where etcd or the directory shows earlier data", async () => {
+  const creates = async (seen: object, more = {}): Promise<boolean> => {
+    let rounds = 0;
+    const recovery = {
+      inspect: async () => ({ document: null, ...seen }),
+      offer: async () => new Map([["own", rounds]]),
+      found: vi.fn(),
+    };
+    const deps = {
+      recovery,
+      directory: null,
+      founders: 1,
+      objection: null,
+      create: async () => ({}),
+      clock: systemClock,
+      scheduler: systemScheduler,
+      alarm: () => {},
+      stopping: () => ++rounds > 3,
+    };
+    await expect(awaitDocument({ ...deps, ...more } as never)).rejects.toThrow("NODE_STOPPING");
+    return recovery.found.mock.calls.length > 0;
+  };
+  expect(await creates({})).toBe(true);
+  for (const sign of ["isLost", "hasEntries", "hasMembers"])
+    expect(await creates({ [sign]: true }), sign).toBe(false);
+  const directory = { inspect: async () => ({ foreignMembers: [], document: Buffer.of(1) }) };
+  for (const more of [{ objection: "emptied" }, { founders: undefined }, { directory }])
+    expect(await creates({}, more)).toBe(false);
+});
+
+test("recovery: a node refuses an order for another closure or position", async () => {
+  const { replica } = (await openPair()).follower;
+  const waiting = new Waiting(replica, {} as never, () => Promise.reject(new Error("backup")));
+  waiting.settledIn = "closure";
+  const { position } = replica;
+  const order = { closure: "closure", position, generation: 1, ignoresBackup: false };
+  await expect(waiting.adopt(order)).rejects.toThrow("backup");
+  const changes = [
+    { closure: "other" },
+    { position: { ...position, index: position.index - 1 } },
+    { position: { ...position, session: "0".repeat(16) } },
+  ];
+  for (const change of changes)
+    await expect(waiting.adopt({ ...order, ...change })).rejects.toThrow("RECOVERY_INTERRUPTED");
 });

@@ -253,3 +253,17 @@ test("handover: a group that is being removed accepts no slots", async () => {
   await target.node.engine.slots.change([{ name: "removed", from: "", to: "yes" }]);
   expect((await move(source, target, nothing)).row).toMatch(/the target was removed/);
 });
+
+test.for([
+  [0, /all keys were deleted|a key changed/],
+  [1, /rolled back|were deleted/],
+] as const)(
+  "handover: the source keeps its slots if group %i is flushed during the copy",
+  async ([group, reason]) => {
+    const nodes = await pair();
+    const { row } = await move(nodes[0], nodes[1], async () => {
+      if ((await run(nodes[1], "exists k")) === ":1\r\n") await run(nodes[group], "flushall");
+    });
+    expect(row).toMatch(reason);
+  },
+);

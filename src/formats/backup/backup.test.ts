@@ -4,10 +4,12 @@ import { expect, test } from "vitest";
 import type { Epoch, FullNodeId } from "../../base/brand.ts";
 import { isStrongroomError } from "../../base/errors.ts";
 import { loadPrimitives } from "../../platform/crypto/primitives.ts";
+import { checkZeroing } from "../../platform/testing/zeroing.ts";
 import { flipBit } from "../files/testing/bytes.ts";
 import type { Content, Progress } from "./content.ts";
+import { zeroDataKeys } from "./content.ts";
 import { decodeEntries, entryLabelBytes, putEntryLabel } from "./entries.ts";
-import { decodeKeyObject, encodeKeyObject } from "./key.ts";
+import { backupKeyBinding, decodeKeyObject, encodeKeyObject } from "./key.ts";
 import { objectName, parseObjectName, recordName } from "./names.ts";
 import { chunkBytesMax, openPart, sealedPartBytes, sealPart } from "./part.ts";
 import { openRecord, readRecordHeader, recordDigest, sealRecord } from "./record.ts";
@@ -172,3 +174,44 @@ test("backup format: the entries of a record end at its last index", () => {
   expect(() => decodeEntries({ lastIndex: 6, count: 1 }, text)).toThrow("FORMAT_TRAILING");
   expect(() => decodeEntries({ lastIndex: 6, count: 3 }, text)).toThrow("FORMAT_TRUNCATED");
 });
+
+test.for([{ group: 3 }, { timeline: "04".repeat(16) }])(
+  "backup format: an authentic record or key is refused under %o",
+  (change) => {
+    const other = { ...place, ...change };
+    expect(() => readRecordHeader(sealed(contents[0]), other, 8)).toThrow("wrong name");
+    const bytes = encodeKeyObject({ ...place, writerEpoch: 7, wrap: { kekId: "a:b", bytes: key } });
+    expect(() => decodeKeyObject(bytes, objectName(other, "keys", part))).toThrow("wrong name");
+  },
+);
+
+test("backup format: a record's number and writer epoch are checked before a key is used", () => {
+  const record = sealed(contents[1]);
+  expect(() => readRecordHeader(record, place, 9)).toThrow("wrong name");
+  for (const writerEpoch of [0, 9]) {
+    record.writeUInt32BE(writerEpoch, 83);
+    expect(() => readRecordHeader(record, place, 8)).toThrow(`writer epoch ${writerEpoch}`);
+  }
+});
+
+test("backup format: a part with trailing bytes is refused", () => {
+  const longer = Buffer.concat([sealedPart(filled(1, 3)), Buffer.of(0)]);
+  expect(() => openPart(primitives, { key, bytes: 3 }, longer, "its name")).toThrow("its name");
+});
+
+test("backup format: a wrapped key is bound to its database, purpose and writer epoch", () => {
+  expect(backupKeyBinding(place.database, 7).toString("hex")).toBe(`${"01".repeat(16)}0400000007`);
+});
+
+test("backup format: no key of a record or a part stays in memory", () =>
+  checkZeroing((tracked) => {
+    const header = readRecordHeader(sealed(contents[0]), place, 8);
+    const content = openRecord(tracked, key, header, sealRecord(tracked, key, header, contents[0]));
+    zeroDataKeys(content as Content);
+    expect(content).toMatchObject({ keys: [{ raw: filled(0) }] });
+    const object = Buffer.alloc(sealedPartBytes(3));
+    const nonceKeys = filled(22, 64);
+    Array.from(sealPart(tracked, { key, bytes: 3 }, object, () => {}, nonceKeys));
+    expect(nonceKeys).toEqual(filled(0, 64));
+    openPart(tracked, { key, bytes: 3 }, object, "");
+  }, key));

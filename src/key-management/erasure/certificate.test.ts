@@ -8,6 +8,7 @@ import {
   type SignedStatement,
   signStatement,
 } from "./certificate.ts";
+import { allGroups } from "./peers.ts";
 
 function statement(group: number, groups: number[], slots: string): SignedStatement {
   const erasures = [{ id: "a", requested: "", keys: 1, groups, slots }];
@@ -40,4 +41,24 @@ test("a certificate is accepted only as a trusted key has signed it", () => {
   for (const empty of ["{}", JSON.stringify(certificateOf([]))])
     expect(check(empty)).toThrow("not a certificate");
   expect(() => checkChain(certificate, certificate, (data) => data)).toThrow("does not follow");
+});
+
+test("a certificate needs a valid signature from every group, not only the first", () => {
+  const [trusted, other] = [1, 2].map((fill) => new Signer(Buffer.alloc(32, fill)));
+  const signed = (group: number, signer = trusted) =>
+    signStatement(statement(group, [0, 1], "0-16383"), signer);
+  const check = (second: SignedStatement) => () =>
+    checkCertificate(JSON.stringify(certificateOf([signed(0), second])), [trusted.publicKey]);
+  check(signed(1))();
+  expect(check(signed(1, other))).toThrow("these public keys");
+  expect(check({ ...signed(1), cycle: 9 })).toThrow("changed after");
+});
+
+test("an erasure includes a known group that the directory hides, unless it was removed", () => {
+  const rows = new Map([
+    ["group:1", "ab 5001"],
+    ["group:2", "cd 5001 removed"],
+  ]);
+  const node = { cluster: { groups: { own: 0, all: [{ group: 3 }] } } };
+  expect(allGroups({ node, engine: { slots: { rows } } } as never)).toEqual([0, 1, 3]);
 });

@@ -75,6 +75,8 @@ test("export: the file gets its name only when it and the indexes are durable", 
   const run = (disk: MemoryDisk) =>
     rig.planned({}, (cuts, deps) => exportRdb({ ...request, cuts }, { ...deps, disk }));
   await expect(run(new MemoryDisk())).rejects.toThrow("ENOENT");
+  const planted = diskOf({ [`${request.file}.restoring`]: "" });
+  await expect(run(planted)).rejects.toThrow("RESTORE_TARGET_UNSAFE");
   await checkDurability({
     disk: diskOf({ "/space/": "" }),
     run,

@@ -129,3 +129,10 @@ test("login: the changes of users leave room for those of an operator", async ()
   resolve(0);
   expect(await slow).toBe("ok");
 });
+
+test("login: a new login ends the browser's previous session", async () => {
+  const own = await operator();
+  const previous = Object.assign(new Browser(), own);
+  expect(await own.call("LogIn", { token: (await createLoginToken(port)).token })).toBe("ok");
+  expect(await previous.call("GetStatus")).toBe("ADMIN_UNAUTHENTICATED");
+});

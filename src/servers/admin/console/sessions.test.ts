@@ -78,3 +78,9 @@ test("sessions: guesses are limited for each address and for all, and block no o
   nowMs += limits.windowMs;
   expect(check("secret", "a")).not.toThrow();
 });
+
+test("sessions: only the newest tokens stay valid", () => {
+  const [oldest, next] = Array.from({ length: limits.countMax + 1 }, () => sessions.createToken());
+  expect(() => sessions.useToken(oldest)).toThrow(/CONSOLE_TOKEN_INVALID/);
+  sessions.useToken(next);
+});

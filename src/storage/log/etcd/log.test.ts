@@ -51,3 +51,13 @@ test("log: with `confirmReads`, even the leader has no lease", async () => {
   await follow();
   expect([log.leads, log.mayRead]).toEqual([true, false]);
 });
+
+test("log: a reader does not skip an entry that has disappeared", async () => {
+  const etcd = new ModelEtcd();
+  etcd.put(keys.entry(4), "\0entry");
+  const { log } = await logOn(etcd);
+  etcd.put(keys.entry(3), null);
+  const reader = log.follow(2 as LogIndex, 4 as LogIndex)[Symbol.asyncIterator]();
+  expect(await etcd.outcomeOf(reader.next())).toMatchObject({ value: { index: 2 } });
+  expect(await etcd.outcomeOf(reader.next())).toBe("LOG_TRUNCATED");
+});

@@ -1,11 +1,12 @@
 // Goal: a new leader's clock starts above every time that an earlier leader used, and no higher.
 // Method: the key changes that a follower sees.
 
-import { expect, test } from "vitest";
+import { createHmac } from "node:crypto";
+import { expect, test, vi } from "vitest";
 import { systemClock } from "../../../../platform/process/clock.ts";
 import type { LivenessKeys } from "../../cluster-log.ts";
 import { GroupKeys } from "../format/keys.ts";
-import { encodeLiveness } from "../format/liveness.ts";
+import { checkLiveness, decodeLiveness, encodeLiveness } from "../format/liveness.ts";
 import { GroupView } from "./view.ts";
 
 const keys = new GroupKeys("/test");
@@ -78,4 +79,54 @@ test("view: it continues from the log if the leader's record is implausible or f
   expect(view.newestClockMs).toBe(9000);
   const requiringMac = { report() {} } as unknown as LivenessKeys;
   expect(watchFromBehind(requiringMac).view.newestClockMs).toBe(9000);
+});
+
+function keysWith(secret: string): LivenessKeys {
+  const tagOf = (text: Buffer) => createHmac("sha256", secret).update(text).digest();
+  return {
+    sign: (text) => ({ keyId: 1, tag: tagOf(text) }),
+    isValid: (text, { tag }) => tag.equals(tagOf(text)),
+    report: vi.fn(),
+  };
+}
+
+const record = { nodeId: "n", peerAddress: "h:1", clientAddress: "h:2", validMs, clockMs: 0 };
+
+test("liveness: the MAC covers the record's key and each of its bytes", () => {
+  const own = keysWith("secret");
+  const key = keys.liveness(a);
+  const value = encodeLiveness(key, record, own);
+  expect(checkLiveness(key, value, own)).toBe("valid");
+  expect(checkLiveness(keys.liveness(b), value, own)).toBe("invalid");
+  for (let at = 0; at < value.indexOf(',"keyId"'); at++)
+    expect(checkLiveness(key, Buffer.from(value.with(at, value[at] ^ 1)), own)).toBe("invalid");
+  const extended = Buffer.from(`${value}`.replace(/\}$/, ',"peerAddress":"evil:1"}'));
+  expect(checkLiveness(key, extended, own)).toBe("unsigned");
+});
+
+test("liveness: a record cannot claim an endless lease, or be of any size or type", () => {
+  const decode = (change: object) =>
+    decodeLiveness(Buffer.from(JSON.stringify({ ...record, ...change })));
+  expect(decode({ validMs: 2 ** 40 }).validMs).toBe(30_000);
+  for (const change of [{ clockMs: "1" }, { peerAddress: 1 }, { peerAddress: "h".repeat(4096) }])
+    expect(decode(change).nodeId).toBe("");
+});
+
+test("view: a wrong MAC makes no member, and keeps one only briefly and unchanged", () => {
+  const own = keysWith("secret");
+  const { view, time } = watchFromBehind(own);
+  let modRevision = 10;
+  const addressAfter = (peerAddress: string, signer: LivenessKeys | null) => {
+    const key = keys.liveness(b);
+    const value = encodeLiveness(key, { ...record, peerAddress }, signer);
+    view.livenessChanged({ key, value, createRevision: 1, modRevision: ++modRevision });
+    return view.member(b)?.peerAddress;
+  };
+  for (const signer of [null, keysWith("guess")])
+    expect(addressAfter("evil:1", signer)).toBeUndefined();
+  expect(addressAfter("h:1", own)).toBe("h:1");
+  time.elapsedMs = 4000;
+  expect(addressAfter("evil:1", keysWith("guess"))).toBe("h:1");
+  time.elapsedMs = 6000;
+  expect(addressAfter("evil:1", keysWith("guess"))).toBeUndefined();
 });

@@ -27,3 +27,19 @@ test.for([{ term: 0 }, { resigning: true }])("barrier: %o voids a confirmation",
   etcd.before = () => Object.assign(leadership, state);
   await expect(pass()).rejects.toThrow(/NODE_NOT_LEADER|LOG_UNREACHABLE/);
 });
+
+test("barrier: a read does not rely on a confirmation that was requested before it", async () => {
+  const etcd = new ModelEtcd();
+  const { pass } = await barrierOn(etcd);
+  let later: Promise<string> | undefined;
+  etcd.losesResponse = () => {
+    etcd.put(keys.leader);
+    later ??= pass().then(
+      () => "passed",
+      ({ code }) => code,
+    );
+    return false;
+  };
+  await pass();
+  expect(await later).toBe("NODE_NOT_LEADER");
+});

@@ -1,11 +1,16 @@
 // Goal: a segment header, a hint or a manifest is accepted only unchanged, and in its own place.
 import { expect, test } from "vitest";
+import { checkZeroing } from "../../../../platform/testing/zeroing.ts";
 import { TestKeys } from "../../testing/keys.ts";
 import { sampleStore } from "../../testing/sample.ts";
+import { readSegmentHeader } from "../recovery/segment-files.ts";
+import { verifySegment } from "../recovery/verify.ts";
+import { runSteps } from "../worker/segment-scan.ts";
 import { hintPath } from "./file-names.ts";
-import { checkHeaderMac, decodeSegmentHeader } from "./header.ts";
+import { checkHeaderMac, decodeSegmentHeader, signTagged } from "./header.ts";
 import { decodeHint } from "./hint.ts";
 import { readState } from "./manifest.ts";
+import { segmentMacKey } from "./segment-keys.ts";
 
 const otherPlaces = [{ cluster: Buffer.alloc(16) }, { group: 1 }];
 
@@ -41,4 +46,25 @@ test("integrity: a manifest is bound to its place and its key", async () => {
   for (const other of otherPlaces) expect(() => read(other)).toThrow("STORE_FOREIGN");
   keys.macKey = (_, kind) => new TestKeys().macKey(2, kind);
   expect(read).toThrow("FILE_MAC_MISMATCH");
+});
+
+test("integrity: a MAC is valid for only one segment and one use", async () => {
+  const { primitives, keys, header, macKey } = await sampleStore();
+  const changes = [{}, { salt: Buffer.alloc(32) }, { keyId: 2 }];
+  const macKeys = changes.map((change) =>
+    segmentMacKey(primitives, keys, { ...header, ...change }),
+  );
+  const tags = (["S", "H", "C"] as const).map((use) => signTagged(macKey, use, header.salt));
+  expect(new Set([...macKeys, ...tags].map((one) => one.toString("hex"))).size).toBe(6);
+});
+
+test("zeroing: checking a manifest, a header or a segment leaves no key in memory", async () => {
+  const sample = await sampleStore();
+  const { keys, disk, directory, place, header, path, closed } = sample;
+  await checkZeroing((primitives) => {
+    readState(primitives, keys, disk, directory, place);
+    readSegmentHeader({ ...sample, primitives }, 1, path);
+    const visitor = { record: () => {}, failed: () => expect.unreachable() };
+    runSteps(verifySegment({ ...sample, primitives }, header, path, closed, visitor));
+  });
 });

@@ -1,0 +1,40 @@
+/**
+ * Test helper: authentic keyring documents that differ in exactly the fields that a test names.
+ * @module
+ */
+
+import type { KeyId } from "../../base/brand.ts";
+import { moveToKeystore, wrapDek } from "../../control/deks.ts";
+import type { KeyringFileDocument } from "../../control/document.ts";
+import { planFirstKeys } from "../../control/planning.ts";
+import { TestKek, testRandom } from "../../control/testing/world.ts";
+import { Keystore } from "../../crypto/keystore.ts";
+import { nodePrimitives } from "../../platform/crypto/node.ts";
+import { encodeDocument } from "../document.ts";
+
+const place = { root: "/r", group: 1 };
+
+/** The keys of a group at generation 2, with the peer keys 5001 and 5002. */
+export async function testDatabase(seed = 1, keks = [new TestKek(7)]) {
+  const primitives = nodePrimitives;
+  const keystore = new Keystore(primitives);
+  const { document: first, deks } = await planFirstKeys({
+    random: testRandom(seed),
+    keks,
+    nodeId: "a",
+  });
+  const next = { keyId: 5002 as KeyId, purpose: "peer", raw: Buffer.alloc(32, seed) } as const;
+  const wrappedKeys = await wrapDek(next, first.cluster, keks);
+  moveToKeystore([...deks, next], keystore);
+  const keys = [...first.keys].map(([id, key]) =>
+    key.purpose === "peer" ? ([5002, { ...key, wrappedKeys }] as const) : ([id, key] as const),
+  );
+  const document = (fields: Partial<KeyringFileDocument> = {}): KeyringFileDocument => {
+    return { ...first, generation: 2, historyId: "1".repeat(32), ...fields };
+  };
+  const bytes = (fields: Partial<KeyringFileDocument> = {}): Buffer =>
+    encodeDocument(document(fields), place, { keystore, primitives });
+  /** The fields that make 5002 the active peer key. */
+  const rotated = { keys: new Map(keys) };
+  return { place, keks, primitives, keystore, document, bytes, rotated };
+}
